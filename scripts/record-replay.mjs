@@ -24,7 +24,7 @@ const replay = 'test/protocol/store/replay.js'
 cpSync(join(root, 'dist', replay), join(dist, replay))
 const { replayDirectory, replayEntries } = await load(replay)
 const { applyCommand, decodeCommand, encodeCommand, Tables } = await load('lib/protocol/store/index.js')
-const { decide } = await load('lib/protocol/store/nouns/service/decide.js')
+const { decide } = await load('lib/protocol/store/resources/service/decide.js')
 const { found, node, put } = await load('test/protocol/store/harness.js')
 const { history } = await load('test/protocol/store/history.js')
 

@@ -4,7 +4,7 @@
  */
 import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import { isTerminal } from '../model/tasks/task.js'
-import { type Share, sharesOf } from '../protocol/store/nouns/task/task-counts.js'
+import { type Share, sharesOf } from '../protocol/store/resources/task/task-counts.js'
 import type { View } from '../protocol/store/view.js'
 
 /** A rule, with the ids of the nodes that have a task of the other service. */

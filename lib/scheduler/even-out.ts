@@ -5,7 +5,7 @@
 import { readSpread } from '../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import type { Task } from '../model/tasks/task.js'
-import { sharesOf, steadyTaskOf } from '../protocol/store/nouns/task/task-counts.js'
+import { sharesOf, steadyTaskOf } from '../protocol/store/resources/task/task-counts.js'
 import type { View } from '../protocol/store/view.js'
 import { nodesOfFollowers } from './affinity.js'
 import { Filters } from './filters.js'

@@ -8,7 +8,7 @@ import { describeTaskReason, type PlacementObstacle, type TaskReason } from '../
 import type { Resources } from '../model/spec/resources.js'
 import { isTerminal, type Task } from '../model/tasks/task.js'
 import { formatClaim } from '../model/traffic/port.js'
-import type { VolumeHome } from '../protocol/store/nouns/volume/queries.js'
+import type { VolumeHome } from '../protocol/store/resources/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 import type { Rule } from './affinity.js'
 import { type Filters, refusal, type Scarcity } from './filters.js'

@@ -6,8 +6,8 @@
 
 import type { Resources } from '../model/spec/resources.js'
 import { defaultNamespace, namespaceOf } from '../model/tenants/namespace.js'
-import { followsData } from '../protocol/store/nouns/volume/queries.js'
-import { returnsToItsNode } from '../protocol/store/nouns/volume/slot-queries.js'
+import { followsData } from '../protocol/store/resources/volume/queries.js'
+import { returnsToItsNode } from '../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../protocol/store/view.js'
 import type { Group } from './groups.js'
 import type { NodeTable } from './node-table.js'

@@ -2,8 +2,8 @@
 
 import { driverObstacle } from '../model/nodes/driver-status.js'
 import { claimsOfTask, type PortClaim } from '../model/traffic/port.js'
-import type { RoutedPlacement } from '../protocol/store/nouns/routed/queries.js'
-import type { VolumeHome } from '../protocol/store/nouns/volume/queries.js'
+import type { RoutedPlacement } from '../protocol/store/resources/routed/queries.js'
+import type { VolumeHome } from '../protocol/store/resources/volume/queries.js'
 import { breaks, type Rule } from './affinity.js'
 import type { Group } from './groups.js'
 import { type HeldPort, type NodeTable, status } from './node-table.js'

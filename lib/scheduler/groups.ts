@@ -5,7 +5,7 @@ import { meetsConstraints } from '../model/spec/constraints.js'
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
 import { isUnderWay } from '../model/tasks/rollout.js'
 import { isMeantToRun, isTerminal, type Task, wasDisplaced } from '../model/tasks/task.js'
-import type { VolumeHome } from '../protocol/store/nouns/volume/queries.js'
+import type { VolumeHome } from '../protocol/store/resources/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 
 export interface Group {

@@ -3,7 +3,7 @@
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
 import type { Amounts } from '../model/stacks/release.js'
 import { qualifiedName } from '../model/tenants/namespace.js'
-import { withTasks } from '../protocol/store/nouns/release/handover-room.js'
+import { withTasks } from '../protocol/store/resources/release/handover-room.js'
 import type { View } from '../protocol/store/view.js'
 import type { NodeTable } from './node-table.js'
 import type { PlacementStep } from './step.js'

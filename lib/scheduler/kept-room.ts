@@ -2,9 +2,9 @@
 
 import { isHolding } from '../model/data/transfer.js'
 import { isMeantToRun, isTerminal, type Task } from '../model/tasks/task.js'
-import { stopOf } from '../protocol/store/nouns/service/stopped.js'
-import { usesData } from '../protocol/store/nouns/transfer/queries.js'
-import { followsData, homeOf } from '../protocol/store/nouns/volume/queries.js'
+import { stopOf } from '../protocol/store/resources/service/stopped.js'
+import { usesData } from '../protocol/store/resources/transfer/queries.js'
+import { followsData, homeOf } from '../protocol/store/resources/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 import { type Group, holdsResources, isInService } from './groups.js'
 import { nothing, type PlacementStep, rowsPerStep } from './step.js'

@@ -10,7 +10,7 @@ import {
   lastRunOf,
   type SlotRef,
   type VolumeHome,
-} from '../protocol/store/nouns/volume/queries.js'
+} from '../protocol/store/resources/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 
 interface Index {

@@ -1,5 +1,5 @@
 /** Finds the groups of tasks that wait for a node. Pure, with a cache. */
-import type { TaskCounts } from '../protocol/store/nouns/task/task-counts.js'
+import type { TaskCounts } from '../protocol/store/resources/task/task-counts.js'
 import type { View } from '../protocol/store/view.js'
 import { awaitsPlacement, type Group, groupKeyOf } from './groups.js'
 import { nothing, type PlacementStep, rowsPerStep } from './step.js'

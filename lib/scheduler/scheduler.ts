@@ -6,7 +6,7 @@
 import { readSpread } from '../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import type { Op } from '../protocol/store/command.js'
-import { sharesOf, type TaskCounts } from '../protocol/store/nouns/task/task-counts.js'
+import { sharesOf, type TaskCounts } from '../protocol/store/resources/task/task-counts.js'
 import type { View } from '../protocol/store/view.js'
 import { packer } from './binpack.js'
 import { explain, type PlacementReport } from './explain.js'

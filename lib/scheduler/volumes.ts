@@ -3,9 +3,15 @@
 import { keyOf } from '../model/data/volume.js'
 import { modeOfService } from '../model/stacks/stack-mode.js'
 import type { Task } from '../model/tasks/task.js'
-import { placementHold } from '../protocol/store/nouns/stack/queries.js'
-import { transferHolding } from '../protocol/store/nouns/transfer/queries.js'
-import { boundVolumesOfTask, followsData, homeOf, homesOfTask, type VolumeHome } from '../protocol/store/nouns/volume/queries.js'
+import { placementHold } from '../protocol/store/resources/stack/queries.js'
+import { transferHolding } from '../protocol/store/resources/transfer/queries.js'
+import {
+  boundVolumesOfTask,
+  followsData,
+  homeOf,
+  homesOfTask,
+  type VolumeHome,
+} from '../protocol/store/resources/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 import { type Group, groupKeyOf } from './groups.js'
 import { neighbourOf, tiedVolumes } from './neighbours.js'

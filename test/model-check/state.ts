@@ -7,7 +7,7 @@ import { isTerminal, type Task, type TaskState, taskId } from '../../lib/model/t
 import { attempt } from '../../lib/protocol/store/apply.js'
 import type { Op } from '../../lib/protocol/store/command.js'
 import { Draft } from '../../lib/protocol/store/draft.js'
-import { decide } from '../../lib/protocol/store/nouns/service/decide.js'
+import { decide } from '../../lib/protocol/store/resources/service/decide.js'
 import type { Row } from '../../lib/protocol/store/rows.js'
 import type { Tables } from '../../lib/protocol/store/tables.js'
 import { BenchCluster, specOf } from '../control/orchestrator/bench-cluster.js'

@@ -1,6 +1,6 @@
 import { releaseLevel } from '../../lib/base/version.js'
 import type { Task } from '../../lib/model/tasks/task.js'
-import { decide } from '../../lib/protocol/store/nouns/service/decide.js'
+import { decide } from '../../lib/protocol/store/resources/service/decide.js'
 import { summaryOf } from '../../lib/scheduler/index.js'
 import { BenchCluster, type NodeShape, type ServiceShape, specOf } from '../control/orchestrator/bench-cluster.js'
 import { planPlacement } from './plan-placement.js'

@@ -21,7 +21,7 @@ export const foreignText = {
     'features/stacks/storage-warnings.ts': 1,
     'frontends/servers/unit.ts': 1,
     'lab/grader/director.ts': 1,
-    'protocol/store/nouns/namespace/ops.ts': 1,
+    'protocol/store/resources/namespace/ops.ts': 1,
     'protocol/store/snapshot.ts': 1,
     'runtime/files/tar-checksum.ts': 1,
   },

@@ -19,7 +19,7 @@ import type {
   ManagerAddress,
   ServiceBudget,
 } from '../../protocol/contract/peers/session.js'
-import { ownVolumesOfTask } from '../../protocol/store/nouns/volume/slot-queries.js'
+import { ownVolumesOfTask } from '../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { PayloadFeed } from './payload-feed.js'
 import { routedPlanOf, withRoutedAddresses } from './routed-plans.js'

@@ -4,7 +4,7 @@ import type { Service } from '../../model/spec/service.js'
 import { openCanaryOf, periodOf } from '../../model/tasks/canary.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { CatalogService, CatalogTask } from '../../model/traffic/catalog.js'
-import { canaryRoleOf } from '../../protocol/store/nouns/service/canary-role.js'
+import { canaryRoleOf } from '../../protocol/store/resources/service/canary-role.js'
 import type { View } from '../../protocol/store/view.js'
 
 export function canaryEntryOf(service: Service): Pick<CatalogService, 'canary'> {

@@ -6,7 +6,7 @@ import { hasEnded } from '../../model/tasks/rollout.js'
 import { hasFailed, isTerminal, rank, type Task, taskId } from '../../model/tasks/task.js'
 import { hasReason } from '../../model/tasks/task-status.js'
 import { chosenReplicas } from '../../model/traffic/handover.js'
-import { slotsInUse } from '../../protocol/store/nouns/volume/queries.js'
+import { slotsInUse } from '../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
 
 /** A lower number gives up on a container that only waits for its database. A higher number prolongs an outage. */

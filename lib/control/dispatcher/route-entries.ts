@@ -5,15 +5,15 @@ import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { CatalogService, CatalogVersion, UpstreamRoute } from '../../model/traffic/catalog.js'
 import { hostPatterns, type ResolvedRoute, routeKey } from '../../model/traffic/http-route.js'
-import { type EarlierVersion, earlierVersions, liveVersions } from '../../protocol/store/nouns/service/earlier-versions.js'
-import { routesOf } from '../../protocol/store/nouns/service/http-routes.js'
+import { type EarlierVersion, earlierVersions, liveVersions } from '../../protocol/store/resources/service/earlier-versions.js'
+import { routesOf } from '../../protocol/store/resources/service/http-routes.js'
 import {
   type ServedRoute,
   type ServedSpec,
   servedPemOf,
   servedRoutes,
   servedSpecOf,
-} from '../../protocol/store/nouns/service/served-routes.js'
+} from '../../protocol/store/resources/service/served-routes.js'
 import type { View } from '../../protocol/store/view.js'
 import type { OpenSecret } from './assignments.js'
 

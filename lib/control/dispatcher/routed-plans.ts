@@ -11,7 +11,7 @@ import { fillTemplates, withServiceFacts } from '../../model/tasks/task-template
 import type { CatalogTask } from '../../model/traffic/catalog.js'
 import { formatSubnet, subnetOf } from '../../model/traffic/subnet.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
-import { lastWithdrawal, takesRoutedPlan } from '../../protocol/store/nouns/routed/queries.js'
+import { lastWithdrawal, takesRoutedPlan } from '../../protocol/store/resources/routed/queries.js'
 import type { View } from '../../protocol/store/view.js'
 
 /** Undefined if the node needs no WireGuard device and has nothing to confirm. */

@@ -2,7 +2,7 @@
 
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { haveSameProgram } from '../../model/spec/spec-change.js'
-import { canaryRoleOf } from '../../protocol/store/nouns/service/canary-role.js'
+import { canaryRoleOf } from '../../protocol/store/resources/service/canary-role.js'
 import type { View } from '../../protocol/store/view.js'
 
 /**

@@ -2,7 +2,7 @@
 
 import type { Node } from '../../model/nodes/node.js'
 import { rank, type Task } from '../../model/tasks/task.js'
-import { homesOfTask } from '../../protocol/store/nouns/volume/queries.js'
+import { homesOfTask } from '../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { hasRoomFor, isDrawnToNode } from '../../scheduler/index.js'
 import { isMeantToRun } from './task-facts.js'

@@ -4,7 +4,7 @@ import type { Node } from '../../model/nodes/node.js'
 import { isUnready } from '../../model/spec/health.js'
 import { endedByNodeDeathOrStop, isMeantToRun, isTerminal, rank, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import { hasReason } from '../../model/tasks/task-status.js'
-import { runsMigration } from '../../protocol/store/nouns/service/migrations.js'
+import { runsMigration } from '../../protocol/store/resources/service/migrations.js'
 import type { View } from '../../protocol/store/view.js'
 import { maySuit } from '../../scheduler/index.js'
 

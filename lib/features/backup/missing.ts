@@ -1,4 +1,4 @@
-import { describeBlobUses, missingSinceRestore } from '../../protocol/store/nouns/blob/queries.js'
+import { describeBlobUses, missingSinceRestore } from '../../protocol/store/resources/blob/queries.js'
 import type { View } from '../../protocol/store/view.js'
 
 /** Names the images and files that restored tables need, and that the backup did not hold. Pure. */

@@ -5,7 +5,7 @@ import { listOf } from '../../model/nodes/host-measures.js'
 import { resolveDependency } from '../../model/spec/order.js'
 import type { Service } from '../../model/spec/service.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
-import { isRehearsal } from '../../protocol/store/nouns/cluster/rebuild.js'
+import { isRehearsal } from '../../protocol/store/resources/cluster/rebuild.js'
 import type { View } from '../../protocol/store/view.js'
 
 /** The jobs whose current version has succeeded, and that would run again because a backup holds no tasks. */

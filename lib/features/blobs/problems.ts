@@ -4,7 +4,7 @@ import { type Answer, closed, headOf, recovered, unknown } from '../../control/m
 import { type Facts, type Found, nodeProblemId, type ProblemId } from '../../control/manager/problem-facts.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
-import { type BlobUse, blobUses, describeBlobUses } from '../../protocol/store/nouns/blob/queries.js'
+import { type BlobUse, blobUses, describeBlobUses } from '../../protocol/store/resources/blob/queries.js'
 import { blobStoresOf, liveHolders, takersOf } from './leader/placement.js'
 
 /** A second copy of a large image needs this long. */

@@ -9,7 +9,7 @@ import { levelOf } from '../../model/level.js'
 import { defaultNamespace, type NamespaceRef, namespaceOf } from '../../model/tenants/namespace.js'
 import type { cacheMethods } from '../../protocol/contract/apps/cache.js'
 import { levelReached } from '../../protocol/store/level-reached.js'
-import { findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
+import { findNamespace } from '../../protocol/store/resources/namespace/queries.js'
 import { TermCache } from './term-cache.js'
 
 export type CacheDeps = Pick<

@@ -19,7 +19,7 @@ import { inNamespace, sees, type Visibility } from '../../model/tenants/namespac
 import { scopeOf } from '../../model/tenants/scope.js'
 import { invalid } from '../../model/validate.js'
 import type { imageMethods } from '../../protocol/contract/data/images.js'
-import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
+import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { imageVolumeWarning } from '../volumes/transfers/foresee.js'
 import { checkLogin } from './check-login.js'

@@ -13,7 +13,7 @@ import { ownImageObjection } from '../../model/spec/remote-needs.js'
 import type { Service, ServiceSpec } from '../../model/spec/service.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
 import { invalid } from '../../model/validate.js'
-import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
+import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import type { RegistryAnswer } from '../../runtime/drivers/engine-store.js'
 import {

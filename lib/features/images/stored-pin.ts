@@ -4,7 +4,7 @@ import type { SavedBuild } from '../../model/data/image-build.js'
 import { refusePlatform, tagName } from '../../model/data/stored-image.js'
 import type { Node } from '../../model/nodes/node.js'
 import type { TaskTemplate } from '../../model/spec/service.js'
-import { withLayers } from '../../protocol/store/nouns/blob/queries.js'
+import { withLayers } from '../../protocol/store/resources/blob/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { liveHolders } from '../blobs/leader/placement.js'
 

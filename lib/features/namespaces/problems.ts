@@ -3,7 +3,7 @@
 import { recovered } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
 import { listOf } from '../../model/nodes/host-measures.js'
-import { contentsOf } from '../../protocol/store/nouns/namespace/queries.js'
+import { contentsOf } from '../../protocol/store/resources/namespace/queries.js'
 import { awaitedNodes } from './purge-plan.js'
 
 /** Longer than most tasks take to stop. */

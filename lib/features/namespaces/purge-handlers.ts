@@ -4,7 +4,7 @@ import type { CallContext, Handlers } from '../../control/manager/api/handlers.j
 import type { Writer } from '../../control/manager/api/writer.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import type { NamespaceContent } from '../../protocol/contract/namespaces.js'
-import { contentsOf, findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
+import { contentsOf, findNamespace } from '../../protocol/store/resources/namespace/queries.js'
 import type { Store } from '../../protocol/store/store.js'
 import { type PurgeMethod, refuseDefault } from './handlers.js'
 import { volumeHolders } from './purge-plan.js'

@@ -10,8 +10,8 @@ import { allNamespaces } from '../../model/tenants/namespace.js'
 import type { AskPeerReport, bugReportMethods } from '../../protocol/contract/insight/bug-report.js'
 import type { ProblemList, problemMethods, Webhook } from '../../protocol/contract/insight/problems.js'
 import { homeOf } from '../../protocol/contract/principal.js'
-import { noWebhook } from '../../protocol/store/nouns/problem/ops.js'
 import { findNode } from '../../protocol/store/queries.js'
+import { noWebhook } from '../../protocol/store/resources/problem/ops.js'
 import type { ProblemMonitor } from './monitor.js'
 
 /** A leader that needs longer is probably gone, and this manager's own answer is better than none. */

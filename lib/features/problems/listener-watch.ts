@@ -8,7 +8,7 @@ import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { isProven } from '../../model/tasks/rollout.js'
 import { type Task, taskId } from '../../model/tasks/task.js'
 import type { TaskPort } from '../../model/traffic/port.js'
-import { routedIn } from '../../protocol/store/nouns/service/port-wait.js'
+import { routedIn } from '../../protocol/store/resources/service/port-wait.js'
 import type { View } from '../../protocol/store/view.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
 

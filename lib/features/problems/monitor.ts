@@ -6,7 +6,7 @@ import { pause, settlesWithin } from '../../base/pause.js'
 import { systemRandom } from '../../base/system.js'
 import { checkHosts } from '../../control/manager/engines/check-hosts.js'
 import type { AlarmState, WebhookSpec } from '../../protocol/contract/insight/problems.js'
-import { isRehearsal } from '../../protocol/store/nouns/cluster/rebuild.js'
+import { isRehearsal } from '../../protocol/store/resources/cluster/rebuild.js'
 import { type CollectorDeps, ProblemCollector } from './collector.js'
 import type { Reporter } from './webhook/reporter.js'
 

@@ -4,7 +4,7 @@ import type { Facts, Found } from '../../control/manager/problem-facts.js'
 import { policyOf, startedTasksOf } from '../../control/orchestrator/index.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
-import { dependentsOf, isMigration } from '../../protocol/store/nouns/service/migrations.js'
+import { dependentsOf, isMigration } from '../../protocol/store/resources/service/migrations.js'
 
 /** The default of `progressDeadlineMs`. A dependent service with a longer one expects a longer migration. */
 const usualMs = 60_000

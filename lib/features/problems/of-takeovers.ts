@@ -5,7 +5,7 @@ import type { Facts, Found } from '../../control/manager/problem-facts.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import { isSetAside } from '../../model/traffic/handover.js'
-import { unfinishedRelease } from '../../protocol/store/nouns/release/queries.js'
+import { unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
 
 /** A client of an earlier release runs its takeover itself, and the leader does not see that it is still at work. */
 const graceMs = 60_000

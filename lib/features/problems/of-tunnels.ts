@@ -5,7 +5,7 @@ import type { Facts, Found } from '../../control/manager/problem-facts.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { isInUse } from '../../model/routed/allocate.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
-import { type BrokenTunnel, brokenTunnelsOf } from '../../protocol/store/nouns/routed/tunnels.js'
+import { type BrokenTunnel, brokenTunnelsOf } from '../../protocol/store/resources/routed/tunnels.js'
 
 /** All networks of a pair share one tunnel, and so one problem. The kind is `host`, which clients of earlier releases know. */
 export function findBrokenTunnels({ view }: Facts): readonly Found[] {

@@ -6,7 +6,7 @@ import { waitsForData } from '../../model/data/volume.js'
 import { isFailing } from '../../model/spec/health.js'
 import type { Service } from '../../model/spec/service.js'
 import { endedWithNode, isTerminal, ranAtMostMs, rank, settledMs, type Task, wasDisplaced } from '../../model/tasks/task.js'
-import { homesOfTask } from '../../protocol/store/nouns/volume/queries.js'
+import { homesOfTask } from '../../protocol/store/resources/volume/queries.js'
 
 /** The most telling first. `looping`: the task runs now, but its last attempts have crashed. `node`: a node is the cause. */
 export const troubleKinds = ['exhausted', 'failing', 'data', 'unhealthy', 'looping', 'pending', 'node', 'starting'] as const

@@ -9,7 +9,7 @@ import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { invalid } from '../../model/validate.js'
 import type { Sealed } from '../../protocol/store/backup-rule.js'
-import { pemOf } from '../../protocol/store/nouns/service/http-routes.js'
+import { pemOf } from '../../protocol/store/resources/service/http-routes.js'
 import type { View } from '../../protocol/store/view.js'
 
 export interface CertificateDeps {

@@ -8,7 +8,7 @@ import { namespaceOf } from '../../model/tenants/namespace.js'
 import { routeOptionFields } from '../../model/traffic/route-option-fields.js'
 import { isOutside, type RateLimit, resolveRateLimit } from '../../model/traffic/route-options.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
-import type { OwnedRoute } from '../../protocol/store/nouns/service/http-routes.js'
+import type { OwnedRoute } from '../../protocol/store/resources/service/http-routes.js'
 import type { View } from '../../protocol/store/view.js'
 
 const step = (text: string, state: PathStep['state'] = 'ok'): PathStep => ({ step: 'option', state, text })

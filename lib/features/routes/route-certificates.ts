@@ -2,7 +2,7 @@
 
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
-import { allRoutes, pemOf } from '../../protocol/store/nouns/service/http-routes.js'
+import { allRoutes, pemOf } from '../../protocol/store/resources/service/http-routes.js'
 import { type CertificateDeps, readValidity, type Validity } from './certificates.js'
 
 /** Somebody has to renew a certificate from a secret, which may take days. */

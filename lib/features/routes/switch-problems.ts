@@ -3,7 +3,12 @@
 import { type Answer, closed, recovered } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
-import { addressesBesides, clash, ownedAddresses, pendingSwitches } from '../../protocol/store/nouns/service/served-addresses.js'
+import {
+  addressesBesides,
+  clash,
+  ownedAddresses,
+  pendingSwitches,
+} from '../../protocol/store/resources/service/served-addresses.js'
 
 /** Most switches take a few seconds, and should raise no alert. */
 const graceMs = 30_000

@@ -16,8 +16,13 @@ import { RouteIndex, routeKey } from '../../model/traffic/http-route.js'
 import type { ResolvedPort, TaskPort } from '../../model/traffic/port.js'
 import type { UrlTarget } from '../../model/traffic/url-target.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
-import { allRoutes, type OwnedRoute } from '../../protocol/store/nouns/service/http-routes.js'
-import { type ServedRoute, servedPemOf, servedRoutes, servedSpecOf } from '../../protocol/store/nouns/service/served-routes.js'
+import { allRoutes, type OwnedRoute } from '../../protocol/store/resources/service/http-routes.js'
+import {
+  type ServedRoute,
+  servedPemOf,
+  servedRoutes,
+  servedSpecOf,
+} from '../../protocol/store/resources/service/served-routes.js'
 import type { View } from '../../protocol/store/view.js'
 import { type NamespaceView, within } from '../../protocol/store/within.js'
 import { type CertificateDeps, certificateFault, validityOf } from './certificates.js'

@@ -10,8 +10,8 @@ import { levelOf } from '../../model/level.js'
 import { isClaimed, type Release, type ReleasedService, type ReleaseOutcome, verdictsLevel } from '../../model/stacks/release.js'
 import { nextStep } from '../../model/stacks/release-run.js'
 import { isProven, isUnderWay } from '../../model/tasks/rollout.js'
-import { isMigration } from '../../protocol/store/nouns/service/migrations.js'
-import { verdictOnReplaced } from '../../protocol/store/nouns/service/version-verdict.js'
+import { isMigration } from '../../protocol/store/resources/service/migrations.js'
+import { verdictOnReplaced } from '../../protocol/store/resources/service/version-verdict.js'
 import type { View } from '../../protocol/store/view.js'
 
 export type ReleaseVerdict = Pick<Release, 'outcome' | 'reason' | 'code'>

@@ -20,8 +20,8 @@ import { defaultNamespace, type NamespaceRef, namespaceRemoved } from '../../mod
 import type { topicMethods } from '../../protocol/contract/apps/topics.js'
 import type { Params } from '../../protocol/contract/control.js'
 import { levelReached } from '../../protocol/store/level-reached.js'
-import { findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
-import { quotaOf } from '../../protocol/store/nouns/namespace/quotas.js'
+import { findNamespace } from '../../protocol/store/resources/namespace/queries.js'
+import { quotaOf } from '../../protocol/store/resources/namespace/quotas.js'
 import type { Store } from '../../protocol/store/store.js'
 import type { Backlogs, Handover } from './handover.js'
 

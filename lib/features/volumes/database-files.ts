@@ -3,7 +3,7 @@ import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { databaseMarkers } from '../../model/data/database-markers.js'
 import { isPath, sourceOf } from '../../model/data/volume.js'
 import { nodeLevelOf } from '../../model/level.js'
-import { homeOf } from '../../protocol/store/nouns/volume/queries.js'
+import { homeOf } from '../../protocol/store/resources/volume/queries.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
 

@@ -8,7 +8,7 @@ import { unfenced, type Writer } from '../../control/manager/api/writer.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { unscopedData } from '../../model/data/volume.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
-import { hasMarks, homeOf } from '../../protocol/store/nouns/volume/queries.js'
+import { hasMarks, homeOf } from '../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import type { BindOp } from './transfers/rebind.js'
 

@@ -6,8 +6,8 @@ import { volumeNameForm } from '../../model/data/mount.js'
 import { sourceOf, volumesOf } from '../../model/data/volume.js'
 import type { Node } from '../../model/nodes/node.js'
 import type { Service } from '../../model/spec/service.js'
-import { dataOfTask, homeOf, slotsInUse } from '../../protocol/store/nouns/volume/queries.js'
-import { recordsSlotVolumes, slotVolumesOf } from '../../protocol/store/nouns/volume/slot-queries.js'
+import { dataOfTask, homeOf, slotsInUse } from '../../protocol/store/resources/volume/queries.js'
+import { recordsSlotVolumes, slotVolumesOf } from '../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
 
 /** A list is repeated, because a restart of the peer or `docker container prune` ends the holds. */

@@ -6,7 +6,7 @@ import { keepOf, schedulesOf } from '../../control/orchestrator/volumes/schedule
 import { longPauseMs, pauseText, snapshotModesAdvice } from '../../model/data/restore-point.js'
 import { describeData } from '../../model/data/volume.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
-import { copiesOf } from '../../protocol/store/nouns/transfer/queries.js'
+import { copiesOf } from '../../protocol/store/resources/transfer/queries.js'
 
 export function* findSnapshotCosts({ view }: Facts): Generator<Found> {
   const seen = new Set<string>()

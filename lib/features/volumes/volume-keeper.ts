@@ -6,7 +6,7 @@ import type { Keeper } from '../../control/manager/keepers/leadership.js'
 import { isPath, marksLevel, sourceOf, unseenMark } from '../../model/data/volume.js'
 import { nodeLevelOf } from '../../model/level.js'
 import type { Op } from '../../protocol/store/command.js'
-import { boundVolumesOfTask, hasMarks, homeOf } from '../../protocol/store/nouns/volume/queries.js'
+import { boundVolumesOfTask, hasMarks, homeOf } from '../../protocol/store/resources/volume/queries.js'
 
 /** The pause before a round. Until the round, a new volume cannot be told from its replacement; a shorter pause gathers less. */
 const firstPauseMs = 100

@@ -97,9 +97,9 @@ export function addAllCommands(program: Command, deps: CliDeps, finish: (code: n
 
 /** Docker's longer names of the two most typed commands, and its spelling of a flag. */
 function acceptDockerSpellings(parent: Command): void {
-  for (const noun of parent.commands) {
-    acceptDockerSpellings(noun)
-    for (const command of noun.commands) {
+  for (const group of parent.commands) {
+    acceptDockerSpellings(group)
+    for (const command of group.commands) {
       if (command.name() === 'ls') command.alias('list')
       if (command.name() === 'rm') command.alias('remove')
       if (command.options.some(({ long }) => long === '--detach')) acceptDetachValues(command)

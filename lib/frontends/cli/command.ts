@@ -20,7 +20,7 @@ export function actIn(deps: CliDeps, finish: (code: ExitCode) => void): Act {
     }
 }
 
-/** Flags given before the noun count too; those nearer the command win. */
+/** Flags given before the command group count too; those nearer the command win. */
 export function allOptions(command: Command): OptionValues & SharedOptions {
   const parent = command.parent
   return { ...(parent === null ? {} : allOptions(parent)), ...command.opts() }

@@ -1,4 +1,4 @@
-/** What a noun's file needs to serve its paths: the dependencies, the request, and the kinds of answer. */
+/** What a resource's file needs to serve its paths: the dependencies, the request, and the kinds of answer. */
 import type { Readable, Writable } from 'node:stream'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'

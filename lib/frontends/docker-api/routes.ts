@@ -1,4 +1,4 @@
-/** Every noun of the API, in the order in which paths are tried. */
+/** Every resource of the API, in the order in which paths are tried. */
 
 import { containerRoutes } from './containers/routes.js'
 import { distributionRoutes } from './distribution.js'
@@ -14,7 +14,7 @@ import { swarmRoutes } from './swarm.js'
 import { systemRoutes } from './system.js'
 import { unsupportedRoutes } from './unsupported.js'
 
-const nouns: readonly ((deps: DockerApiDeps) => readonly Route[])[] = [
+const resources: readonly ((deps: DockerApiDeps) => readonly Route[])[] = [
   systemRoutes,
   swarmRoutes,
   nodeRoutes,
@@ -31,5 +31,5 @@ const nouns: readonly ((deps: DockerApiDeps) => readonly Route[])[] = [
 ]
 
 export function allRoutes(deps: DockerApiDeps): readonly Route[] {
-  return nouns.flatMap((routesOf) => routesOf(deps))
+  return resources.flatMap((routesOf) => routesOf(deps))
 }

@@ -16,9 +16,9 @@ import type { ProblemList } from '../../protocol/contract/insight/problems.js'
 import type { ClusterUsage } from '../../protocol/contract/insight/usage.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { Service } from '../../protocol/contract/service-state.js'
-import { sizesByName } from '../../protocol/store/nouns/disk/queries.js'
-import { copiesOf } from '../../protocol/store/nouns/transfer/queries.js'
-import { namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
+import { sizesByName } from '../../protocol/store/resources/disk/queries.js'
+import { copiesOf } from '../../protocol/store/resources/transfer/queries.js'
+import { namespaceOfData } from '../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
 
 export interface Workloads {

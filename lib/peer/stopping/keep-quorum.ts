@@ -3,7 +3,7 @@
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import type { Manager } from '../../control/manager/index.js'
-import { hasHandBack, unfinishedWork } from '../../protocol/store/nouns/lease/queries.js'
+import { hasHandBack, unfinishedWork } from '../../protocol/store/resources/lease/queries.js'
 import type { View } from '../../protocol/store/view.js'
 
 export interface QuorumView {

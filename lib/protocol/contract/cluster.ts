@@ -1,5 +1,5 @@
 /**
- * The whole control API, collected from one file for each noun: the members of `Cluster`, and the RPC methods.
+ * The whole control API, collected from one file for each resource: the members of `Cluster`, and the RPC methods.
  * Names are camelCase and include units, and dates are `Date` objects.
  * Every write accepts a `requestId`. Repeating the id returns the first outcome. The exception is `services.update`, which may
  * write more than once. To retry safely, read the service first or use `replace` with the version you saw.

@@ -1,4 +1,4 @@
-/** The schemas that the methods of several nouns share. */
+/** The schemas that the methods of several resources share. */
 import * as v from 'valibot'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { hasProtoKey, mapOf, protoKeyMessage } from '../../model/validate.js'

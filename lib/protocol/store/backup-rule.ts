@@ -1,4 +1,4 @@
-/** What a backup does with the rows of a kind, and the parts from which nouns build their rules. */
+/** What a backup does with the rows of a kind, and the parts from which resources build their rules. */
 import { SkeinError } from '../../base/errors.js'
 
 /** Both functions return undefined to leave the row out. */

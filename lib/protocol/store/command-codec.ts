@@ -5,8 +5,8 @@ import { decode, encode } from '../../base/wire/codec.js'
 import { array, badMessage, bytes, natural, number, object, optional, read, refine, string } from '../../base/wire/decode.js'
 import { numbersPerPrefix } from '../../model/apps/put-run.js'
 import { opReader, type StoreCommand } from './command.js'
-import { auditFacts } from './nouns/audit/ops.js'
 import type { PutRun } from './put-run.js'
+import { auditFacts } from './resources/audit/ops.js'
 
 /** The largest encoded command: one value of maximum size plus headroom, as in Swarm's store. */
 export const commandBytesMax = 1.5 * 1024 * 1024

@@ -1,11 +1,11 @@
-/** The operations of all nouns, and the commands that carry them through the log. */
+/** The operations of all resources, and the commands that carry them through the log. */
 
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Reader } from '../../base/wire/decode.js'
 import type { CommandHead } from '../../model/command.js'
-import * as tables from './nouns/all-ops.js'
 import { type Operation, type OpsOf, readerOf } from './operation.js'
+import * as tables from './resources/all-ops.js'
 
 type Tables = typeof tables
 

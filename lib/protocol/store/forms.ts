@@ -1,4 +1,4 @@
-/** The parts from which a noun builds the stored form of its rows. */
+/** The parts from which a resource builds the stored form of its rows. */
 import { anything, array, badMessage, natural, type Reader, record, string } from '../../base/wire/decode.js'
 
 export interface Form<T> {

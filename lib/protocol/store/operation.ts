@@ -1,4 +1,4 @@
-/** How a noun declares an operation: its fields in the log, its level, and what it does to the tables. */
+/** How a resource declares an operation: its fields in the log, its level, and what it does to the tables. */
 import { object, type Read, type Reader, tagged } from '../../base/wire/decode.js'
 import type { Draft } from './draft.js'
 

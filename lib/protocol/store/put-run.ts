@@ -7,7 +7,7 @@ import { type NumberedId, numberedId } from '../../model/apps/put-run.js'
 import type { CommandHead, Outcome } from '../../model/command.js'
 import { type Applied, applyCommand, attempt } from './apply.js'
 import { Draft } from './draft.js'
-import { requestsKept } from './nouns/request/rows.js'
+import { requestsKept } from './resources/request/rows.js'
 import type { Tables } from './tables.js'
 
 /** Plain puts in the namespace `default`. The id is that of the first. */

@@ -10,7 +10,7 @@ import { type Task, taskId } from '../../model/tasks/task.js'
 import { secretsOfRoutes } from '../../model/traffic/http-route.js'
 import type { Network } from '../../model/traffic/network.js'
 import { retainedRoutes } from '../../model/traffic/served.js'
-import { steadyTaskOf } from './nouns/task/task-counts.js'
+import { steadyTaskOf } from './resources/task/task-counts.js'
 import type { View } from './view.js'
 import type { NamespaceView } from './within.js'
 

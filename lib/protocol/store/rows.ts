@@ -1,17 +1,17 @@
 /** All replicated state consists of rows. A row has a kind, a key and a frozen record. Apply and snapshots work on rows. */
 
 import { assert } from '../../base/assert.js'
-import type { KindOfRow, RowsOf } from './noun.js'
+import type { KindOfRow, RowsOf } from './resource.js'
 
-import * as nouns from './nouns/all-rows.js'
+import * as resources from './resources/all-rows.js'
 
-type Nouns = (typeof nouns)[keyof typeof nouns]
+type AnyResource = (typeof resources)[keyof typeof resources]
 type Merged<Union> = (Union extends unknown ? (each: Union) => void : never) extends (all: infer All) => void ? All : never
 
 /** The declarations of all kinds of row, by name. */
-export type Kinds = Merged<Nouns['kinds']>
-/** What all nouns offer to readers. */
-export type Readers = Merged<ReturnType<Nouns['open']>['view']>
+export type Kinds = Merged<AnyResource['kinds']>
+/** What all resources offer to readers. */
+export type Readers = Merged<ReturnType<AnyResource['open']>['view']>
 
 export type Row = RowsOf<Kinds>
 export type RowKind = Row['kind']
@@ -29,7 +29,7 @@ export interface AnyKind
 }
 
 /** In the order of a snapshot. All entries have the same properties, which keeps reading them quick. */
-export const kindsInOrder: readonly AnyKind[] = Object.values(nouns)
+export const kindsInOrder: readonly AnyKind[] = Object.values(resources)
   .flatMap(({ kinds }) => Object.entries(kinds) as [RowKind, KindOfRow<Row['key'], unknown>][])
   .map(([kind, { code, key, form, backup, isWatched = false, watchedAs, isFlat = false, keepsEveryWrite = false, events }]) => ({
     kind,
@@ -51,5 +51,5 @@ assert(
   'the codes of the kinds of row count up from 0',
 )
 assert(Object.keys(kinds).length === kindsInOrder.length, 'no two nouns declare the same kind of row')
-const members = Object.values(nouns).flatMap((each) => Object.keys(each.open().view))
+const members = Object.values(resources).flatMap((each) => Object.keys(each.open().view))
 assert(new Set(members).size === members.length, 'no two nouns offer the same member of a view')

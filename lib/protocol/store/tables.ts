@@ -1,7 +1,7 @@
-/** The tables of all nouns. Only apply and restore change them, through `write`. Pure. */
+/** The tables of all resources. Only apply and restore change them, through `write`. Pure. */
 
-import type { Table } from './noun.js'
-import * as nouns from './nouns/all-rows.js'
+import type { Table } from './resource.js'
+import * as resources from './resources/all-rows.js'
 import { kinds, kindsInOrder, type Readers, type Row, type RowKind, type RowRef } from './rows.js'
 
 interface Held {
@@ -12,7 +12,7 @@ interface Held {
 
 export interface Tables extends Readers {}
 
-// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the constructor adds the members of every noun's view
+// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the constructor adds the members of every resource's view
 export class Tables {
   /** Raft index of the last applied entry. Apply and restore set it. */
   version = 0
@@ -21,7 +21,7 @@ export class Tables {
 
   constructor() {
     const held: [string, Held][] = []
-    for (const { tables, view } of Object.values(nouns).map((each) => each.open())) {
+    for (const { tables, view } of Object.values(resources).map((each) => each.open())) {
       for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(view))) this.#offer(name, member)
       for (const [kind, table] of Object.entries(tables))
         held.push([kind, { table, isFlat: kinds[kind as RowKind].isFlat, writes: 0 }])

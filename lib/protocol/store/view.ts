@@ -1,8 +1,8 @@
 import type { Readers } from './rows.js'
 
 /**
- * Synchronous read access to the replicated tables, for planners and other readers. Records are frozen. Each noun declares its
- * members in `nouns/NOUN/rows`.
+ * Synchronous read access to the replicated tables, for planners and other readers. Records are frozen. Each resource declares its
+ * members in `resources/NAME/rows`.
  * Iteration order is fixed (ids ascending; tasks by slot, then generation), so that equal tables give equal plans.
  */
 export interface View extends Omit<Readers, 'forgetSlots'> {

@@ -129,7 +129,7 @@ t.test('a service warns of its templates, and is refused if one stands in for a 
       Mode: { Replicated: { Replicas: 0 } },
       TaskTemplate: { ContainerSpec },
     })
-    for (const noun of ['service', kind.toLowerCase()]) await api.ask(`DELETE /${noun}s/${Name}`)
+    for (const resource of ['service', kind.toLowerCase()]) await api.ask(`DELETE /${resource}s/${Name}`)
     return answer
   }
   t.match((await create('Config', 'banner', '{{ .Node.ID }}')).body, { Warnings: [/config banner: .*no template/] })

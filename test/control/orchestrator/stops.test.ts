@@ -14,7 +14,7 @@ import { Standings } from '../../../lib/control/orchestrator/stops/standing.js'
 import { hasLostItsSlot } from '../../../lib/features/volumes/slots/facts.js'
 import { instantReports } from '../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../lib/model/tasks/task.js'
-import { decide } from '../../../lib/protocol/store/nouns/service/decide.js'
+import { decide } from '../../../lib/protocol/store/resources/service/decide.js'
 import { RolloutSimulation, restoreOps } from './rollout/simulation.js'
 import { runPlanner } from './run-planner.js'
 

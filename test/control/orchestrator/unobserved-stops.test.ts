@@ -6,7 +6,7 @@ import { stopObstacleOf } from '../../../lib/control/orchestrator/volumes/target
 import { waitsFor } from '../../../lib/control/orchestrator/waiting.js'
 import { type Gap, instantReports } from '../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../lib/model/tasks/task.js'
-import { boundVolumesOfTask } from '../../../lib/protocol/store/nouns/volume/queries.js'
+import { boundVolumesOfTask } from '../../../lib/protocol/store/resources/volume/queries.js'
 import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
 import { RolloutSimulation } from './rollout/simulation.js'
 

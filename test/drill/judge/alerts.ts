@@ -15,9 +15,9 @@ export class AlertReader {
       node: problems.flatMap(({ node }) => node ?? []),
       service: problems.flatMap(({ service, affects = [] }) => affects.concat(service ?? [])),
     }
-    for (const noun of ['node', 'service'] as const) {
-      if (ids[noun].every((id) => this.#names.has(id))) continue
-      const list = await ask<{ items: readonly { id: string; name: string }[] }>(desk, noun, 'ls')
+    for (const resource of ['node', 'service'] as const) {
+      if (ids[resource].every((id) => this.#names.has(id))) continue
+      const list = await ask<{ items: readonly { id: string; name: string }[] }>(desk, resource, 'ls')
       for (const { id, name } of list?.items ?? []) this.#names.set(id, name)
     }
     return problems.map((each) => alertOf(each, this.#names))

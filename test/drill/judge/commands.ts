@@ -20,10 +20,10 @@ export function findOverdue(open: Iterable<Typed>, { nowMs, repairedMs }: Journa
  * @param code Undefined after a success.
  */
 export function judgeExit({ line, ...typed }: Typed, code: string | undefined, journal: Journal): string | undefined {
-  const [noun = '', subcommand, volume] = line.split(' ')
-  const store = noun === 'volume' ? (volume === 'shop_db-data' ? 'db' : 'cache') : undefined
+  const [resource = '', subcommand, volume] = line.split(' ')
+  const store = resource === 'volume' ? (volume === 'shop_db-data' ? 'db' : 'cache') : undefined
   if (store !== undefined) journal.record(`${subcommand} ${store}`, code === undefined ? 'succeeded' : 'failed')
-  const command = noun === 'backup' ? noun : `${noun} ${subcommand}`
+  const command = resource === 'backup' ? resource : `${resource} ${subcommand}`
   if (code === undefined || journal.excuse('command', { ...typed, command, code, store })) return undefined
   return `skein ${line} failed with ${code}, which no exception covers`
 }

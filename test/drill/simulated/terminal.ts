@@ -31,7 +31,7 @@ export interface Outcome {
 type AddCommands = (program: Command, act: Act, deps: CliDeps) => void
 
 /** Building the whole parser would cost more than most commands. */
-const nouns: Readonly<Record<string, AddCommands>> = {
+const commandGroups: Readonly<Record<string, AddCommands>> = {
   job: addJobCommands,
   node: addNodeCommands,
   rollout: addRolloutCommands,
@@ -63,7 +63,7 @@ export class Terminal {
   }
 
   run(line: string): Promise<Outcome> {
-    return this.#run(line, line.split(' '), nouns[line.replace(/ .*/, '')] as AddCommands)
+    return this.#run(line, line.split(' '), commandGroups[line.replace(/ .*/, '')] as AddCommands)
   }
 
   deploy(stack: Stack, flags: DeployFlags): Promise<Outcome> {

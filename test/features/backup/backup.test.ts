@@ -19,7 +19,7 @@ import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { makeSealKey } from '../../../lib/protocol/security/index.js'
 import { applyCommand } from '../../../lib/protocol/store/apply.js'
 import { brokenInvariants, snapshotChunks, Tables, tablesFromChunks } from '../../../lib/protocol/store/index.js'
-import { slotKey } from '../../../lib/protocol/store/nouns/service/keys.js'
+import { slotKey } from '../../../lib/protocol/store/resources/service/keys.js'
 import { someAccess } from '../../protocol/store/access.js'
 import { command, commands } from '../../protocol/store/commands.js'
 

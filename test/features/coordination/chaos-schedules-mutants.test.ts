@@ -5,7 +5,7 @@ import t from 'tap'
 import { mutantArguments } from '../../support/mutant.js'
 
 const simulation = fileURLToPath(new URL('chaos-schedules.test.js', import.meta.url))
-const ops = 'protocol/store/nouns/queue/schedule-ops'
+const ops = 'protocol/store/resources/queue/schedule-ops'
 
 t.setTimeout(600_000)
 

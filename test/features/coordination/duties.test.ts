@@ -1,7 +1,7 @@
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Turn } from '../../../lib/index.js'
-import { dutiesMax } from '../../../lib/protocol/store/nouns/lease/run-ops.js'
+import { dutiesMax } from '../../../lib/protocol/store/resources/lease/run-ops.js'
 import { SimCluster } from './sim-cluster.js'
 
 t.test('singletons spread to peers that join later, with the fewest moves', async (t) => {

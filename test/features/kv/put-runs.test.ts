@@ -6,7 +6,7 @@ import { submitPuts } from '../../../lib/features/kv/gathered-puts.js'
 import { numberedId, numberedIds, readNumberedId } from '../../../lib/model/apps/put-run.js'
 import { fingerprintsOf } from '../../../lib/protocol/contract/fingerprint.js'
 import { encodePutRun } from '../../../lib/protocol/store/command-codec.js'
-import { requestsKept } from '../../../lib/protocol/store/nouns/request/rows.js'
+import { requestsKept } from '../../../lib/protocol/store/resources/request/rows.js'
 import type { Store } from '../../../lib/protocol/store/store.js'
 import { found, openHarness } from '../../protocol/store/harness.js'
 

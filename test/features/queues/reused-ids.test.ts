@@ -2,7 +2,7 @@ import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { ResultFeeds } from '../../../lib/features/queues/leader/result-feeds.js'
 import type { JobRecord } from '../../../lib/model/apps/queue.js'
-import { untried } from '../../../lib/protocol/store/nouns/queue/job.js'
+import { untried } from '../../../lib/protocol/store/resources/queue/job.js'
 import { open } from './support.js'
 
 for (const replace of [false, true]) {

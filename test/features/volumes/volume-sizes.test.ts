@@ -5,7 +5,7 @@ import { findUnmeasured } from '../../../lib/features/volumes/disks/problems.js'
 import { measuredOps } from '../../../lib/features/volumes/disks/sizes.js'
 import { taskId } from '../../../lib/model/tasks/task.js'
 import { operationOf } from '../../../lib/protocol/store/command.js'
-import { volumeBytesIn } from '../../../lib/protocol/store/nouns/disk/queries.js'
+import { volumeBytesIn } from '../../../lib/protocol/store/resources/disk/queries.js'
 import { BenchCluster, specOf } from '../../control/orchestrator/bench-cluster.js'
 import { mounting } from '../../scheduler/data-cluster.js'
 

@@ -4,7 +4,7 @@ import { fakeDeps, run } from './fake-deps.js'
 
 const env = (more: Readonly<Record<string, string>>) => ({ env: { SKEIN_CONNECT: 'skein://token@127.0.0.1:7946', ...more } })
 
-t.test('the flag wins over the variable, before or after the noun', async (t) => {
+t.test('the flag wins over the variable, before or after the command group', async (t) => {
   const cases = [
     ['service ls', {}, []],
     ['service ls', { SKEIN_NAMESPACE: 'blog' }, ['blog']],

@@ -8,7 +8,7 @@ import { checkSettings } from '../../../lib/model/tenants/namespace-settings.js'
 import { guardedIn, type TenantRows } from '../../../lib/model/tenants/tenant.js'
 import { groupsOfNetwork, groupsOfSpec, objectionsToBuild } from '../../../lib/model/tenants/wall.js'
 import { hostPatterns } from '../../../lib/model/traffic/http-route.js'
-import { quotas } from '../../../lib/protocol/store/nouns/namespace/quotas.js'
+import { quotas } from '../../../lib/protocol/store/resources/namespace/quotas.js'
 
 const container = (settings: TaskTemplate['container']) => ({ image: 'app', container: settings })
 const volume = (more: object) => ({ image: 'app', mounts: [{ type: 'volume', source: 'data', target: '/data', ...more }] })

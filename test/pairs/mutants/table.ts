@@ -98,7 +98,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'data',
   },
   'a removal forgets the slots that were in use': {
-    file: 'protocol/store/nouns/volume/left-slots',
+    file: 'protocol/store/resources/volume/left-slots',
     returns: ['leftSlots', '{}'],
     pair: 'named-volume: scale-up; unready + scale-down; remove-create',
     promise: 'data',
@@ -122,13 +122,13 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'routes',
   },
   'a certificate goes before its replacement exists': {
-    file: 'protocol/store/nouns/service/served-ops',
+    file: 'protocol/store/resources/service/served-ops',
     returns: ['interimCertificate', 'undefined'],
     pair: 'start-first: delay-certificate + deploy',
     promise: 'routes',
   },
   'a guard goes before its version': {
-    file: 'protocol/store/nouns/service/earlier-versions',
+    file: 'protocol/store/resources/service/earlier-versions',
     returns: ['earlierVersions', '[]'],
     pair: 'start-first: drop-guard + deploy',
     promise: 'settings',
@@ -209,7 +209,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'progress',
   },
   'no port is probed': {
-    file: 'protocol/store/nouns/service/port-wait',
+    file: 'protocol/store/resources/service/port-wait',
     returns: ['portWaitOf', 'undefined'],
     pair: 'start-first: deploy-deaf; guard',
     promise: 'evidence|serving',

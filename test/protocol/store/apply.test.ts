@@ -7,7 +7,7 @@ import { canAdvance, rank, type Task, taskId } from '../../../lib/model/tasks/ta
 import { applyCommand } from '../../../lib/protocol/store/apply.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { brokenInvariants } from '../../../lib/protocol/store/invariants.js'
-import { requestsKept } from '../../../lib/protocol/store/nouns/request/rows.js'
+import { requestsKept } from '../../../lib/protocol/store/resources/request/rows.js'
 import { packRow } from '../../../lib/protocol/store/row-codec.js'
 import { Tables } from '../../../lib/protocol/store/tables.js'
 import { someAccess } from './access.js'

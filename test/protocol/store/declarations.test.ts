@@ -2,8 +2,8 @@
 import t from 'tap'
 import { natural, optional, string } from '../../../lib/base/wire/decode.js'
 import { text } from '../../../lib/protocol/store/forms.js'
-import { kindOfRow, noun } from '../../../lib/protocol/store/noun.js'
 import { operation } from '../../../lib/protocol/store/operation.js'
+import { defineResource, kindOfRow } from '../../../lib/protocol/store/resource.js'
 
 const kinds = { note: kindOfRow({ code: 0, key: string, form: text, backup: 'dropped' }) }
 
@@ -16,7 +16,7 @@ function _incomplete(): void {
   // @ts-expect-error no stored form
   kindOfRow({ code: 0, key: string, backup: 'dropped' })
   // @ts-expect-error no table
-  noun({ kinds, open: () => ({ tables: {}, view: {} }) })
+  defineResource({ kinds, open: () => ({ tables: {}, view: {} }) })
   // @ts-expect-error no level
   operation({ fields: { id: string } }, () => undefined)
   // @ts-expect-error no fields

@@ -11,7 +11,7 @@ import {
   Tables,
   tablesFromChunks,
 } from '../../../lib/protocol/store/index.js'
-import { decide } from '../../../lib/protocol/store/nouns/service/decide.js'
+import { decide } from '../../../lib/protocol/store/resources/service/decide.js'
 import { packRow } from '../../../lib/protocol/store/row-codec.js'
 import { history } from './history.js'
 

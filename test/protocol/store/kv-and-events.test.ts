@@ -10,7 +10,7 @@ import { leaseId } from '../../../lib/model/apps/lease.js'
 import { eventsKept } from '../../../lib/model/event.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { type Store, tablesFromChunks } from '../../../lib/protocol/store/index.js'
-import { ephemeralKeysMax } from '../../../lib/protocol/store/nouns/kv/ops.js'
+import { ephemeralKeysMax } from '../../../lib/protocol/store/resources/kv/ops.js'
 import { found, node, openHarness, put, service } from './harness.js'
 
 async function open(level = 3) {

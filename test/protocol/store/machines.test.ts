@@ -1,8 +1,8 @@
 import t from 'tap'
 import { type Machine, machinesMax, tailBytesMax } from '../../../lib/model/apps/machine.js'
 import { brokenInvariants, type Tables } from '../../../lib/protocol/store/index.js'
-import type { MachineOp } from '../../../lib/protocol/store/nouns/machine/ops.js'
-import { refuseFullTail } from '../../../lib/protocol/store/nouns/machine/ops.js'
+import type { MachineOp } from '../../../lib/protocol/store/resources/machine/ops.js'
+import { refuseFullTail } from '../../../lib/protocol/store/resources/machine/ops.js'
 import { description, found, openHarness } from './harness.js'
 
 const [name, data] = ['m', Uint8Array.of(1)]

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { requestedRollback } from '../../../lib/control/orchestrator/index.js'
 import type { Service } from '../../../lib/model/spec/service.js'
-import { usageOf } from '../../../lib/protocol/store/nouns/namespace/quotas.js'
-import { decide } from '../../../lib/protocol/store/nouns/service/decide.js'
+import { usageOf } from '../../../lib/protocol/store/resources/namespace/quotas.js'
+import { decide } from '../../../lib/protocol/store/resources/service/decide.js'
 import { gib, reserving, TenantCluster } from './tenant-cluster.js'
 
 const privileged = { task: { image: 'app', container: { privileged: true } } }

@@ -8,7 +8,7 @@ import { inNamespace } from '../../../lib/model/tenants/namespace.js'
 import type { Quota } from '../../../lib/model/tenants/quota.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { type Change, snapshotChunks, type Tables, tablesFromChunks } from '../../../lib/protocol/store/index.js'
-import { EventTable } from '../../../lib/protocol/store/nouns/event/table.js'
+import { EventTable } from '../../../lib/protocol/store/resources/event/table.js'
 import { ChangeWindows, retainedMax, tenantsHeldBytesMax } from '../../../lib/protocol/store/watch/change-windows.js'
 import { found, openHarness, put } from './harness.js'
 

@@ -4,8 +4,8 @@ import { planBlobs } from '../../../lib/features/blobs/leader/placement.js'
 import { keyIn } from '../../../lib/model/apps/lease.js'
 import { jobKey } from '../../../lib/model/apps/queue.js'
 import { blobsMax } from '../../../lib/model/data/blob.js'
-import { findNamespace } from '../../../lib/protocol/store/nouns/namespace/queries.js'
-import { usageOf } from '../../../lib/protocol/store/nouns/namespace/quotas.js'
+import { findNamespace } from '../../../lib/protocol/store/resources/namespace/queries.js'
+import { usageOf } from '../../../lib/protocol/store/resources/namespace/quotas.js'
 import { TenantCluster } from './tenant-cluster.js'
 
 const digestOf = (digit: number): string => `sha256:${String(digit).repeat(64)}`

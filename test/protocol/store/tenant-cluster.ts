@@ -3,7 +3,7 @@
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { SettingsChange } from '../../../lib/model/tenants/namespace-settings.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
-import { decide } from '../../../lib/protocol/store/nouns/service/decide.js'
+import { decide } from '../../../lib/protocol/store/resources/service/decide.js'
 import { BenchCluster, type NodeShape } from '../../control/orchestrator/bench-cluster.js'
 
 export const gib = 2 ** 30

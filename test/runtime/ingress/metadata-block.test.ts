@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { CatalogSource } from '../../../lib/control/dispatcher/catalog-source.js'
-import { namespaceOps } from '../../../lib/protocol/store/nouns/namespace/ops.js'
+import { namespaceOps } from '../../../lib/protocol/store/resources/namespace/ops.js'
 import { Catalog } from '../../../lib/runtime/discovery/index.js'
 import { blocksMetadata, walledIn, wallScript } from '../../../lib/runtime/ingress/proxy/names/wall-rules.js'
 import { found, openHarness } from '../../protocol/store/harness.js'

@@ -1,4 +1,4 @@
-/** The handlers of the core's methods, collected from one file per noun. */
+/** The handlers of the core's methods, collected from one file per resource. */
 
 import type { AnyMethod } from '../../../protocol/contract/control.js'
 import { accessHandlers } from './access.js'

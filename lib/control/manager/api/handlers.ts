@@ -1,4 +1,4 @@
-/** The type of a method's handler. Each file of handlers names its noun's methods, so a method without a handler does not compile. */
+/** The type of a method's handler. Each file of handlers names its resource's methods, so a method without a handler does not compile. */
 
 import type { DeployFence, StackWrite } from '../../../model/stacks/release.js'
 import type { AuditFacts } from '../../../model/tenants/audit.js'

@@ -9,7 +9,7 @@ import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { rolloutMethods } from '../../../protocol/contract/rollouts.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNode, findService } from '../../../protocol/store/index.js'
-import { refuseStopped } from '../../../protocol/store/nouns/service/stopped.js'
+import { refuseStopped } from '../../../protocol/store/resources/service/stopped.js'
 import { within } from '../../../protocol/store/within.js'
 import {
   dryRun,

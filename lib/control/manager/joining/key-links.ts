@@ -7,7 +7,7 @@ import { holderOf, hourOf, idOfKey, type KeyAnchor, type KeyHolder, labelOfKey }
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import { chainToAnchor, type KeyDesk, serverNameOfPin, trustOf } from '../../../protocol/security/index.js'
-import { refusalOfKey, unknownKey } from '../../../protocol/store/nouns/access-key/queries.js'
+import { refusalOfKey, unknownKey } from '../../../protocol/store/resources/access-key/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { ControlServer } from '../api/control-server.js'
 

@@ -2,7 +2,7 @@
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { rank, type Task } from '../../../model/tasks/task.js'
-import { isMigration } from '../../../protocol/store/nouns/service/migrations.js'
+import { isMigration } from '../../../protocol/store/resources/service/migrations.js'
 import type { View } from '../../../protocol/store/view.js'
 import { isSameProgram } from '../program.js'
 import { ableTasks } from '../slots.js'

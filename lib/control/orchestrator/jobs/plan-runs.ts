@@ -3,7 +3,7 @@
 import { levelOf } from '../../../model/level.js'
 import { isOneOff, oneOffLabel, preDeployLabels } from '../../../model/spec/one-off.js'
 import type { Service } from '../../../model/spec/service.js'
-import { isPaused } from '../../../protocol/store/nouns/cluster/rebuild.js'
+import { isPaused } from '../../../protocol/store/resources/cluster/rebuild.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nothing, type PlanStep } from '../plan.js'
 import { isAwaited, overdueStep } from './pre-deploy.js'

@@ -3,7 +3,7 @@
 import { clipped } from '../../../model/event.js'
 import type { Service } from '../../../model/spec/service.js'
 import { taskText } from '../../../model/tasks/task-status.js'
-import type { JobOp } from '../../../protocol/store/nouns/service/job-ops.js'
+import type { JobOp } from '../../../protocol/store/resources/service/job-ops.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nothing, type PlanStep } from '../plan.js'
 import { runningMigrationOf } from './migration.js'

@@ -7,7 +7,7 @@ import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.j
 import { cancellationOf, type RunRecord } from '../../../model/tasks/job-run.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
-import type { TaskCounts } from '../../../protocol/store/nouns/task/task-counts.js'
+import type { TaskCounts } from '../../../protocol/store/resources/task/task-counts.js'
 import type { View } from '../../../protocol/store/view.js'
 import { globalPlaces } from '../global.js'
 import { inSteps, type PlanStep } from '../plan.js'

@@ -3,7 +3,7 @@
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
 import { claimsOfTask } from '../../../model/traffic/port.js'
-import { sharesOf } from '../../../protocol/store/nouns/task/task-counts.js'
+import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import type { View } from '../../../protocol/store/view.js'
 import { hasSlotData } from '../autoscale/parking.js'
 import { movesAllowed, orderAcrossNodes, type Policy, policyOf } from '../rollout/policy.js'

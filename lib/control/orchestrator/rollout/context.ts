@@ -3,7 +3,7 @@
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import type { OpenCanary } from '../../../model/tasks/canary.js'
 import type { Reports } from '../../../model/tasks/reports.js'
-import type { PortWait } from '../../../protocol/store/nouns/service/port-wait.js'
+import type { PortWait } from '../../../protocol/store/resources/service/port-wait.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Gate } from '../start-condition-state.js'
 import type { Standings } from '../stops/standing.js'

@@ -9,7 +9,7 @@ import { defaultDrainTimeoutMs, stoppedNamesMax } from '../../../model/tasks/rol
 import type { Task } from '../../../model/tasks/task.js'
 import { invalid } from '../../../model/validate.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
+import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { roomFor } from '../../../scheduler/index.js'
 import type { PlanStep } from '../plan.js'

@@ -2,7 +2,7 @@
 
 import { hasEnded, isUnderWay, lastGood } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, isTerminal, rank, type Task } from '../../../model/tasks/task.js'
-import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
+import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { hasRoomFor, nodeIsLost } from '../../../scheduler/index.js'
 import { isSameProgram } from '../program.js'
 import { ableTasks, holderOf, type Slot } from '../slots.js'

@@ -8,8 +8,8 @@ import { defaultMonitorMs, lastGood } from '../../../model/tasks/rollout.js'
 import type { UpdateOrder, UpdatePolicy } from '../../../model/tasks/rollout-policy.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { defaultOrder } from '../../../model/tasks/update-order.js'
-import { mayHaveImageData } from '../../../protocol/store/nouns/volume/image-data.js'
-import { hasHoldingSlotVolume } from '../../../protocol/store/nouns/volume/slot-queries.js'
+import { mayHaveImageData } from '../../../protocol/store/resources/volume/image-data.js'
+import { hasHoldingSlotVolume } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 export interface Policy extends Required<Omit<UpdatePolicy, 'parallelism' | 'skipPortCheck' | 'canary'>> {

@@ -7,7 +7,7 @@
 import { isFailing } from '../../../model/spec/health.js'
 import { trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
-import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
+import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { hasRoomFor, hasRoomInPlaceOf, volumeGiverOf } from '../../../scheduler/index.js'
 import { waitsForDisk } from '../stalled-nodes.js'
 import { inOrderOfGoing, judgeStops } from '../stops/judge.js'

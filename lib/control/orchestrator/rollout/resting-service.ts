@@ -5,7 +5,7 @@ import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.j
 import { openCanaryOf } from '../../../model/tasks/canary.js'
 import { instantReports } from '../../../model/tasks/reports.js'
 import { hasEnded, isProven, trialFromMs } from '../../../model/tasks/rollout.js'
-import { stopOf } from '../../../protocol/store/nouns/service/stopped.js'
+import { stopOf } from '../../../protocol/store/resources/service/stopped.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { mustLeave } from '../task-facts.js'

@@ -1,7 +1,7 @@
 /** Splits the slots of a service into those that a plan must read and those that it only counts. Pure. */
 import { levelOf } from '../../../model/level.js'
 import { hasEnded, trialFromMs } from '../../../model/tasks/rollout.js'
-import { type Share, sharesOf, steadyTaskOf, type TaskCounts } from '../../../protocol/store/nouns/task/task-counts.js'
+import { type Share, sharesOf, steadyTaskOf, type TaskCounts } from '../../../protocol/store/resources/task/task-counts.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { slotAt } from '../slots.js'
 import { mustLeave } from '../task-facts.js'

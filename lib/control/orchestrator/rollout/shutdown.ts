@@ -1,7 +1,7 @@
 /** Decides what a host that shuts down still waits for. `replacement` moves the tasks. Pure. */
 import type { ShutdownProgress } from '../../../model/nodes/node.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
-import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
+import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { hasRoomFor } from '../../../scheduler/index.js'
 import { ableTasks } from '../slots.js'

@@ -3,7 +3,7 @@ import { levelOf } from '../../../model/level.js'
 import { isProven, wasUnobserved } from '../../../model/tasks/rollout.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { networkOutageEndMs } from '../../../protocol/store/nouns/routed/tunnels.js'
+import { networkOutageEndMs } from '../../../protocol/store/resources/routed/tunnels.js'
 import type { RolloutContext } from './context.js'
 
 /** A canary is recorded again after each outage, because its proxies then count its requests anew. */

@@ -5,9 +5,9 @@ import { isPath, shownSourceOf, sourceOf } from '../../../model/data/volume.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
-import { closureOf } from '../../../protocol/store/nouns/transfer/queries.js'
-import { placesOfSlot } from '../../../protocol/store/nouns/volume/places.js'
-import { homeOf, namespaceOfData, type SlotRef, slotsInUse } from '../../../protocol/store/nouns/volume/queries.js'
+import { closureOf } from '../../../protocol/store/resources/transfer/queries.js'
+import { placesOfSlot } from '../../../protocol/store/resources/volume/places.js'
+import { homeOf, namespaceOfData, type SlotRef, slotsInUse } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /** A service's choice of a mode, and the binding as that service names it. */

@@ -1,6 +1,6 @@
-import { newestBackupOf } from '../../../protocol/store/nouns/backup/restore-points.js'
-import { sizesByName } from '../../../protocol/store/nouns/disk/queries.js'
-import { newestGoodCopies } from '../../../protocol/store/nouns/transfer/queries.js'
+import { newestBackupOf } from '../../../protocol/store/resources/backup/restore-points.js'
+import { sizesByName } from '../../../protocol/store/resources/disk/queries.js'
+import { newestGoodCopies } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { overdueCopies } from './schedules.js'
 

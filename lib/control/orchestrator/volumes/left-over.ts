@@ -1,8 +1,8 @@
 /** Tells the data that a rebuild's tasks wait for from the data that removed slots have left. Pure. */
 
 import { isPath, slotOfPath } from '../../../model/data/volume.js'
-import { lostBindings } from '../../../protocol/store/nouns/cluster/rebuild.js'
-import { boundVolumesOfTask, slotsInUse } from '../../../protocol/store/nouns/volume/queries.js'
+import { lostBindings } from '../../../protocol/store/resources/cluster/rebuild.js'
+import { boundVolumesOfTask, slotsInUse } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /** The lost directories of slots that an operator has scaled away. A parked slot, or a service at 0, will need its data again. */

@@ -10,7 +10,7 @@ import {
   slotsWithData,
   tasksWithData,
   usesData,
-} from '../../../protocol/store/nouns/transfer/queries.js'
+} from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nothing, type PlanStep } from '../plan.js'
 import { trialOf } from './trial.js'

@@ -5,9 +5,9 @@ import { coversNames, isActive, sharesName, type Transfer } from '../../../model
 import { backupDefaults, type VolumeBackup } from '../../../model/data/volume-backup.js'
 import type { Service } from '../../../model/spec/service.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
-import { isRehearsal } from '../../../protocol/store/nouns/cluster/rebuild.js'
-import { closureOf, copiesOf, newestGoodCopies, sourcesWithData } from '../../../protocol/store/nouns/transfer/queries.js'
-import { boundDataOfTask, homeOf, type SlotRef } from '../../../protocol/store/nouns/volume/queries.js'
+import { isRehearsal } from '../../../protocol/store/resources/cluster/rebuild.js'
+import { closureOf, copiesOf, newestGoodCopies, sourcesWithData } from '../../../protocol/store/resources/transfer/queries.js'
+import { boundDataOfTask, homeOf, type SlotRef } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { isServing } from '../task-facts.js'
 

@@ -6,7 +6,7 @@ import {
   isInUse,
   newestGoodCopyOf,
   nodeOfSpare,
-} from '../../../protocol/store/nouns/transfer/queries.js'
+} from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 export interface SpacePlan {

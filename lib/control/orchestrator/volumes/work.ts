@@ -5,7 +5,7 @@ import { isActive, type Transfer } from '../../../model/data/transfer.js'
 import { legacyTransferText, saysDiskIsFull } from '../../../model/legacy-text/transfer.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { tasksWithData } from '../../../protocol/store/nouns/transfer/queries.js'
+import { tasksWithData } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /** `refresh` is an early pass that only keeps the target close while the tasks may not stop yet. */

@@ -1,6 +1,6 @@
 import { backupModesOf } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
-import { groupOf } from '../../../protocol/store/nouns/transfer/queries.js'
+import { groupOf } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /** The bindings whose backup waits for a service's backup command or `before` hook, either of which may hang. Pure. */

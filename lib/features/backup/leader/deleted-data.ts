@@ -7,9 +7,9 @@ import { describeData, isPath, shellName, sourceOf, unseenMark } from '../../../
 import { levelOf } from '../../../model/level.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../../model/tenants/namespace-flag.js'
-import { newestBackupOf } from '../../../protocol/store/nouns/backup/restore-points.js'
-import { closureOf, slotsWithData } from '../../../protocol/store/nouns/transfer/queries.js'
-import { dataOfTask, homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+import { newestBackupOf } from '../../../protocol/store/resources/backup/restore-points.js'
+import { closureOf, slotsWithData } from '../../../protocol/store/resources/transfer/queries.js'
+import { dataOfTask, homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { savedBindings } from './plan.js'
 

@@ -5,7 +5,7 @@ import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper
 import { imagePathLimits } from '../../../model/data/slot-volume.js'
 import type { Service } from '../../../model/spec/service.js'
 import { taskId } from '../../../model/tasks/task.js'
-import { recordsRestorePoints } from '../../../protocol/store/nouns/backup/restore-points.js'
+import { recordsRestorePoints } from '../../../protocol/store/resources/backup/restore-points.js'
 import type { View } from '../../../protocol/store/view.js'
 
 const askWithinMs = 30_000

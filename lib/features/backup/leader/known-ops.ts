@@ -2,7 +2,7 @@
 import { knownBackups } from '../../../model/data/known-backups.js'
 import type { KnownBackup } from '../../../model/data/off-site.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { recordsRestorePoints } from '../../../protocol/store/nouns/backup/restore-points.js'
+import { recordsRestorePoints } from '../../../protocol/store/resources/backup/restore-points.js'
 import type { View } from '../../../protocol/store/view.js'
 import { damagedName, type ListedRun } from '../off-site/layout.js'
 

@@ -17,8 +17,8 @@ import {
   projectPathsOf,
   stackNodeOf,
   stacksMayMove,
-} from '../../../protocol/store/nouns/stack/queries.js'
-import { stackKey } from '../../../protocol/store/nouns/stack/rows.js'
+} from '../../../protocol/store/resources/stack/queries.js'
+import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import type { View } from '../../../protocol/store/view.js'
 import { Refusal } from '../../../runtime/files/mirror/changes.js'
 import { tarOf } from '../../../runtime/files/mirror-to-tar.js'

@@ -9,7 +9,7 @@ import { cronFault, defaultTimezone, timezoneFault } from '../../../model/apps/c
 import { type ScheduleRecord, scheduleDefaults } from '../../../model/data/off-site.js'
 import { invalidOption } from '../../../model/options.js'
 import { type BackupScheduleSpec, type BackupTarget, scheduleOvertaken } from '../../../protocol/contract/data/off-site.js'
-import { isRehearsal } from '../../../protocol/store/nouns/cluster/rebuild.js'
+import { isRehearsal } from '../../../protocol/store/resources/cluster/rebuild.js'
 import { idOfTarget, isDirectory, resolveTarget } from '../off-site/open-target.js'
 import { askInTime, guardedTarget, markTarget, scheduled, sealTarget, targetOf, unsealTarget } from './stored-target.js'
 

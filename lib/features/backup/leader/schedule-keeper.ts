@@ -7,7 +7,7 @@ import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper
 import { checksumOf, knownBackups, newestHolders } from '../../../model/data/known-backups.js'
 import { type BackupHistory, nextRunMs, type ScheduleRecord } from '../../../model/data/off-site.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { projectChecksums } from '../../../protocol/store/nouns/stack/queries.js'
+import { projectChecksums } from '../../../protocol/store/resources/stack/queries.js'
 import { contentsOf } from '../off-site/contents.js'
 import { type ListedRun, pinnedName } from '../off-site/layout.js'
 import { completeRun } from '../off-site/manifest.js'

@@ -11,7 +11,7 @@ import { type ScheduleRecord, scheduleId } from '../../../model/data/off-site.js
 import { headOf } from '../../../protocol/contract/call-options.js'
 import type { BackupTarget } from '../../../protocol/contract/data/off-site.js'
 import type { PassphraseKey } from '../../../protocol/security/index.js'
-import { noSchedule } from '../../../protocol/store/nouns/backup/ops.js'
+import { noSchedule } from '../../../protocol/store/resources/backup/ops.js'
 import { markerKey, runsFolder } from '../off-site/layout.js'
 import { isDirectory, openTarget } from '../off-site/open-target.js'
 import { requireListed, type Target, targetFault } from '../off-site/target.js'

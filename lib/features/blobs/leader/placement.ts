@@ -13,8 +13,8 @@ import {
   neededBlobs,
   pausedSinceRestore,
   withLayers,
-} from '../../../protocol/store/nouns/blob/queries.js'
-import { reclaims } from '../../../protocol/store/nouns/namespace/history.js'
+} from '../../../protocol/store/resources/blob/queries.js'
+import { reclaims } from '../../../protocol/store/resources/namespace/history.js'
 import type { View } from '../../../protocol/store/view.js'
 
 const copiesWanted = 2

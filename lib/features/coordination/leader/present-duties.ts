@@ -3,7 +3,7 @@
 import { type Claim, type DutyRecord, keyIn, type Run, type Skip, skipReasons } from '../../../model/apps/lease.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Claimant, Duty, DutyRun } from '../../../protocol/contract/apps/leases.js'
-import { runsKept } from '../../../protocol/store/nouns/lease/run-ops.js'
+import { runsKept } from '../../../protocol/store/resources/lease/run-ops.js'
 import type { View } from '../../../protocol/store/view.js'
 
 export function presentDuties(view: View, namespace: string, only: 'lock' | undefined): readonly Duty<number>[] {

@@ -1,6 +1,6 @@
 /** Chooses the singletons and schedules that should move to a peer with fewer of them. Pure. */
 import { type Claim, nameKey, ticketKey } from '../../../model/apps/lease.js'
-import type { LeaseView } from '../../../protocol/store/nouns/lease/tables.js'
+import type { LeaseView } from '../../../protocol/store/resources/lease/tables.js'
 
 /**
  * Returns the `ticketKey` of each holder of a namespace that should yield. Moving interrupts work, so a difference of one is left alone.

@@ -4,7 +4,7 @@ import type { Clock } from '../../../base/clock.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
 import { isCheckpointDue, plainName } from '../../../model/apps/machine.js'
-import type { MachineOp } from '../../../protocol/store/nouns/machine/ops.js'
+import type { MachineOp } from '../../../protocol/store/resources/machine/ops.js'
 import type { Accepted, Store, SubmitOptions } from '../../../protocol/store/store.js'
 import type { Copy } from '../index.js'
 

@@ -9,7 +9,7 @@ import { countdown, invalidOption } from '../../../protocol/contract/call-option
 import { unknownOutcome } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import { type Accepted, refusalOf } from '../../../protocol/store/index.js'
-import { checkRoomForCommand, refuseFullTail } from '../../../protocol/store/nouns/machine/ops.js'
+import { checkRoomForCommand, refuseFullTail } from '../../../protocol/store/resources/machine/ops.js'
 import {
   answerOf,
   briefRestoreMs,

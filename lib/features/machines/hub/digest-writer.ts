@@ -2,7 +2,7 @@
 import type { Clock } from '../../../base/clock.js'
 import { digestLevel } from '../../../model/apps/machine.js'
 import { levelOf } from '../../../model/level.js'
-import type { MachineOp } from '../../../protocol/store/nouns/machine/ops.js'
+import type { MachineOp } from '../../../protocol/store/resources/machine/ops.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { Copy } from '../index.js'
 

@@ -4,8 +4,8 @@ import { array, boolean, bytes, natural, number, object, optional, read, string,
 import type { MachineAnswer } from '../../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import type { Params, Result } from '../../../protocol/contract/control.js'
-import { type MachineOp, machineOps } from '../../../protocol/store/nouns/machine/ops.js'
 import { readerOf } from '../../../protocol/store/operation.js'
+import { type MachineOp, machineOps } from '../../../protocol/store/resources/machine/ops.js'
 import type { Accepted } from '../../../protocol/store/store.js'
 import type { CopyReport } from '../index.js'
 

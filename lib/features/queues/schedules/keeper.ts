@@ -1,7 +1,7 @@
 /** Fires the schedules that are due. It has no timer while there is no schedule. */
 import { type ControllerDeps, type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
 import { wakeMsOf } from '../../../model/apps/job-schedule.js'
-import type { Firing } from '../../../protocol/store/nouns/queue/schedule-ops.js'
+import type { Firing } from '../../../protocol/store/resources/queue/schedule-ops.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { firingsAt } from './plan.js'
 

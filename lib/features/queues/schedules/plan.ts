@@ -2,8 +2,8 @@
 import { nextCronMs } from '../../../model/apps/cron.js'
 import { type JobScheduleRecord, type Span, spanAround, type Timing, wakeMsOf } from '../../../model/apps/job-schedule.js'
 import { jobsPerCommand } from '../../../model/apps/queue.js'
-import type { ScheduleIndexView } from '../../../protocol/store/nouns/queue/schedule-index.js'
-import type { Firing } from '../../../protocol/store/nouns/queue/schedule-ops.js'
+import type { ScheduleIndexView } from '../../../protocol/store/resources/queue/schedule-index.js'
+import type { Firing } from '../../../protocol/store/resources/queue/schedule-ops.js'
 
 type NextCron = typeof nextCronMs
 

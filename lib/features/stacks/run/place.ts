@@ -1,4 +1,4 @@
-/** A deploy's place in the line of its stack's deploys. `protocol/store/nouns/release/fence-ops` has the rules. */
+/** A deploy's place in the line of its stack's deploys. `protocol/store/resources/release/fence-ops` has the rules. */
 
 import { isSkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'

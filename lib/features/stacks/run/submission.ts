@@ -16,9 +16,9 @@ import { isProven, lastGood } from '../../../model/tasks/rollout.js'
 import { isSetAside } from '../../../model/traffic/handover.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Params } from '../../../protocol/contract/control.js'
-import { displaced } from '../../../protocol/store/nouns/release/fence-ops.js'
-import { foundIn } from '../../../protocol/store/nouns/release/queries.js'
-import { refuseStopped } from '../../../protocol/store/nouns/service/stopped.js'
+import { displaced } from '../../../protocol/store/resources/release/fence-ops.js'
+import { foundIn } from '../../../protocol/store/resources/release/queries.js'
+import { refuseStopped } from '../../../protocol/store/resources/service/stopped.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /**

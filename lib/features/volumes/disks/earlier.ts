@@ -6,7 +6,7 @@ import { isFilesVolume } from '../../../model/data/files.js'
 import { ownerOfData, unscopedData } from '../../../model/data/volume.js'
 import type { EarlierData } from '../../../protocol/contract/namespaces.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { knowsDisks } from '../../../protocol/store/nouns/disk/queries.js'
+import { knowsDisks } from '../../../protocol/store/resources/disk/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /** Data on a node, under its full name. */

@@ -5,8 +5,8 @@ import { isOneOff } from '../../../model/spec/one-off.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
-import { type NodeSizes, volumeBytesIn } from '../../../protocol/store/nouns/disk/queries.js'
-import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
+import { type NodeSizes, volumeBytesIn } from '../../../protocol/store/resources/disk/queries.js'
+import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /** Undefined unless the namespace is over its quota `volumeBytes`. */

@@ -1,6 +1,6 @@
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { Spare } from '../../../model/data/transfer.js'
-import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
+import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
 import { goneSpares } from './copies.js'
 
 /** The copies of a slower engine count as present. */

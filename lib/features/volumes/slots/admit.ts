@@ -7,13 +7,13 @@ import { sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import {
   anonymousPathsOf,
   ownVolumesOfTask,
   pathOf,
   recordsSlotVolumes,
-} from '../../../protocol/store/nouns/volume/slot-queries.js'
+} from '../../../protocol/store/resources/volume/slot-queries.js'
 import { anonymousUseOf, chooseVolume, type Use, volumeSlotOf } from './choice.js'
 import { whyTaskIsRefused } from './dropped-database.js'
 import { isCandidate, lookOps } from './survey.js'

@@ -2,8 +2,8 @@
 
 import { withoutEngineName } from '../../../model/data/slot-volume.js'
 import type { Spare } from '../../../model/data/transfer.js'
-import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
-import { isInUse } from '../../../protocol/store/nouns/transfer/queries.js'
+import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
+import { isInUse } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { VolumeLook } from '../../../runtime/drivers/engine-slots.js'
 import { slotOf } from './facts.js'

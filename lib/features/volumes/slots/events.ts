@@ -5,8 +5,8 @@ import type { Spare } from '../../../model/data/transfer.js'
 import { shellName, unscopedData } from '../../../model/data/volume.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { placesOfSlot } from '../../../protocol/store/nouns/volume/places.js'
-import { namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+import { placesOfSlot } from '../../../protocol/store/resources/volume/places.js'
+import { namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 interface Retired {

@@ -12,8 +12,8 @@ import { isPath, sourceOf, unscopedData, type VolumeBinding } from '../../../mod
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { Service, ServiceSpec } from '../../../model/spec/service.js'
 import { scopeOf } from '../../../model/tenants/scope.js'
-import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
-import { pathOf, slotVolumesOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
+import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { pathOf, slotVolumesOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import { isMountedNext, slotOf } from './facts.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>

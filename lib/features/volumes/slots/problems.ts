@@ -3,8 +3,8 @@
 import { type Answer, closed, recovered } from '../../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../../control/manager/problem-facts.js'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
-import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
-import { pathOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
+import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
+import { pathOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import { restoreCommand } from './events.js'
 import { isSkipped } from './facts.js'
 

@@ -4,7 +4,7 @@ import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
-import { projectPathsOf } from '../../../protocol/store/nouns/stack/queries.js'
+import { projectPathsOf } from '../../../protocol/store/resources/stack/queries.js'
 import { stateOfFiles } from './read-files.js'
 
 const lookEveryMs = 5_000

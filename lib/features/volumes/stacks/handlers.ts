@@ -14,16 +14,16 @@ import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.
 import { isAllowed } from '../../../model/tenants/tenant.js'
 import type { BegunStackMove, stackMoveMethods } from '../../../protocol/contract/data/stack-moves.js'
 import { findNode } from '../../../protocol/store/index.js'
-import { bindingsOfStack } from '../../../protocol/store/nouns/stack/data.js'
+import { bindingsOfStack } from '../../../protocol/store/resources/stack/data.js'
 import {
   hasLostItsNode,
   membersOf,
   projectPathsOf,
   stackNodeOf,
   stacksMayMove,
-} from '../../../protocol/store/nouns/stack/queries.js'
-import { stackKey } from '../../../protocol/store/nouns/stack/rows.js'
-import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+} from '../../../protocol/store/resources/stack/queries.js'
+import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
+import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { surveyNode } from '../slots/keeper.js'
 import { refusal } from '../transfers/begin.js'

@@ -7,10 +7,15 @@ import type { Node } from '../../../model/nodes/node.js'
 import { type StackNode, stackMoveCommand } from '../../../model/stacks/stack-node.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { movingWith } from '../../../protocol/store/nouns/stack/data.js'
-import { composeStacks, type ProjectPath, projectPathsOf, stacksMayMove } from '../../../protocol/store/nouns/stack/queries.js'
-import { stackKey } from '../../../protocol/store/nouns/stack/rows.js'
-import { activeTransferOf } from '../../../protocol/store/nouns/transfer/queries.js'
+import { movingWith } from '../../../protocol/store/resources/stack/data.js'
+import {
+  composeStacks,
+  type ProjectPath,
+  projectPathsOf,
+  stacksMayMove,
+} from '../../../protocol/store/resources/stack/queries.js'
+import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
+import { activeTransferOf } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { movePlan, refusal } from '../transfers/begin.js'
 import { hostPathsOf, unmovedVolumesOf } from './left-behind.js'

@@ -3,8 +3,8 @@
 import type { NodeRef } from '../../../model/data/transfer.js'
 import { shellName } from '../../../model/data/volume.js'
 import type { StackNode } from '../../../model/stacks/stack-node.js'
-import { bindingsOfStack, movingWith } from '../../../protocol/store/nouns/stack/data.js'
-import { composeStacks, hasLostItsNode, projectPathsOf, stacksMayMove } from '../../../protocol/store/nouns/stack/queries.js'
+import { bindingsOfStack, movingWith } from '../../../protocol/store/resources/stack/data.js'
+import { composeStacks, hasLostItsNode, projectPathsOf, stacksMayMove } from '../../../protocol/store/resources/stack/queries.js'
 import type { TransferDeps } from '../transfers/begin.js'
 import { stateOfFiles } from './read-files.js'
 

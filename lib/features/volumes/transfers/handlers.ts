@@ -27,9 +27,9 @@ import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import { homeOf as namespaceOfCaller } from '../../../protocol/contract/principal.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNode } from '../../../protocol/store/index.js'
-import { restorePointsOf } from '../../../protocol/store/nouns/backup/restore-points.js'
-import { refuseOverQuota } from '../../../protocol/store/nouns/namespace/quotas.js'
-import { undoCopyOf } from '../../../protocol/store/nouns/transfer/legs.js'
+import { restorePointsOf } from '../../../protocol/store/resources/backup/restore-points.js'
+import { refuseOverQuota } from '../../../protocol/store/resources/namespace/quotas.js'
+import { undoCopyOf } from '../../../protocol/store/resources/transfer/legs.js'
 import {
   activeTransferOf,
   copiesOf,
@@ -37,8 +37,8 @@ import {
   isInUse,
   nodeOfSpare,
   tasksWithData,
-} from '../../../protocol/store/nouns/transfer/queries.js'
-import { homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+} from '../../../protocol/store/resources/transfer/queries.js'
+import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { frameOf } from '../../../runtime/files/mirror/changes.js'
 import { presentSpares } from '../disks/present-spares.js'

@@ -3,9 +3,9 @@
 import { absenceOf, followersOf, stopObstacleOf, targetsFor } from '../../../control/orchestrator/volumes/targets.js'
 import type { VolumeBinding } from '../../../model/data/volume.js'
 import type { Node } from '../../../model/nodes/node.js'
-import { groupOf } from '../../../protocol/store/nouns/transfer/queries.js'
-import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
-import { recordsSlotVolumes } from '../../../protocol/store/nouns/volume/slot-queries.js'
+import { groupOf } from '../../../protocol/store/resources/transfer/queries.js'
+import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { isMountedNext } from '../slots/facts.js'
 

@@ -12,7 +12,7 @@ import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { boundVolumesOfTask, homeOf, lastRunOf } from '../../../protocol/store/nouns/volume/queries.js'
+import { boundVolumesOfTask, homeOf, lastRunOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { notablePlacesOf, wasEmpty } from '../fates.js'
 

@@ -3,8 +3,8 @@
 import { copyVolumeOf } from '../../../model/data/copy-volume.js'
 import { legIdOf } from '../../../model/data/restore.js'
 import { liesApart, type NodeRef, type Spare, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
-import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
-import { sparesIn } from '../../../protocol/store/nouns/transfer/queries.js'
+import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
+import { sparesIn } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
 

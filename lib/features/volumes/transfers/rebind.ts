@@ -4,7 +4,7 @@ import { describeData } from '../../../model/data/volume.js'
 import { isTerminal, rank, type Task } from '../../../model/tasks/task.js'
 import { taskStatus } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { boundVolumesOfTask, homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import { boundVolumesOfTask, homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 export type BindOp = Extract<Op, { op: 'volume.bind' }>

@@ -4,7 +4,7 @@ import { dueAfter, schedulesOf } from '../../../control/orchestrator/volumes/sch
 import { wasScheduled } from '../../../control/orchestrator/volumes/snapshot-space.js'
 import { coversNames, isActive, type Transfer } from '../../../model/data/transfer.js'
 import type { VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
-import { copiesDisplacedBy } from '../../../protocol/store/nouns/transfer/queries.js'
+import { copiesDisplacedBy } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 export function shownRetention(view: View, transfer: Transfer): Pick<VolumeTransfer, 'isPinned' | 'retention' | 'warnings'> {

@@ -9,7 +9,7 @@ import type { Spare, Transfer, TransferPlan } from '../../../model/data/transfer
 import { describeData, shellName } from '../../../model/data/volume.js'
 import { levelOf, nodeLevelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
-import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
+import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
 import type { DataPlace, DataSurvey } from '../../../runtime/drivers/engine-data.js'
 import { rootName } from '../../../runtime/files/sent-archive.js'
 import { lookWithinMs, refusal, type TransferDeps } from './begin.js'

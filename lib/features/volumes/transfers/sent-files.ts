@@ -8,7 +8,7 @@ import { preDeployLabels } from '../../../model/spec/one-off.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { dataOfTask, homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import { dataOfTask, homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 export function keptOps(view: View, task: Task, node: Node, report: Extract<FilesReport, { paths: unknown }>): readonly Op[] {

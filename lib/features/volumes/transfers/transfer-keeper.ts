@@ -6,7 +6,7 @@ import { isCaughtUpAfter, opsAfterSetback, type TransferWork, workOf } from '../
 import { legIdsOf } from '../../../model/data/restore.js'
 import { isActive, type Spare, type Transfer } from '../../../model/data/transfer.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
-import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
+import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
 import { askWithinMs, finish, type PassDeps, PermanentError, prepare, runPass, submitAll } from './passes.js'
 import { placesOf } from './places.js'
 import { mayBeSame } from './verdict.js'

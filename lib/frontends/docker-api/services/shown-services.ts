@@ -15,7 +15,7 @@ type Translated = Omit<ShownService, 'service'>
 
 const byDeps = new WeakMap<DockerApiDeps, ShownServices>()
 
-/** All nouns of one server share the translations. */
+/** All resources of one server share the translations. */
 export function shownServicesOf(deps: DockerApiDeps): ShownServices {
   const shown = byDeps.get(deps) ?? new ShownServices(deps)
   byDeps.set(deps, shown)

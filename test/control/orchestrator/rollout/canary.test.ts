@@ -9,7 +9,7 @@ import { type CanaryPolicy, periodOf } from '../../../../lib/model/tasks/canary.
 import { trafficDoubt, trafficFault } from '../../../../lib/model/tasks/canary-traffic.js'
 import { taskId } from '../../../../lib/model/tasks/task.js'
 import { emptyCatalog } from '../../../../lib/model/traffic/catalog.js'
-import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
+import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { Balancer, CanaryCounter, Catalog } from '../../../../lib/runtime/discovery/index.js'
 import { runPlanner } from '../run-planner.js'
 import { RolloutSimulation } from './simulation.js'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Task } from '../../../../lib/model/tasks/task.js'
-import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
+import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { specOf } from '../bench-cluster.js'
 import { RolloutSimulation, running, served } from './simulation.js'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Op } from '../../../../lib/protocol/store/command.js'
 import { applyCommand, decodeCommand, encodeCommand, Tables } from '../../../../lib/protocol/store/index.js'
-import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
+import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { packRow, unpackRow } from '../../../../lib/protocol/store/row-codec.js'
 import { group } from '../../../raft/core/harness.js'
 

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import { requestedRollback } from '../../../../lib/control/orchestrator/index.js'
-import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
+import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { RolloutSimulation, restoreOps, stopOps } from './simulation.js'
 
 const routes = [{ host: 'web.test' }]

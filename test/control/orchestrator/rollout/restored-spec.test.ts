@@ -5,7 +5,7 @@ import { decode, encode } from '../../../../lib/base/wire/codec.js'
 import { requestedAbort, requestedRollback } from '../../../../lib/control/orchestrator/index.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import { guardWarnings } from '../../../../lib/model/traffic/route-guards.js'
-import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
+import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { packRow, unpackRow } from '../../../../lib/protocol/store/row-codec.js'
 import { RolloutSimulation } from './simulation.js'
 

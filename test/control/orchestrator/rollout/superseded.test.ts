@@ -2,7 +2,7 @@
 import t from 'tap'
 import { instantReports } from '../../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../../lib/model/tasks/task.js'
-import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
+import { decide } from '../../../../lib/protocol/store/resources/service/decide.js'
 import { specOf } from '../bench-cluster.js'
 import { RolloutSimulation, running } from './simulation.js'
 

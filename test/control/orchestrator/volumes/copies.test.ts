@@ -9,7 +9,7 @@ import { copyVolumeOf, noteLabel, noteVolumeOf } from '../../../../lib/model/dat
 import type { Spare, Transfer } from '../../../../lib/model/data/transfer.js'
 import { isActive } from '../../../../lib/model/data/transfer.js'
 import { volumeMetrics } from '../../../../lib/peer/status/workload-metrics.js'
-import { copiesOf } from '../../../../lib/protocol/store/nouns/transfer/queries.js'
+import { copiesOf } from '../../../../lib/protocol/store/resources/transfer/queries.js'
 import { mounting } from '../../../scheduler/data-cluster.js'
 import { BenchCluster } from '../bench-cluster.js'
 

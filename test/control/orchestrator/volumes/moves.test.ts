@@ -9,8 +9,8 @@ import { opsAfterSetback, workOf } from '../../../../lib/control/orchestrator/vo
 import { isActive, type Transfer } from '../../../../lib/model/data/transfer.js'
 import { isTerminal, type Task } from '../../../../lib/model/tasks/task.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { groupOf, sourcesWithData } from '../../../../lib/protocol/store/nouns/transfer/queries.js'
-import { boundVolumesOfTask, homeOf } from '../../../../lib/protocol/store/nouns/volume/queries.js'
+import { groupOf, sourcesWithData } from '../../../../lib/protocol/store/resources/transfer/queries.js'
+import { boundVolumesOfTask, homeOf } from '../../../../lib/protocol/store/resources/volume/queries.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 import { runPlanner } from '../run-planner.js'
 

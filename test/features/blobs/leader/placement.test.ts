@@ -5,8 +5,8 @@ import type { StoredBlob } from '../../../../lib/model/data/blob.js'
 import type { Node } from '../../../../lib/model/nodes/node.js'
 import type { VolumeTransfer } from '../../../../lib/protocol/contract/data/transfers.js'
 import { Draft } from '../../../../lib/protocol/store/draft.js'
-import { blobOps } from '../../../../lib/protocol/store/nouns/blob/ops.js'
-import { blobKey } from '../../../../lib/protocol/store/nouns/blob/rows.js'
+import { blobOps } from '../../../../lib/protocol/store/resources/blob/ops.js'
+import { blobKey } from '../../../../lib/protocol/store/resources/blob/rows.js'
 import { Tables } from '../../../../lib/protocol/store/tables.js'
 
 const down = { state: 'down' } as const

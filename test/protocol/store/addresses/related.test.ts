@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { cachedPerService } from '../../../../lib/protocol/store/nouns/service/service-cache.js'
+import { cachedPerService } from '../../../../lib/protocol/store/resources/service/service-cache.js'
 import { mutantArguments } from '../../../support/mutant.js'
 import { TenantCluster } from '../tenant-cluster.js'
 
@@ -11,7 +11,7 @@ function history(flags: readonly string[]): readonly string[] {
 }
 
 t.test('comparing only related addresses gives the same results as comparing all', async (t) => {
-  const file = 'protocol/store/nouns/service/served-addresses'
+  const file = 'protocol/store/resources/service/served-addresses'
   const all = history(mutantArguments({ file, returns: ['relatedAddresses', 'addressesBesides(view, id)'] }))
   const related = history([])
   const first = all.findIndex((line, at) => line !== related[at])

@@ -4,7 +4,7 @@ import { seededRandom } from '../../../../lib/base/random.js'
 import { stackLabel } from '../../../../lib/model/stacks/stack-label.js'
 import { type Route, routeKey } from '../../../../lib/model/traffic/http-route.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
-import { ownedAddresses } from '../../../../lib/protocol/store/nouns/service/served-addresses.js'
+import { ownedAddresses } from '../../../../lib/protocol/store/resources/service/served-addresses.js'
 import { TenantCluster } from '../tenant-cluster.js'
 
 const tenantHosts = ['a.shop.test', 'b.shop.test', '*.shop.test']

@@ -9,13 +9,19 @@ import { submissionLevel } from '../../../../model/stacks/release-run.js'
 import { type Namespace, namespaceOf } from '../../../../model/tenants/namespace.js'
 import type { QuotaName } from '../../../../model/tenants/quota.js'
 import type { CheckedChange, SizedPayload } from '../../../../protocol/contract/namespaces.js'
-import { growthOf, refuseSurge, refuseTooManyVolumes } from '../../../../protocol/store/nouns/namespace/admit.js'
-import { demandIn, demandNames, demandOf, demandOfService, nothing } from '../../../../protocol/store/nouns/namespace/demand.js'
-import { scopedIn } from '../../../../protocol/store/nouns/namespace/queries.js'
-import { inUnit, quotaOf, quotas, refuseOverQuota } from '../../../../protocol/store/nouns/namespace/quotas.js'
-import { dispensablePayloads } from '../../../../protocol/store/nouns/payload/reclaim.js'
-import { measured, servicesOfStack } from '../../../../protocol/store/nouns/release/capture.js'
-import { entryBytes } from '../../../../protocol/store/nouns/release/queries.js'
+import { growthOf, refuseSurge, refuseTooManyVolumes } from '../../../../protocol/store/resources/namespace/admit.js'
+import {
+  demandIn,
+  demandNames,
+  demandOf,
+  demandOfService,
+  nothing,
+} from '../../../../protocol/store/resources/namespace/demand.js'
+import { scopedIn } from '../../../../protocol/store/resources/namespace/queries.js'
+import { inUnit, quotaOf, quotas, refuseOverQuota } from '../../../../protocol/store/resources/namespace/quotas.js'
+import { dispensablePayloads } from '../../../../protocol/store/resources/payload/reclaim.js'
+import { measured, servicesOfStack } from '../../../../protocol/store/resources/release/capture.js'
+import { entryBytes } from '../../../../protocol/store/resources/release/queries.js'
 import type { View } from '../../../../protocol/store/view.js'
 
 /** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA with the present use, and what the whole change adds */

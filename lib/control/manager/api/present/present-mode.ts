@@ -5,7 +5,7 @@ import type { Service as ServiceRecord } from '../../../../model/spec/service.js
 import { cancellationOf, type RunRecord } from '../../../../model/tasks/job-run.js'
 import { taskId } from '../../../../model/tasks/task.js'
 import type { JobStatus, PastRun, Service } from '../../../../protocol/contract/service-state.js'
-import { stopOf } from '../../../../protocol/store/nouns/service/stopped.js'
+import { stopOf } from '../../../../protocol/store/resources/service/stopped.js'
 import type { View } from '../../../../protocol/store/view.js'
 import { obstacleFor, summaryOf } from '../../../../scheduler/index.js'
 import { desiredOf, type Gate, gateOf, outcomeOf, runOf, upcomingMs } from '../../../orchestrator/index.js'

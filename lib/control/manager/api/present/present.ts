@@ -26,9 +26,9 @@ import { homeOf, type Principal } from '../../../../protocol/contract/principal.
 import type { Service } from '../../../../protocol/contract/service-state.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
 import type { KeyObject } from '../../../../protocol/contract/watch.js'
-import { networkProblemOf } from '../../../../protocol/store/nouns/routed/tunnels.js'
-import { portWaitOf } from '../../../../protocol/store/nouns/service/port-wait.js'
-import { stopOf } from '../../../../protocol/store/nouns/service/stopped.js'
+import { networkProblemOf } from '../../../../protocol/store/resources/routed/tunnels.js'
+import { portWaitOf } from '../../../../protocol/store/resources/service/port-wait.js'
+import { stopOf } from '../../../../protocol/store/resources/service/stopped.js'
 import type { View } from '../../../../protocol/store/view.js'
 import {
   cancelledPreDeployOf,

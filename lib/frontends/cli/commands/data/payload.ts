@@ -23,8 +23,8 @@ interface Payloads<Shown> {
   remove(ref: string, o?: Call): Promise<void>
 }
 
-interface Noun<Shown> {
-  readonly noun: string
+interface PayloadResource<Shown> {
+  readonly kind: string
   readonly description: string
   readonly listHelp: string
   readonly inspectHelp: string
@@ -33,8 +33,8 @@ interface Noun<Shown> {
   readonly columns: readonly Column<Shown>[]
 }
 
-const secretNoun: Noun<Secret> = {
-  noun: 'secret',
+const secretResource: PayloadResource<Secret> = {
+  kind: 'secret',
   description: 'manage secrets; only the tasks that use a secret can read it',
   listHelp: 'list secrets, without their values',
   inspectHelp: 'show details of a secret as JSON, without its value',
@@ -42,8 +42,8 @@ const secretNoun: Noun<Secret> = {
   columns: [],
 }
 
-const configNoun: Noun<Config> = {
-  noun: 'config',
+const configResource: PayloadResource<Config> = {
+  kind: 'config',
   description: 'manage config files for services; every cluster operator can read them',
   listHelp: 'list configs',
   inspectHelp: 'show details of a config as JSON, including its data',
@@ -52,27 +52,29 @@ const configNoun: Noun<Config> = {
 }
 
 export function addPayloadCommands(program: Command, act: Act): void {
-  addNoun(program, act, secretNoun)
-  addNoun(program, act, configNoun)
+  addResourceCommands(program, act, secretResource)
+  addResourceCommands(program, act, configResource)
 }
 
-function addNoun<Shown extends Secret | Config>(program: Command, act: Act, noun: Noun<Shown>): void {
-  const command = program.command(noun.noun).description(noun.description)
+function addResourceCommands<Shown extends Secret | Config>(program: Command, act: Act, resource: PayloadResource<Shown>): void {
+  const command = program.command(resource.kind).description(resource.description)
   const add = (usage: string, description: string): Command => addSharedOptions(command.command(usage).description(description))
   // The value is never an argument, because it would appear in the shell history and the process list.
-  add('create <name> [file]', `create a ${noun.noun} from a file, or from stdin if the file is - or omitted`)
-    .option('--label <key=value>', `set a label on the ${noun.noun}; may be repeated`, pair)
+  add('create <name> [file]', `create a ${resource.kind} from a file, or from stdin if the file is - or omitted`)
+    .option('--label <key=value>', `set a label on the ${resource.kind}; may be repeated`, pair)
     .action(
       act((session: Session, name: string, file: string | undefined, options: CreateOptions) =>
-        create(session, noun, { name, file, ...options }),
+        create(session, resource, { name, file, ...options }),
       ),
     )
-  add('ls', noun.listHelp)
+  add('ls', resource.listHelp)
     .addOption(allNamespacesOption())
-    .action(act((session: Session) => list(session, noun)))
-  add(`inspect <${noun.noun}>`, noun.inspectHelp).action(act((session: Session, ref: string) => inspect(session, noun, ref)))
-  add(`rm <${noun.noun}...>`, `remove unused ${noun.noun}s`).action(
-    act((session: Session, refs: readonly string[]) => remove(session, noun, refs)),
+    .action(act((session: Session) => list(session, resource)))
+  add(`inspect <${resource.kind}>`, resource.inspectHelp).action(
+    act((session: Session, ref: string) => inspect(session, resource, ref)),
+  )
+  add(`rm <${resource.kind}...>`, `remove unused ${resource.kind}s`).action(
+    act((session: Session, refs: readonly string[]) => remove(session, resource, refs)),
   )
 }
 
@@ -82,13 +84,13 @@ interface CreateOptions {
 
 async function create<Shown extends Secret | Config>(
   session: Session,
-  { of, noun }: Noun<Shown>,
+  { of, kind }: PayloadResource<Shown>,
   { name, file, label }: CreateOptions & { readonly name: string; readonly file: string | undefined },
 ): Promise<ExitCode> {
   const data = file === undefined || file === '-' ? await session.deps.readStdin() : await contentOf(session, file)
   const payloads = of(await session.cluster())
   const payload = await payloads.create({ name, data, ...(label && { labels: label }) }, session.call)
-  session.output.value(payload, `created ${noun} ${payload.name}`, payload.id)
+  session.output.value(payload, `created ${kind} ${payload.name}`, payload.id)
   return exitCodes.done
 }
 
@@ -104,7 +106,7 @@ async function contentOf(session: Session, file: string): Promise<Uint8Array> {
   }
 }
 
-async function list<Shown extends Secret | Config>(session: Session, { of, columns }: Noun<Shown>): Promise<ExitCode> {
+async function list<Shown extends Secret | Config>(session: Session, { of, columns }: PayloadResource<Shown>): Promise<ExitCode> {
   const payloads = await of(await session.cluster()).list({}, session.call)
   const nowMs = session.deps.clock.wallMs()
   const shown: readonly Column<Shown>[] = [
@@ -118,12 +120,12 @@ async function list<Shown extends Secret | Config>(session: Session, { of, colum
   return exitCodes.done
 }
 
-async function inspect<Shown>(session: Session, { of }: Noun<Shown>, ref: string): Promise<ExitCode> {
+async function inspect<Shown>(session: Session, { of }: PayloadResource<Shown>, ref: string): Promise<ExitCode> {
   session.output.whole(await of(await session.cluster()).get(ref, session.call))
   return exitCodes.done
 }
 
-async function remove<Shown>(session: Session, { of }: Noun<Shown>, refs: readonly string[]): Promise<ExitCode> {
+async function remove<Shown>(session: Session, { of }: PayloadResource<Shown>, refs: readonly string[]): Promise<ExitCode> {
   const payloads = of(await session.cluster())
   return removeEach(session, refs, (ref) => payloads.remove(ref, session.call))
 }

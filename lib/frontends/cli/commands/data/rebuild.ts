@@ -83,12 +83,12 @@ export function rebuildPrinter({ clock }: CliDeps, say: (line: string) => void):
 }
 
 export function addRehearsalCommands(program: Command, act: Act): void {
-  const noun = program.command('rehearsal').description('manage a test restore (a cluster restored with --rehearse)')
+  const group = program.command('rehearsal').description('manage a test restore (a cluster restored with --rehearse)')
   addSharedOptions(
-    noun.command('start <service...>').description('start the given services so that you can check their data'),
+    group.command('start <service...>').description('start the given services so that you can check their data'),
   ).action(act(start))
   addSharedOptions(
-    noun
+    group
       .command('end')
       .description('finish the test restore and start all services, schedules, ACME and the webhook; stop the old cluster first'),
   ).action(act(end))

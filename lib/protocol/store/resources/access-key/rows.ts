@@ -1,0 +1,80 @@
+/** Access keys, what is left of revoked keys, and the anchors that their strings pin. */
+
+import { bytes, oneOf, string } from '../../../../base/wire/decode.js'
+import { type AccessKey, type KeyAnchor, keyRoles, type RevokedKey } from '../../../../model/tenants/access-key.js'
+import { resealed, unchanged, unsealed, withRaisedVersion } from '../../backup-rule.js'
+import { NamedTable } from '../../collections/named-table.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { count, fields, openFields, plain, text } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+
+const holder = { id: text, name: text, role: plain(oneOf(...keyRoles)) }
+
+export const accessKeys = defineResource({
+  kinds: {
+    accessKey: kindOfRow({
+      code: 26,
+      key: string,
+      form: openFields<AccessKey>({
+        ...holder,
+        fingerprint: text,
+        anchor: text,
+        createdBy: text,
+        createdAtMs: count,
+        version: count,
+      }),
+      backup: { save: unchanged, restore: withRaisedVersion },
+    }),
+    /** The keys of these rows sort in the order of the revocations. */
+    revokedKey: kindOfRow({
+      code: 27,
+      key: string,
+      form: openFields<RevokedKey>({ ...holder, revokedAtMs: count }),
+      backup: { save: unchanged, restore: unchanged },
+    }),
+    keyAnchor: kindOfRow({
+      code: 28,
+      key: string,
+      form: fields<KeyAnchor>({ id: text, certificate: plain(bytes), sealed: plain(bytes), root: text }),
+      backup: {
+        save: (anchor, saving) => unsealed(anchor, saving, 'the anchor of the access keys', 'restore an earlier backup'),
+        restore: resealed,
+      },
+    }),
+  },
+  open() {
+    const accessKey = new NamedTable<AccessKey>(({ name }) => name)
+    const keyAnchor = new SortedTable<KeyAnchor>()
+    const revoked = new SortedTable<RevokedKey>()
+    const revokedById = new Map<string, RevokedKey>()
+    return {
+      tables: {
+        accessKey,
+        keyAnchor,
+        revokedKey: {
+          get: (place) => revoked.get(place),
+          put(place, record) {
+            revokedById.delete(revoked.get(place)?.id ?? '')
+            if (record !== undefined) revokedById.set(record.id, record)
+            revoked.put(place, record)
+          },
+          rows: (kind) => revoked.rows(kind),
+        },
+      },
+      view: {
+        accessKey: (id: string) => accessKey.get(id),
+        accessKeyByName: (name: string, namespace: string) => accessKey.byName(name, namespace),
+        accessKeys: () => accessKey.values(),
+        accessKeysIn: (namespace: string) => accessKey.valuesIn(namespace),
+        accessKeyCount: () => accessKey.size,
+        accessKeyCountIn: (namespace: string) => accessKey.sizeIn(namespace),
+        revokedKey: (id: string) => revokedById.get(id),
+        revokedKeyCount: () => revoked.size,
+        /** Oldest first. */
+        revokedKeyPlaces: (): Iterable<string> => revoked.keys(),
+        keyAnchor: (id: string) => keyAnchor.get(id),
+        keyAnchors: (): Iterable<KeyAnchor> => keyAnchor.values(),
+      },
+    }
+  },
+})

@@ -1,0 +1,28 @@
+/** The audit trail, by id. */
+
+import { number, string } from '../../../../base/wire/decode.js'
+import type { StoredAudit } from '../../../../model/tenants/audit.js'
+import { unchanged } from '../../backup-rule.js'
+import { count, openFields, plain, text } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+import { AuditTable } from './table.js'
+
+const auditForm = openFields<StoredAudit>({
+  id: count,
+  atMs: plain(number),
+  by: text,
+  from: text,
+  action: text,
+  name: text,
+  detail: text,
+})
+
+export const auditTrail = defineResource({
+  kinds: {
+    audit: kindOfRow({ code: 22, key: string, form: auditForm, backup: { save: unchanged, restore: unchanged }, isFlat: true }),
+  },
+  open() {
+    const audit = new AuditTable()
+    return { tables: { audit }, view: { audit: audit as Pick<AuditTable, 'newest' | 'after' | 'displaced'> } }
+  },
+})

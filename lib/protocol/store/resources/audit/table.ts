@@ -1,0 +1,66 @@
+/** The kept entries of the audit trail. They are written in the order of their ids. Pure. */
+import { auditKept, auditShare, type StoredAudit } from '../../../../model/tenants/audit.js'
+import { namespaceOf } from '../../../../model/tenants/namespace.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import type { RowOf } from '../../resource.js'
+
+export class AuditTable {
+  /** Key: the namespace, then the id. */
+  readonly #byNamespace = new SortedTable<StoredAudit>()
+  readonly #byKey = new SortedTable<StoredAudit>()
+  /** The keys of each namespace's changes, and those of its refusals, oldest first. */
+  readonly #groups = new Map<string, Set<string>>()
+  /** The groups that exceed `auditShare`. */
+  readonly #large = new Set<Set<string>>()
+  #newest = 0
+
+  /** The id of the newest entry, or 0. */
+  get newest(): number {
+    return this.#newest
+  }
+
+  get(key: string): StoredAudit | undefined {
+    return this.#byKey.get(key)
+  }
+
+  /** The entries with higher ids, oldest first. Without a namespace, those of all. */
+  after(id: number, namespace?: string): Iterable<StoredAudit> {
+    if (namespace === undefined) return this.#byKey.valuesWithPrefix('', auditKey(id))
+    return this.#byNamespace.valuesWithPrefix(`${namespace}/`, `${namespace}/${auditKey(id)}`)
+  }
+
+  /** The key of the entry that must go for a new one. The largest group gives way, so that a flood displaces only its own kind. */
+  displaced(): string | undefined {
+    if (this.#byKey.size < auditKept) return undefined
+    const oldestOf = (keys: Set<string>): string => keys.values().next().value as string
+    // Ties go by age, because the order of `#large` differs between a replay and a snapshot.
+    const [largest] = [...this.#large].sort((a, b) => b.size - a.size || (oldestOf(a) < oldestOf(b) ? -1 : 1))
+    const [oldest] = this.#byKey.keys()
+    return largest === undefined ? oldest : oldestOf(largest)
+  }
+
+  put(key: string, entry: StoredAudit | undefined): void {
+    const known = entry ?? this.#byKey.get(key)
+    if (known === undefined) return
+    const group = `${namespaceOf(known)} ${known.error !== undefined}`
+    const keys = this.#groups.get(group) ?? new Set<string>()
+    if (entry === undefined) keys.delete(key)
+    else keys.add(key)
+    if (keys.size === 0) this.#groups.delete(group)
+    else this.#groups.set(group, keys)
+    if (keys.size > auditShare) this.#large.add(keys)
+    else this.#large.delete(keys)
+    this.#byKey.put(key, entry)
+    this.#byNamespace.put(`${namespaceOf(known)}/${key}`, entry)
+    this.#newest = Math.max(this.#newest, known.id)
+  }
+
+  rows(kind: 'audit'): Iterable<RowOf<'audit', string, StoredAudit>> {
+    return this.#byKey.rows(kind)
+  }
+}
+
+/** Sixteen digits hold any safe integer, so text order is the order of ids. */
+export function auditKey(id: number): string {
+  return String(id).padStart(16, '0')
+}

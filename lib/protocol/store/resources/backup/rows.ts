@@ -1,0 +1,70 @@
+/** The schedule of off-site backups, and the outcomes of their runs. */
+
+import { array, boolean, bytes, natural, number, object, optional, string } from '../../../../base/wire/decode.js'
+import { type BackupHistory, type ScheduleRecord, scheduleId } from '../../../../model/data/off-site.js'
+import { resealed, unsealed } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { plain } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+
+export const scheduleFields = {
+  sealed: bytes,
+  target: string,
+  cron: string,
+  timezone: string,
+  keep: object({ last: natural, daily: natural, weekly: natural }),
+  prune: optional(boolean),
+  sinceMs: number,
+  updatedAtMs: number,
+}
+
+export const historyFields = {
+  good: optional(object({ run: string, target: string, atMs: number, sizeBytes: natural })),
+  saved: optional(array(natural)),
+  running: optional(string),
+  ended: optional(object({ atMs: number, failure: string, failures: natural })),
+  succeeded: optional(object({ run: string, atMs: number })),
+  verified: optional(object({ atMs: number, failure: string, damaged: optional(string) })),
+  pruned: optional(object({ atMs: number, failure: string })),
+  withoutPipefail: optional(array(string)),
+}
+
+export const knownBackup = object({
+  run: string,
+  target: string,
+  atMs: number,
+  saved: array(natural),
+  pausesMs: optional(array(natural)),
+  isIncomplete: optional(boolean),
+})
+
+export const backups = defineResource({
+  kinds: {
+    backupSchedule: kindOfRow({
+      code: 40,
+      key: string,
+      form: plain<ScheduleRecord>(object({ id: string, ...scheduleFields, isPaused: boolean })),
+      backup: {
+        save: (schedule, saving) => unsealed(schedule, saving, 'the backup schedule', 'set it again (skein backups schedule)'),
+        // The new cluster may be a rehearsal beside the old one.
+        restore: (schedule, restoring) => ({ ...resealed(schedule, restoring), isPaused: true }),
+      },
+    }),
+    backupHistory: kindOfRow({
+      code: 41,
+      key: string,
+      form: plain<BackupHistory>(object({ ...historyFields, known: optional(array(knownBackup)) })),
+      backup: 'dropped',
+    }),
+  },
+  open() {
+    const [backupSchedule, backupHistory] = [new SortedTable<ScheduleRecord>(), new SortedTable<BackupHistory>()]
+    return {
+      tables: { backupSchedule, backupHistory },
+      view: {
+        backupSchedule: () => backupSchedule.get(scheduleId),
+        backupHistory: (): BackupHistory => backupHistory.get(scheduleId) ?? {},
+      },
+    }
+  },
+})

@@ -1,0 +1,58 @@
+/** The records of blobs, and the tags of the built-in registry. A key is the namespace with the digest or the name. */
+
+import { boolean, bytes, number, string } from '../../../../base/wire/decode.js'
+import type { ImageTag, StoredBlob } from '../../../../model/data/blob.js'
+import { defaultNamespace } from '../../../../model/tenants/namespace.js'
+import { resealed, unchanged, unsealed } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { count, openFields, plain, text, texts } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+
+export function blobKey(namespace: string | undefined, name: string): string {
+  return `${namespace ?? defaultNamespace}/${name}`
+}
+
+export const blobs = defineResource({
+  kinds: {
+    blob: kindOfRow({
+      code: 23,
+      key: string,
+      form: openFields<StoredBlob>({
+        id: text,
+        digest: text,
+        sizeBytes: count,
+        sealed: plain(bytes),
+        reservedUntilMs: plain(number),
+        holders: texts,
+      }),
+      backup: {
+        save: ({ uploadAt: _, ...blob }, saving) =>
+          blob.file === undefined ? undefined : unsealed(blob, saving, `the key of blob ${blob.digest}`, 'deploy it again'),
+        restore: (blob, restoring) => resealed({ ...blob, holders: [], reservedUntilMs: 0, isRestored: true }, restoring),
+      },
+    }),
+    imageTag: kindOfRow({
+      code: 24,
+      key: string,
+      form: openFields<ImageTag>({ name: text, digest: text, updatedAtMs: plain(number), isBuilt: plain(boolean) }),
+      backup: { save: unchanged, restore: unchanged },
+    }),
+  },
+  open() {
+    const blob = new SortedTable<StoredBlob>()
+    const imageTag = new SortedTable<ImageTag>()
+    return {
+      tables: { blob, imageTag },
+      view: {
+        blob: (digest: string, namespace: string | undefined) => blob.get(blobKey(namespace, digest)),
+        blobs: (): Iterable<StoredBlob> => blob.values(),
+        blobsIn: (namespace: string | undefined): Iterable<StoredBlob> => blob.valuesWithPrefix(blobKey(namespace, '')),
+        blobCount: () => blob.size,
+        imageTag: (name: string, namespace: string | undefined) => imageTag.get(blobKey(namespace, name)),
+        imageTags: (): Iterable<ImageTag> => imageTag.values(),
+        imageTagsIn: (namespace: string | undefined): Iterable<ImageTag> => imageTag.valuesWithPrefix(blobKey(namespace, '')),
+        imageTagCount: () => imageTag.size,
+      },
+    }
+  },
+})

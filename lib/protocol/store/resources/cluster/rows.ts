@@ -1,0 +1,115 @@
+/** The cluster's own record: its trust roots, settings and level. */
+
+import { bytes, number, oneOf, string } from '../../../../base/wire/decode.js'
+import type { Cluster, FormerNode } from '../../../../model/cluster.js'
+import { levelOf } from '../../../../model/level.js'
+import type { Access, Root } from '../../../../model/nodes/access.js'
+import type { ClusterKey, Keyring } from '../../../../model/nodes/keyring.js'
+import { count, counts, fields, list, listOr, maybe, openFields, plain, text, texts } from '../../forms.js'
+import { defineResource, kindOfRow, type Note } from '../../resource.js'
+
+const rootForm = fields<Root>({
+  certificate: plain(bytes),
+  cross: maybe(plain(bytes)),
+  key: maybe(plain(bytes)),
+  state: plain(oneOf('trusted', 'retired')),
+})
+
+const clusterKeyForm = fields<ClusterKey>({ id: count, secret: plain(bytes), removals: count })
+
+const accessForm = fields<Access>({
+  roots: list(rootForm),
+  tokens: fields<Access['tokens']>({ manager: plain(bytes), worker: plain(bytes) }),
+  revoked: texts,
+  keyring: maybe(
+    fields<Keyring>({ previous: maybe(clusterKeyForm), primary: clusterKeyForm, next: clusterKeyForm, rotatedAtMs: count }),
+  ),
+})
+
+const clusterForm = openFields<Cluster>({
+  id: text,
+  createdAtMs: count,
+  access: accessForm,
+  settings: fields<Cluster['settings']>({
+    heartbeatMs: count,
+    graceFactor: plain(number),
+    pauseToleranceMs: count,
+    taskHistory: count,
+  }),
+  removedNodes: texts,
+  removedRaftIds: counts,
+  version: count,
+  demotedNodes: listOr(text, []),
+  formerNodes: listOr(fields<FormerNode>({ id: text, untilMs: count }), []),
+  level: maybe(count),
+})
+
+export const cluster = defineResource({
+  kinds: {
+    cluster: kindOfRow({
+      code: 1,
+      key: string,
+      form: clusterForm,
+      // A restore founds a new cluster with these settings: see `features/backup/founded-tables`.
+      backup: { save: settingsOf, restore: () => undefined },
+      isWatched: true,
+      events: describeCluster,
+    }),
+  },
+  open() {
+    let record: Cluster | undefined
+    return {
+      tables: {
+        cluster: {
+          get: () => record,
+          put(_key, now) {
+            record = now
+          },
+          rows: (kind) => (record === undefined ? [] : [{ kind, key: '', record }]),
+        },
+      },
+      view: {
+        get cluster() {
+          return record
+        },
+      },
+    }
+  },
+})
+
+function settingsOf({
+  id,
+  createdAtMs,
+  settings,
+  version,
+  level,
+  restoredFrom,
+  cacheBytes,
+  routedPool,
+  expect,
+}: Cluster): Cluster {
+  const empty = new Uint8Array()
+  const access = { roots: [], tokens: { manager: empty, worker: empty }, revoked: [], keyring: undefined }
+  const lists = { removedNodes: [], removedRaftIds: [], demotedNodes: [], formerNodes: [] }
+  return {
+    id,
+    createdAtMs,
+    access,
+    settings,
+    version,
+    level,
+    ...lists,
+    ...(restoredFrom && { restoredFrom }),
+    ...(cacheBytes && { cacheBytes }),
+    ...(routedPool && { routedPool }),
+    ...(expect && { expect }),
+  }
+}
+
+function describeCluster(was: Cluster | undefined, now: Cluster | undefined, note: Note): void {
+  if (now === undefined) return
+  if (was === undefined) note('cluster', 'created', now.id)
+  else if (levelOf(was) !== levelOf(now)) note('cluster', 'updated', now.id, `level ${levelOf(now)}`)
+  else if (was.rebuild?.started && !now.rebuild?.started) note('cluster', 'updated', now.id, 'the rehearsal has ended')
+  else if (now.access.revoked[0] !== was.access.revoked[0]) note('cluster', 'rotated', now.id, 'join token')
+}

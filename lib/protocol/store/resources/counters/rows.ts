@@ -1,0 +1,54 @@
+/** The one record that counts what the store hands out. */
+
+import { string } from '../../../../base/wire/decode.js'
+import { unchanged } from '../../backup-rule.js'
+import { count, openFields } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+
+export interface Counters {
+  /** Handle of the next task; never reused. */
+  readonly nextHandle: number
+  /** The number of outcomes recorded so far. The next outcome goes to ring position `requests mod requestsKept`. */
+  readonly requests: number
+  /** Added to the log index to make a fence. Absent until a recovery or a restore. See `protocol/store/fences`. */
+  readonly fenceBase?: number
+}
+
+const first: Counters = Object.freeze({ nextHandle: 1, requests: 0 })
+
+/** Runs for every command. Not a spread, which is several times slower on a frozen object. */
+export function withRequest({ nextHandle, requests: before, fenceBase }: Counters): Counters {
+  const requests = before + 1
+  return fenceBase === undefined ? { nextHandle, requests } : { nextHandle, requests, fenceBase }
+}
+
+export const counters = defineResource({
+  kinds: {
+    counters: kindOfRow({
+      code: 0,
+      key: string,
+      form: openFields<Counters>({ nextHandle: count, requests: count }),
+      backup: { save: (record) => (record.fenceBase === undefined ? undefined : { ...record, ...first }), restore: unchanged },
+      isFlat: true,
+    }),
+  },
+  open() {
+    let record = first
+    return {
+      tables: {
+        counters: {
+          get: () => record,
+          put(_key, now = first) {
+            record = now
+          },
+          rows: (kind) => [{ kind, key: '', record }],
+        },
+      },
+      view: {
+        get counters() {
+          return record
+        },
+      },
+    }
+  },
+})

@@ -1,0 +1,28 @@
+/** The measured sizes and the held writers of each node, by its id. */
+
+import { array, natural, number, object, oneOf, string } from '../../../../base/wire/decode.js'
+import type { Disk } from '../../../../model/nodes/disk.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { fields, plain, text } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+
+export const writeHolds = array(object({ service: string, cause: oneOf('quota', 'disk') }))
+
+export const disks = defineResource({
+  kinds: {
+    disk: kindOfRow({
+      code: 38,
+      key: string,
+      form: fields<Disk>({
+        node: text,
+        sizes: plain<Disk['sizes']>(array(object({ name: string, sizeBytes: natural, atMs: number }))),
+        holds: plain<Disk['holds']>(writeHolds),
+      }),
+      backup: 'dropped',
+    }),
+  },
+  open() {
+    const disk = new SortedTable<Disk>()
+    return { tables: { disk }, view: { disk: (node: string) => disk.get(node), disks: (): Iterable<Disk> => disk.values() } }
+  },
+})

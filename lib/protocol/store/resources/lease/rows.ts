@@ -1,0 +1,44 @@
+/** The records of leases, claims and duties. They end with their processes, so a backup holds none. */
+
+import { number, oneOf, string } from '../../../../base/wire/decode.js'
+import {
+  type Claim,
+  claimKinds,
+  type DutyRecord,
+  type Lease,
+  type Run,
+  runOutcomes,
+  type Span,
+} from '../../../../model/apps/lease.js'
+import { count, fields, list, openFields, plain, text } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+import { LeaseTables, type LeaseView } from './tables.js'
+
+const kind = oneOf(...claimKinds)
+const time = plain(number)
+const run = openFields<Run>({ ticket: text, node: text, fence: count, startedMs: time, outcome: plain(oneOf(...runOutcomes)) })
+const span = fields<Span>({ fromMs: time, toMs: time })
+
+const leaseForm = openFields<Lease>({ id: text, node: text, epoch: count, address: text, ttlMs: count, fenceBase: count })
+const claimForm = openFields<Claim>({
+  ticket: text,
+  lease: text,
+  name: text,
+  kind: plain(kind),
+  node: text,
+  version: count,
+  sinceMs: time,
+})
+const dutyForm = openFields<DutyRecord>({ name: text, kind: plain(kind), sinceMs: time, runs: list(run), started: list(span) })
+
+export const leases = defineResource({
+  kinds: {
+    lease: kindOfRow({ code: 15, key: string, form: leaseForm, backup: 'dropped' }),
+    claim: kindOfRow({ code: 16, key: string, form: claimForm, backup: 'dropped' }),
+    duty: kindOfRow({ code: 17, key: string, form: dutyForm, backup: 'dropped' }),
+  },
+  open() {
+    const all = new LeaseTables()
+    return { tables: all.tables, view: { leases: all as LeaseView } }
+  },
+})

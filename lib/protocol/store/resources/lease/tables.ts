@@ -1,0 +1,185 @@
+/** The tables of leases, claims and duties, with their indexes. Pure. */
+
+import { type Claim, type DutyRecord, keyIn, type Lease, nameKey, ticketKey } from '../../../../model/apps/lease.js'
+import { defaultNamespace, type InNamespace } from '../../../../model/tenants/namespace.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { Tally, type TallyView } from '../../collections/tally.js'
+import type { Table } from '../../resource.js'
+import { addTo } from '../task/task-counts.js'
+
+export type LeaseRow =
+  | { readonly kind: 'lease'; readonly key: string; readonly record: Lease | undefined }
+  /** Key: `ticketKey`. */
+  | { readonly kind: 'claim'; readonly key: string; readonly record: Claim | undefined }
+  /** Key: `nameKey`. */
+  | { readonly kind: 'duty'; readonly key: string; readonly record: DutyRecord | undefined }
+
+export type LeaseView = Omit<LeaseTables, 'tables'>
+
+export class LeaseTables {
+  readonly #leases = new Map<string, Lease>()
+  readonly #leasesByNode = new SortedTable<Lease>()
+  readonly #tenantsLeases = new SortedTable<Lease>()
+  readonly #leasesByTask = new SortedTable<Lease>()
+  /** The number of leases, by node and epoch. */
+  readonly #epochs = new Map<string, Map<number, number>>()
+  readonly #counts = { lease: new Tally(), claim: new Tally(), duty: new Tally() }
+  readonly #claims = new Map<string, Claim>()
+  readonly #queues = new SortedTable<Claim>()
+  readonly #claimsByLease = new SortedTable<Claim>()
+  readonly #loads = new Map<string, number>()
+  readonly #duties = new SortedTable<DutyRecord>()
+  readonly #observers = new Set<(row: LeaseRow) => void>()
+
+  readonly tables = {
+    lease: this.#table('lease', this.#leases, (id, lease) => this.#writeLease(id, lease)),
+    claim: this.#table('claim', this.#claims, (ticket, claim) => this.#writeClaim(ticket, claim)),
+    duty: this.#table('duty', this.#duties, (name, duty) => this.#duties.put(name, duty)),
+  }
+
+  /** In `default`. */
+  count(kind: LeaseRow['kind']): number {
+    return this.#counts[kind].of(defaultNamespace)
+  }
+  counts(kind: LeaseRow['kind']): TallyView {
+    return this.#counts[kind]
+  }
+  lease(id: string): Lease | undefined {
+    return this.#leases.get(id)
+  }
+  all(): Iterable<Lease> {
+    return this.#leasesByNode.values()
+  }
+  /** The leases of the node's earlier processes. A platform's peer has thousands of leases, which are seldom searched. */
+  ofNodeBefore(node: string, epoch: number): readonly Lease[] {
+    if (![...(this.#epochs.get(node)?.keys() ?? [])].some((each) => each < epoch)) return []
+    return [...this.#leasesByNode.valuesWithPrefix(`${node}\0`)].filter((lease) => lease.epoch < epoch)
+  }
+  ofTenant(namespace: string): Iterable<Lease> {
+    return this.#tenantsLeases.valuesWithPrefix(keyIn(namespace, ''))
+  }
+  /** The leases that name a task of this service. */
+  ofService(id: string): Iterable<Lease> {
+    return this.#leasesByTask.valuesWithPrefix(`${id}.`)
+  }
+  claim(key: string): Claim | undefined {
+    return this.#claims.get(key)
+  }
+  /** All queues, by name. */
+  claims(): Iterable<Claim> {
+    return this.#queues.values()
+  }
+  claimsIn(namespace: string): Iterable<Claim> {
+    return valuesIn(this.#queues, namespace)
+  }
+  /** Holders first, then the waiting claims in order of asking. */
+  queue(key: string): Iterable<Claim> {
+    return this.#queues.valuesWithPrefix(`${key}\0`)
+  }
+  claimsOfLease(lease: string): Iterable<Claim> {
+    return this.#claimsByLease.valuesWithPrefix(`${lease}\0`)
+  }
+  /** The number of claims that this claim's node holds, of the same kind and namespace. */
+  load(claim: Claim): number {
+    return this.#loads.get(loadKey(claim)) ?? 0
+  }
+  duty(key: string): DutyRecord | undefined {
+    return this.#duties.get(key)
+  }
+  dutiesIn(namespace: string): Iterable<DutyRecord> {
+    return valuesIn(this.#duties, namespace)
+  }
+  /** The duties that some process holds or waits for. The others are only history. */
+  claimedIn(namespace: string): readonly DutyRecord[] {
+    return [...this.dutiesIn(namespace)].filter((duty) => !this.isIdle(nameKey(duty)))
+  }
+  isIdle(key: string): boolean {
+    const [holder] = this.queue(key)
+    return holder === undefined
+  }
+  duties(): Iterable<DutyRecord> {
+    return this.#duties.values()
+  }
+
+  /** Reports each write while its command is still being applied. The write may be undone, so read the row again later. */
+  observe(observer: (row: LeaseRow) => void): () => void {
+    this.#observers.add(observer)
+    return () => this.#observers.delete(observer)
+  }
+
+  *rows(): Generator<LeaseRow> {
+    for (const record of this.all()) yield { kind: 'lease', key: record.id, record }
+    for (const record of this.claims()) yield { kind: 'claim', key: ticketKey(record), record }
+    for (const record of this.duties()) yield { kind: 'duty', key: nameKey(record), record }
+  }
+
+  #table<Item extends InNamespace>(
+    kind: LeaseRow['kind'],
+    items: { get(key: string): Item | undefined },
+    write: (key: string, record: Item | undefined) => void,
+  ): Table<unknown, string, Item, LeaseRow> {
+    return {
+      get: (key) => items.get(key),
+      put: (key, record) => {
+        const was = items.get(key)
+        this.#counts[kind].add((record ?? was)?.namespace, Number(record !== undefined) - Number(was !== undefined))
+        write(key, record)
+        for (const observer of this.#observers) observer({ kind, key, record } as LeaseRow)
+      },
+      // The rows of all three kinds are listed together.
+      rows: () => (kind === 'lease' ? [...this.rows()] : []),
+    }
+  }
+
+  #writeLease(id: string, lease: Lease | undefined): void {
+    const was = this.#leases.get(id)
+    if (was !== undefined) this.#index(was, undefined)
+    this.#leases.delete(id)
+    if (lease === undefined) return
+    this.#leases.set(id, lease)
+    this.#index(lease, lease)
+  }
+
+  #index({ id, node, epoch, namespace, task }: Lease, entry: Lease | undefined): void {
+    this.#leasesByNode.put(`${node}\0${id}`, entry)
+    if (namespace !== undefined) this.#tenantsLeases.put(keyIn(namespace, id), entry)
+    if (task !== undefined) this.#leasesByTask.put(`${task}\0${id}`, entry)
+    const epochs = this.#epochs.get(node) ?? new Map<number, number>()
+    addTo(epochs, epoch, entry === undefined ? -1 : 1)
+    if (epochs.size === 0) this.#epochs.delete(node)
+    else this.#epochs.set(node, epochs)
+  }
+
+  #writeClaim(ticket: string, claim: Claim | undefined): void {
+    const was = this.#claims.get(ticket)
+    if (was !== undefined) {
+      this.#claims.delete(ticket)
+      this.#queues.delete(queueKey(was))
+      this.#claimsByLease.delete(`${was.lease}\0${ticket}`)
+      this.#addLoad(was, -1)
+    }
+    if (claim === undefined) return
+    this.#claims.set(ticket, claim)
+    this.#queues.set(queueKey(claim), claim)
+    this.#claimsByLease.set(`${claim.lease}\0${ticket}`, claim)
+    this.#addLoad(claim, 1)
+  }
+
+  #addLoad(claim: Claim, by: 1 | -1): void {
+    if (claim.fence !== undefined) addTo(this.#loads, loadKey(claim), by)
+  }
+}
+
+/** The keys of all tenants sort before those of `default`. */
+function valuesIn<Item>(table: SortedTable<Item>, namespace: string): Iterable<Item> {
+  return namespace === defaultNamespace ? table.valuesWithPrefix('', '\x02') : table.valuesWithPrefix(keyIn(namespace, ''))
+}
+
+function loadKey({ namespace, node, kind }: Claim): string {
+  return keyIn(namespace, `${node}\0${kind}`)
+}
+
+/** Names contain no control characters, so the separator is unambiguous. */
+function queueKey({ namespace, name, fence, version, ticket }: Claim): string {
+  return `${keyIn(namespace, name)}\0${fence === undefined ? 1 : 0}${String(version).padStart(16, '0')}${ticket}`
+}

@@ -1,0 +1,31 @@
+/** The records of namespaces, by name. `default` always exists, and has no record. */
+
+import { string } from '../../../../base/wire/decode.js'
+import type { Namespace } from '../../../../model/tenants/namespace.js'
+import { unchanged, withRaisedVersion } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { count, labels, openFields, text } from '../../forms.js'
+import { defineResource, eventsOfNamed, kindOfRow } from '../../resource.js'
+
+export const namespaces = defineResource({
+  kinds: {
+    namespace: kindOfRow({
+      code: 21,
+      key: string,
+      form: openFields<Namespace>({ id: text, name: text, labels, createdAtMs: count, updatedAtMs: count, version: count }),
+      backup: { save: unchanged, restore: withRaisedVersion },
+      events: eventsOfNamed('namespace'),
+    }),
+  },
+  open() {
+    const namespace = new SortedTable<Namespace>()
+    return {
+      tables: { namespace },
+      view: {
+        namespace: (name: string) => namespace.get(name),
+        namespaces: (): Iterable<Namespace> => namespace.values(),
+        namespaceCount: () => namespace.size,
+      },
+    }
+  },
+})

@@ -1,0 +1,65 @@
+/** The records of networks. The default network is always in the table, and never stored. */
+
+import { string } from '../../../../base/wire/decode.js'
+import { defaultNetwork, type Network, type RoutedNetwork } from '../../../../model/traffic/network.js'
+import { unchanged, withRaisedVersion } from '../../backup-rule.js'
+import { NamedTable } from '../../collections/named-table.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { count, labels, openFields, text } from '../../forms.js'
+import { defineResource, eventsOfNamed, kindOfRow } from '../../resource.js'
+
+const networkForm = openFields<Network>({
+  id: text,
+  name: text,
+  labels,
+  createdAtMs: count,
+  updatedAtMs: count,
+  version: count,
+})
+
+export const networks = defineResource({
+  kinds: {
+    network: kindOfRow({
+      code: 11,
+      key: string,
+      form: networkForm,
+      backup: { save: unchanged, restore: withRaisedVersion },
+      isWatched: true,
+      events: eventsOfNamed('network'),
+    }),
+  },
+  open() {
+    const table = new NamedTable<Network>(({ name }) => name)
+    table.put(defaultNetwork.id, defaultNetwork)
+    const ofNamespaces = new Set<string>()
+    const routed = new SortedTable<RoutedNetwork>()
+    return {
+      tables: {
+        network: {
+          get: (id) => table.get(id),
+          put(id, record) {
+            if (record?.namespace !== undefined && record.name === defaultNetwork.name) ofNamespaces.add(id)
+            else ofNamespaces.delete(id)
+            routed.put(id, record?.routedSubnet === undefined ? undefined : (record as RoutedNetwork))
+            table.put(id, record)
+          },
+          rows: (kind) => [...table.rows(kind)].filter(({ record }) => record !== defaultNetwork),
+        },
+      },
+      view: {
+        network: (id: string) => table.get(id),
+        networkByName: (name: string, namespace?: string) => table.byName(name, namespace),
+        /** Includes the default network. */
+        networks: () => table.values(),
+        networksIn: (namespace: string) => table.valuesIn(namespace),
+        /** Leaves out the networks that come with namespaces. */
+        networkCount: () => table.size - ofNamespaces.size,
+        routedNetwork: (id: string) => routed.get(id),
+        routedNetworks: (): readonly RoutedNetwork[] => [...routed.values()],
+        get hasRoutedNetworks() {
+          return routed.size > 0
+        },
+      },
+    }
+  },
+})

@@ -1,0 +1,143 @@
+/** The records of nodes, by id and by name. */
+
+import { boolean, oneOf, string } from '../../../../base/wire/decode.js'
+import { holdLabel } from '../../../../model/level.js'
+import type { NodeCertificate } from '../../../../model/nodes/access.js'
+import { type Node, type NodeDescription, nodeStates, type Software } from '../../../../model/nodes/node.js'
+import { hasNodeReason } from '../../../../model/nodes/node-status.js'
+import { changedKeys } from '../../changed-keys.js'
+import { NamedTable } from '../../collections/named-table.js'
+import { count, type Form, fields, labels, maybe, openFields, plain, text, texts } from '../../forms.js'
+import { defineResource, kindOfRow, type Note } from '../../resource.js'
+
+const nodeForm = openFields<Node>({
+  id: text,
+  name: text,
+  role: plain(oneOf('manager', 'worker')),
+  availability: plain(oneOf('active', 'pause', 'drain')),
+  labels,
+  address: text,
+  raftId: maybe(count),
+  certificate: maybe(fields<NodeCertificate>({ key: text, root: text, notAfterMs: count, before: maybe(text) })),
+  state: plain(oneOf(...nodeStates)),
+  message: text,
+  description: maybe(
+    openFields<NodeDescription & { readonly software: Software | undefined }>({
+      hostname: text,
+      os: text,
+      arch: text,
+      pid: count,
+      resources: fields<NodeDescription['resources']>({ cpuNanos: count, memoryBytes: count }),
+      drivers: texts,
+      software: maybe(fields<Software>({ version: text, level: count })),
+    }) as Form<NodeDescription>,
+  ),
+  createdAtMs: count,
+  stateAtMs: count,
+  version: count,
+  becoming: maybe(plain(oneOf('manager', 'worker'))),
+  isEphemeral: maybe(plain(boolean)),
+  isOwnAvailability: maybe(plain(boolean)),
+})
+
+export const nodes = defineResource({
+  kinds: {
+    node: kindOfRow({
+      code: 2,
+      key: string,
+      form: nodeForm,
+      // A restore makes placeholders from these records: see `features/backup/founded-tables`.
+      backup: { save: operatorFieldsOf, restore: () => undefined },
+      isWatched: true,
+      events: describeNode,
+    }),
+  },
+  open() {
+    const table = new NamedTable<Node>(({ name }) => name)
+    let sizeBytes = 0
+    return {
+      tables: {
+        node: {
+          get: (id) => table.get(id),
+          put(id, record) {
+            sizeBytes += nodeBytes(record) - nodeBytes(table.get(id))
+            table.put(id, record)
+          },
+          rows: (kind) => table.rows(kind),
+        },
+      },
+      view: {
+        node: (id: string) => table.get(id),
+        nodeByName: (name: string) => table.byName(name),
+        nodes: () => table.values(),
+        nodeCount: () => table.size,
+        /** The approximate encoded size of all nodes' names, addresses, labels and descriptions. */
+        get nodesBytes() {
+          return sizeBytes
+        },
+      },
+    }
+  },
+})
+
+/** The node's operator-set fields. Undefined if the node is active and has no labels. */
+function operatorFieldsOf(node: Node): Node | undefined {
+  const { id, name, role, createdAtMs, stateAtMs, version, isOwnAvailability } = node
+  // A node that drained itself for a stop reactivates itself on restart. In the new cluster it could not.
+  const availability = isOwnAvailability === true ? 'active' : node.availability
+  // The hold label only concerns the releases of the old cluster's managers.
+  const labels = Object.fromEntries(Object.entries(node.labels).filter(([key]) => key !== holdLabel))
+  if (availability === 'active' && Object.keys(labels).length === 0) return undefined
+  const nothing = { raftId: undefined, certificate: undefined, description: undefined, becoming: undefined }
+  const unsaid = { isEphemeral: undefined, isOwnAvailability: undefined }
+  const state = { address: '', state: 'down' as const, message: '', stateAtMs }
+  return { id, name, role, availability, labels, createdAtMs, version, ...state, ...nothing, ...unsaid }
+}
+
+function describeNode(was: Node | undefined, now: Node | undefined, note: Note): void {
+  if (was === undefined || now === undefined) {
+    if (now !== undefined) note('node', 'joined', now.name, now.role)
+    if (was !== undefined) note('node', 'removed', was.name)
+    return
+  }
+  const { name, state, message, role, becoming, availability } = now
+  if (state === 'down' && was.state !== 'down') note('node', hasNodeReason(now, 'stopped') ? 'left' : 'lost', name, message)
+  if (state !== 'down' && was.state === 'down') note('node', 'found', name)
+  if (becoming !== undefined && becoming !== was.becoming) note('node', 'updated', name, `becoming ${becoming}`)
+  if (role !== was.role) note('node', role === 'manager' ? 'promoted' : 'demoted', name)
+  if (availability !== was.availability) note('node', 'updated', name, `availability ${availability}`)
+  if (now.shutdownAtMs !== undefined && was.shutdownAtMs === undefined) note('node', 'updated', name, 'host is shutting down')
+  if (now.isStalled !== was.isStalled) note('node', 'updated', name, now.isStalled ? 'disk stalled' : 'disk recovered')
+  const labels = changedKeys(was.labels, now.labels)
+  if (labels.length > 0) note('node', 'updated', name, `labels ${labels.join(', ')}`)
+}
+
+/** The length prefix of each encoded string. It matters when a node has many short labels. */
+const lengthBytes = 3
+
+const aboutBytesMin = 200
+
+/** Excludes `message`, which the leader writes and keeps short. */
+function nodeBytes(node: Node | undefined): number {
+  if (node === undefined) return 0
+  const { name, address, labels, description } = node
+  const { hostname = '', os = '', arch = '', drivers = [], driverStatus, driverAbilities, generic } = description ?? {}
+  // Reserve `aboutBytesMin` from the start, so that a node that has joined has room for a typical description.
+  return (
+    Math.max(
+      aboutBytesMin,
+      bytesOf([
+        address,
+        hostname,
+        os,
+        arch,
+        ...drivers,
+        ...[driverStatus, driverAbilities, generic].flatMap((each) => (each ? JSON.stringify(each) : [])),
+      ]),
+    ) + bytesOf([name, ...Object.entries(labels).flat()])
+  )
+}
+
+function bytesOf(texts: readonly string[]): number {
+  return texts.reduce((sum, text) => sum + Buffer.byteLength(text) + lengthBytes, 0)
+}

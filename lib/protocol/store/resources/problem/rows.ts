@@ -1,0 +1,58 @@
+/** The webhook, the problems that it has received, and the findings of host checks. */
+
+import { array, bytes, number, object, string } from '../../../../base/wire/decode.js'
+import { type HostCheck, type Notice, type WebhookRecord, webhookId } from '../../../../model/problem.js'
+import { resealed, unsealed } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { fields, openFields, plain, text } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+
+export const hostFindings = array(object({ check: string, text: string, remedy: string }))
+
+export const problems = defineResource({
+  kinds: {
+    webhook: kindOfRow({
+      code: 33,
+      key: string,
+      form: fields<WebhookRecord>({ id: text, receiver: text, sealed: plain(bytes), updatedAtMs: plain(number) }),
+      backup: {
+        save: (webhook, saving) => unsealed(webhook, saving, 'the webhook', 'set it again (skein webhook set)'),
+        restore: resealed,
+      },
+    }),
+    notice: kindOfRow({
+      code: 34,
+      key: string,
+      form: openFields<Notice>({ id: text, kind: text, severity: text, title: text, sinceMs: plain(number) }),
+      // The old cluster has probably sent their ends since.
+      backup: 'dropped',
+    }),
+    hostCheck: kindOfRow({
+      code: 35,
+      key: string,
+      form: fields<HostCheck>({
+        node: text,
+        findings: plain<HostCheck['findings']>(hostFindings),
+        sinceMs: plain(number),
+        checkedAtMs: plain(number),
+      }),
+      backup: 'dropped',
+    }),
+  },
+  open() {
+    const [webhook, notice, hostCheck] = [
+      new SortedTable<WebhookRecord>(),
+      new SortedTable<Notice>(),
+      new SortedTable<HostCheck>(),
+    ]
+    return {
+      tables: { webhook, notice, hostCheck },
+      view: {
+        webhook: () => webhook.get(webhookId),
+        notices: (): Iterable<Notice> => notice.values(),
+        hostCheck: (node: string) => hostCheck.get(node),
+        hostChecks: (): Iterable<HostCheck> => hostCheck.values(),
+      },
+    }
+  },
+})

@@ -1,0 +1,150 @@
+/** The records of queues, jobs and schedules. No watcher receives their changes. */
+
+import {
+  array,
+  badMessage,
+  boolean,
+  bytes,
+  integer,
+  natural,
+  number,
+  object,
+  oneOf,
+  type Reader,
+  record,
+  refine,
+  string,
+} from '../../../../base/wire/decode.js'
+import { delayReasons, type JobScheduleRecord, type Span, type Timing } from '../../../../model/apps/job-schedule.js'
+import {
+  asBytes,
+  asText,
+  errorReasons,
+  type Hold,
+  isPolicy,
+  type JobError,
+  type JobRecord,
+  jobStates,
+  type QueueRecord,
+  type Tries,
+} from '../../../../model/apps/queue.js'
+import { unchanged, withRaisedVersion } from '../../backup-rule.js'
+import { count, type Form, list, maybe, openFields, plain, text } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+import { moved, noLease, shared, untried, withoutLostTurn } from './job.js'
+import { QueueTables, type QueueView } from './tables.js'
+
+const queueForm = openFields<QueueRecord>({
+  name: text,
+  nextSeq: count,
+  isPaused: plain(boolean),
+  settings: plain(record(natural)),
+  added: count,
+  completed: count,
+  failed: count,
+  lost: count,
+  dead: count,
+})
+
+const errorForm = openFields<JobError>({
+  attempt: count,
+  atMs: plain(number),
+  node: text,
+  reason: plain(oneOf(...errorReasons)),
+  message: text,
+})
+const triesForm = openFields<Tries>({ attempt: count, failures: count, losses: count, errors: list(errorForm) })
+const holdForm = maybe(openFields<Hold>({ lease: text, node: text, turn: text }))
+
+/** Written out, because a snapshot may hold a million jobs. A job that was never started omits three fields, and `addedIn` comes last unless it is 0. */
+const jobForm: Form<JobRecord> = {
+  pack({ queue, id, seq, data, priority, group, policy, addedAtMs, addedIn, state, atMs, tries, hold, result }) {
+    const parts: unknown[] = [queue, id, seq, asBytes(data), priority, group, policy, addedAtMs, jobStates.indexOf(state), atMs]
+    if (tries.attempt > 0 || tries.errors.length > 0 || hold !== undefined)
+      parts.push(triesForm.pack(tries), holdForm.pack(hold), asBytes(result))
+    if (addedIn > 0) parts.push(addedIn)
+    return parts
+  },
+  unpack(parts, path) {
+    if (!Array.isArray(parts)) throw badMessage(path, 'an array of fields', parts)
+    const [state, isTried] = [jobStates[natural(parts[8], path)], parts.length > 11]
+    if (state === undefined || !isPolicy(parts[6])) throw badMessage(path, 'the state and the policy of a job', parts)
+    return {
+      queue: string(parts[0], path),
+      id: string(parts[1], path),
+      seq: natural(parts[2], path),
+      data: asText(bytes(parts[3], path)),
+      priority: integer(parts[4], path),
+      group: string(parts[5], path),
+      policy: shared(parts[6]),
+      addedAtMs: number(parts[7], path),
+      addedIn: natural(parts[isTried ? 13 : 10] ?? 0, path),
+      state,
+      atMs: number(parts[9], path),
+      tries: isTried ? triesForm.unpack(parts[10], path) : untried,
+      hold: holdForm.unpack(parts[11], path),
+      result: isTried ? asText(bytes(parts[12], path)) : '',
+    }
+  },
+}
+
+const [cronTiming, interval] = [object({ cron: string, timezone: string }), object({ everyMs: natural })]
+export const timing: Reader<Timing> = (value, path) => (Object.hasOwn(value ?? {}, 'cron') ? cronTiming : interval)(value, path)
+
+const scheduleForm = openFields<JobScheduleRecord>({
+  queue: text,
+  id: text,
+  version: count,
+  timing: plain(timing),
+  data: { pack: asBytes, unpack: refine(bytes, asText) },
+  priority: plain(integer),
+  group: text,
+  policy: plain((value, path) => {
+    if (isPolicy(value)) return shared(value)
+    throw badMessage(path, 'the policy of a job', value)
+  }),
+  runsMax: maybe(count),
+  runs: count,
+  skipped: count,
+  dueMs: maybe(count),
+  plannedAtMs: count,
+  isAfterGap: plain(boolean),
+  used: list(plain(refine(array(natural), ([fromMs = 0, toMs = 0]): Span => [fromMs, toMs]))),
+  lastJob: maybe(text),
+  delay: maybe(plain(object({ reason: oneOf(...delayReasons), untilMs: natural }))),
+})
+
+/** A backup holds no leases, so an active or reserved job waits again. `queue.tidy` ends a revoked hold, which also frees its group. */
+function unheld(job: JobRecord): JobRecord {
+  if (job.state === 'active') return moved(job, 'waiting', job.atMs)
+  if (job.tries.reservation !== undefined)
+    return moved(job, 'waiting', job.atMs - job.tries.reservation.forMs, withoutLostTurn(job.tries))
+  return job.hold === undefined ? job : { ...job, hold: { ...job.hold, lease: noLease } }
+}
+
+export const queues = defineResource({
+  kinds: {
+    queue: kindOfRow({ code: 36, key: string, form: queueForm, backup: { save: unchanged, restore: unchanged } }),
+    queueJob: kindOfRow({
+      code: 37,
+      key: string,
+      form: jobForm,
+      // A restored cluster has a new log.
+      backup: { save: unheld, restore: (job) => ({ ...job, addedIn: 0 }) },
+      isFlat: true,
+      keepsEveryWrite: true,
+    }),
+    queueSchedule: kindOfRow({
+      code: 43,
+      key: string,
+      form: scheduleForm,
+      backup: { save: unchanged, restore: withRaisedVersion },
+      isFlat: true,
+      keepsEveryWrite: true,
+    }),
+  },
+  open() {
+    const all = new QueueTables()
+    return { tables: all.tables, view: { queues: all as QueueView } }
+  },
+})

@@ -1,0 +1,175 @@
+/** The tables of queues and their jobs. Pure. */
+import type { JobScheduleRecord } from '../../../../model/apps/job-schedule.js'
+import { keyIn, namespaceOfKey } from '../../../../model/apps/lease.js'
+import { type JobRecord, jobKey, jobStates, type QueueRecord, type Reservation } from '../../../../model/apps/queue.js'
+import { defaultNamespace } from '../../../../model/tenants/namespace.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { Tally, type TallyView } from '../../collections/tally.js'
+import type { RowOf } from '../../resource.js'
+import { DroppedJobs } from './dropped-jobs.js'
+import { JobIndex, type JobIndexView } from './job-index.js'
+import { bytesOfSchedule, ScheduleIndex, type ScheduleIndexView } from './schedule-index.js'
+
+export type QueueView = Omit<QueueTables, 'tables'>
+/** Without `id`, the queue's own record was written. */
+export type QueueObserver = (queue: string, id?: string, job?: JobRecord, was?: JobRecord) => void
+
+const noJobs: JobIndexView = new JobIndex('')
+
+export class QueueTables {
+  readonly dropped = new DroppedJobs()
+  readonly #records = new SortedTable<QueueRecord>()
+  readonly #schedules = new ScheduleIndex()
+  readonly #indexes = new Map<string, JobIndex>()
+  /** The active jobs of each lease, by turn. */
+  readonly #held = new Map<string, { count: number; readonly turns: Map<string, Set<JobRecord>> }>()
+  /** By the lease that has expired. */
+  readonly #reserved = new Map<string, Set<JobRecord>>()
+  readonly #use = { queues: new Tally(), jobs: new Tally(), bytes: new Tally() }
+  readonly #spent = { jobs: new Tally(), bytes: new Tally() }
+  readonly #observers = new Set<QueueObserver>()
+
+  readonly tables = {
+    queue: {
+      get: (key: string) => this.#records.get(key),
+      put: (key: string, record: QueueRecord | undefined) => this.#putQueue(key, record),
+      rows: (kind: 'queue') => this.#records.rows(kind),
+    },
+    queueJob: {
+      get: (key: string, like?: JobRecord) => {
+        if (like !== undefined) return this.#indexes.get(like.queue)?.get(like.id)
+        const cut = key.indexOf('\0')
+        return this.#indexes.get(key.slice(0, cut))?.get(key.slice(cut + 1))
+      },
+      put: (key: string, job: JobRecord | undefined) => {
+        const cut = job === undefined ? key.indexOf('\0') : 0
+        this.#putJob(job?.queue ?? key.slice(0, cut), job?.id ?? key.slice(cut + 1), job)
+      },
+      rows: () => {
+        const keys = [...this.#indexes.keys()].sort()
+        return jobRows(keys.flatMap((key) => jobStates.map((state) => this.index(key).slice(state, Number.POSITIVE_INFINITY))))
+      },
+    },
+    queueSchedule: {
+      get: (key: string) => this.#schedules.get(key),
+      put: (key: string, schedule: JobScheduleRecord | undefined) => this.#putSchedule(key, schedule),
+      rows: () => this.#schedules.rows(),
+    },
+  }
+
+  get schedules(): ScheduleIndexView {
+    return this.#schedules
+  }
+  /** Running sums for each namespace. A schedule counts as a job. */
+  get use(): Readonly<Record<'queues' | 'jobs' | 'bytes', TallyView>> {
+    return this.#use
+  }
+  /** The part of `use` that can give way. */
+  get spent(): Readonly<Record<'jobs' | 'bytes', TallyView>> {
+    return this.#spent
+  }
+  /** @param key `keyIn(namespace, name)` */
+  record(key: string): QueueRecord | undefined {
+    return this.#records.get(key)
+  }
+  /** Empty for an unknown queue. Ask again after a write. */
+  index(key: string): JobIndexView {
+    return this.#indexes.get(key) ?? noJobs
+  }
+  all(): Iterable<QueueRecord> {
+    return this.#records.values()
+  }
+  allIn(namespace: string | undefined = defaultNamespace): Iterable<QueueRecord> {
+    // The keys of all tenants sort before those of `default`.
+    return namespace === defaultNamespace
+      ? this.#records.valuesWithPrefix('', '\x02')
+      : this.#records.valuesWithPrefix(keyIn(namespace, ''))
+  }
+  countHeldBy(lease: string): number {
+    return this.#held.get(lease)?.count ?? 0
+  }
+  /** In no fixed order. */
+  heldBy(lease: string): JobRecord[] {
+    return [...(this.#held.get(lease)?.turns.values() ?? [])].flatMap((jobs) => [...jobs])
+  }
+  /** The turns in which the lease's jobs were taken. */
+  turnsOf(lease: string): readonly string[] {
+    return [...(this.#held.get(lease)?.turns.keys() ?? [])]
+  }
+  /** In the order of taking, unless the tables were restored since. */
+  takenIn(lease: string, turn: string): readonly JobRecord[] {
+    return [...(this.#held.get(lease)?.turns.get(turn) ?? [])]
+  }
+  /** One for each expired lease that still has reserved jobs. */
+  reservations(): readonly Reservation[] {
+    return [...this.#reserved.values()].flatMap(([job]) => job?.tries.reservation ?? [])
+  }
+  /** In no fixed order. */
+  reservedFor(lease: string): JobRecord[] {
+    return [...(this.#reserved.get(lease) ?? [])]
+  }
+
+  /** Reports each write while its command is still being applied. If the write is undone, that is reported too. */
+  observe(observer: QueueObserver): () => void {
+    this.#observers.add(observer)
+    return () => this.#observers.delete(observer)
+  }
+
+  #putQueue(key: string, record: QueueRecord | undefined): void {
+    const was = this.#records.get(key)
+    this.#use.queues.add((record ?? was)?.namespace, Number(record !== undefined) - Number(was !== undefined))
+    this.#records.put(key, record)
+    for (const observer of this.#observers) observer(key)
+  }
+
+  #putSchedule(key: string, schedule: JobScheduleRecord | undefined): void {
+    const [was, namespace] = [this.#schedules.get(key), namespaceOfKey(key)]
+    this.#use.jobs.add(namespace, Number(schedule !== undefined) - Number(was !== undefined))
+    this.#use.bytes.add(namespace, (schedule ? bytesOfSchedule(schedule) : 0) - (was ? bytesOfSchedule(was) : 0))
+    this.#schedules.put(key, schedule)
+  }
+
+  #putJob(queue: string, id: string, job: JobRecord | undefined): void {
+    const index = this.#indexes.get(queue) ?? new JobIndex(queue)
+    const [was, { size, sizeBytes, spent, spentBytes }] = [index.get(id), index]
+    index.put(id, was, job)
+    if (index.size === 0) this.#indexes.delete(queue)
+    else if (size === 0) this.#indexes.set(queue, index)
+    const namespace = namespaceOfKey(queue)
+    this.#use.jobs.add(namespace, index.size - size)
+    this.#use.bytes.add(namespace, index.sizeBytes - sizeBytes)
+    if (index.spent !== spent || index.spentBytes !== spentBytes) {
+      this.#spent.jobs.add(namespace, index.spent - spent)
+      this.#spent.bytes.add(namespace, index.spentBytes - spentBytes)
+    }
+    if (was !== undefined) this.#hold(was, -1)
+    if (job !== undefined) this.#hold(job, 1)
+    if (was?.tries.reservation !== undefined) this.#reserve(was.tries.reservation, was, 'delete')
+    if (job?.tries.reservation !== undefined) this.#reserve(job.tries.reservation, job, 'add')
+    if (job !== undefined && job.seq !== was?.seq) this.dropped.markReused(queue, id)
+    for (const observer of this.#observers) observer(queue, id, job, was)
+  }
+
+  #reserve({ lease }: Reservation, job: JobRecord, act: 'add' | 'delete'): void {
+    const jobs = this.#reserved.get(lease) ?? new Set()
+    jobs[act](job)
+    if (jobs.size === 0) this.#reserved.delete(lease)
+    else this.#reserved.set(lease, jobs)
+  }
+
+  #hold(job: JobRecord, by: 1 | -1): void {
+    if (job.hold === undefined) return
+    const { lease, turn } = job.hold
+    const held = this.#held.get(lease) ?? { count: 0, turns: new Map<string, Set<JobRecord>>() }
+    const jobs = held.turns.get(turn) ?? new Set()
+    held.count += by
+    if (by === 1) this.#held.set(lease, held)
+    if (by === 1) held.turns.set(turn, jobs.add(job))
+    else if (jobs.delete(job) && jobs.size === 0) held.turns.delete(turn)
+    if (held.count === 0) this.#held.delete(lease)
+  }
+}
+
+function* jobRows(lists: readonly (readonly JobRecord[])[]): Generator<RowOf<'queueJob', string, JobRecord>> {
+  for (const jobs of lists) for (const record of jobs) yield { kind: 'queueJob', key: jobKey(record.queue, record.id), record }
+}

@@ -1,0 +1,32 @@
+/** The logins to registries, by namespace, host and port. */
+
+import { bytes, number, string } from '../../../../base/wire/decode.js'
+import { loginIdOf, type RegistryLogin } from '../../../../model/data/image.js'
+import { resealed, unsealed } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { fields, plain, text } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+
+export const registries = defineResource({
+  kinds: {
+    registry: kindOfRow({
+      code: 12,
+      key: string,
+      form: fields<RegistryLogin>({ id: text, username: text, sealed: plain(bytes), updatedAtMs: plain(number) }),
+      backup: {
+        save: (login, saving) => unsealed(login, saving, `login to ${login.id}`, 'log in again (skein registry login)'),
+        restore: resealed,
+      },
+    }),
+  },
+  open() {
+    const registry = new SortedTable<RegistryLogin>()
+    return {
+      tables: { registry },
+      view: {
+        registry: (host: string, namespace: string | undefined) => registry.get(loginIdOf(namespace, host)),
+        registries: (): Iterable<RegistryLogin> => registry.values(),
+      },
+    }
+  },
+})

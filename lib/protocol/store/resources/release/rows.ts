@@ -1,0 +1,88 @@
+/** The releases of stacks, and the specs that they hold. */
+
+import { number, type Reader, string } from '../../../../base/wire/decode.js'
+import { withBuilderByName } from '../../../../model/nodes/restored-node.js'
+import type { ServiceSpec } from '../../../../model/spec/service.js'
+import type { Release, StackFence } from '../../../../model/stacks/release.js'
+import { defaultNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
+import { unchanged, withRaisedVersion } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { count, fields, list, openFields, plain, text, texts } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+import { userSpec } from '../service/forms.js'
+
+/** One of a few fixed strings, which apply has checked. */
+const choice = <Choice extends string>() => plain(string as Reader<Choice>)
+
+const releaseForm = openFields<Release>({
+  id: text,
+  stack: text,
+  number: count,
+  by: text,
+  startedAtMs: plain(number),
+  stage: choice(),
+  stageAtMs: plain(number),
+  version: count,
+  outcome: choice(),
+  reason: text,
+  services: list(fields({ name: text, id: text, specVersion: count, digest: text, sizeBytes: count })),
+  uses: list(fields({ kind: choice(), name: text, id: text })),
+  changes: list(fields({ kind: choice(), action: choice(), name: text })),
+  scaled: texts,
+})
+
+export type OfStack = Pick<Release, 'namespace' | 'stack'>
+
+/** The quotes keep one stack's prefix from matching another's keys, whatever the names are. */
+export function prefixOf(of: OfStack): string {
+  return `${namespaceOf(of)}/${JSON.stringify(of.stack)}/`
+}
+
+export function releaseKey(release: OfStack & Pick<Release, 'number'>): string {
+  return `${prefixOf(release)}${String(release.number).padStart(12, '0')}`
+}
+
+export function releasedSpecKey(of: OfStack, digest: string): string {
+  return `${prefixOf(of)}${digest}`
+}
+
+export const releases = defineResource({
+  kinds: {
+    /** A restored cluster continues no release, because it has lost the fences that order them. */
+    release: kindOfRow({
+      code: 29,
+      key: string,
+      form: releaseForm,
+      backup: { save: unchanged, restore: ({ run: _run, ...release }, restoring) => withRaisedVersion(release, restoring) },
+    }),
+    releasedSpec: kindOfRow({ code: 30, key: string, form: userSpec, backup: { save: unchanged, restore: withBuilderByName } }),
+    /** Key: `prefixOf(stack)`. */
+    stackFence: kindOfRow({
+      code: 39,
+      key: string,
+      form: openFields<StackFence>({ stack: text, place: count, by: text, release: count, writer: count, version: count }),
+      backup: 'dropped',
+    }),
+  },
+  open() {
+    const tables = {
+      release: new SortedTable<Release>(),
+      releasedSpec: new SortedTable<ServiceSpec>(),
+      stackFence: new SortedTable<StackFence>(),
+    }
+    return {
+      tables,
+      view: {
+        /** Oldest first. */
+        releasesOf: (of: OfStack): readonly Release[] => [...tables.release.valuesWithPrefix(prefixOf(of))],
+        releasesIn: (namespace = defaultNamespace): Iterable<Release> => tables.release.valuesWithPrefix(`${namespace}/`),
+        releasedSpec: (of: OfStack, digest: string) => tables.releasedSpec.get(releasedSpecKey(of, digest)),
+        stackFence: (of: OfStack) => tables.stackFence.get(prefixOf(of)),
+        stackFences: (): Iterable<StackFence> => tables.stackFence.values(),
+        stackFencesIn: (namespace = defaultNamespace): Iterable<StackFence> =>
+          tables.stackFence.valuesWithPrefix(`${namespace}/`),
+        releases: (): Iterable<Release> => tables.release.values(),
+      },
+    }
+  },
+})

@@ -1,0 +1,87 @@
+/** The outcomes of recent commands, so that a retry is not applied twice. */
+
+import { anything, array, boolean, integer, natural, string } from '../../../../base/wire/decode.js'
+import { type NumberedId, numberedId } from '../../../../model/apps/put-run.js'
+import type { Outcome } from '../../../../model/command.js'
+import { counts, type Form, fields, maybe, plain, text } from '../../forms.js'
+import { defineResource, kindOfRow, type RowOf } from '../../resource.js'
+import { type AnsweredRequest, Runs } from './runs.js'
+
+/** The number of recent outcomes kept. A retry within this many commands is not applied twice. */
+export const requestsKept = 32_768
+
+export const fingerprintsLevel = 7
+
+const outcomeForm: Form<Outcome> = {
+  pack: (outcome) => {
+    if (!outcome.ok) return [outcome.code, outcome.message, outcome.detail ?? null]
+    return outcome.result === undefined ? [outcome.version] : [outcome.version, outcome.result]
+  },
+  unpack: (value, path) => {
+    const parts = array(anything)(value, path)
+    if (parts.length === 1) return { ok: true, version: natural(parts[0], path) }
+    if (parts.length === 2) return { ok: true, version: natural(parts[0], path), result: integer(parts[1], path) }
+    return { ok: false, code: string(parts[0], path), message: string(parts[1], path), detail: parts[2] }
+  },
+}
+
+const requestForm = fields<AnsweredRequest>(
+  { id: text, outcome: outcomeForm, fingerprints: maybe(counts), isRun: maybe(plain(boolean)) },
+  2,
+)
+
+export const requests = defineResource({
+  /** Key: the position in a ring. See `Counters.requests`. */
+  kinds: { request: kindOfRow({ code: 8, key: natural, form: requestForm, backup: 'dropped', isFlat: true }) },
+  open() {
+    const ring: (AnsweredRequest | undefined)[] = []
+    const byId = new Map<string, AnsweredRequest>()
+    const runs = new Runs()
+    return {
+      tables: {
+        request: {
+          get: (place) => ring[place],
+          put(place, request) {
+            const was = ring[place]
+            if (was?.isRun) runs.delete(was)
+            else if (was !== undefined) byId.delete(was.id)
+            if (request?.isRun) runs.add(request)
+            else if (request !== undefined) byId.set(request.id, request)
+            ring[place] = request
+          },
+          rows: () => requestRows(ring.slice(0, requestsKept)),
+        },
+      },
+      view: {
+        /** The outcome of this request, if its id is among the last `requestsKept`. A rejection if another request used the id. */
+        outcomeOf(requestId: string, fingerprints?: readonly number[]): Outcome | undefined {
+          const first = byId.get(requestId) ?? runs.find(requestId)
+          return first === undefined || isRetryOf(first, fingerprints?.[0]) ? first?.outcome : reusedId(requestId)
+        },
+        /** Whether one of `count` consecutive ids has an outcome. */
+        knowsAnyRequest(first: NumberedId, count: number): boolean {
+          for (let at = 0; at < count; at++) if (byId.has(numberedId(first.prefix, first.number + at))) return true
+          return runs.overlap(first, count)
+        },
+        hasRequestAt: (place: number): boolean => ring[place] !== undefined,
+      },
+    }
+  },
+})
+
+/** A request from before level 7 has no fingerprint. Its retry may come after the upgrade, so the id alone decides. */
+function isRetryOf({ fingerprints }: AnsweredRequest, fingerprint: number | undefined): boolean {
+  return fingerprints === undefined || fingerprint === undefined || fingerprints.includes(fingerprint)
+}
+
+function reusedId(requestId: string): Outcome {
+  const message = 'this requestId belongs to a different call, with another method or target; nothing was changed; use a new id'
+  return { ok: false, code: 'ERR_SKEIN_INVALID_OPTION', message, detail: { option: 'requestId', got: requestId } }
+}
+
+function* requestRows(ring: readonly (AnsweredRequest | undefined)[]): Generator<RowOf<'request', number, AnsweredRequest>> {
+  for (let key = 0; key < ring.length; key++) {
+    const record = ring[key]
+    if (record !== undefined) yield { kind: 'request', key, record }
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * The blocks, addresses and node reports of routed networks. A backup drops them all, because a restored cluster has new nodes with
+ * new keys. The networks keep their subnets.
+ */
+
+import { array, natural, object, string } from '../../../../base/wire/decode.js'
+import type { AddressLease, Block } from '../../../../model/routed/allocate.js'
+import type { RoutedNode, RoutedReport } from '../../../../model/routed/plan.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { count, openFields, plain, text } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+
+export const routedReport = object({
+  publicKey: string,
+  port: natural,
+  obstacle: string,
+  clashes: array(object({ network: string, why: string })),
+  unreachable: array(string),
+  confirmed: natural,
+})
+
+export function blockKey({ network, index }: Pick<Block, 'network' | 'index'>): string {
+  return `${network} ${index}`
+}
+
+export function leaseKey({ network, node, address }: Pick<AddressLease, 'network' | 'node' | 'address'>): string {
+  return `${network} ${node} ${address}`
+}
+
+export const routed = defineResource({
+  kinds: {
+    routedNode: kindOfRow({
+      code: 45,
+      key: string,
+      form: openFields<RoutedNode>({ node: text, report: plain<RoutedReport>(routedReport) }),
+      backup: 'dropped',
+    }),
+    routedBlock: kindOfRow({
+      code: 46,
+      key: string,
+      form: openFields<Block>({ network: text, subnet: text, index: count, node: text }),
+      backup: 'dropped',
+    }),
+    routedAddress: kindOfRow({
+      code: 47,
+      key: string,
+      form: openFields<AddressLease>({ network: text, node: text, address: count, service: text, slot: count }),
+      backup: 'dropped',
+    }),
+  },
+  open() {
+    const routedNode = new SortedTable<RoutedNode>()
+    const routedBlock = new SortedTable<Block>()
+    const routedAddress = new SortedTable<AddressLease>()
+    return {
+      tables: { routedNode, routedBlock, routedAddress },
+      view: {
+        routedNode: (node: string) => routedNode.get(node),
+        routedNodes: (): readonly RoutedNode[] => [...routedNode.values()],
+        /** Includes withdrawn blocks. Without `network`, those of all networks. */
+        routedBlocks: (network?: string): readonly Block[] => [
+          ...routedBlock.valuesWithPrefix(network === undefined ? '' : `${network} `),
+        ],
+        /** Includes released addresses. */
+        routedAddresses: (network: string, node: string): readonly AddressLease[] => [
+          ...routedAddress.valuesWithPrefix(`${network} ${node} `),
+        ],
+      },
+    }
+  },
+})

@@ -1,0 +1,80 @@
+/** The events of a service, its rollouts and its runs. Pure. */
+
+import { givenReplicas, type Service, type ServiceSpec } from '../../../../model/spec/service.js'
+import { tasksText } from '../../../../model/tasks/rebalance.js'
+import type { Rollout } from '../../../../model/tasks/rollout.js'
+import { shortageText } from '../../../../model/tasks/shortage.js'
+import { changedKeys } from '../../changed-keys.js'
+import type { Note } from '../../resource.js'
+
+export function describeService(was: Service | undefined, now: Service | undefined, note: Note): void {
+  if (was === undefined || now === undefined) {
+    if (now !== undefined) note('service', 'created', now.spec.name)
+    if (was?.shortage !== undefined) note('service', 'has-nodes', was.spec.name)
+    if (was !== undefined) note('service', 'removed', was.spec.name)
+    return
+  }
+  const { name } = now.spec
+  const fields = was.spec === now.spec ? [] : changedFields(was.spec, now.spec)
+  const [from, to] = [replicasOf(was), replicasOf(now)]
+  const isScaled = from !== undefined && to !== undefined && from !== to
+  const others = isScaled || now.autoscaled ? fields.filter((field) => field !== 'mode') : fields
+  if (isScaled && now.autoscaled) note('service', 'autoscaled', name, `${from} to ${to}: ${now.autoscaled.reason}`)
+  else if (isScaled) note('service', 'scaled', name, `${from} to ${to}`)
+  const { obstacle } = now.autoscaled ?? {}
+  if (obstacle !== undefined && obstacle.text !== was.autoscaled?.obstacle?.text) note('service', 'limited', name, obstacle.text)
+  const isScheduledRun = now.runs !== was.runs && now.specVersion !== was.specVersion
+  if (others.length > 0) note('service', 'updated', name, others.join(', '))
+  else if (now.specVersion !== was.specVersion && now.restartedVersion === now.specVersion && !isScheduledRun)
+    note('service', 'restarted', name)
+  if (!was.stopped !== !now.stopped) note('service', now.stopped ? 'stopped' : 'started', name)
+  describeRuns(was, now, note)
+  describePlacement(was, now, note)
+  const { rollout } = now
+  if (rollout !== undefined && (rollout.phase !== was.rollout?.phase || rollout.specVersion !== was.rollout.specVersion))
+    note('rollout', rollout.phase, name, rolloutDetail(rollout))
+  if (rollout?.canary === undefined || rollout.canary.stage === was.rollout?.canary?.stage) return
+  const { stage, reason } = rollout.canary
+  if (stage === 'watching')
+    note('rollout', 'canary', name, `version ${rollout.specVersion}: ${reason ?? 'the canaries are ready'}`)
+  if (stage === 'promoted') note('rollout', 'promoted', name, `version ${rollout.specVersion}: ${reason}`)
+}
+
+function replicasOf({ autoscaled, spec }: Service): number | undefined {
+  return autoscaled?.replicas ?? givenReplicas(spec)
+}
+
+function describePlacement(was: Service, { spec: { name }, rebalance, shortage }: Service, note: Note): void {
+  if (shortage !== was.shortage) {
+    if (shortage === undefined) note('service', 'has-nodes', name)
+    else note('service', 'lacks-nodes', name, shortageText(shortage), { shortage })
+  }
+  if (rebalance === undefined || rebalance.state === was.rebalance?.state) return
+  const moved = `${tasksText(rebalance.moved)} moved`
+  if (rebalance.state === 'moving') note('service', 'rebalancing', name)
+  else if (rebalance.state === 'done') note('service', 'rebalanced', name, moved)
+  else note('service', 'rebalance-stopped', name, `${moved}; ${rebalance.reason}`)
+}
+
+function describeRuns(was: Service, { spec: { name }, runs = [], skipped }: Service, note: Note): void {
+  const time = (ms: number): string => new Date(ms).toISOString()
+  // Apply keeps the objects that it does not change.
+  const changed = runs.filter((run) => !was.runs?.includes(run))
+  for (const { state, why } of changed) if (state !== 'running') note('job', state === 'timed-out' ? 'failed' : state, name, why)
+  if (skipped !== undefined && skipped !== was.skipped) {
+    const { fromMs, toMs, why } = skipped
+    note('job', 'skipped', name, `${time(fromMs)}${toMs > fromMs ? ` to ${time(toMs)}` : ''}: ${why}`)
+  }
+  for (const { state, scheduledForMs } of changed)
+    if (state === 'running') note('job', 'started', name, scheduledForMs === undefined ? '' : `for ${time(scheduledForMs)}`)
+}
+
+function rolloutDetail({ specVersion, phase, reason, rollback }: Rollout): string {
+  const versions = rollback === undefined ? `version ${specVersion}` : `version ${rollback.from} back to ${rollback.to}`
+  const why = phase === 'paused' ? reason : rollback?.failure
+  return why ? `${versions}: ${why}` : versions
+}
+
+function changedFields({ task: oldTask, ...was }: ServiceSpec, { task, ...now }: ServiceSpec): readonly string[] {
+  return [...changedKeys(oldTask, task).map((key) => `task.${key}`), ...changedKeys(was, now).filter((key) => key !== 'note')]
+}

@@ -1,0 +1,74 @@
+/** The records of services, and the resolved spec of each version that is still in use. */
+
+import { string } from '../../../../base/wire/decode.js'
+import { withBuilderByName } from '../../../../model/nodes/restored-node.js'
+import { isOneOff } from '../../../../model/spec/one-off.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
+import { type Restoring, type Saving, withRaisedVersion } from '../../backup-rule.js'
+import { NamedTable } from '../../collections/named-table.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+import { describeService } from './events.js'
+import { serviceForm, specForm } from './forms.js'
+import { specKey } from './keys.js'
+
+export const services = defineResource({
+  kinds: {
+    service: kindOfRow({
+      code: 3,
+      key: string,
+      form: serviceForm,
+      backup: { save: saveService, restore: restoreService },
+      isWatched: true,
+      events: describeService,
+    }),
+    /** Key: `specKey(service, specVersion)`. */
+    spec: kindOfRow({
+      code: 4,
+      key: string,
+      form: specForm,
+      backup: { save: (spec, { needed }, key) => (needed.has(key) ? spec : undefined), restore: withBuilderByName },
+    }),
+  },
+  open() {
+    const service = new NamedTable<Service>(({ spec }) => spec.name)
+    const spec = new SortedTable<ResolvedServiceSpec>()
+    return {
+      tables: { service, spec },
+      view: {
+        service: (id: string) => service.get(id),
+        serviceByName: (name: string, namespace?: string) => service.byName(name, namespace),
+        /** The services of all namespaces. */
+        services: () => service.values(),
+        servicesIn: (namespace: string) => service.valuesIn(namespace),
+        /** The spec a task was made from, defaults filled in; kept while a task refers to it. */
+        spec: (id: string, specVersion: number) => spec.get(specKey(id, specVersion)),
+        specs: (): Iterable<ResolvedServiceSpec> => spec.values(),
+      },
+    }
+  },
+})
+
+/** A backup holds no tasks, so a one-off job or the last scheduled run would run again. */
+function saveService(
+  { rebalance: _rebalance, shortage: _shortage, arrived: _arrived, hasPassed: _hasPassed, ...service }: Service,
+  { needed }: Saving,
+): Service | undefined {
+  const { id, spec, runs, kept = [] } = service
+  if (isOneOff(spec)) return undefined
+  needed.add(id)
+  for (const { specVersion } of [service, ...kept]) needed.add(specKey(id, specVersion))
+  return {
+    ...service,
+    ...(spec.mode?.schedule && { restartedVersion: undefined }),
+    ...(runs && { runs: runs.filter(({ state }) => state !== 'running') }),
+  }
+}
+
+function restoreService(service: Service, restoring: Restoring): Service {
+  const { spec, previous } = service
+  return withRaisedVersion(
+    { ...service, spec: withBuilderByName(spec), ...(previous && { previous: withBuilderByName(previous) }) },
+    restoring,
+  )
+}

@@ -1,0 +1,34 @@
+/** The nodes of the stacks in Compose mode. */
+
+import { string } from '../../../../base/wire/decode.js'
+import type { StackNode, StackRef } from '../../../../model/stacks/stack-node.js'
+import { namespaceOf } from '../../../../model/tenants/namespace.js'
+import { unchanged } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { fields, list, openFields, text, texts } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+
+export function stackKey(of: StackRef): string {
+  return `${namespaceOf(of)}/${of.stack}`
+}
+
+export const stackNodes = defineResource({
+  kinds: {
+    stackNode: kindOfRow({
+      code: 42,
+      key: string,
+      form: openFields<StackNode>({ stack: text, node: text, awaited: texts, unsaved: list(fields({ path: text, why: text })) }),
+      backup: { save: ({ inBackup: _, ...record }) => record, restore: unchanged },
+    }),
+  },
+  open() {
+    const stackNode = new SortedTable<StackNode>()
+    return {
+      tables: { stackNode },
+      view: {
+        stackNode: (of: StackRef) => stackNode.get(stackKey(of)),
+        stackNodes: (): Iterable<StackNode> => stackNode.values(),
+      },
+    }
+  },
+})

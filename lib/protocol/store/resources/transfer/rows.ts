@@ -1,0 +1,104 @@
+/** The records of transfers and of spare copies, by id. */
+
+import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
+import { pauseText } from '../../../../model/data/restore-point.js'
+import {
+  isActive,
+  liesApart,
+  type NodeRef,
+  type Spare,
+  type Transfer,
+  type TransferPart,
+} from '../../../../model/data/transfer.js'
+import { describeData, unscopedData } from '../../../../model/data/volume.js'
+import { unchanged } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { count, fields, openFields, plain, text, texts } from '../../forms.js'
+import { defineResource, kindOfRow, type Note } from '../../resource.js'
+
+export const transferKind = oneOf('move', 'return', 'restore', 'copy')
+export const transferPhase = oneOf('preparing', 'copying', 'stopping', 'syncing', 'starting', 'done', 'failed', 'cancelled')
+export const transferParts = array(
+  object({
+    source: string,
+    labels: optional(record(string)),
+    overwrites: optional(boolean),
+    index: optional(natural),
+    origin: optional(string),
+  }),
+)
+const nodeRef = fields<NodeRef>({ node: text, nodeName: text })
+
+export const transfers = defineResource({
+  kinds: {
+    transfer: kindOfRow({
+      code: 31,
+      key: string,
+      form: openFields<Transfer>({
+        id: text,
+        kind: plain(transferKind),
+        names: texts,
+        parts: plain<readonly TransferPart[]>(transferParts),
+        from: nodeRef,
+        to: nodeRef,
+        phase: plain(transferPhase),
+        pass: count,
+        isCaughtUp: plain(boolean),
+        interruptions: count,
+        copiedBytes: count,
+        totalBytes: count,
+        reason: text,
+        startedAtMs: plain(number),
+        phaseAtMs: plain(number),
+      }),
+      // The old cluster may have finished the move. Undoing it would then delete the only data.
+      backup: 'dropped',
+      events: eventsOf,
+    }),
+    spare: kindOfRow({
+      code: 32,
+      key: string,
+      form: openFields<Spare>({
+        id: text,
+        kind: plain(oneOf('copy', 'upload', 'source', 'replaced', 'partial')),
+        names: texts,
+        sources: texts,
+        node: text,
+        nodeName: text,
+        sizeBytes: count,
+        atMs: plain(number),
+      }),
+      backup: {
+        save: (spare) => ((liesApart(spare) || spare.retired) && !spare.isDropped ? spare : undefined),
+        restore: unchanged,
+      },
+    }),
+  },
+  open() {
+    const [transfer, spare] = [new SortedTable<Transfer>(), new SortedTable<Spare>()]
+    return {
+      tables: { transfer, spare },
+      view: {
+        transfer: (id: string) => transfer.get(id),
+        transfers: (): Iterable<Transfer> => transfer.values(),
+        spare: (id: string) => spare.get(id),
+        spares: (): Iterable<Spare> => spare.values(),
+      },
+    }
+  },
+})
+
+const switchActions = { move: 'moved', return: 'returned', restore: 'restored', copy: 'copied' } as const
+
+function eventsOf(was: Transfer | undefined, now: Transfer | undefined, note: Note): void {
+  if (now === undefined || (was !== undefined && (isActive(now) || !isActive(was)))) return
+  const { kind, names, from, to, phase, reason } = now
+  const [name = ''] = names.map(unscopedData)
+  const others = names.length > 1 ? `, with the ${names.slice(1).map(describeData).join(', ')}` : ''
+  const pause = now.pausedMs ? `, after a pause of ${pauseText(now.pausedMs)}` : ''
+  const way = `from ${from.nodeName} to ${to.nodeName}${others}${pause}`
+  if (phase === 'failed') note('volume', kind === 'copy' ? 'uncopied' : 'failed', name, `${kind} ${way}: ${reason}`)
+  else if (phase === 'cancelled') note('volume', 'cancelled', name, `${kind} ${way}`)
+  else if (was !== undefined) note('volume', switchActions[kind], name, [way, ...(now.omissions ?? [])].join('; '))
+  else if (now.scheduledAtMs === undefined) note('volume', 'begun', name, `${kind} ${way}`)
+}
