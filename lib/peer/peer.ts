@@ -54,7 +54,7 @@ import { Undraining } from './stopping/undo-drain.js'
 import { hangMsOf } from './thread-options.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
 import { WebServers } from './web-servers.js'
-import { enterCluster, loadIdentity, startJoinWatch, startKeyWork, startSeedKeeper, verifyCluster } from './wiring/identity.js'
+import { enterCluster, loadIdentity, startJoinWatch, startKeyWork, startRediscovery, verifyCluster } from './wiring/identity.js'
 import {
   chooseAddress,
   startBlobs,
@@ -224,7 +224,7 @@ class RunningPeer extends ClusterMembers implements Peer {
       { name: 'datagrams', start: () => startDatagrams(state), stop: () => state.datagrams?.close() },
       { name: 'membership', start: () => startMembership(state), stop: () => state.membership?.stop() },
       // Rediscovery starts after the manager and also stops after it, so it is listed twice.
-      { name: 'rediscovery', stop: () => state.seedKeeper?.stop() },
+      { name: 'rediscovery', stop: () => state.rediscovery?.stop() },
       { name: 'machines', stop: () => state.machines.stop() },
       {
         name: 'manager',
@@ -234,7 +234,7 @@ class RunningPeer extends ClusterMembers implements Peer {
       { name: 'leave notice', stop: () => this.#announceLeave() },
       { name: 'quorum', stop: () => this.#keepQuorum() },
       { name: 'role', start: () => settleRole(state) },
-      { name: 'rediscovery', start: () => startSeedKeeper(state) },
+      { name: 'rediscovery', start: () => startRediscovery(state) },
       { name: 'address changes', start: () => watchAddress(state) },
       { name: 'certificate renewal', start: () => state.keyWork?.keepCertificate() },
       { name: 'early control file', start: () => startControlFileEarly(state) },

@@ -224,7 +224,7 @@ const smoke = [
   'virtual/app-warnings',
   'virtual/blobs',
   'virtual/cluster',
-  'virtual/failing-keeper',
+  'virtual/failing-controller',
   'virtual/fencing',
   'virtual/job-schedules',
   'virtual/kv-list',

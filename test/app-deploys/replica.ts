@@ -2,8 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { silentLogger } from '../../lib/base/logger.js'
-import { planMembers } from '../../lib/control/manager/members/role-keeper.js'
-import { type ManagerRecord, type VoterControllerDeps, VoterKeeper } from '../../lib/control/manager/members/voter-keeper.js'
+import { planMembers } from '../../lib/control/manager/members/role-controller.js'
+import {
+  type ManagerRecord,
+  VoterController,
+  type VoterControllerDeps,
+} from '../../lib/control/manager/members/voter-controller.js'
 import { type VotesStep, voterFloor } from '../../lib/control/manager/members/votes.js'
 import { legacyNodeText } from '../../lib/model/legacy-text/nodes.js'
 import {
@@ -74,7 +78,7 @@ export class Replica {
   readonly #node: RawNode
   readonly #storage: MemoryStorage
   readonly #contacts = new Contacts()
-  #keeper: VoterKeeper | undefined
+  #controller: VoterController | undefined
   #appliedTerm = 0
   #stepIndex = 0
   #isSyncing = false
@@ -175,18 +179,18 @@ export class Replica {
   #keepMembers(): void {
     const host = this.#host
     if (!this.isLeading || host.phase === 'departing') return
-    this.#keeper ??= this.#newKeeper()
+    this.#controller ??= this.#newController()
     for (const id of this.records.keys()) if (host.sim.isRefused(host, id)) this.mark(id, 'died')
     if (this.applied >= this.#stepIndex)
-      this.carryOut(planMembers({ raft: this, votes: 'all', voters: this.#keeper }, [...this.records.values()]).step)
+      this.carryOut(planMembers({ raft: this, votes: 'all', voters: this.#controller }, [...this.records.values()]).step)
   }
 
-  #newKeeper(): VoterKeeper {
+  #newController(): VoterController {
     const clock = { now: () => this.#host.sim.now }
-    // The keeper reads only the time and the cluster's `expect`.
+    // The controller reads only the time and the cluster's `expect`.
     const reads = { clock, store: { time: clock, view: () => this } } as unknown as Pick<VoterControllerDeps, 'clock' | 'store'>
     const [floor, isStopping] = [() => this.floor, () => this.#host.isStopping]
-    return new VoterKeeper({
+    return new VoterController({
       logger: silentLogger,
       ...reads,
       raft: this,
@@ -214,7 +218,7 @@ export class Replica {
 
   #roleChanged(): void {
     const [{ state, term, id }, { leaders }] = [this.#node.raft, this.cluster]
-    this.#keeper = undefined
+    this.#controller = undefined
     this.#stepIndex = 0
     if (state !== 'StateLeader') return
     assert.equal(leaders.get(term) ?? id, id, 'two leaders in one term')

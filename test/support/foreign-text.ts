@@ -4,7 +4,7 @@ export const foreignText = {
   display: {
     'base/async/handler-group.ts': 1,
     'control/manager/api/audit.ts': 1,
-    'features/backup/leader/schedule-keeper.ts': 1,
+    'features/backup/leader/schedule-controller.ts': 1,
     'features/problems/report/recent-log.ts': 1,
     'features/stacks/run/open-release.ts': 1,
     'features/volumes/transfers/homes-note.ts': 1,

@@ -72,16 +72,16 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   const awayWorkers = town.workers.slice(0, 2) as [Place, Place]
   const away = [follower, ...awayWorkers]
   const home = town.places.filter((place) => !away.includes(place))
-  const [keeper] = awayWorkers
+  const [holder] = awayWorkers
   // A task that can only run on one node stays assigned there, however long the node is away.
   await leader.peer.services.create({
     name: 'rooted',
     mode: { replicas: 1 },
     task: { driver: 'inline', command: ['web'] },
-    placement: { constraints: [`node.name == ${keeper.name}`] },
+    placement: { constraints: [`node.name == ${holder.name}`] },
   })
-  await eventually('it runs', async () => keeper.executing.size === 1)
-  const rooted = [...keeper.executing]
+  await eventually('it runs', async () => holder.executing.size === 1)
+  const rooted = [...holder.executing]
   await deployWeb(leader, 14)
   const [atHome, atAway, slots] = [executing(home), executing(away), slotsOf(executing(town.places))]
   t.ok(atHome.length > 0 && atAway.length > rooted.length, 'both halves have tasks that might move')

@@ -5,8 +5,8 @@ import type { ControlServer } from './api/control-server.js'
 import type { ControlDeps } from './api/deps.js'
 import type { FeatureHandlers } from './api/handler-table.js'
 import type { Writer } from './api/writer.js'
+import type { ControllerHealth } from './controllers/health.js'
 import type { Features, Hooks, ManagerFeature } from './feature.js'
-import type { KeeperHealth } from './keepers/health.js'
 import type { ManagerOptions } from './options.js'
 
 /** What every feature gets of its manager. */
@@ -25,7 +25,7 @@ export interface FeatureDeps
   /** The Raft snapshots on their way from and to this manager. */
   snapshotTransfers(): RaftRunnerStatus['transfers']
   /** Undefined unless this manager leads. */
-  keepers(): readonly KeeperHealth[] | undefined
+  controllers(): readonly ControllerHealth[] | undefined
   observeLeader(listener: (leader: string | undefined) => void): void
   notLeader(): Error
   /** Undefined for a secret that is missing or damaged. */
@@ -74,7 +74,7 @@ function merged<A, B>(earlier: A, part: B | undefined): A & B {
   return { ...earlier, ...(part as B) }
 }
 
-/** Lets handlers reach an object that lives for one term, such as a keeper. */
+/** Lets handlers reach an object that lives for one term, such as a controller. */
 export function termSlot<T>({ leading, term, notLeader }: FeatureDeps) {
   let held: { readonly value: T; readonly term: AbortSignal } | undefined
   const peek = (): T | undefined => (leading() && held?.term === term() ? held.value : undefined)

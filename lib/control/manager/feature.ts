@@ -10,14 +10,14 @@ import type { Op } from '../../protocol/store/command.js'
 import type { View } from '../../protocol/store/view.js'
 import type { Reconciler, TrafficOf } from '../orchestrator/index.js'
 import type { CallContext, Handlers } from './api/handlers.js'
-import type { Keeper } from './keepers/leadership.js'
+import type { Controller } from './controllers/leadership.js'
 import type { Ending } from './problem-answer.js'
 import type { Finder, Found, ProblemId, Topic } from './problem-facts.js'
 
 export interface ManagerFeature<Methods = object, Offers = object, Endings = object> {
   readonly handlers?: Methods
-  /** Each makes a keeper anew for every term in which this manager leads. */
-  readonly keepers?: readonly ((term: Term) => Keeper)[]
+  /** Each makes a controller anew for every term in which this manager leads. */
+  readonly controllers?: readonly ((term: Term) => Controller)[]
   readonly problems?: { readonly finders: readonly Finder[]; readonly endings: Endings }
   /** Becomes a part of the dependencies of later features, and of `Manager.offers`. The core reads only its `Hooks`. */
   readonly offers?: Offers
@@ -61,7 +61,7 @@ export interface Features {
   readonly endings: Record<Topic, Ending>
 }
 
-/** What a keeper gets of the term that it is made for. */
+/** What a controller gets of the term that it is made for. */
 export interface Term {
   readonly reconciler: Pick<Reconciler, 'why'>
   /** Resolves once a majority has confirmed, after this call, that this manager still leads in this term. */

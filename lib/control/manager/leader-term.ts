@@ -2,20 +2,20 @@ import { defaultClusterSettings } from '../../model/cluster.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import { Dispatcher } from '../dispatcher/index.js'
 import { Reconciler } from '../orchestrator/index.js'
+import { ephemeralController } from './controllers/ephemeral-controller.js'
+import { EventRecorder } from './controllers/event-recorder.js'
+import { ControllerGroup } from './controllers/group.js'
+import { keyringController } from './controllers/keyring-controller.js'
+import type { Controller } from './controllers/leadership.js'
+import { levelController } from './controllers/level-controller.js'
+import { PortWatch } from './controllers/port-watch.js'
+import { rootController } from './controllers/root-controller.js'
+import { stallController } from './controllers/stall-controller.js'
 import type { Term } from './feature.js'
 import type { FeatureDeps } from './feature-list.js'
 import type { JoinServer } from './joining/join-server.js'
-import { ephemeralKeeper } from './keepers/ephemeral-keeper.js'
-import { EventRecorder } from './keepers/event-recorder.js'
-import { KeeperGroup } from './keepers/group.js'
-import { keyringKeeper } from './keepers/keyring-keeper.js'
-import type { Keeper } from './keepers/leadership.js'
-import { levelKeeper } from './keepers/level-keeper.js'
-import { PortWatch } from './keepers/port-watch.js'
-import { rootKeeper } from './keepers/root-keeper.js'
-import { stallKeeper } from './keepers/stall-keeper.js'
-import { roleKeeper } from './members/role-keeper.js'
-import { VoterKeeper } from './members/voter-keeper.js'
+import { roleController } from './members/role-controller.js'
+import { VoterController } from './members/voter-controller.js'
 import type { ManagerOptions } from './options.js'
 import { secretOpener } from './replica/secret-opener.js'
 
@@ -32,11 +32,11 @@ export interface TermDeps extends FeatureDeps, Pick<Term, 'confirm'> {
   fail(error: unknown): void
 }
 
-/** All that a manager runs during one term as leader: the dispatcher, the reconciler, and the keepers of the core and the features. */
+/** All that a manager runs during one term as leader: the dispatcher, the reconciler, and the controllers of the core and the features. */
 export class LeaderTerm {
   readonly dispatcher: Dispatcher
   readonly reconciler: Reconciler
-  readonly group: KeeperGroup
+  readonly group: ControllerGroup
   readonly #deps: TermDeps
   #replan: (() => void) | undefined
 
@@ -46,22 +46,22 @@ export class LeaderTerm {
     this.dispatcher = dispatcherOf(deps, () => this.#replan?.())
     this.reconciler = this.#newReconciler()
     const shared: Term = { confirm, reconciler: this.reconciler, replan: () => this.#replan?.() }
-    const voters = new VoterKeeper({ ...deps, votersWanted: options.votersWanted })
-    this.group = new KeeperGroup(deps, [
-      () => roleKeeper({ ...deps, votes: options.votersWanted === undefined ? 'all' : 'chosen', voters }),
+    const voters = new VoterController({ ...deps, votersWanted: options.votersWanted })
+    this.group = new ControllerGroup(deps, [
+      () => roleController({ ...deps, votes: options.votersWanted === undefined ? 'all' : 'chosen', voters }),
       () => new PortWatch(deps).loop,
       () => new EventRecorder({ ...deps, term }).loop,
-      () => levelKeeper(deps, options.expect),
-      () => rootKeeper(deps, join),
-      () => keyringKeeper(deps, join),
-      () => stallKeeper(deps, options),
-      () => ephemeralKeeper({ ...deps, silence: (node) => this.dispatcher.silentMs(node) }),
-      ...deps.features().all.flatMap(({ keepers = [] }) => keepers.map((make) => () => make(shared))),
+      () => levelController(deps, options.expect),
+      () => rootController(deps, join),
+      () => keyringController(deps, join),
+      () => stallController(deps, options),
+      () => ephemeralController({ ...deps, silence: (node) => this.dispatcher.silentMs(node) }),
+      ...deps.features().all.flatMap(({ controllers = [] }) => controllers.map((make) => () => make(shared))),
     ])
   }
 
   /** In the order of their start. A leader is useless without the first two, so an error of theirs stops the peer. */
-  keepers(): readonly Keeper[] {
+  controllers(): readonly Controller[] {
     const { fail } = this.#deps
     return [
       { name: 'dispatcher', start: () => void this.#startDispatcher().catch(fail), stop: () => this.dispatcher.stop() },

@@ -16,6 +16,7 @@ import { describeReason, pendingReasonOf } from '../../scheduler/index.js'
 import { isCurrent, parkedText, slotEnd } from '../orchestrator/index.js'
 import { ControlServer } from './api/control-server.js'
 import { writerOf } from './api/writer.js'
+import { type Controller, Leadership } from './controllers/leadership.js'
 import { Survey } from './dials/survey.js'
 import { Engines } from './engines/engines.js'
 import type { Hooks } from './feature.js'
@@ -25,7 +26,6 @@ import { foundingOps } from './joining/founding-ops.js'
 import { addressesFor, joinStringFor } from './joining/invite.js'
 import { JoinServer } from './joining/join-server.js'
 import { KeyLinks } from './joining/key-links.js'
-import { type Keeper, Leadership } from './keepers/leadership.js'
 import { LeaderTerm } from './leader-term.js'
 import { type DepartureDeps, giveUpVote, handOver, leaveForGood, mayLoseVote } from './members/departure.js'
 import { isRetired, knownManagers } from './members/known-managers.js'
@@ -53,7 +53,7 @@ const confirmMs = 2_000
 
 type FeaturesOf<Offers extends Hooks> = (deps: FeatureDeps) => CompleteFeatures<Offers>
 
-/** A manager always runs Raft and the replicated tables. It runs the keepers only while it leads. */
+/** A manager always runs Raft and the replicated tables. It runs the controllers only while it leads. */
 export class Manager<Offers extends Hooks = Hooks> {
   readonly control: ControlServer
   readonly store: Store
@@ -98,7 +98,7 @@ export class Manager<Offers extends Hooks = Hooks> {
     this.links = links
     this.#founding = options.founding
     this.#leadership = new Leadership(
-      (term) => this.#keepers(term),
+      (term) => this.#controllers(term),
       (error) => options.logger.error({ error: messageOf(error) }, 'a controller failed'),
       (term) => this.#notifyLeader(options.node, term),
     )
@@ -186,13 +186,13 @@ export class Manager<Offers extends Hooks = Hooks> {
     this.#firstElection.look()
   }
 
-  /** Calls `listener` when the leader changes or is lost. This manager is reported as leader only once its keepers run. */
+  /** Calls `listener` when the leader changes or is lost. This manager is reported as leader only once its controllers run. */
   observeLeader(listener: (leader: string | undefined, term: number) => void): void {
     this.#leaderListeners.push(listener)
   }
 
   /**
-   * Stops the keepers, transfers leadership if possible, then closes Raft and the store.
+   * Stops the controllers, transfers leadership if possible, then closes Raft and the store.
    * @param next `never` if this manager will not return, so that it also leaves the cluster.
    */
   async stop(next: 'comes back' | 'never' = 'comes back'): Promise<void> {
@@ -357,7 +357,7 @@ export class Manager<Offers extends Hooks = Hooks> {
     return this.leaderNode()
   }
 
-  /** Waits up to `waitMs` until workers can be served, either by this manager's keepers or by a reachable leader. */
+  /** Waits up to `waitMs` until workers can be served, either by this manager's controllers or by a reachable leader. */
   servingWithin(waitMs: number, signal?: AbortSignal): Promise<void> {
     return this.#waitUntil(() => this.leading || ![undefined, this.#o.node].includes(this.leaderNode()), waitMs, signal)
   }
@@ -426,7 +426,7 @@ export class Manager<Offers extends Hooks = Hooks> {
     void this.#begin(term, this.#term.signal)
   }
 
-  /** Writes a new cluster's initial records, then starts the keepers. A slow disk may need several attempts. Never rejects. */
+  /** Writes a new cluster's initial records, then starts the controllers. A slow disk may need several attempts. Never rejects. */
   async #begin(term: number, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
@@ -458,7 +458,7 @@ export class Manager<Offers extends Hooks = Hooks> {
     this.#founding = undefined
   }
 
-  #keepers(term: number): readonly Keeper[] {
+  #controllers(term: number): readonly Controller[] {
     this.#led = new LeaderTerm(
       {
         ...this.#deps,
@@ -473,7 +473,10 @@ export class Manager<Offers extends Hooks = Hooks> {
       },
       term,
     )
-    return [...this.#led.keepers(), { name: 'notify', start: () => this.#notifyChange(), stop: async () => this.#notifyChange() }]
+    return [
+      ...this.#led.controllers(),
+      { name: 'notify', start: () => this.#notifyChange(), stop: async () => this.#notifyChange() },
+    ]
   }
 
   /** Resolves once a majority has confirmed, after this call, that this manager still leads in `term`. */
@@ -527,7 +530,7 @@ export class Manager<Offers extends Hooks = Hooks> {
       survey: this.survey,
       features: () => this.#features,
       control: () => this.control,
-      keepers: () => (this.leading ? this.#led?.group.healths() : undefined),
+      controllers: () => (this.leading ? this.#led?.group.healths() : undefined),
       managers: () => this.managers().map((each) => each.node),
       voters: () => ({ all: raft.status().conf.voters, answering: this.#reachable() }),
       snapshotTransfers: () => raft.status().transfers,

@@ -8,7 +8,7 @@ import type { Problem } from '../../protocol/contract/insight/problems.js'
 import type { ReportedLoad } from '../../protocol/contract/nodes.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import type { View } from '../../protocol/store/view.js'
-import type { KeeperHealth } from './keepers/health.js'
+import type { ControllerHealth } from './controllers/health.js'
 
 export interface Facts {
   readonly view: View
@@ -47,7 +47,7 @@ export interface Facts {
   hasBlockedWorker(queue: string): boolean | undefined
   readonly certificates: readonly (RouteCertificate & { readonly pem?: string | undefined })[]
   /** Undefined unless this manager leads. */
-  readonly keepers: readonly Pick<KeeperHealth, 'name' | 'isWell' | 'lastingError'>[] | undefined
+  readonly controllers: readonly Pick<ControllerHealth, 'name' | 'isWell' | 'lastingError'>[] | undefined
   /** The second clusters and clones that this manager detects. */
   readonly duplicates?: readonly Duplicate[] | undefined
   readonly rivals?: readonly Rivalry[] | undefined

@@ -1,7 +1,13 @@
 import { abortable } from '../../base/async/abort.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
-import { isOrdinary } from '../../control/manager/keepers/health.js'
-import { type ControllerDeps, type KeeperLoop, keeper, type Next, type Round } from '../../control/manager/keepers/keeper.js'
+import {
+  type ControllerDeps,
+  type ControllerLoop,
+  controllerLoop,
+  type Next,
+  type Round,
+} from '../../control/manager/controllers/controller.js'
+import { isOrdinary } from '../../control/manager/controllers/health.js'
 import type { Proxies } from '../../control/manager/proxies.js'
 import { countOp, decideCount, type History, scalableOf, whyNoWaking } from '../../control/orchestrator/index.js'
 import { autoscaleDefaults, hasOnlyJobs } from '../../model/spec/autoscale.js'
@@ -36,14 +42,14 @@ const sleepHoldMs = 10_000
 
 /** Lets `control/orchestrator/autoscale` decide about every service with `autoscale`, and writes the counts. */
 export class Autoscaler {
-  readonly loop: KeeperLoop
+  readonly loop: ControllerLoop
   readonly #deps: AutoscalerDeps
   /** By service id. */
   #followed = new Map<string, Followed>()
 
   constructor(deps: AutoscalerDeps) {
     this.#deps = deps
-    this.loop = keeper(deps, {
+    this.loop = controllerLoop(deps, {
       name: 'autoscaler',
       wakeOn: (change) => change.kind === 'service' && change.type === 'set' && change.object.autoscaled !== undefined,
       round: (round) => this.round(round),

@@ -3,12 +3,12 @@ import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
 import { Autoscaler } from './autoscaler.js'
 import { autoscaleProblems } from './problems.js'
-import { shortageKeeper } from './shortage-keeper.js'
+import { shortageController } from './shortage-controller.js'
 
 /** Scales services by their load, and records which of them lack nodes. */
 export function autoscaleManager(deps: FeatureDeps & { readonly usage: UsageWatch }) {
   return managerFeature({
-    keepers: [() => new Autoscaler(deps).loop, ({ reconciler }) => shortageKeeper(deps, reconciler)],
+    controllers: [() => new Autoscaler(deps).loop, ({ reconciler }) => shortageController(deps, reconciler)],
     problems: autoscaleProblems,
   })
 }

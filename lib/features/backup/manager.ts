@@ -4,9 +4,9 @@ import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import { backup } from './handlers.js'
 import { offSiteHandlers } from './leader/handlers.js'
-import { imagePathsKeeper } from './leader/image-paths.js'
+import { imagePathsController } from './leader/image-paths.js'
 import { RunData } from './leader/run-data.js'
-import { scheduleKeeper } from './leader/schedule-keeper.js'
+import { backupScheduleController } from './leader/schedule-controller.js'
 import { backupProblems } from './leader/status.js'
 
 /** Backups of the cluster's state, and runs that take the volumes off site too. */
@@ -15,7 +15,7 @@ export function backupManager(deps: FeatureDeps & { readonly bulk: Bulk }) {
   const ofFile: Handlers<'backup'> = { backup: (key, { signal }) => backup(deps, key, signal) }
   return managerFeature({
     handlers: { ...ofFile, ...offSiteHandlers(deps, data) },
-    keepers: [data.keeper, () => scheduleKeeper(deps), () => imagePathsKeeper(deps)],
+    controllers: [data.controller, () => backupScheduleController(deps), () => imagePathsController(deps)],
     problems: backupProblems,
     offers: { isAwaitedByBackup: data.waiting.has },
   })

@@ -2,7 +2,7 @@ import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { BlobHandlerDeps } from '../blobs/leader/handlers.js'
 import { imageHandlers } from './handlers.js'
-import { imageKeeper } from './image-keeper.js'
+import { imageController } from './image-controller.js'
 import { findImagePin } from './pin-image.js'
 import { storedImageHandlers } from './stored-images.js'
 
@@ -10,7 +10,7 @@ import { storedImageHandlers } from './stored-images.js'
 export function imagesManager(deps: FeatureDeps & BlobHandlerDeps) {
   return managerFeature({
     handlers: { ...imageHandlers(deps, deps.writer), ...storedImageHandlers(deps, deps.writer) },
-    keepers: [() => imageKeeper(deps)],
+    controllers: [() => imageController(deps)],
     prepareSpec: ({ spec, context }) => (spec.task.image === undefined ? undefined : findImagePin(deps, spec, context)),
   })
 }

@@ -1,5 +1,5 @@
-import { type ControllerDeps, keeper } from '../../control/manager/keepers/keeper.js'
-import type { Keeper } from '../../control/manager/keepers/leadership.js'
+import { type ControllerDeps, controllerLoop } from '../../control/manager/controllers/controller.js'
+import type { Controller } from '../../control/manager/controllers/leadership.js'
 import type { Store } from '../../protocol/store/store.js'
 
 /** A larger command would hold the event loop of every manager for more than a few milliseconds. */
@@ -10,9 +10,9 @@ const gatherMs = 20
 const sleepMsMax = 60_000
 
 /** Deletes keys whose time to live has run out. */
-export function keyExpiry(deps: ControllerDeps & { readonly store: Pick<Store, 'time'> }): Keeper {
+export function keyExpiry(deps: ControllerDeps & { readonly store: Pick<Store, 'time'> }): Controller {
   let nextAtMs = Number.POSITIVE_INFINITY
-  return keeper(deps, {
+  return controllerLoop(deps, {
     name: 'key expiry',
     wakeOn: (change) => change.kind === 'kv' && change.type === 'set' && (change.object.expiresAtMs ?? nextAtMs) < nextAtMs,
     retryMs: 500,

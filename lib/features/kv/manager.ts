@@ -5,5 +5,5 @@ import { keyExpiry } from './key-expiry.js'
 
 /** Keys, their values and their expiry. */
 export function kvManager(deps: FeatureDeps) {
-  return managerFeature({ handlers: kvHandlers(deps.store, deps.writer), keepers: [() => keyExpiry(deps)] })
+  return managerFeature({ handlers: kvHandlers(deps.store, deps.writer), controllers: [() => keyExpiry(deps)] })
 }

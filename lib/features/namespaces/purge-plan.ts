@@ -70,7 +70,7 @@ const fates: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = {
       [...view.networksIn(namespace)].filter(({ name }) => name !== defaultNetwork.name),
       20,
     ).map(({ id }) => ({ op: 'network.remove', id })),
-  // The step for spares then deletes these. The keeper has the nodes delete all other volumes.
+  // The step for spares then deletes these. The controller has the nodes delete all other volumes.
   volume: (view, namespace) =>
     first([...view.automaticVolumes()].filter(({ name }) => namespaceOfData(view, name) === namespace)).map((binding) =>
       retireOp(view, binding, { expires: true }),

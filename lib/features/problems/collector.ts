@@ -153,7 +153,7 @@ export class ProblemCollector {
       hasBlockedWorker: this.#deps.hasBlockedWorker,
       duplicates: this.#deps.duplicates?.(),
       rivals: this.#deps.pool.rivals,
-      keepers: this.#deps.keepers(),
+      controllers: this.#deps.controllers(),
       dialOf: (node) => this.#deps.survey.book.dialOf(node),
       certificates: this.#certificates(),
       webhookFailure: view.webhook() && this.webhookFailure,

@@ -1,4 +1,4 @@
-/** The problems that belong to no other feature: of the quorum, nodes, services, keepers and the webhook. Pure. */
+/** The problems that belong to no other feature: of the quorum, nodes, services, controllers and the webhook. Pure. */
 
 import { type Answer, askNode, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
@@ -32,7 +32,7 @@ export const coreProblems = {
     findTakeovers,
     findLostSpread,
     findReleases,
-    findKeepers,
+    findControllers,
     findWebhook,
     findStateInMemory,
     findExpiringKeys,
@@ -65,7 +65,7 @@ export const coreProblems = {
     route: endOfErrors,
     rollout: endOfRollout,
     job: endOfJob,
-    keeper: endOfKeeper,
+    keeper: endOfController,
   },
 }
 
@@ -98,9 +98,9 @@ function findByNodes(facts: Facts): readonly Found[] {
 }
 
 /** The kind is `host`, which clients of earlier releases know. */
-function* findKeepers({ view, self, keepers = [] }: Facts): Generator<Found> {
+function* findControllers({ view, self, controllers = [] }: Facts): Generator<Found> {
   const leader = view.node(self)?.name ?? self
-  for (const { name, lastingError } of keepers)
+  for (const { name, lastingError } of controllers)
     if (lastingError !== undefined)
       yield {
         id: `keeper/${name}`,
@@ -113,12 +113,13 @@ function* findKeepers({ view, self, keepers = [] }: Facts): Generator<Found> {
       }
 }
 
-/** A change of leader proves nothing until the new leader's keeper has succeeded. */
-function endOfKeeper({ keepers }: Facts, name: string): Answer {
-  if (keepers === undefined) return unknown('only the leader does this work')
-  const keeper = keepers.find((each) => each.name === name)
-  if (keeper === undefined && keepers.every(({ isWell }) => isWell)) return closed("the leader's release has no such work")
-  return keeper?.isWell ? recovered : unknown('the work has not succeeded on this leader yet')
+/** A change of leader proves nothing until the new leader's controller has succeeded. */
+function endOfController({ controllers }: Facts, name: string): Answer {
+  if (controllers === undefined) return unknown('only the leader does this work')
+  const controller = controllers.find((each) => each.name === name)
+  if (controller === undefined && controllers.every(({ isWell }) => isWell))
+    return closed("the leader's release has no such work")
+  return controller?.isWell ? recovered : unknown('the work has not succeeded on this leader yet')
 }
 
 function findWebhook({ webhookFailure: detail }: Facts): readonly Found[] {

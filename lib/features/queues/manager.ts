@@ -4,17 +4,17 @@ import { Handover } from '../topics/handover.js'
 import { JobActivity } from './activity/job-activity.js'
 import { queueHandlers } from './leader/handlers.js'
 import { queueProblems } from './leader/problems.js'
-import { type QueueControllerDeps, QueueKeeper } from './leader/queue-keeper.js'
+import { QueueController, type QueueControllerDeps } from './leader/queue-controller.js'
+import { jobScheduleController } from './schedules/controller.js'
 import { scheduleHandlers } from './schedules/handlers.js'
-import { scheduleKeeper } from './schedules/keeper.js'
 
 /** Job queues, their workers and their schedules. */
 export function queuesManager(deps: FeatureDeps & Pick<QueueControllerDeps, 'leaseLeftMs'>) {
-  const queues = termSlot<QueueKeeper>(deps)
+  const queues = termSlot<QueueController>(deps)
   const handover = new Handover(deps, 'queues.handover', (term) => new JobActivity(() => deps.store.view(), deps.clock, term))
   return managerFeature({
-    handlers: { ...queueHandlers({ ...deps, handover, queueKeeper: queues.get }), ...scheduleHandlers(deps) },
-    keepers: [() => queues.hold(new QueueKeeper(deps, handover.state)), () => scheduleKeeper(deps)],
+    handlers: { ...queueHandlers({ ...deps, handover, queueController: queues.get }), ...scheduleHandlers(deps) },
+    controllers: [() => queues.hold(new QueueController(deps, handover.state)), () => jobScheduleController(deps)],
     start: () => handover.start(),
     handedOver: () => handover.finished(),
     problems: queueProblems,

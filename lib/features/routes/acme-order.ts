@@ -23,7 +23,7 @@ export function newKey(): string {
 export async function orderCertificate(host: string, deps: OrderDeps): Promise<string> {
   const acme = await load()
   const { origin } = new URL(deps.directory)
-  // The library would repeat failed requests on timers that cannot be cancelled. The keeper repeats the whole order instead.
+  // The library would repeat failed requests on timers that cannot be cancelled. The controller repeats the whole order instead.
   const settings = { signal: deps.signal, retryAttempt: Number.POSITIVE_INFINITY }
   const { request, response } = acme.axios.interceptors
   let limit: Error | undefined

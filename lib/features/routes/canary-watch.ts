@@ -1,5 +1,11 @@
 import { abortable } from '../../base/async/abort.js'
-import { type ControllerDeps, type KeeperLoop, keeper, type Next, type Round } from '../../control/manager/keepers/keeper.js'
+import {
+  type ControllerDeps,
+  type ControllerLoop,
+  controllerLoop,
+  type Next,
+  type Round,
+} from '../../control/manager/controllers/controller.js'
 import type { Proxies } from '../../control/manager/proxies.js'
 import type { Traffic } from '../../control/orchestrator/index.js'
 import type { Service } from '../../model/spec/service.js'
@@ -33,14 +39,14 @@ const roundMs = 1_000
 
 /** Collects the proxies' counts of requests while any service has a canary. The planner judges them. */
 export class CanaryWatch {
-  readonly loop: KeeperLoop
+  readonly loop: ControllerLoop
   readonly #deps: CanaryWatchDeps
   /** By service id. */
   #counted = new Map<string, Counted>()
 
   constructor(deps: CanaryWatchDeps) {
     this.#deps = deps
-    this.loop = keeper(deps, {
+    this.loop = controllerLoop(deps, {
       name: 'canaries',
       wakeOn: (change) => change.kind === 'service' && change.type === 'set' && isCounted(change.object),
       round: (round) => this.#round(round),

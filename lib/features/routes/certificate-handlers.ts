@@ -7,22 +7,22 @@ import type { CallContext, Handlers } from '../../control/manager/api/handlers.j
 import { sees } from '../../model/tenants/namespace.js'
 import { plainHost } from '../../model/traffic/http-route.js'
 import type { Certificate, certificateMethods } from '../../protocol/contract/routes.js'
-import type { AcmeKeeper } from './acme-keeper.js'
+import type { AcmeController } from './acme-controller.js'
 import { certificateDeps, renewalMs } from './certificates.js'
 import { judgeRouteCertificates } from './route-certificates.js'
 
 export function certificateHandlers(
   deps: ControlDeps,
-  acmeKeeper: () => AcmeKeeper | undefined,
+  acmeController: () => AcmeController | undefined,
 ): Handlers<keyof typeof certificateMethods> {
   const list = (context: CallContext): readonly Certificate[] => {
-    const keeper = acmeKeeper()
-    return judgeRouteCertificates(certificateDeps(deps), (host) => keeper?.failureOf(host))
+    const controller = acmeController()
+    return judgeRouteCertificates(certificateDeps(deps), (host) => controller?.failureOf(host))
       .filter((each) => sees(context, each))
       .map(({ changesAtMs: _, pem, ...each }) => ({
         ...each,
         ...(each.notAfter && pem !== undefined && detailsOf(pem, each.source)),
-        ...(each.source === 'acme' && keeper?.isRenewing(each.host) && { renewing: true }),
+        ...(each.source === 'acme' && controller?.isRenewing(each.host) && { renewing: true }),
       }))
       .sort((a, b) => a.host.localeCompare(b.host))
   }
@@ -46,8 +46,8 @@ export function certificateHandlers(
           reason: 'certificate-failed',
         })
       if (found === undefined) throw refusal('it comes from a secret; name a new secret in the route')
-      const keeper = acmeKeeper()
-      const obstacle = keeper === undefined ? 'the leader has just changed; try again' : keeper.renew(host)
+      const controller = acmeController()
+      const obstacle = controller === undefined ? 'the leader has just changed; try again' : controller.renew(host)
       if (obstacle !== undefined) throw refusal(obstacle)
       return { ...found, renewing: true }
     },

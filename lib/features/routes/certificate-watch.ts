@@ -1,4 +1,4 @@
-import { type ControllerDeps, type KeeperLoop, keeper } from '../../control/manager/keepers/keeper.js'
+import { type ControllerDeps, type ControllerLoop, controllerLoop } from '../../control/manager/controllers/controller.js'
 import { clipped, type EventFacts } from '../../model/event.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { Judged } from './route-certificates.js'
@@ -11,10 +11,10 @@ const settleMs = 500
 const eventsMax = 100
 
 /** Records an event when a route's certificate gets a problem, or a worse one. A new leader records lasting problems again. */
-export function certificateWatch(deps: ControllerDeps, judge: () => readonly Judged[]): KeeperLoop {
+export function certificateWatch(deps: ControllerDeps, judge: () => readonly Judged[]): ControllerLoop {
   /** The problems that have their event. */
   let recorded = new Set<string>()
-  return keeper(deps, {
+  return controllerLoop(deps, {
     name: 'certificates',
     wakeOn: (change) => change.kind === 'service' && change.type === 'set' && !!change.object.spec.routes?.some(({ tls }) => tls),
     gatherMs: settleMs,
@@ -26,7 +26,7 @@ export function certificateWatch(deps: ControllerDeps, judge: () => readonly Jud
       const fresh = troubled.filter((each) => !recorded.has(keyOf(each))).slice(0, eventsMax)
       if (fresh.length > 0) await submit([{ op: 'events.add', events: fresh.map(eventOf) }])
       for (const each of fresh) recorded.add(keyOf(each))
-      // The ACME keeper has logged each failed order already.
+      // The ACME controller has logged each failed order already.
       for (const { host, state, problem = '' } of fresh) if (state !== 'failing') deps.logger.warn({ host }, problem)
       const waitMs = all.reduce((least, { changesAtMs }) => Math.min(least, changesAtMs - deps.clock.wallMs()), lookMs)
       return all.length === 0 ? undefined : { againMs: fresh.length === eventsMax ? settleMs : Math.max(settleMs, waitMs) }

@@ -1,7 +1,7 @@
+import type { ControllerLoop } from '../../control/manager/controllers/controller.js'
 import { managerFeature } from '../../control/manager/feature.js'
 import { type FeatureDeps, termSlot } from '../../control/manager/feature-list.js'
-import type { KeeperLoop } from '../../control/manager/keepers/keeper.js'
-import { type AcmeDeps, AcmeKeeper } from './acme-keeper.js'
+import { AcmeController, type AcmeDeps } from './acme-controller.js'
 import { CanaryWatch } from './canary-watch.js'
 import { certificateHandlers } from './certificate-handlers.js'
 import { certificateWatch } from './certificate-watch.js'
@@ -14,17 +14,17 @@ import { refuseBadUsers } from './users.js'
 /** HTTP routes: their certificates, their users, and the requests of canaries. */
 export function routesManager(deps: FeatureDeps & Pick<AcmeDeps, 'acme'>) {
   const canaries = termSlot<CanaryWatch>(deps)
-  const watch = termSlot<KeeperLoop>(deps)
-  const acme = termSlot<AcmeKeeper>(deps)
+  const watch = termSlot<ControllerLoop>(deps)
+  const acme = termSlot<AcmeController>(deps)
   const failureOf = (host: string) => acme.peek()?.failureOf(host)
   const judgeCertificates = () => judgeRouteCertificates({ ...certificateDeps(deps), open: deps.readSecret }, failureOf)
   const secrets = { seal: deps.sealSecret, open: deps.readSecret }
   return managerFeature({
     handlers: { ...routeHandlers(deps, failureOf), ...certificateHandlers(deps, acme.peek) },
-    keepers: [
+    controllers: [
       ({ replan }) => canaries.hold(new CanaryWatch({ ...deps, replan })).loop,
       () => watch.hold(certificateWatch(deps, judgeCertificates)),
-      () => acme.hold(new AcmeKeeper({ ...deps, ...secrets, failed: () => watch.peek()?.wake() })).loop,
+      () => acme.hold(new AcmeController({ ...deps, ...secrets, failed: () => watch.peek()?.wake() })).loop,
     ],
     problems: routeProblems,
     offers: {

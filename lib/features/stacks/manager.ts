@@ -2,11 +2,11 @@ import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { releaseHandlers, restorationOps } from './handlers.js'
 import { memoryHandlers } from './memory-handlers.js'
+import { releaseOutcomeController } from './outcome-controller.js'
 import { releaseRunHandlers } from './run/handlers.js'
-import { releaseKeeper } from './run/leader-run.js'
-import { takeoverKeeper } from './run/takeover-keeper.js'
+import { releaseController } from './run/leader-run.js'
+import { takeoverController } from './run/takeover-controller.js'
 import { surveyHandlers } from './survey-handler.js'
-import { verdictKeeper } from './verdict-keeper.js'
 
 /** Records the releases of stacks, and executes those that clients submit. */
 export function stacksManager(deps: FeatureDeps) {
@@ -17,7 +17,7 @@ export function stacksManager(deps: FeatureDeps) {
       ...surveyHandlers(deps),
       ...memoryHandlers(deps),
     },
-    keepers: [() => releaseKeeper(deps), () => verdictKeeper(deps), () => takeoverKeeper(deps)],
+    controllers: [() => releaseController(deps), () => releaseOutcomeController(deps), () => takeoverController(deps)],
     offers: { opsAfterWrite: restorationOps },
   })
 }

@@ -2,7 +2,7 @@
  * Carries a leader's recent messages across a transfer of leadership. The new leader fetches them from its predecessor before it
  * serves subscribers, and continues their numbering. If that fails, it starts a new numbering, so subscribers see a gap.
  *
- * This follows Raft directly, because a stopping manager runs no keepers, and may still receive leadership and pass it on.
+ * This follows Raft directly, because a stopping manager runs no controllers, and may still receive leadership and pass it on.
  */
 import { pause } from '../../base/pause.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'

@@ -85,7 +85,7 @@ export class UsageWatch {
     for (const undo of this.#undo.splice(0)) undo()
   }
 
-  /** For planners and keepers. The cost follows the number of nodes that have figures of the service. */
+  /** For planners and controllers. The cost follows the number of nodes that have figures of the service. */
   readonly of: UsageOf = (service) => {
     const nowMs = this.#deps.clock.now()
     const rows = this.#table.rowsOf(service, nowMs)

@@ -1,7 +1,7 @@
 import type { ControlDeps } from '../../control/manager/api/deps.js'
+import { controllerLoop } from '../../control/manager/controllers/controller.js'
+import type { Controller } from '../../control/manager/controllers/leadership.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
-import { keeper } from '../../control/manager/keepers/keeper.js'
-import type { Keeper } from '../../control/manager/keepers/leadership.js'
 import { volumeNameForm } from '../../model/data/mount.js'
 import { sourceOf, volumesOf } from '../../model/data/volume.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -37,10 +37,10 @@ export class VolumeHolds {
     this.#deps = deps
   }
 
-  keeper(): Keeper {
+  controller(): Controller {
     const { store } = this.#deps
     this.#told.clear()
-    return keeper(this.#deps, {
+    return controllerLoop(this.#deps, {
       name: 'volume holds',
       wakeOn: (change) =>
         change.kind === 'service'

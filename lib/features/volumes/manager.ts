@@ -3,22 +3,22 @@ import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { Service, ServiceSpec } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
-import { DiskKeeper } from './disks/disk-keeper.js'
+import { DiskController } from './disks/disk-controller.js'
 import { fatesOf } from './fates.js'
 import { bindingsFor, volumeHandlers } from './handlers.js'
 import { VolumeHolds } from './holds.js'
 import { volumeProblems } from './problems.js'
+import { SlotVolumeController } from './slots/controller.js'
 import { refuseDroppedDatabase } from './slots/dropped-database.js'
 import { refuseHiddenDatabase } from './slots/hidden-database.js'
-import { SlotVolumeKeeper } from './slots/keeper.js'
-import { projectFilesKeeper } from './stacks/files-keeper.js'
+import { projectFilesController } from './stacks/files-controller.js'
 import { stackMoveHandlers } from './stacks/handlers.js'
 import { adoptVolumes, plannedIn } from './transfers/adopt.js'
 import { FinishedTransfers } from './transfers/finished.js'
 import { transferHandlers } from './transfers/handlers.js'
 import { copyNote, homesNote } from './transfers/homes-note.js'
-import { TransferKeeper } from './transfers/transfer-keeper.js'
-import { volumeKeeper } from './volume-keeper.js'
+import { TransferController } from './transfers/transfer-controller.js'
+import { volumeController } from './volume-controller.js'
 import { DatabaseWriters } from './writers/database-writers.js'
 
 /** Bound data: its marks, sizes, moves, copies and restores. */
@@ -35,14 +35,14 @@ export function volumesManager(deps: FeatureDeps & { readonly bulk: Bulk }) {
       ...transferHandlers(deps, writer, finished),
       ...stackMoveHandlers(deps, writer),
     },
-    keepers: [
-      () => volumeKeeper(deps),
-      () => new SlotVolumeKeeper(deps).loop,
-      () => holds.keeper(),
-      () => new DiskKeeper(deps).loop,
-      () => new TransferKeeper(deps).loop,
-      () => projectFilesKeeper(deps),
-      () => writers.keeper(),
+    controllers: [
+      () => volumeController(deps),
+      () => new SlotVolumeController(deps).loop,
+      () => holds.controller(),
+      () => new DiskController(deps).loop,
+      () => new TransferController(deps).loop,
+      () => projectFilesController(deps),
+      () => writers.controller(),
     ],
     problems: {
       finders: [...volumeProblems.finders, writers.find.bind(writers)],

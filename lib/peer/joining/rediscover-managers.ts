@@ -37,7 +37,7 @@ const firstLookMs = 3_000
 const lookMs = { worker: 15_000, manager: 2_000 }
 const dialMs = 3_000
 
-export class SeedKeeper {
+export class ManagerRediscovery {
   readonly #deps: ManagerRediscoveryDeps
   #cancel: (() => void) | undefined
   /** Address → the node that last answered there. The manager list may know the same node by a host name. */

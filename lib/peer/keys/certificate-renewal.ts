@@ -37,7 +37,7 @@ const rotationSpreadMs = 5_000
 const lockedOutRetryMs = 10_000
 
 /** Renews this peer's certificate before it expires, and promptly after a root rotation. Existing links stay up. */
-export class CertificateKeeper {
+export class CertificateRenewer {
   readonly #deps: CertificateRenewerDeps
   #chance: number
   /** Counts requests for an immediate renewal. `#answered` is the count when the last successful renewal began. */

@@ -23,7 +23,7 @@ import {
 } from '../../protocol/security/index.js'
 import { localAddress } from '../address/choose-address.js'
 import type { StateDir, StoredIdentity } from '../directory/state-dir.js'
-import { CertificateKeeper } from './certificate-renewal.js'
+import { CertificateRenewer } from './certificate-renewal.js'
 import { ControlFile } from './control-file.js'
 import type { OwnKeys } from './own-keys.js'
 import { TrustFollower } from './trust-follower.js'
@@ -60,7 +60,7 @@ const judgeMs = 60_000
 /** A running peer's key maintenance: certificate renewal, updates of roots and removed nodes, and the control file. */
 export class KeyWork {
   readonly #deps: KeyWorkDeps
-  readonly #certificates: CertificateKeeper
+  readonly #certificates: CertificateRenewer
   readonly #trust: TrustFollower
   readonly #control: ControlFile | undefined
   #cancelGoodbye: (() => void) | undefined
@@ -73,7 +73,7 @@ export class KeyWork {
   constructor(deps: KeyWorkDeps) {
     const { own, pool, dir, clock, random, logger } = deps
     this.#deps = deps
-    this.#certificates = new CertificateKeeper({
+    this.#certificates = new CertificateRenewer({
       clock,
       random,
       logger,
@@ -247,7 +247,7 @@ export class KeyWork {
     }
     if (manager?.leading) return await askItself(manager)
     const known = this.#deps.managers().flatMap(({ node, address }) => (node === id ? [] : [address]))
-    // All known managers may have been demoted, so include those that `SeedKeeper` has found since.
+    // All known managers may have been demoted, so include those that `ManagerRediscovery` has found since.
     const found = pool.links.flatMap(({ identity, dialledAt }) => (identity.role === 'manager' ? (dialledAt ?? []) : []))
     const addresses = [...new Set([...known, ...found])]
     if (addresses.length === 0 && manager !== undefined) {

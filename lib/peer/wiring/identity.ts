@@ -11,7 +11,7 @@ import { type JoinToken, type KeyPair, KeyStore, parseJoinString } from '../../p
 import { removeOpenControlFile } from '../directory/control-file-location.js'
 import { nextEpoch, readIdentity } from '../directory/state-dir.js'
 import { type JoinWatchDeps, warnOfIgnoredJoin, watchForDuplicates } from '../joining/join-watch.js'
-import { SeedKeeper } from '../joining/rediscover-managers.js'
+import { ManagerRediscovery } from '../joining/rediscover-managers.js'
 import { planPeer } from '../joining/startup-plan.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
 import { checkSameCluster, refuseStandalone } from '../joining/verify-cluster.js'
@@ -115,12 +115,12 @@ export async function startJoinWatch(peer: PeerState): Promise<void> {
   if (peer.plan?.doubtful !== undefined && peer.known().standalone === true) await probed
 }
 
-export function startSeedKeeper(peer: PeerState): void {
+export function startRediscovery(peer: PeerState): void {
   const [seeds, pool, clock] = [peer.seeds, peer.thePool(), peer.clock]
   const [manager, managers] = [() => peer.manager, () => peer.managerAddresses()]
   const heard = (news: readonly ManagerAddress[]): void => peer.identity.heardManagers(news)
   const refused = (error: SkeinError): void => peer.startupWatch?.fail(error)
-  peer.seedKeeper = new SeedKeeper({
+  peer.rediscovery = new ManagerRediscovery({
     node: peer.id,
     address: () => peer.known().address,
     seeds,
@@ -131,7 +131,7 @@ export function startSeedKeeper(peer: PeerState): void {
     heard,
     refused,
   })
-  peer.seedKeeper.start()
+  peer.rediscovery.start()
 }
 
 /** A refusal fails the start of a peer whose certificate has expired. A running peer keeps its tasks, unless its node was removed. */

@@ -22,7 +22,7 @@ import type { StateDir, StoredIdentity } from '../directory/state-dir.js'
 import type { EventSources } from '../event-sources.js'
 import { choreClock } from '../host/chore-clock.js'
 import { ClusterJoin } from '../joining/enter-cluster.js'
-import type { SeedKeeper } from '../joining/rediscover-managers.js'
+import type { ManagerRediscovery } from '../joining/rediscover-managers.js'
 import type { Plan } from '../joining/startup-plan.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
 import type { KeyWork } from '../keys/key-maintenance.js'
@@ -61,7 +61,7 @@ export class PeerState {
   seeds: Seeds | undefined
   /** See `AddressWorld.awaited`. */
   awaitedAddress: string | undefined
-  seedKeeper: SeedKeeper | undefined
+  rediscovery: ManagerRediscovery | undefined
   directory: OwnDirectory | undefined
   blobStore: BlobStore | undefined
   keys: OwnKeys | undefined

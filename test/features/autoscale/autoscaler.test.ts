@@ -34,7 +34,7 @@ for (const [name, answers, expected] of cases)
       return [...cluster.tables.nodes()].map((node) => ({ node, idleMs }))
     }
     const usage = { of: () => ({ traffic: noTraffic, unreportedNodes: 0, ageMs: 0 }), unreported: () => [] }
-    const keeper = new Autoscaler({
+    const controller = new Autoscaler({
       reports: () => undefined,
       store: store as never,
       clock,
@@ -42,9 +42,9 @@ for (const [name, answers, expected] of cases)
       proxies: { askAll },
       usage,
     }).loop
-    keeper.start()
+    controller.start()
     await clock.advance(7_000)
-    await keeper.stop()
+    await controller.stop()
     t.equal(steps.join(' '), expected)
   })
 
@@ -58,7 +58,7 @@ for (const [name, error, expected] of [
     const store = { view: () => cluster.tables, time: { peek: () => cluster.nowMs }, onChange: () => () => undefined, submit }
     const traffic = { ...noTraffic, requestsPerSecond: 100 }
     const usage = { of: () => ({ traffic, unreportedNodes: 0, ageMs: 0 }), unreported: () => [] }
-    const keeper = new Autoscaler({
+    const controller = new Autoscaler({
       reports: () => undefined,
       store: store as never,
       clock,
@@ -66,9 +66,9 @@ for (const [name, error, expected] of [
       proxies: {} as never,
       usage,
     }).loop
-    keeper.start()
+    controller.start()
     await clock.advance(90_000)
-    await keeper.stop()
+    await controller.stop()
     t.ok(submit.calls.length > 3)
-    t.equal(keeper.health.lastingError, expected)
+    t.equal(controller.health.lastingError, expected)
   })

@@ -64,7 +64,7 @@ t.test('a lock that its holder gave up during an outage is free as soon as the m
   const { cluster, a, lock, takeoverMs } = await held()
   a.network = 'rejected'
   a.breakLink()
-  void cluster.leader.keeper.stop()
+  void cluster.leader.controller.stop()
   await cluster.run(8_000)
   t.ok(lock.signal.aborted)
   a.network = 'up'

@@ -1,4 +1,4 @@
-// Real coordinators, handlers, keepers of leases and queues, and store in virtual time. Raft is reduced to one log and a changing leader.
+// Real coordinators, handlers, controllers and store in virtual time. Raft is reduced to one log and a changing leader.
 
 import { setMaxListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
@@ -13,13 +13,13 @@ import { callsOver } from '../../../lib/control/client/calls.js'
 import { writerOf } from '../../../lib/control/manager/api/writer.js'
 import { Coordinator } from '../../../lib/features/coordination/index.js'
 import { leaseHandlers } from '../../../lib/features/coordination/leader/handlers.js'
-import { LeaseKeeper } from '../../../lib/features/coordination/leader/lease-keeper.js'
+import { LeaseController } from '../../../lib/features/coordination/leader/lease-controller.js'
 import { JobActivity } from '../../../lib/features/queues/activity/job-activity.js'
 import { queuesClient } from '../../../lib/features/queues/client.js'
 import { queueHandlers } from '../../../lib/features/queues/leader/handlers.js'
-import { QueueKeeper } from '../../../lib/features/queues/leader/queue-keeper.js'
+import { QueueController } from '../../../lib/features/queues/leader/queue-controller.js'
+import { jobScheduleController } from '../../../lib/features/queues/schedules/controller.js'
 import { scheduleHandlers } from '../../../lib/features/queues/schedules/handlers.js'
-import { scheduleKeeper } from '../../../lib/features/queues/schedules/keeper.js'
 import { OptionWarnings } from '../../../lib/model/option-warnings.js'
 import type { CallHead } from '../../../lib/protocol/contract/call.js'
 import type { ControlCaller, StreamMethod } from '../../../lib/protocol/contract/control.js'
@@ -32,8 +32,8 @@ const notLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'deposed', { leader: un
 const linkLost = new SkeinError('ERR_SKEIN_LINK_LOST', 'link lost', { node: 'leader' })
 
 interface Leader {
-  readonly keeper: LeaseKeeper
-  readonly queues: QueueKeeper
+  readonly controller: LeaseController
+  readonly queues: QueueController
   readonly handlers: ReturnType<typeof leaseHandlers> & ReturnType<typeof queueHandlers> & ReturnType<typeof scheduleHandlers>
   stop(): void
 }
@@ -78,7 +78,7 @@ export class SimCluster {
     const clock: Clock = { now: () => base.now(), after: base.after.bind(base), every: base.every.bind(base), wallMs }
     const confirm = async (): Promise<void> => {
       await pause(base, stepMs)
-      if (this.leader.keeper !== keeper) throw notLeader
+      if (this.leader.controller !== controller) throw notLeader
     }
     const submit: Store['submit'] = (ops, o) =>
       confirm().then(() =>
@@ -88,16 +88,16 @@ export class SimCluster {
     const store = { view: () => real.view(), submit, time: real.time, onWrite, onChange } as Store
     const dial = async (address: string) => this.processes.get(address.slice(0, -2))?.dialFinding ?? 'refused'
     const membership = { presentStart: (id: string) => this.processes.get(id)?.epoch }
-    const keeper = new LeaseKeeper({ store, clock, confirm, dial, membership })
-    const leaseLeftMs = (lease: string) => keeper.leftMs(lease)
+    const controller = new LeaseController({ store, clock, confirm, dial, membership })
+    const leaseLeftMs = (lease: string) => controller.leftMs(lease)
     const activity = new JobActivity(() => real.view(), clock, this.#term + 1)
     activity.inherit([])
-    const queues = new QueueKeeper({ store, clock, dial, membership, leaseLeftMs, logger: silentLogger }, activity)
-    const [schedules, term] = [scheduleKeeper({ store, clock, logger: silentLogger }), ++this.#term]
+    const queues = new QueueController({ store, clock, dial, membership, leaseLeftMs, logger: silentLogger }, activity)
+    const [schedules, term] = [jobScheduleController({ store, clock, logger: silentLogger }), ++this.#term]
     schedules.start()
-    keeper.start()
+    controller.start()
     queues.start()
-    const handlers = leaseHandlers({ store, clock, dial, electionMs: 1_000, leaseKeeper: () => keeper }, writerOf(store))
+    const handlers = leaseHandlers({ store, clock, dial, electionMs: 1_000, leaseController: () => controller }, writerOf(store))
     const ofQueues = queueHandlers({
       store,
       clock,
@@ -105,11 +105,11 @@ export class SimCluster {
       leading: () => true,
       linearizable: confirm,
       handover: { ready: async () => activity, page: async () => null },
-      queueKeeper: () => queues,
+      queueController: () => queues,
       status: () => ({ term }),
     })
-    const stop = (): void => void Promise.all([keeper.stop(), queues.stop().then(() => activity.close()), schedules.stop()])
-    this.leader = { keeper, queues, handlers: { ...handlers, ...ofQueues, ...scheduleHandlers({ store, clock }) }, stop }
+    const stop = (): void => void Promise.all([controller.stop(), queues.stop().then(() => activity.close()), schedules.stop()])
+    this.leader = { controller, queues, handlers: { ...handlers, ...ofQueues, ...scheduleHandlers({ store, clock }) }, stop }
     return this.leader
   }
 

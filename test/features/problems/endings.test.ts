@@ -305,8 +305,8 @@ t.test('the status has no tick while nodes do not report', async (t) => {
   t.same(lines(loaded({})), ['problems none found', '? not checked because reports are missing: the ports of n1, n2, n3'])
 })
 
-t.test("a keeper's problem ends only when a leader's keeper has succeeded", async (t) => {
-  const endWith = (keepers: Facts['keepers']) => features.endings.keeper({ keepers } as Facts, 'level').is
+t.test("a controller's problem ends only when a leader's controller has succeeded", async (t) => {
+  const endWith = (controllers: Facts['controllers']) => features.endings.keeper({ controllers } as Facts, 'level').is
   const only = (name: string, isWell: boolean) => [{ name, isWell, lastingError: undefined }]
   t.equal(endWith(undefined), 'unknown', 'a follower')
   t.equal(endWith(only('level', false)), 'unknown', 'a new leader')

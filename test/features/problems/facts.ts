@@ -37,7 +37,7 @@ export function factsOf({ tables, nowMs }: BenchCluster, more: Partial<Facts> = 
     workersOf: () => undefined,
     hasBlockedWorker: () => undefined,
     certificates: [],
-    keepers: [],
+    controllers: [],
     dialOf: () => undefined,
     webhookFailure: undefined,
     ...more,

@@ -16,9 +16,9 @@ for (const replace of [false, true]) {
   for (const level of [8, 9]) {
     t.test(`a new job does not get a result that is already on its way; replace: ${replace}, level ${level}`, async (t) => {
       const { cluster, queue, add } = await start(level)
-      const [keeper, sent, arrives] = [cluster.leader.queues, deferred(), deferred()]
-      const results = keeper.results.bind(keeper)
-      keeper.results = async function* (...request) {
+      const [controller, sent, arrives] = [cluster.leader.queues, deferred(), deferred()]
+      const results = controller.results.bind(controller)
+      controller.results = async function* (...request) {
         for await (const endings of results(...request)) {
           if (endings.length > 0) sent.resolve()
           await arrives.promise

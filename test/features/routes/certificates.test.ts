@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import { type AcmeDeps, AcmeKeeper } from '../../../lib/features/routes/acme-keeper.js'
+import { AcmeController, type AcmeDeps } from '../../../lib/features/routes/acme-controller.js'
 import { newKey } from '../../../lib/features/routes/acme-order.js'
 import { pauseAfter, retryAfterMs } from '../../../lib/features/routes/acme-retry.js'
 import { judgeCertificate } from '../../../lib/features/routes/route-certificates.js'
@@ -53,7 +53,7 @@ t.test('Retry-After holds seconds or a date, and is bounded', async (t) => {
     t.equal(retryAfterMs(header, dayMs), expected, String(header).slice(0, 40))
 })
 
-t.test('the keeper obeys Retry-After, and a new version ends only its own pause', async (t) => {
+t.test('the controller obeys Retry-After, and a new version ends only its own pause', async (t) => {
   let refusal = { status: 429, 'retry-after': '7200' }
   let requests = 0
   const authority = createServer((_request, response) => {
@@ -71,7 +71,7 @@ t.test('the keeper obeys Retry-After, and a new version ends only its own pause'
     secretByName: (name: string) => (name === acmeSecretName(directory) ? { id: 'key' } : undefined),
   }
   let failures = 0
-  const keeper = new AcmeKeeper({
+  const controller = new AcmeController({
     acme: { directory },
     store: { view: () => view, onChange: () => () => undefined },
     clock,
@@ -80,16 +80,16 @@ t.test('the keeper obeys Retry-After, and a new version ends only its own pause'
     open: () => Buffer.from(key),
     failed: () => failures++,
   } as unknown as AcmeDeps)
-  t.teardown(() => keeper.loop.stop())
+  t.teardown(() => controller.loop.stop())
   /** An order holds a timer too, so a round is over only when no order is open. */
   const pass = async (ms: number, expected: number): Promise<void> => {
     clock.advance(ms)
     await eventually('the round is over', () => failures >= expected && clock.pending === 1)
     t.same([failures, requests], [expected, expected])
   }
-  keeper.loop.start()
+  controller.loop.start()
   await pass(0, 1)
-  t.match(keeper.failureOf('a.test'), /status 429: too many/)
+  t.match(controller.failureOf('a.test'), /status 429: too many/)
   service.specVersion++
   await pass(hourMs, 1)
   refusal = { status: 503, 'retry-after': '' }
@@ -108,22 +108,22 @@ t.test('a namespace that has spent its orders waits, and holds up no other host'
   }
   const ordered: unknown[] = []
   // Without an authority every order fails at once.
-  const keeper = new AcmeKeeper({
+  const controller = new AcmeController({
     store: { view: () => view, onChange: () => () => undefined },
     clock,
     logger: { warn: ({ host }: { host: string }) => ordered.push(host) },
     failed: () => undefined,
   } as unknown as AcmeDeps)
-  t.teardown(() => keeper.loop.stop())
+  t.teardown(() => controller.loop.stop())
   const pass = async (ms: number, count: number): Promise<readonly unknown[]> => {
     clock.advance(ms)
     await eventually('the round is over', () => ordered.length >= count && clock.pending === 1)
     return ordered.splice(0)
   }
-  keeper.loop.start()
+  controller.loop.start()
   t.same(await pass(0, 2), ['a.test', 'own.test'])
   t.same(await pass(1_000, 1), ['b.test'])
   t.same(await pass(hourMs, 1), ['own.test'])
-  t.match(keeper.failureOf('c.test'), /namespace shop has used its quota acmeOrders/)
+  t.match(controller.failureOf('c.test'), /namespace shop has used its quota acmeOrders/)
   t.same(await pass(2 * hourMs, 2), ['a.test', 'own.test'])
 })

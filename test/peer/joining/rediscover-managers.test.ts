@@ -3,10 +3,10 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import { Seeds } from '../../../lib/control/client/connection/seeds.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
-import { SeedKeeper } from '../../../lib/peer/joining/rediscover-managers.js'
+import { ManagerRediscovery } from '../../../lib/peer/joining/rediscover-managers.js'
 import type { ManagerAddress } from '../../../lib/protocol/contract/peers/session.js'
 
-/** A `SeedKeeper` with fake DNS and links. It has a join string only if names are given, and is a worker's unless a leader is. */
+/** A `ManagerRediscovery` with fake DNS and links. It has a join string only if names are given, and is a worker's unless a leader is. */
 function setUp(names: string[] | undefined, manager?: { leaderNode(): string | undefined }) {
   const clock = new ManualClock()
   const here = new Map<string, { readonly node: string; readonly role: 'manager' | 'worker' }>()
@@ -30,7 +30,7 @@ function setUp(names: string[] | undefined, manager?: { leaderNode(): string | u
       return { identity }
     },
   } as unknown as LinkPool
-  const keeper = new SeedKeeper({
+  const rediscovery = new ManagerRediscovery({
     node: 'me',
     refused: ({ code }) => refusals.push(code),
     seeds: names && new Seeds(['managers.example:7946'], async () => [...names], clock),
@@ -49,14 +49,14 @@ function setUp(names: string[] | undefined, manager?: { leaderNode(): string | u
       for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
     }
   }
-  return { keeper, clock, here, linked, refusals, demoted, follower, dialled, pass, managers: () => managers }
+  return { rediscovery, clock, here, linked, refusals, demoted, follower, dialled, pass, managers: () => managers }
 }
 
 t.test('a worker that lost all known managers finds them by resolving its join string again', async (t) => {
   const names = ['10.0.0.1']
-  const { keeper, here, linked, dialled, pass, managers } = setUp(names)
+  const { rediscovery, here, linked, dialled, pass, managers } = setUp(names)
   linked.add('ma')
-  keeper.start()
+  rediscovery.start()
   await pass(60_000)
   t.same(dialled, [], 'while it has a manager it asks nobody')
   linked.delete('ma')
@@ -66,27 +66,27 @@ t.test('a worker that lost all known managers finds them by resolving its join s
   here.set('10.0.0.8:7946', { node: 'wb', role: 'worker' }).set('10.0.0.9:7946', { node: 'ma', role: 'manager' })
   await pass(31_000)
   t.same(managers(), [{ node: 'ma', address: '10.0.0.9:7946' }], 'the manager, and not the worker that answered first')
-  keeper.stop()
+  rediscovery.stop()
 })
 
 t.test('a worker whose only manager was demoted asks that node and tries its join string', async (t) => {
   const moved = { node: 'mb', address: '10.0.0.2:7946' }
   for (const names of [undefined, ['10.0.0.1', '10.0.0.2']]) {
-    const { keeper, here, linked, demoted, dialled, pass, managers } = setUp(names)
+    const { rediscovery, here, linked, demoted, dialled, pass, managers } = setUp(names)
     linked.add('ma')
     demoted.set('ma', names === undefined ? [moved.address] : [])
     here.set(moved.address, { node: moved.node, role: 'manager' })
-    keeper.start()
+    rediscovery.start()
     await pass(4_000)
     t.same(dialled, [moved.address])
     t.same(managers().at(-1), moved)
-    keeper.stop()
+    rediscovery.stop()
   }
 })
 
-t.test('the search ends when a manager is found or the keeper stops', async (t) => {
+t.test('the search ends when a manager is found or rediscovery stops', async (t) => {
   const names = ['10.0.0.1', '10.0.0.2', '10.0.0.3']
-  const { keeper, clock, here, linked, dialled, pass, managers } = setUp(names)
+  const { rediscovery, clock, here, linked, dialled, pass, managers } = setUp(names)
   here.set('10.0.0.2:7946', { node: 'mb', role: 'manager' })
   const set = here.get.bind(here)
   here.get = (address) => {
@@ -94,7 +94,7 @@ t.test('the search ends when a manager is found or the keeper stops', async (t) 
     if (found !== undefined) linked.add(found.node) // as a real pool does after a dial
     return found
   }
-  keeper.start()
+  rediscovery.start()
   await pass(4_000)
   t.same(dialled, ['10.0.0.1:7946', '10.0.0.2:7946'])
   t.same(
@@ -102,7 +102,7 @@ t.test('the search ends when a manager is found or the keeper stops', async (t) 
     ['ma', 'mb'],
   )
   linked.clear()
-  keeper.stop()
+  rediscovery.stop()
   await pass(60_000)
   t.equal(dialled.length, 2)
   t.equal(clock.pending, 0)
@@ -110,49 +110,49 @@ t.test('the search ends when a manager is found or the keeper stops', async (t) 
 
 t.test('a manager dials its join string only while it has no leader, and leaves existing links alone', async (t) => {
   let leader: string | undefined
-  const { keeper, here, linked, dialled, pass, managers } = setUp(['10.0.0.1', '10.0.0.8', '10.0.0.9'], {
+  const { rediscovery, here, linked, dialled, pass, managers } = setUp(['10.0.0.1', '10.0.0.8', '10.0.0.9'], {
     leaderNode: () => leader,
   })
   const known = managers()
   linked.add('ma')
   here.set('10.0.0.8:7946', { node: 'mb', role: 'manager' }).set('10.0.0.9:7946', { node: 'mc', role: 'manager' })
-  keeper.start()
+  rediscovery.start()
   await pass(4_000)
   t.same(dialled, ['10.0.0.8:7946', '10.0.0.9:7946'], 'one of them is not enough to elect')
   t.equal(managers(), known, 'a manager takes addresses from its own records')
   leader = 'mb'
   await pass(60_000)
   t.equal(dialled.length, 2)
-  keeper.stop()
+  rediscovery.stop()
 })
 
 t.test('a manager that is known by a name is found at its address once, and its link left alone', async (t) => {
-  const { keeper, here, linked, dialled, pass } = setUp(['10.0.0.8'], { leaderNode: () => undefined })
+  const { rediscovery, here, linked, dialled, pass } = setUp(['10.0.0.8'], { leaderNode: () => undefined })
   here.set('10.0.0.8:7946', { node: 'ma', role: 'manager' })
   linked.add('ma')
-  keeper.start()
+  rediscovery.start()
   await pass(60_000)
-  keeper.stop()
+  rediscovery.stop()
   t.same(dialled, ['10.0.0.8:7946'])
 })
 
 t.test('a removed node learns of its removal from any current manager', async (t) => {
-  const { keeper, here, pass, refusals } = setUp(['10.0.0.8'])
+  const { rediscovery, here, pass, refusals } = setUp(['10.0.0.8'])
   here.set('10.0.0.8:7946', { node: 'strict', role: 'manager' })
-  keeper.start()
+  rediscovery.start()
   await pass(4_000)
-  keeper.stop()
+  rediscovery.stop()
   t.same(refusals, ['ERR_SKEIN_REMOVED'])
 })
 
 t.test('a manager without a leader soon learns from a follower where the leader has moved', async (t) => {
-  const { keeper, here, linked, dialled, pass, follower } = setUp(undefined, { leaderNode: () => undefined })
+  const { rediscovery, here, linked, dialled, pass, follower } = setUp(undefined, { leaderNode: () => undefined })
   linked.add('ma')
-  keeper.start()
+  rediscovery.start()
   await pass(4_000)
   here.set('10.0.0.2:7946', { node: 'mb', role: 'manager' })
   follower.reports = ['10.0.0.1:7946', '10.0.0.2:7946']
   await pass(2_000)
-  keeper.stop()
+  rediscovery.stop()
   t.same(dialled, ['10.0.0.2:7946'])
 })

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
-import { CertificateKeeper } from '../../../lib/peer/keys/certificate-renewal.js'
+import { CertificateRenewer } from '../../../lib/peer/keys/certificate-renewal.js'
 import type { RenewAnswer } from '../../../lib/protocol/contract/peers/join.js'
 import { issueFrom, type KeyPair, lifetimes } from '../../../lib/protocol/security/index.js'
 import { SetClock } from '../../base/set-clock.js'
@@ -9,7 +9,7 @@ const [hourMs, dayMs] = [3_600_000, 86_400_000]
 const authority = await TestAuthority.make()
 const startMs = Date.now()
 
-/** A keeper and a leader with separate clocks. @param ageMs age of the initial certificate by the keeper's clock */
+/** A renewer and a leader with separate clocks. @param ageMs age of the initial certificate by the renewer's clock */
 function setUp(t: { teardown(act: () => unknown): void }, ageMs: number) {
   const clock = new SetClock({ wallStartMs: startMs })
   const warnings: string[] = []
@@ -17,7 +17,7 @@ function setUp(t: { teardown(act: () => unknown): void }, ageMs: number) {
   const state = { leaderAheadMs: 0, asked: 0 }
   const credentials = authority.credentials('worker', 'member000001', { issuedMs: startMs - ageMs, wallMs: () => clock.wallMs() })
   const none = (): void => undefined
-  const keeper = new CertificateKeeper({
+  const renewer = new CertificateRenewer({
     clock,
     random: () => 0,
     logger: { debug: none, info: none, error: none, warn: (about) => warnings.push(String((about as { error: string }).error)) },
@@ -43,8 +43,8 @@ function setUp(t: { teardown(act: () => unknown): void }, ageMs: number) {
       credentials.replace({ own: { certificate: answer.certificate, keys } })
     },
   })
-  t.teardown(() => keeper.stop())
-  keeper.start()
+  t.teardown(() => renewer.stop())
+  renewer.start()
   /** Advances the clock and lets the triggered work finish. */
   const pass = async (ms: number, stepMs: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += stepMs) {

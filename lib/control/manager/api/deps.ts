@@ -39,7 +39,7 @@ export interface ControlDeps extends LiveFacts {
   readonly node: string
   /** Valid on the leader. Every write asks, so this is much cheaper than `status`. */
   quorum(): Pick<Status['quorum'], 'voters' | 'reachable'>
-  /** True while this manager leads and its keepers run. */
+  /** True while this manager leads and its controllers run. */
   leading(): boolean
   /** Aborts when this manager's current leadership ends. */
   term(): AbortSignal

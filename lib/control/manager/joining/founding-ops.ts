@@ -2,7 +2,7 @@
 import { releaseLevel } from '../../../base/version.js'
 import { defaultClusterSettings } from '../../../model/cluster.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { type LevelFacts, levelOp } from '../keepers/level-op.js'
+import { type LevelFacts, levelOp } from '../controllers/level-op.js'
 import type { Founding } from '../options.js'
 import { certificateFacts } from './join-server.js'
 

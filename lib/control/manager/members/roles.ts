@@ -20,7 +20,7 @@ export interface RolesView {
   readonly wanted: readonly WantedMember[]
   /** Managers that are being demoted. */
   readonly leaving: readonly WantedMember[]
-  /** `all`: every manager votes once it has caught up. `chosen`: `VoterKeeper` picks the voters. */
+  /** `all`: every manager votes once it has caught up. `chosen`: `VoterController` picks the voters. */
   readonly votes: 'all' | 'chosen'
   /** Learners that must not get a vote now. */
   readonly absent?: ReadonlySet<number> | undefined

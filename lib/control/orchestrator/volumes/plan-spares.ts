@@ -1,4 +1,4 @@
-/** Decides when spare copies may go. The leader's keeper deletes those that are dropped. Pure. */
+/** Decides when spare copies may go. The leader's controller deletes those that are dropped. Pure. */
 import { isRunCopy } from '../../../model/data/copy-volume.js'
 import type { Spare } from '../../../model/data/transfer.js'
 import { instantReports, type Reports } from '../../../model/tasks/reports.js'

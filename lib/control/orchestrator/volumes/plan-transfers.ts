@@ -119,7 +119,7 @@ function obstacleToStop(view: View, transfer: Transfer, nowMs: number, reports: 
   return why === undefined ? undefined : { code: 'blocked', why }
 }
 
-/** The planner leaves the keeper's reasons alone, unless it has one of its own. */
+/** The planner leaves the controller's reasons alone, unless it has one of its own. */
 function waits(transfer: Transfer, cause: TransferReason | undefined): readonly Op[] {
   const { id, pass } = transfer
   const reason = cause === undefined ? '' : legacyTransferText(cause)

@@ -1,7 +1,7 @@
 /** Records the VOLUME paths of the services' images, so that the tables alone show which mounts the backups miss. */
 
+import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
-import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
 import { imagePathLimits } from '../../../model/data/slot-volume.js'
 import type { Service } from '../../../model/spec/service.js'
 import { taskId } from '../../../model/tasks/task.js'
@@ -14,11 +14,11 @@ export function hasImagePaths({ imagePaths, spec }: Service): boolean {
   return imagePaths?.image === spec.task.image
 }
 
-export function imagePathsKeeper(deps: FeatureDeps): KeeperLoop {
+export function imagePathsController(deps: FeatureDeps): ControllerLoop {
   const { store, engines } = deps
   /** The nodes whose release or driver reports no paths. The next leader asks them again. */
   const unable = new Set<string>()
-  return keeper(deps, {
+  return controllerLoop(deps, {
     name: 'image volumes',
     wakeOn(change) {
       if (change.kind !== 'task') return change.kind === 'cluster' || change.kind === 'node' || change.kind === 'service'

@@ -4,8 +4,8 @@ import { anySignal } from '../../../base/async/any-signal.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { pause } from '../../../base/pause.js'
+import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
-import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
 import { copyPlan, copyTargetFor } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { isRunCopy, runCopyPrefix } from '../../../model/data/copy-volume.js'
 import { modesAdvice } from '../../../model/data/restore-point.js'
@@ -39,7 +39,7 @@ export class RunData {
   /** The ids of the copies that have a reader. */
   readonly #held = new Set<string>()
   readonly #unpaused: UnpausedData
-  #loop: KeeperLoop | undefined
+  #loop: ControllerLoop | undefined
 
   constructor(deps: FeatureDeps & { readonly bulk: Bulk }) {
     this.#deps = deps
@@ -48,13 +48,13 @@ export class RunData {
   }
 
   /** Discards the copies without a reader. The readers of an earlier leader's copies have all ended. */
-  readonly keeper = (): KeeperLoop => {
+  readonly controller = (): ControllerLoop => {
     const isLeft = (each: Transfer | Spare): boolean => isRunCopy(each) && !this.#held.has(each.id)
     const end = (each: Transfer): Op =>
       isActive(each)
         ? { op: 'transfer.abandon', id: each.id, as: 'cancelled', reason: 'its backup has ended' }
         : { op: 'transfer.forget', id: each.id }
-    this.#loop = keeper(this.#deps, {
+    this.#loop = controllerLoop(this.#deps, {
       name: 'backup copies',
       subscribe: (wake) => [this.#deps.store.onWrite(['transfer', 'spare'], wake)],
       round({ view, submit }) {

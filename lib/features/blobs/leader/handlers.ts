@@ -20,13 +20,13 @@ import { refuseAbove } from '../../../protocol/store/level-reached.js'
 import { missingBlob } from '../../../protocol/store/resources/blob/ops.js'
 import { withLayers } from '../../../protocol/store/resources/blob/queries.js'
 import { sealedSizeOf } from '../index.js'
-import type { BlobKeeper } from './blob-keeper.js'
+import type { BlobController } from './blob-controller.js'
 import { type BlobDeps, locate, ofNode } from './deps.js'
 import { blobStoresOf, isDurable, liveHolders, reportBlobs, takersOf } from './placement.js'
 
 export interface BlobHandlerDeps extends ControlDeps, Pick<BlobDeps, 'askBlobStore' | 'bulk'> {
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
-  blobKeeper(): BlobKeeper
+  blobController(): BlobController
 }
 
 /** How long `blobs.await` waits. This is well below the deadline of its call. */
@@ -64,15 +64,16 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handler
       const inOrder = blobs.toSorted((a, b) => Number(!found(a.digest)) - Number(!found(b.digest)))
       const ops = inOrder.filter((each) => !isFresh(each)).map((each) => opOf(each, receivers.get(each.digest)))
       if (ops.length > 0) await submit(ops, missing.length > 0 ? context : unfenced(context))
-      for (const blob of blobs.flatMap(({ digest }) => found(digest) ?? [])) deps.blobKeeper().forgive(blob)
+      for (const blob of blobs.flatMap(({ digest }) => found(digest) ?? [])) deps.blobController().forgive(blob)
       return blobs.map(({ digest }) => digest).filter((digest) => !isStored(found(digest)))
     },
-    'blobs.write': ({ digest, offset, data }, { namespace }) => deps.blobKeeper().uploads.write(namespace, digest, offset, data),
+    'blobs.write': ({ digest, offset, data }, { namespace }) =>
+      deps.blobController().uploads.write(namespace, digest, offset, data),
     'blobs.await': async ({ digests }, { namespace }) => {
       for (const endMs = clock.now() + awaitMs; ; ) {
         const answer = copiesOf(deps, digests, namespace)
         if (answer.state === 'safe' || answer.state === 'lost' || clock.now() >= endMs) return answer
-        await settlesWithin(deps.blobKeeper().changed, clock, endMs - clock.now())
+        await settlesWithin(deps.blobController().changed, clock, endMs - clock.now())
       }
     },
     'blobs.locate': async ({ ref, task: id, digest, isDoubted }) => {
@@ -83,7 +84,7 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handler
       const spec = task && view.spec(task.service, task.specVersion)?.task
       const blob = spec && withLayers(view, blobsOfTask(spec), spec.namespace).find((each) => each.digest === digest)
       if (blob === undefined) throw missingBlob(digest)
-      if (isDoubted) deps.blobKeeper().doubt(blob)
+      if (isDoubted) deps.blobController().doubt(blob)
       return locate(view, blob, ref, deps.openSecret)
     },
   }
@@ -124,19 +125,19 @@ async function receiversOf(
 
 /** @throws {SkeinError} ERR_SKEIN_STORAGE if every node that could take a second copy has a full disk */
 function copiesOf(deps: BlobHandlerDeps, digests: readonly string[], namespace: string): Result<'blobs.await'> {
-  const [view, keeper] = [deps.store.view(), deps.blobKeeper()]
+  const [view, controller] = [deps.store.view(), deps.blobController()]
   const blobStores = blobStoresOf(view)
   let why: string | undefined
   for (const blob of digests.map((digest) => view.blob(digest, namespace))) {
     if (blob === undefined || liveHolders(view, blob).length === 0) return { state: 'lost' }
     const takers = takersOf(view, blob, blobStores)
     if (takers[0] === undefined) continue
-    const failures = takers.map(({ id }) => keeper.failureOf(blob, id))
+    const failures = takers.map(({ id }) => controller.failureOf(blob, id))
     const full = noRoom('no second node can store a replica', failures)
     if (full !== undefined) throw full
     why = failures[0] === undefined ? `node ${takers[0].name} is ${takers[0].state}` : messageOf(failures[0])
   }
-  return why === undefined ? { state: 'safe' } : keeper.isCopying ? { state: 'copying' } : { state: 'waiting', why }
+  return why === undefined ? { state: 'safe' } : controller.isCopying ? { state: 'copying' } : { state: 'waiting', why }
 }
 
 /** Undefined unless all refusals are about disks. */

@@ -12,13 +12,13 @@ import { hasHandBack } from '../../../protocol/store/resources/lease/queries.js'
 import { namespacesSeen } from '../../../protocol/store/resources/namespace/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { dialBriefly } from './dial-holder.js'
-import { grantOf, type LeaseControllerDeps, type LeaseKeeper } from './lease-keeper.js'
+import { grantOf, type LeaseController, type LeaseControllerDeps } from './lease-controller.js'
 import { presentDuties } from './present-duties.js'
 
 export interface LeaseDeps extends Pick<LeaseControllerDeps, 'store' | 'clock' | 'dial'> {
   readonly electionMs: number
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
-  leaseKeeper(): LeaseKeeper
+  leaseController(): LeaseController
 }
 
 /** A default lease lasts at least this many election timeouts, so that it survives the loss of a leader. */
@@ -48,7 +48,7 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<Writer, 'submit'
       return { lease: lease.id, ttlMs: lease.ttlMs, ...answer() }
     },
     'leases.renew': async ({ lease }, { namespace }) => {
-      const sent = await deps.leaseKeeper().renew(lease, namespace)
+      const sent = await deps.leaseController().renew(lease, namespace)
       const isKeyless = namespace !== defaultNamespace && store.view().keyLifetimes.countOf(lease) === 0
       return { sent, ...answer(), ...(isKeyless && { isKeyless }) }
     },
@@ -64,7 +64,7 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<Writer, 'submit'
       await write({ op: 'lease.end', lease, ...(isExpired && { reserveMs: reserveMs.closed }) }, context)
       return null
     },
-    lease: ({ lease }, { namespace, signal }) => deps.leaseKeeper().follow(lease, namespace, signal),
+    lease: ({ lease }, { namespace, signal }) => deps.leaseController().follow(lease, namespace, signal),
     'claims.ask': async (request, context) => {
       await write({ op: 'claim.ask', ...request }, context).catch((error: unknown) => {
         throw withHolder(store.view(), keyIn(context.namespace, request.name), error)

@@ -20,11 +20,11 @@ import { answersOf, transactionOps } from '../../kv/handlers.js'
 import type { Handover } from '../../topics/handover.js'
 import type { JobActivity } from '../activity/job-activity.js'
 import { pageOfJobs, presentQueue, takenJob, takenJobOfLevel5, wholeJob } from './present.js'
-import type { QueueKeeper } from './queue-keeper.js'
+import type { QueueController } from './queue-controller.js'
 
 export interface QueueDeps extends Pick<ControlDeps, 'clock' | 'leaderWaitMs' | 'leading' | 'linearizable' | 'store'> {
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
-  queueKeeper(): QueueKeeper
+  queueController(): QueueController
   readonly handover: Pick<Handover<JobActivity>, 'ready' | 'page'>
   status(): { readonly term: number }
 }
@@ -40,13 +40,13 @@ const opsOnUnstartedJobs = new Set<QueueOp['op']>(['queue.purge', 'queue.cancel'
 export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMethods> {
   const { store } = deps
   const submit = (op: QueueOp, context: CallContext) => {
-    if (opsOnUnstartedJobs.has(op.op)) keeper()?.followers.earlyTakes.withdrawFrom(keyIn(context.namespace, op.queue))
+    if (opsOnUnstartedJobs.has(op.op)) controller()?.followers.earlyTakes.withdrawFrom(keyIn(context.namespace, op.queue))
     return store.submit([{ ...op, ...inNamespace(context.namespace) }], submissionOf(context))
   }
   const indexOf = (queue: string, { namespace }: CallContext) => store.view().queues.index(keyIn(namespace, queue))
-  const keeper = () => (deps.leading() ? deps.queueKeeper() : undefined)
+  const controller = () => (deps.leading() ? deps.queueController() : undefined)
   const shown = (record: QueueRecord) =>
-    presentQueue(record, store.view(), store.time.peek(), keeper()?.followers.workersOf(nameKey(record)) ?? 0)
+    presentQueue(record, store.view(), store.time.peek(), controller()?.followers.workersOf(nameKey(record)) ?? 0)
 
   const add = async (queue: string, { requestId, ...entry }: Params<'queues.add'>['entries'][number], context: CallContext) => {
     // Each entry is a request of its own, and its retry may arrive in another batch.
@@ -78,7 +78,8 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
   ): Promise<number> => {
     if (op.ids !== undefined) return (await submit(op, context)).result ?? 0
     await deps.linearizable(deps.leaderWaitMs)
-    const uncollected = op.op === 'queue.purge' ? keeper()?.followers.earlyTakes.countIn(keyIn(context.namespace, op.queue)) : 0
+    const uncollected =
+      op.op === 'queue.purge' ? controller()?.followers.earlyTakes.countIn(keyIn(context.namespace, op.queue)) : 0
     let left = states.reduce((sum, state) => sum + indexOf(op.queue, context).count(state), uncollected ?? 0)
     for (let step = 0, total = 0; ; step++) {
       const own = { ...context, requestId: `${context.requestId}.${step}`, audit: step === 0 ? context.audit : undefined }
@@ -97,17 +98,17 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     'queues.add': async ({ queue, entries }, { signal: _, ...context }) => {
       const added = Promise.allSettled(entries.map((entry) => add(queue, entry, context)))
       if (entries.some(({ jobs }) => jobs.some(([, , delayMs, , group]) => delayMs === 0 && group === '')))
-        keeper()?.followers.proposed(keyIn(context.namespace, queue))
+        controller()?.followers.proposed(keyIn(context.namespace, queue))
       return answersOf('queues.add', await added, context)
     },
     'queues.exchange': async ({ worker, notes, nextTurn, ...exchange }, context) => {
       const [{ namespace }, { queue, lease, turn, ends, take, mayBlock }] = [context, exchange]
-      if (notes !== undefined) keeper()?.activity.take(keyIn(namespace, queue), lease, notes)
+      if (notes !== undefined) controller()?.activity.take(keyIn(namespace, queue), lease, notes)
       // An exchange that only takes jobs is the same request as an early take for its turn.
       const isOnlyTake = nextTurn !== undefined && ends.length === 0
       const requestId = isOnlyTake ? requestIdIn(store.view(), namespace, turn) : context.requestId
       const isRepeated = store.view().outcomeOf(requestId) !== undefined
-      const arrived = keeper()?.followers.arrived(worker, { namespace, queue, lease, turn, mayBlock }, isRepeated)
+      const arrived = controller()?.followers.arrived(worker, { namespace, queue, lease, turn, mayBlock }, isRepeated)
       const isApplied = isOnlyTake && arrived?.early !== undefined && (await arrived.early)
       if (!isApplied) await submit({ op: 'queue.exchange', ...exchange }, { ...context, requestId })
       const jobs = store.view().queues.takenIn(lease, turn)
@@ -119,7 +120,7 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
       return null
     },
     'queues.note': async ({ queue, lease, notes }, { namespace }) => {
-      deps.queueKeeper().activity.take(keyIn(namespace, queue), lease, notes)
+      deps.queueController().activity.take(keyIn(namespace, queue), lease, notes)
       return deps.status().term
     },
     'queues.handover': (params) => deps.handover.page(params),
@@ -128,16 +129,16 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
       // A deposed leader must not tell a reader that it is listening.
       await deps.linearizable(deps.leaderWaitMs)
       await deps.handover.ready()
-      yield* deps.queueKeeper().events(request, namespace, signal)
+      yield* deps.queueController().events(request, namespace, signal)
     },
     'queues.cancel': async (which, context) => (await submit({ op: 'queue.cancel', ...which }, context)).result ?? 0,
     'queues.promote': async (which, context) => (await submit({ op: 'queue.promote', ...which }, context)).result ?? 0,
     'queues.follow': (request, { namespace, signal }) =>
-      deps.queueKeeper().follow(keyIn(namespace, request.queue), request, signal),
+      deps.queueController().follow(keyIn(namespace, request.queue), request, signal),
     async *'queues.results'(request, { namespace, signal }) {
       // A new leader may not have applied a job yet that its predecessor acknowledged.
       await deps.linearizable(deps.leaderWaitMs)
-      yield* deps.queueKeeper().results(request, namespace, signal)
+      yield* deps.queueController().results(request, namespace, signal)
     },
     'queues.list': async (_, context) => {
       const view = store.view()
@@ -147,10 +148,10 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     'queues.get': async ({ queue }, { namespace }) =>
       shown(store.view().queues.record(keyIn(namespace, queue)) ?? emptyQueue(queue, namespace)),
     'queues.jobs': async ({ queue, ...filter }, { namespace }) =>
-      pageOfJobs(store, keyIn(namespace, queue), filter, keeper()?.activity.notes),
+      pageOfJobs(store, keyIn(namespace, queue), filter, controller()?.activity.notes),
     'queues.job': async ({ queue, id }, context) => {
       const job = indexOf(queue, context).get(id)
-      return job === undefined ? null : wholeJob(store, job, keeper()?.activity.notes)
+      return job === undefined ? null : wholeJob(store, job, controller()?.activity.notes)
     },
     'queues.retry': (params, context) => sweep({ op: 'queue.retry', ...params, count: 0 }, ['dead'], context),
     'queues.purge': (params, context) => {

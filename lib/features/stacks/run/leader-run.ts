@@ -8,8 +8,8 @@ import { servicesOver } from '../../../control/client/services.js'
 import { ServiceOutcomes } from '../../../control/client/waiting/service-outcomes.js'
 import { Workflow } from '../../../control/client/workflow.js'
 import { idFrom } from '../../../control/manager/api/object-id.js'
+import { type ControllerLoop, controllerLoop, type Round } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
-import { type KeeperLoop, keeper, type Round } from '../../../control/manager/keepers/keeper.js'
 import { startedTasksOf } from '../../../control/orchestrator/index.js'
 import { clipped } from '../../../model/event.js'
 import { levelOf } from '../../../model/level.js'
@@ -56,8 +56,8 @@ const transientCodes: readonly ErrorCode[] = [
 const givingUpCodes = ['ERR_SKEIN_ROLLED_BACK', 'ERR_SKEIN_UPDATE_PAUSED', 'ERR_SKEIN_NOT_CONVERGED', 'ERR_SKEIN_ABORTED']
 const callWithinMs = 30_000
 
-export function releaseKeeper(deps: FeatureDeps): KeeperLoop {
-  return keeper(deps, {
+export function releaseController(deps: FeatureDeps): ControllerLoop {
+  return controllerLoop(deps, {
     name: 'releases',
     subscribe: (wake) => [deps.store.onWrite(['release'], () => wake())],
     round(round) {

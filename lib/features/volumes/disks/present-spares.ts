@@ -6,7 +6,7 @@ import { goneSpares } from './copies.js'
 /** The copies of a slower engine count as present. */
 const answerWithinMs = 1_000
 
-/** Leaves out the copies that were deleted from their engines since the keeper's last round. */
+/** Leaves out the copies that were deleted from their engines since the controller's last round. */
 export async function presentSpares(
   { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   before: readonly Spare[],

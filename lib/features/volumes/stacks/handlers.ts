@@ -25,7 +25,7 @@ import {
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { surveyNode } from '../slots/keeper.js'
+import { surveyNode } from '../slots/controller.js'
 import { refusal } from '../transfers/begin.js'
 import { nodeForStack, placeOp, prepareMove } from './move.js'
 import { presentFileWarning, presentPaths } from './present-files.js'

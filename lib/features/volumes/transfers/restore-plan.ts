@@ -50,7 +50,7 @@ export async function restorePlan(
 ): Promise<TransferPlan> {
   const view = deps.store.view()
   const { name, to } = request
-  const keeper = spare.id === undefined ? undefined : keeperOf(view, spare as Spare)
+  const sourceNode = spare.id === undefined ? undefined : sourceNodeOf(view, spare as Spare)
   const bindings = closureOf(view, spare.names, homeOf(view, name)?.node ?? '')
   refuseBusy(view, [name])
   const candidates = await Promise.all(spare.sources.map((source, index) => examine(deps, bindings, source, index)))
@@ -58,7 +58,7 @@ export async function restorePlan(
   const names = sameNamespace(view, name, chosen.flatMap((each) => each.names).sort())
   refuseBusy(view, names)
   const home = liveHomeOf(view, name)
-  return await firstOf(name, to ? [to] : targetsOf(view, names, home, keeper), async (target) => {
+  return await firstOf(name, to ? [to] : targetsOf(view, names, home, sourceNode), async (target) => {
     const left = home && home.id !== target.id ? groupOf(view, names, home.id).find((each) => !names.includes(each)) : undefined
     if (left !== undefined) {
       const remedy = `restore there${spare.names.includes(left) ? ', or restore both with --all' : ''}`
@@ -73,18 +73,18 @@ export async function restorePlan(
         ...(request.origin && { origin: request.origin }),
       }),
     )
-    const ends = { from: refOf(keeper ?? target), to: refOf(target) }
+    const ends = { from: refOf(sourceNode ?? target), to: refOf(target) }
     const plan: TransferPlan = { id, kind: 'restore', names, parts, ...ends, ...(spare.id && { spare: spare.id }) }
     await checkTarget(deps, plan, target)
     const present = chosen.flatMap(({ source, home, state }) => (home?.id === target.id && state !== 'missing' ? source : []))
-    return keeper === undefined ? plan : await safeguarded(deps, plan, present)
+    return sourceNode === undefined ? plan : await safeguarded(deps, plan, present)
   })
 }
 
-function keeperOf(view: View, spare: Spare): Node {
-  const keeper = nodeOfSpare(view, spare)
-  const absence = keeper === undefined ? `${spare.nodeName} is gone` : absenceOf(keeper)
-  if (keeper !== undefined && absence === undefined) return keeper
+function sourceNodeOf(view: View, spare: Spare): Node {
+  const sourceNode = nodeOfSpare(view, spare)
+  const absence = sourceNode === undefined ? `${spare.nodeName} is gone` : absenceOf(sourceNode)
+  if (sourceNode !== undefined && absence === undefined) return sourceNode
   throw refusal(`the snapshot ${spare.id} cannot be read: ${absence}`)
 }
 
@@ -128,13 +128,13 @@ function choose(view: View, candidates: readonly Candidate[], { name, force, all
 }
 
 /** The data stays on its node if it can. Lost data joins what the same tasks mount, or else stays beside its copy. */
-function targetsOf(view: View, names: readonly string[], home: Node | undefined, keeper: Node | undefined): readonly Node[] {
+function targetsOf(view: View, names: readonly string[], home: Node | undefined, sourceNode: Node | undefined): readonly Node[] {
   const able = targetsFor(view, names, undefined)
   if (able.length === 0) return [...view.nodes()]
   const among = (node: Node | undefined): readonly Node[] => able.filter(({ id }) => id === node?.id)
   const siblings = followersOf(view, names).flatMap((slot) => boundVolumesOfTask(view, slot))
   const [fixed] = [home, ...siblings.map((name) => liveHomeOf(view, name))].flatMap(among)
-  return fixed === undefined ? [...among(keeper), ...able] : [fixed]
+  return fixed === undefined ? [...among(sourceNode), ...able] : [fixed]
 }
 
 /** The labels that a task would have given the volume. */

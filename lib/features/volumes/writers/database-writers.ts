@@ -1,7 +1,7 @@
 /** Lists a database directory that has several writers as a problem. */
 
+import { controllerLoop, type Next, type Round } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
-import { keeper, type Next, type Round } from '../../../control/manager/keepers/keeper.js'
 import { type Answer, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../../control/manager/problem-facts.js'
 import { describeData } from '../../../model/data/volume.js'
@@ -28,8 +28,8 @@ export class DatabaseWriters {
     this.#deps = deps
   }
 
-  keeper() {
-    return keeper(this.#deps, {
+  controller() {
+    return controllerLoop(this.#deps, {
       name: 'database writers',
       wakeOn: ['task'],
       gatherMs: pauseMs.least,

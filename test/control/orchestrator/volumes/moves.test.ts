@@ -1,4 +1,4 @@
-/** Moves under seeded faults. The tables, the planners and the scheduler are real; the disks and the leader's keeper are pretended. */
+/** Moves under seeded faults. The tables, the planners and the scheduler are real; the disks and the leader's controller are pretended. */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'

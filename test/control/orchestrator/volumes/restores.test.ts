@@ -1,4 +1,4 @@
-/** Restores over existing data. The tables, the plans and the scheduler are real; the engines and the keeper are pretended. */
+/** Restores over existing data. The tables, the plans and the scheduler are real; the engines and the controller are pretended. */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { refOf } from '../../../../lib/control/orchestrator/volumes/plan-copies.js'
@@ -30,11 +30,11 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
   const db = cluster.service('db', { replicas: 1, task: { ...mounting(1, names).task, resources: { reserve } } })
   cluster.settle()
   const home = tables.node(homeOf(tables, 'aa')?.node ?? '')
-  const keeper = [...tables.nodes()].find((node) => node !== home)
-  assert(home && keeper)
+  const sourceNode = [...tables.nodes()].find((node) => node !== home)
+  assert(home && sourceNode)
   const parts = names.map((source) => ({ source }))
   cluster.apply(
-    { op: 'transfer.begin', id: 'c', kind: 'copy', names, parts, from: refOf(home), to: refOf(keeper), keep: 1 },
+    { op: 'transfer.begin', id: 'c', kind: 'copy', names, parts, from: refOf(home), to: refOf(sourceNode), keep: 1 },
     { op: 'transfer.step', id: 'c', from: 'preparing', to: 'syncing' },
     { op: 'transfer.finish', id: 'c', pass: 1, marks: {} },
   )
@@ -53,7 +53,7 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
     cluster.nowMs += 1_000
   }
 
-  /** Does the keeper's next piece of work. A pass that is cut off leaves a mix. */
+  /** Does the controller's next piece of work. A pass that is cut off leaves a mix. */
   function work(end: 'whole' | 'cut' = 'whole'): void {
     const { id, pass, leg = 'write' } = now()
     const [kind, { sent, received }] = [workOf(tables, now()), routeOf(now())]
@@ -79,7 +79,7 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
   const begin = async (name: string) => cluster.apply({ op: 'transfer.begin', ...(await plan(name)) })
   const cancel = () => cluster.apply({ op: 'transfer.abandon', id: 'r', as: 'cancelled', reason: '' })
   const fail = (isFinal: boolean, why = 'broken') => cluster.apply(...opsAfterSetback(now(), { why, isFinal, errorsInARow: 9 }))
-  return { deps, cluster, tables, home, keeper, reserve, data, now, runs, plan, begin, cancel, fail, settle, work, playTo }
+  return { deps, cluster, tables, home, sourceNode, reserve, data, now, runs, plan, begin, cancel, fail, settle, work, playTo }
 }
 
 function enginesOver(data: ReadonlyMap<string, string>, freeMiB: number) {
@@ -95,11 +95,11 @@ function enginesOver(data: ReadonlyMap<string, string>, freeMiB: number) {
 }
 
 t.test('a restore changes the named volume, and keeps its data for a day outside quotas and retention', async (t) => {
-  const { cluster, tables, keeper, data, begin, playTo, runs, settle } = shop()
+  const { cluster, tables, sourceNode, data, begin, playTo, runs, settle } = shop()
   await begin('bb')
   playTo('copying save')
   t.ok(runs(), 'the task runs until the copy has arrived')
-  cluster.nodeState(keeper.id, 'down')
+  cluster.nodeState(sourceNode.id, 'down')
   playTo('the end')
   t.same([data.get('aa'), data.get('bb'), data.get('skein-copy-r-undo/0'), runs()], ['old aa', 'copied bb', 'old bb', true])
   t.same(
@@ -197,11 +197,11 @@ t.test('present data that cannot be read fails the restore before a task stops',
 })
 
 t.test("a restore that reads from the copy's node puts the old data back when that node is lost", async (t) => {
-  const { cluster, keeper, data, now, runs, plan, playTo, work, settle } = shop()
+  const { cluster, sourceNode, data, now, runs, plan, playTo, work, settle } = shop()
   cluster.apply({ op: 'transfer.begin', ...(await plan('aa')), safeguards: { isStaged: false, saved: ['aa'] } })
   playTo('syncing write')
   work('cut')
-  cluster.nodeState(keeper.id, 'down')
+  cluster.nodeState(sourceNode.id, 'down')
   playTo('the end')
   settle()
   t.same([now().phase, data.get('aa'), runs()], ['failed', 'old aa', true])

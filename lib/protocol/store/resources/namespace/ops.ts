@@ -65,7 +65,7 @@ export const namespaceOps = {
     },
     needOfSettings,
   ),
-  /** Revokes the namespace's keys, and closes it to new objects. `features/namespaces/purge-keeper` does the rest. */
+  /** Revokes the namespace's keys, and closes it to new objects. `features/namespaces/purge-controller` does the rest. */
   'namespace.purge': operation({ level: 6, fields: { name: string } }, (draft, { name }) => {
     const was = findNamespace(draft.tables, name)
     if (was.isPurging) return

@@ -1,0 +1,50 @@
+import { messageOf } from '../../../base/errors.js'
+import { type ControllerDeps, type ControllerLoop, controllerLoop } from './controller.js'
+import type { ControllerHealth } from './health.js'
+import type { Controller } from './leadership.js'
+
+/** Runs controllers that do not depend on each other. A controller that throws in its making or its start is made again later. */
+export class ControllerGroup implements Controller {
+  readonly name = 'group'
+  readonly #unstarted: Set<() => Controller>
+  readonly #startup: ControllerLoop
+  readonly #running: Controller[] = []
+
+  constructor(deps: ControllerDeps, makers: readonly (() => Controller)[]) {
+    this.#unstarted = new Set(makers)
+    this.#startup = controllerLoop(deps, {
+      name: 'startup',
+      round: () => settleAll([...this.#unstarted].map((make) => this.#start(make))),
+    })
+  }
+
+  start(): void {
+    this.#startup.start()
+  }
+
+  /** All stop at once, so that a slow controller keeps no other at work after the term. */
+  stop(): Promise<void> {
+    return settleAll([this.#startup, ...this.#running.toReversed()].map(async (each) => await each.stop()))
+  }
+
+  healths(): readonly ControllerHealth[] {
+    return [this.#startup, ...this.#running].flatMap(({ health }) => health ?? [])
+  }
+
+  async #start(make: () => Controller): Promise<void> {
+    const made = make()
+    try {
+      made.start()
+    } catch (cause) {
+      await made.stop()
+      throw new Error(`${made.name}: ${messageOf(cause)}`, { cause })
+    }
+    this.#unstarted.delete(make)
+    this.#running.push(made)
+  }
+}
+
+/** Waits for all, and then throws the first error. */
+async function settleAll(work: readonly Promise<void>[]): Promise<void> {
+  for (const result of await Promise.allSettled(work)) if (result.status === 'rejected') throw result.reason
+}

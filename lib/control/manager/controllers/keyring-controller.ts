@@ -1,0 +1,28 @@
+import type { JoinServer } from '../joining/join-server.js'
+import { type ControllerDeps, controllerLoop, type Next } from './controller.js'
+import type { Controller } from './leadership.js'
+
+/** The longest time between checks. Timers pause while a host is suspended, but the wall clock advances. */
+const lookMs = 60_000
+
+/** Creates the first datagram keys and rotates them on schedule, or sooner after a node is removed. */
+export function keyringController(deps: ControllerDeps, join: Pick<JoinServer, 'rotationDueInMs' | 'rotateKeyring'>): Controller {
+  /** The deadline of the next rotation on the monotonic clock. Setting the wall clock back must not postpone a rotation. */
+  let dueMs = Number.POSITIVE_INFINITY
+  const rotate = async (): Promise<Next> => {
+    await join.rotateKeyring()
+    dueMs = Number.POSITIVE_INFINITY
+    return { againMs: 0 }
+  }
+  return controllerLoop(deps, {
+    name: 'keyring',
+    wakeOn: ['cluster'],
+    retryMs: 5_000,
+    round({ view }) {
+      if (view.cluster === undefined) return undefined
+      const nowMs = deps.clock.now()
+      dueMs = Math.min(dueMs, nowMs + join.rotationDueInMs)
+      return dueMs > nowMs ? { againMs: Math.min(dueMs - nowMs, lookMs) } : rotate()
+    },
+  })
+}

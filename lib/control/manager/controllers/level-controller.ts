@@ -1,0 +1,28 @@
+import { findLevel, levelOf } from '../../../model/level.js'
+import { type ControllerDeps, controllerLoop } from './controller.js'
+import type { Controller } from './leadership.js'
+import { levelOp } from './level-op.js'
+
+/** Raises the cluster's feature level once all managers support the next level, unless an operator has put it on hold. */
+export function levelController(deps: ControllerDeps, expect?: number): Controller {
+  const { store, clock, logger } = deps
+  return controllerLoop(deps, {
+    name: 'level',
+    wakeOn: ['node', 'cluster'],
+    async round({ view }) {
+      const { cluster } = view
+      const finding = cluster && findLevel(cluster, view.nodes())
+      if (finding?.type !== 'rise') return
+      const { level } = finding
+      const managers = [...view.nodes()].filter(({ role }) => role === 'manager')
+      const founders = managers.filter(({ createdAtMs }) => createdAtMs === cluster?.createdAtMs)
+      const isEphemeral = (founders.length > 0 ? founders : managers).some((each) => each.isEphemeral === true)
+      const op = levelOp(level, { from: levelOf(cluster), wallMs: clock.wallMs(), expect, isEphemeral })
+      await store.submit([op], { by: 'leader' })
+      logger.info(
+        { level },
+        'all managers support the next feature level: new features are available, and older releases can no longer be managers',
+      )
+    },
+  })
+}

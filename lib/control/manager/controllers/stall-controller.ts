@@ -1,0 +1,24 @@
+import { levelOf } from '../../../model/level.js'
+import { isStalled, stalledLevel } from '../../../model/nodes/stalled-disk.js'
+import type { Op } from '../../../protocol/store/command.js'
+import type { ManagerOptions } from '../options.js'
+import { type ControllerDeps, controllerLoop } from './controller.js'
+import type { Controller } from './leadership.js'
+
+/** Records which nodes report a stalled disk, because the planners read only the replicated tables. */
+export function stallController(deps: ControllerDeps, { load, onLoad }: ManagerOptions): Controller {
+  return controllerLoop(deps, {
+    name: 'stalled disks',
+    subscribe: (wake) => [onLoad((node) => isOutdated(node) && wake())],
+    round: ({ view, submit }) => {
+      const outdated = [...view.nodes()].filter(({ id }) => isOutdated(id))
+      return submit(outdated.map((node): Op => ({ op: 'node.stalled', id: node.id, isStalled: !node.isStalled })))
+    },
+  })
+
+  function isOutdated(id: string): boolean {
+    const [view, report] = [deps.store.view(), load(id)]
+    if (report === undefined || levelOf(view.cluster) < stalledLevel) return false
+    return isStalled(report) !== (view.node(id)?.isStalled === true)
+  }
+}

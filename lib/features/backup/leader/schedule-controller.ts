@@ -1,0 +1,208 @@
+/** Runs the schedule on the leader. Between runs it looks at the target, verifies, and removes old runs. */
+
+import { anySignal } from '../../../base/async/any-signal.js'
+import { isSkeinError, messageOf } from '../../../base/errors.js'
+import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
+import { checksumOf, knownBackups, newestHolders } from '../../../model/data/known-backups.js'
+import { type BackupHistory, nextRunMs, type ScheduleRecord } from '../../../model/data/off-site.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { projectChecksums } from '../../../protocol/store/resources/stack/queries.js'
+import { contentsOf } from '../off-site/contents.js'
+import { type ListedRun, pinnedName } from '../off-site/layout.js'
+import { completeRun } from '../off-site/manifest.js'
+import { listRuns, objectsIn, verifyRun } from '../off-site/read-run.js'
+import { expiredRuns, removeRun } from '../off-site/retention.js'
+import { type Target, throwIfAborted } from '../off-site/target.js'
+import { writeRun } from '../off-site/write-run.js'
+import { forgetOps, lostBackups, rememberOps } from './known-ops.js'
+import { savedBindings } from './plan.js'
+import { guardedTarget, type StoredTarget, unsealTarget } from './stored-target.js'
+
+/** The leader lists the target this often, and so notices a run that was deleted or has failed a verification. */
+const lookEveryMs = 3_600_000
+const verifyEveryMs = 7 * 86_400_000
+/** The wall clock may be set, or the host suspended, during a longer sleep. */
+const sleepMaxMs = 60_000
+/** A failure is stored in the log, and may name many volumes. */
+const failureCharsMax = 2_000
+
+export function backupScheduleController(deps: FeatureDeps): ControllerLoop {
+  const { store, clock } = deps
+  let lookAtMs = clock.now() + sleepMaxMs
+  return controllerLoop(deps, {
+    name: 'backups',
+    subscribe: (wake) => [store.onWrite(['backupSchedule'], wake)],
+    async round({ view, signal }) {
+      const schedule = view.backupSchedule()
+      if (schedule === undefined || schedule.isPaused) return undefined
+      const untilRunMs = nextRunMs(schedule, view.backupHistory(), clock.wallMs()) - clock.wallMs()
+      const waitMs = Math.min(untilRunMs, lookAtMs - clock.now(), sleepMaxMs)
+      if (waitMs > 0) return { againMs: waitMs }
+      const replaced = new AbortController()
+      const unwatch = store.onWrite(['backupSchedule'], () => {
+        if (store.view().backupSchedule()?.target !== schedule.target) replaced.abort()
+      })
+      try {
+        const turn = new Turn(deps, schedule, anySignal([signal, replaced.signal]))
+        await turn.look({ mayPrune: untilRunMs <= 0 && (await turn.run()) })
+        lookAtMs = clock.now() + lookEveryMs
+      } catch (error) {
+        if (!replaced.signal.aborted) throw error
+      } finally {
+        unwatch()
+      }
+      return { againMs: 0 }
+    },
+  })
+}
+
+/** One run or look. Faults of the target are recorded, so only a failure to record is thrown. */
+class Turn {
+  readonly #deps: FeatureDeps
+  readonly #schedule: ScheduleRecord
+  readonly #signal: AbortSignal
+  readonly #stored: StoredTarget
+  readonly #target: Target
+
+  constructor(deps: FeatureDeps, schedule: ScheduleRecord, signal: AbortSignal) {
+    this.#deps = deps
+    this.#schedule = schedule
+    this.#signal = signal
+    this.#stored = unsealTarget(deps, schedule)
+    this.#target = guardedTarget(deps, this.#stored)
+  }
+
+  /** Resolves with true if the run is complete. */
+  async run(): Promise<boolean> {
+    const [{ clock, logger, control }, { salt, key }, target, signal] = [this.#deps, this.#stored, this.#target, this.#signal]
+    const { running: cut, ended } = this.#history
+    const begin = async (running: string): Promise<void> => {
+      // An earlier leader's run may take the room that this run needs.
+      const isLeft = cut && (await listRuns(target, signal)).some(({ name, state }) => name === cut && state === 'unfinished')
+      if (isLeft) await removeRun(target, cut, signal).catch(() => undefined) // it is cleared later, as an abandoned run
+      await this.#record({ running })
+    }
+    const onRetry = (error: unknown) => logger.warn({ why: this.#failureOf(error) }, 'the backup target is failing; retrying')
+    try {
+      const { manifest, sizeBytes } = await writeRun({
+        caller: control(),
+        clock,
+        target,
+        key: { salt, key },
+        signal,
+        begin,
+        onRetry,
+      })
+      const backup = { run: manifest.run, target: this.#schedule.target, atMs: manifest.startedAtMs, ...contentsOf(manifest) }
+      await this.#submit(rememberOps(this.#deps.store.view(), backup))
+      const [{ name: run, leftOut, warnings }, atMs] = [completeRun(manifest, sizeBytes), clock.wallMs()]
+      logger.info({ run, sizeBytes }, 'a scheduled backup is complete')
+      if (leftOut.length + warnings.length > 0) logger.warn({ run, leftOut, warnings }, 'the backup leaves data out')
+      await this.#record({
+        running: '',
+        ended: { atMs, failure: '', failures: 0 },
+        succeeded: { run, atMs },
+        good: { run, target: this.#schedule.target, atMs: manifest.startedAtMs, sizeBytes },
+        saved: backup.saved,
+      })
+      return true
+    } catch (error) {
+      const failure = this.#failureOf(error)
+      logger.warn({ why: failure }, 'a scheduled backup has failed')
+      await this.#record({ running: '', ended: { atMs: clock.wallMs(), failure, failures: (ended?.failures ?? 0) + 1 } })
+      return false
+    }
+  }
+
+  /** Complete runs go only after a new complete run, and only after the verification that is due. */
+  async look({ mayPrune }: { readonly mayPrune: boolean }): Promise<void> {
+    const { store, clock, cluster } = this.#deps
+    await this.#verify()
+    const known = knownBackups(this.#history)
+    const listed = await listRuns(this.#target, this.#signal).catch(() => undefined) // the next run reports a fault
+    if (listed === undefined) return
+    const runs = listed.map(
+      (run): ListedRun => (run.name === this.#history.verified?.damaged ? { ...run, state: 'damaged' } : run),
+    )
+    await this.#submit(forgetOps(store.view(), lostBackups(known, this.#schedule.target, runs)))
+    await this.#judge(runs.filter((run) => run.cluster === cluster))
+    const isSound = mayPrune && !this.#history.verified?.failure
+    // The rules may have changed during the run. If they change during the removals, the next run removes the rest.
+    const rules = store.view().backupSchedule()
+    if (rules === undefined || rules.prune === false) return
+    const here = knownBackups(this.#history).filter(({ target }) => target === this.#schedule.target)
+    const volumes = savedBindings(store.view()).map((binding) => checksumOf({ binding }))
+    const needed = newestHolders(here, [...projectChecksums(store.view()), ...volumes]).map(({ run }) => run)
+    const expired = expiredRuns(runs, { ...rules, cluster, needed, wallMs: clock.wallMs() })
+    let failure = ''
+    try {
+      for (const { name, state } of expired) {
+        if (store.view().backupSchedule() !== rules) return
+        if (!isSound && state === 'complete') continue
+        // It may have been pinned during the earlier removals.
+        if (state !== 'unfinished' && (await objectsIn(this.#target, name, this.#signal)).has(pinnedName)) continue
+        await removeRun(this.#target, name, this.#signal)
+        await this.#submit(forgetOps(store.view(), [name]))
+      }
+    } catch (error) {
+      failure = this.#failureOf(error)
+    }
+    if (failure || (isSound && this.#history.pruned?.failure)) await this.#record({ pruned: { atMs: clock.wallMs(), failure } })
+  }
+
+  /** After a failure, each new run is verified until one is intact. */
+  async #verify(): Promise<void> {
+    const [{ succeeded, verified }, { clock }] = [this.#history, this.#deps]
+    if (succeeded === undefined) return
+    const isRetried = verified?.failure && (verified.atMs < succeeded.atMs || this.#history.good?.run === succeeded.run)
+    const lastMs = verified?.atMs ?? 0
+    if (!isRetried && lastMs >= this.#schedule.sinceMs && clock.wallMs() < lastMs + verifyEveryMs) return
+    try {
+      await verifyRun(this.#target, { key: this.#stored, run: succeeded.run, signal: this.#signal })
+    } catch (error) {
+      // The schedule has a new key or target, and its next run is verified.
+      if (isSkeinError(error, 'ERR_SKEIN_LOCKED') || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return
+      const damaged = isSkeinError(error, 'ERR_SKEIN_CORRUPT') && { damaged: succeeded.run }
+      return await this.#record({ verified: { failure: this.#failureOf(error), atMs: clock.wallMs(), ...damaged } })
+    }
+    await this.#record({ verified: { failure: '', atMs: clock.wallMs() } })
+  }
+
+  /** Lets the last good run follow what the target has. */
+  async #judge(own: readonly ListedRun[]): Promise<void> {
+    const [{ good, verified }, { target }] = [this.#history, this.#schedule]
+    const newest = own.find(({ state }) => state === 'complete')
+    const [run, atMs] = [newest?.name ?? '', newest?.startedAt.getTime() ?? 0]
+    const isLost = good?.target === target && run < good.run
+    if (!isLost && atMs <= (good?.atMs ?? 0)) return
+    const how = own.some(({ name, state }) => name === good?.run && state === 'damaged')
+      ? 'is damaged'
+      : 'is gone from the target'
+    const failure = verified?.failure || `the backup ${good?.run} ${how}`
+    await this.#record({
+      good: { run, target, atMs, sizeBytes: newest?.sizeBytes ?? 0 },
+      ...(isLost && { verified: { ...verified, atMs: this.#deps.clock.wallMs(), failure } }),
+    })
+  }
+
+  get #history(): BackupHistory {
+    return this.#deps.store.view().backupHistory()
+  }
+
+  async #record(history: BackupHistory): Promise<void> {
+    await this.#submit([{ op: 'backups.record', target: this.#schedule.target, history }])
+  }
+
+  async #submit(ops: readonly Op[]): Promise<void> {
+    throwIfAborted(this.#signal)
+    if (ops.length > 0) await this.#deps.store.submit(ops, { by: 'leader', signal: this.#signal })
+  }
+
+  /** Viewers and the webhook read this message, so it does not name the target. */
+  #failureOf(error: unknown): string {
+    throwIfAborted(this.#signal)
+    const { url } = this.#target
+    return messageOf(error).replaceAll(`${url}/`, '').replaceAll(url, 'the target').slice(0, failureCharsMax).toWellFormed()
+  }
+}

@@ -1,0 +1,282 @@
+/**
+ * The leader's side of leases: takes renewals, ends the leases of silent or dead processes, and sends grants to their holders.
+ * Renewals stay in memory. A new leader therefore gives every lease its full time again.
+ */
+
+import { anySignal } from '../../../base/async/any-signal.js'
+import { deferred } from '../../../base/async/deferred.js'
+import { SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import { queueMicrotask } from '../../../base/timers.js'
+import { Confirmations } from '../../../control/dispatcher/confirmations.js'
+import type { Controller } from '../../../control/manager/controllers/leadership.js'
+import { deathGraceMs, type Lease, nameKey, ticketKey } from '../../../model/apps/lease.js'
+import { settledUntil, timeToRepeat } from '../../../model/apps/schedule-history.js'
+import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
+import type { Grant } from '../../../protocol/contract/apps/leases.js'
+import { leaseEnded } from '../../../protocol/store/resources/lease/ops.js'
+import type { LeaseRow, LeaseView } from '../../../protocol/store/resources/lease/tables.js'
+import type { Store } from '../../../protocol/store/store.js'
+import { type DialDeps, reserveMsOf } from './dial-holder.js'
+import { planYields } from './spread.js'
+
+export interface LeaseControllerDeps extends DialDeps {
+  readonly store: Pick<Store, 'view' | 'submit'>
+  /** Resolves once a majority has confirmed, after the call, that this manager still leads. */
+  confirm(): Promise<void>
+}
+
+/** Long enough for a dying process to close its port, and too short for its replacement to open the port again. */
+const dialAfterMs = 30
+/** Processes that start together offer their duties within this time, so each duty moves once. */
+const spreadAfterMs = 200
+const endAgainMs = 200
+
+interface Tracked {
+  readonly lease: Lease
+  cancelExpiry?: () => void
+  cancelDeath?: () => void
+  expiresMs: number
+  /** When the stream broke or the term began. */
+  suspectedMs: number
+  /** The end may already be in the log, so no renewal may succeed. */
+  isEnding: boolean
+  feed: Feed | undefined
+}
+
+/** An open stream. Each renewal flushes the unsent tickets. */
+interface Feed {
+  readonly unsent: Set<string>
+  sent: number
+  wake?: () => void
+}
+
+export class LeaseController implements Controller {
+  readonly name = 'leases'
+  readonly #deps: LeaseControllerDeps
+  readonly #tracked = new Map<string, Tracked>()
+  /** By `ticketKey`, as in a feed. */
+  readonly #yielding = new Set<string>()
+  /** The namespaces whose duties are to be spread next. */
+  readonly #unspread = new Set<string>()
+  readonly #stopping = new AbortController()
+  readonly #dials: Confirmations
+  #unobserve: (() => void) | undefined
+  #cancelSpread: (() => void) | undefined
+
+  constructor(deps: LeaseControllerDeps) {
+    this.#deps = deps
+    const { clock, dial } = deps
+    this.#dials = new Confirmations({ clock, dial, address: (id) => this.#addressOf(id), refused: (id) => this.#refused(id) })
+  }
+
+  start(): void {
+    this.#unobserve = this.#leases.observe((row) => queueMicrotask(() => this.#written(row)))
+    // A holder may have died with the previous leader.
+    for (const lease of this.#leases.all()) {
+      this.#suspect(this.#track(lease))
+      this.#spreadSoon(namespaceOf(lease))
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    this.#unobserve?.()
+    this.#cancelSpread?.()
+    this.#dials.end()
+    for (const id of this.#tracked.keys()) this.#forget(id)
+  }
+
+  /** Resolves to `sent` of the method `leases.renew`. @throws {SkeinError} ERR_SKEIN_SESSION_INVALID, ERR_SKEIN_NOT_LEADER */
+  async renew(id: string, namespace: string): Promise<number | null> {
+    const early = this.#renewable(id, namespace)
+    if (early !== undefined) this.#extend(early)
+    // A deposed leader must not renew: its successor is already counting. The tables may also be behind until now.
+    await this.#deps.confirm()
+    if (this.#stopping.signal.aborted) throw notLeader()
+    const tracked = this.#renewable(id, namespace)
+    if (tracked === undefined) throw leaseEnded()
+    tracked.feed?.wake?.()
+    return tracked.feed?.sent ?? null
+  }
+
+  /** The time until the lease expires without a renewal. */
+  leftMs(id: string): number {
+    const tracked = this.#tracked.get(id)
+    return tracked === undefined || tracked.isEnding ? 0 : tracked.expiresMs - this.#deps.clock.now()
+  }
+
+  /** Yields the lease's current grants, then each new grant. Ends with the lease or the term, or when a new stream opens. */
+  async *follow(id: string, namespace: string, signal: AbortSignal | undefined): AsyncGenerator<Grant> {
+    const tracked = this.#tracked.get(id)
+    if (tracked === undefined || namespaceOf(tracked.lease) !== namespace || signal?.aborted) return
+    const feed: Feed = { sent: 0, unsent: new Set([...this.#leases.claimsOfLease(id)].map(ticketKey)) }
+    replaceFeed(tracked, feed)
+    const broke = (): void => {
+      if (tracked.feed !== feed) return
+      replaceFeed(tracked, undefined)
+      this.#suspect(tracked)
+    }
+    signal?.addEventListener('abort', broke)
+    try {
+      while (tracked.feed === feed) {
+        const woken = deferred()
+        feed.wake = woken.resolve
+        for (const ticket of feed.unsent) {
+          feed.unsent.delete(ticket)
+          const grant = grantOf(this.#leases, ticket)
+          if (grant === null) continue
+          feed.sent++
+          yield { ...grant, shouldYield: this.#yielding.has(ticket) }
+        }
+        await woken.promise
+      }
+    } finally {
+      signal?.removeEventListener('abort', broke)
+      broke()
+    }
+  }
+
+  get #leases(): LeaseView {
+    return this.#deps.store.view().leases
+  }
+
+  #written({ kind, key }: LeaseRow): void {
+    if (this.#stopping.signal.aborted) return
+    if (kind === 'lease') {
+      const lease = this.#leases.lease(key)
+      if (lease === undefined) this.#forget(key)
+      else if (!this.#tracked.has(key)) this.#track(lease)
+    } else if (kind === 'claim') {
+      const claim = this.#leases.claim(key)
+      if (claim === undefined) this.#yielding.delete(key)
+      else if (claim.kind !== 'lock') this.#spreadSoon(namespaceOf(claim))
+      this.#send(key)
+    } else if (this.#leases.duty(key)?.requestedMs !== undefined) {
+      const [holder] = this.#leases.queue(key)
+      if (holder !== undefined) this.#send(ticketKey(holder))
+    }
+  }
+
+  #send(ticket: string): void {
+    const claim = this.#leases.claim(ticket)
+    if (claim?.fence === undefined) return
+    const { feed, lease } = this.#tracked.get(claim.lease) ?? {}
+    feed?.unsent.add(ticket)
+    // The answer to the request already carries the grant of a free lock. The stream repeats that grant at the next renewal.
+    const wasFree = claim.kind === 'lock' && claim.fence - claim.version === lease?.fenceBase
+    if (!wasFree) feed?.wake?.()
+  }
+
+  #spreadSoon(namespace: string): void {
+    this.#unspread.add(namespace)
+    this.#cancelSpread ??= this.#deps.clock.after(spreadAfterMs, () => {
+      this.#cancelSpread = undefined
+      const tickets = [...this.#unspread].flatMap((each) => planYields(this.#leases, each, this.#yielding))
+      this.#unspread.clear()
+      for (const ticket of tickets) {
+        this.#yielding.add(ticket)
+        this.#send(ticket)
+      }
+    })
+  }
+
+  #track(lease: Lease): Tracked {
+    const tracked: Tracked = { lease, expiresMs: 0, suspectedMs: 0, isEnding: false, feed: undefined }
+    this.#tracked.set(lease.id, tracked)
+    this.#extend(tracked)
+    return tracked
+  }
+
+  #renewable(id: string, namespace: string): Tracked | undefined {
+    const [tracked, { fenceBase = 0 }] = [this.#tracked.get(id), this.#deps.store.view().counters]
+    if (tracked === undefined || namespaceOf(tracked.lease) !== namespace) return undefined
+    return !tracked.isEnding && this.#leases.lease(id)?.fenceBase === fenceBase ? tracked : undefined
+  }
+
+  #extend(tracked: Tracked): void {
+    this.#cancelTimers(tracked)
+    tracked.expiresMs = this.#deps.clock.now() + tracked.lease.ttlMs
+    tracked.cancelExpiry = this.#deps.clock.after(tracked.lease.ttlMs, () => void this.#end(tracked, 'expired'))
+  }
+
+  #suspect(tracked: Tracked): void {
+    tracked.suspectedMs = this.#deps.clock.now()
+    this.#dials.ask(tracked.lease.id, dialAfterMs)
+  }
+
+  /** A refusal at an address that the node has left proves nothing. */
+  #addressOf(id: string): string | undefined {
+    const lease = this.#leases.lease(id)
+    const node = lease && this.#deps.store.view().node(lease.node)
+    return node === undefined || node.address === lease?.address ? lease?.address : undefined
+  }
+
+  #refused(id: string): void {
+    const [tracked, { clock }] = [this.#tracked.get(id), this.#deps]
+    if (tracked === undefined) return
+    tracked.cancelDeath?.()
+    tracked.cancelDeath = clock.after(
+      Math.max(0, tracked.suspectedMs + deathGraceMs - clock.now()),
+      () => void this.#end(tracked, 'died'),
+    )
+  }
+
+  async #end(tracked: Tracked, why: 'expired' | 'died'): Promise<void> {
+    if (tracked.isEnding) return
+    tracked.isEnding = true
+    const [{ store, clock }, { id: lease, namespace }] = [this.#deps, tracked.lease]
+    const reserveMs = why === 'expired' ? await reserveMsOf(this.#deps, store.view(), lease) : undefined
+    const end = { op: 'lease.end', lease, ...(reserveMs !== undefined && { reserveMs }), ...inNamespace(namespace) } as const
+    while (this.#tracked.has(lease)) {
+      try {
+        await store.submit([{ ...end, wallMs: clock.wallMs() }], { by: 'leader' })
+        return
+      } catch {
+        // Raft is busy or has no quorum. If the term ends, the next leader takes over.
+        await pause(clock, endAgainMs, anySignal([this.#stopping.signal]))
+      }
+    }
+  }
+
+  #forget(id: string): void {
+    const tracked = this.#tracked.get(id)
+    if (tracked === undefined) return
+    this.#tracked.delete(id)
+    this.#cancelTimers(tracked)
+    replaceFeed(tracked, undefined)
+  }
+
+  #cancelTimers(tracked: Tracked): void {
+    tracked.cancelExpiry?.()
+    tracked.cancelDeath?.()
+    this.#dials.drop(tracked.lease.id)
+  }
+}
+
+/** Null if the claim waits or is gone. */
+export function grantOf(leases: LeaseView, key: string): Grant | null {
+  const claim = leases.claim(key)
+  if (claim?.fence === undefined) return null
+  const grant = { ticket: claim.ticket, fence: claim.fence, shouldYield: false }
+  const duty = claim.kind === 'schedule' ? leases.duty(nameKey(claim)) : undefined
+  if (duty === undefined) return grant
+  const repeatMs = timeToRepeat(duty)
+  const settledMs = settledUntil(duty, claim.sinceMs)
+  return {
+    ...grant,
+    sinceMs: duty.sinceMs,
+    settledMs,
+    ...(repeatMs !== undefined && { repeatMs }),
+    ...(duty.requestedMs !== undefined && { isRequested: true }),
+  }
+}
+
+function replaceFeed(tracked: Tracked, feed: Feed | undefined): void {
+  tracked.feed?.wake?.()
+  tracked.feed = feed
+}
+
+function notLeader(): SkeinError {
+  return new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager is no longer the leader; ask again', { leader: undefined })
+}

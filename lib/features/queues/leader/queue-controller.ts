@@ -1,0 +1,207 @@
+/**
+ * The leader's side of queues: wakes idle workers, ends delays, drops old jobs and sends results. It keeps nothing that a new
+ * leader cannot learn from the tables and from the streams that workers open again.
+ */
+
+import { messageOf } from '../../../base/errors.js'
+import type { Logger } from '../../../base/logger.js'
+import { queueMicrotask } from '../../../base/timers.js'
+import type { Controller } from '../../../control/manager/controllers/leadership.js'
+import { keyIn, nameKey } from '../../../model/apps/lease.js'
+import { isRevoked, type JobRecord, jobsPerCommand } from '../../../model/apps/queue.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import { type EventPage, type JobEnding, queueMarkMs, type WorkerNotice } from '../../../protocol/contract/apps/queues.js'
+import type { Params } from '../../../protocol/contract/control.js'
+import { noLease } from '../../../protocol/store/resources/queue/job.js'
+import { jobAsOf, nextToDrop } from '../../../protocol/store/resources/queue/queries.js'
+import { moreStartsAtMs } from '../../../protocol/store/resources/queue/rate.js'
+import type { QueueView } from '../../../protocol/store/resources/queue/tables.js'
+import type { Store } from '../../../protocol/store/store.js'
+import type { JobActivity } from '../activity/job-activity.js'
+import type { Feed } from './feed.js'
+import { Followers, type QueueFollowerDeps } from './followers.js'
+import { type ReservationDeps, Reservations } from './reservations.js'
+import { ResultFeeds } from './result-feeds.js'
+
+export interface QueueControllerDeps extends ReservationDeps, QueueFollowerDeps {
+  readonly store: Pick<Store, 'view' | 'submit' | 'time'>
+  readonly logger: Pick<Logger, 'debug'>
+}
+
+interface Timer {
+  readonly atMs: number
+  readonly cancel: () => void
+}
+
+/** Jobs that are due within this time share a command. */
+const gatherMs = 5
+/** Old jobs are dropped this much later, so that many share a command. */
+const dropLateMs = 1_000
+/** A delay may be longer than a timer allows. */
+const sleepMsMax = 60_000
+/** The leader's time can jump ahead of the timers, for example after a suspend. */
+const checkClockMs = 1_000
+const retryMs = 500
+
+export class QueueController implements Controller {
+  readonly name = 'queues'
+  readonly activity: JobActivity
+  readonly followers: Followers
+  readonly #deps: QueueControllerDeps
+  readonly #results = new ResultFeeds()
+  readonly #reservations: Reservations
+  readonly #changed = new Set<string>()
+  readonly #timers = new Map<string, Timer>()
+  readonly #tidying = new Set<string>()
+  #unobserve: (() => void) | undefined
+  #cancelMarks: (() => void) | undefined
+  #cancelClockChecks: (() => void) | undefined
+  #isStopped = false
+
+  constructor(deps: QueueControllerDeps, activity: JobActivity) {
+    this.activity = activity
+    this.#deps = deps
+    this.followers = new Followers(deps, (queue) => this.#lookSoon(queue))
+    this.#reservations = new Reservations(deps)
+  }
+
+  start(): void {
+    this.#unobserve = this.#queues.observe((queue, id, job) => {
+      if (id !== undefined) this.#results.written(queue, id, job)
+      if (job !== undefined && isRevoked(job)) this.followers.notify(queue, job.hold?.lease)
+      this.#lookSoon(queue)
+    })
+    for (const record of this.#queues.all()) this.#lookSoon(nameKey(record))
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#unobserve?.()
+    this.#cancelMarks?.()
+    this.#cancelClockChecks?.()
+    this.#reservations.watch([])
+    for (const { cancel } of this.#timers.values()) cancel()
+    for (const feed of this.#feeds()) feed.end()
+    this.followers.stop()
+  }
+
+  async *follow(queue: string, request: Params<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
+    if (this.#isStopped) return
+    this.#startMarks()
+    yield* this.followers.follow(queue, request, signal)
+  }
+
+  /** The tables must include every job that was acknowledged before the call. */
+  async *results(
+    { queue: name, ids, 'versions?': versions }: Params<'queues.results'>,
+    namespace: string,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<JobEnding[]> {
+    if (this.#isStopped) return
+    this.#startMarks()
+    const [{ store }, queue] = [this.#deps, keyIn(namespace, name)]
+    const [nowMs, sinceMs] = [store.time.now(), store.view().namespace(namespace)?.createdAtMs ?? 0]
+    const find = (id: string, version = 0): JobRecord | undefined => {
+      const kept = this.#queues.index(queue).get(id)
+      const job =
+        version > 0 ? jobAsOf(this.#queues, queue, id, version, nowMs) : (kept ?? this.#queues.dropped.get(queue, id, nowMs))
+      // An earlier namespace of this name may have belonged to another tenant.
+      return job === kept || (job !== undefined && job.addedAtMs >= sinceMs) ? job : undefined
+    }
+    const awaited = (id: string, at: number) => ({ id, version: versions?.[at], job: find(id, versions?.[at]) })
+    yield* this.#results.follow(queue, ids.map(awaited), signal)
+  }
+
+  async *events(
+    { queue, 'after?': after }: Params<'queues.events'>,
+    namespace: string,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<EventPage> {
+    if (this.#isStopped) return
+    this.#startMarks()
+    yield* this.activity.follow(namespace, queue, after, signal)
+  }
+
+  get #queues(): QueueView {
+    return this.#deps.store.view().queues
+  }
+
+  #feeds(): readonly Feed[] {
+    return [...this.followers.feeds(), ...this.#results.feeds(), ...this.activity.events.feeds()]
+  }
+
+  #startMarks(): void {
+    this.#cancelMarks ??= this.#deps.clock.every(queueMarkMs, () => {
+      for (const feed of this.#feeds()) feed.poke()
+    })
+  }
+
+  #lookSoon(queue: string): void {
+    if (this.#changed.size === 0) queueMicrotask(() => this.#look())
+    this.#changed.add(queue)
+  }
+
+  #look(): void {
+    const queues = [...this.#changed]
+    this.#changed.clear()
+    if (this.#isStopped) return
+    this.#results.flush()
+    this.#reservations.watch(this.#queues.reservations())
+    for (const queue of queues) {
+      const nowMs = this.#deps.store.time.now()
+      const [tidyMs, wakeMs] = [
+        this.#tidyAtMs(queue),
+        Math.min(this.followers.wake(queue, nowMs), moreStartsAtMs(this.#queues.record(queue), nowMs)),
+      ]
+      if (tidyMs <= nowMs) void this.#tidy(queue)
+      this.#lookAt(queue, tidyMs <= nowMs ? wakeMs : Math.min(tidyMs, wakeMs), nowMs)
+    }
+  }
+
+  #tidyAtMs(queue: string): number {
+    if (this.#tidying.has(queue)) return Number.POSITIVE_INFINITY
+    if (this.#queues.countHeldBy(noLease) > 0 && this.#queues.index(queue).revoked.size > 0) return 0
+    const dueMs = this.#queues.index(queue).nextDue(1)[0]?.atMs ?? Number.POSITIVE_INFINITY
+    return Math.min(dueMs, (nextToDrop(this.#queues, queue)?.atMs ?? Number.POSITIVE_INFINITY) + dropLateMs)
+  }
+
+  #lookAt(queue: string, wantedMs: number, nowMs: number): void {
+    if (wantedMs === Number.POSITIVE_INFINITY) return
+    const waitMs = Math.min(Math.max(wantedMs - nowMs, gatherMs), sleepMsMax)
+    const timer = this.#timers.get(queue)
+    if (timer !== undefined && timer.atMs <= nowMs + waitMs) return
+    timer?.cancel()
+    const cancel = this.#deps.clock.after(waitMs, () => {
+      this.#timers.delete(queue)
+      this.#lookSoon(queue)
+    })
+    this.#timers.set(queue, { atMs: nowMs + waitMs, cancel })
+    this.#cancelClockChecks ??= this.#deps.clock.every(checkClockMs, () => this.#fireOverdueTimers())
+  }
+
+  #fireOverdueTimers(): void {
+    const nowMs = this.#deps.store.time.now()
+    for (const [queue, { atMs, cancel }] of this.#timers) {
+      if (atMs > nowMs) continue
+      cancel()
+      this.#timers.delete(queue)
+      this.#lookSoon(queue)
+    }
+  }
+
+  async #tidy(queue: string): Promise<void> {
+    const [{ store, logger }, record] = [this.#deps, this.#queues.record(queue)]
+    if (record === undefined) return
+    this.#tidying.add(queue)
+    try {
+      const op = { op: 'queue.tidy', queue: record.name, count: jobsPerCommand, ...inNamespace(record.namespace) } as const
+      await store.submit([op], { by: 'leader' })
+      this.#tidying.delete(queue)
+      this.#lookSoon(queue)
+    } catch (error) {
+      logger.debug({ queue: record.name, error: messageOf(error) }, 'delayed or old jobs could not be moved; trying again')
+      this.#tidying.delete(queue)
+      if (!this.#isStopped) this.#lookAt(queue, store.time.now() + retryMs, store.time.now())
+    }
+  }
+}

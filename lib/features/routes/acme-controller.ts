@@ -1,0 +1,312 @@
+import { abortable } from '../../base/async/abort.js'
+import { anySignal } from '../../base/async/any-signal.js'
+import { messageOf } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import { pause } from '../../base/pause.js'
+import type { Random } from '../../base/random.js'
+import {
+  type ControllerDeps,
+  type ControllerLoop,
+  controllerLoop,
+  type Next,
+} from '../../control/manager/controllers/controller.js'
+import { listProblems, type Proxies } from '../../control/manager/proxies.js'
+import { type AcmeOptions, acmeSecretName, isWildcard } from '../../model/traffic/http-route.js'
+import type { Op } from '../../protocol/store/command.js'
+import { isRehearsal } from '../../protocol/store/resources/cluster/rebuild.js'
+import { quotaOf } from '../../protocol/store/resources/namespace/quotas.js'
+import { allRoutes } from '../../protocol/store/resources/service/http-routes.js'
+import { type ServedRoute, servedRoutes } from '../../protocol/store/resources/service/served-routes.js'
+import { judgeChallenge } from './acme-challenge.js'
+import { newKey, type OrderDeps, orderCertificate } from './acme-order.js'
+import { pauseAfter, retryAfterMs } from './acme-retry.js'
+import { readValidity, renewalMs } from './certificates.js'
+import { challengeRecord, type DnsRecord, runDnsCommand } from './dns-command.js'
+import { OrderBudget } from './order-budget.js'
+
+export interface AcmeDeps extends ControllerDeps {
+  readonly acme?: AcmeOptions | undefined
+  /** This manager's id. */
+  readonly node: string
+  readonly proxies: Proxies
+  readonly random: Random
+  seal(id: string, data: Uint8Array): Uint8Array
+  open(id: string): Uint8Array | undefined
+  /** Called after an order has failed. */
+  failed(): void
+}
+
+interface Failure {
+  /** Failed orders in a row. */
+  readonly count: number
+  readonly why: string
+  readonly retryAtMs: number
+  /** The authority's `Retry-After`, which no deploy shortens. */
+  readonly notBeforeMs: number
+  /** The versions of the services with the host. */
+  readonly versions: string
+}
+
+const hourMs = 3_600_000
+const orderMs = 120_000
+const dnsDefaults = { timeoutMs: 120_000, waitMs: 30_000 }
+/** The subject of the secret that names the DNS record of the running order. A later leader removes a record that was left. */
+const recordSubject = 'dns-01 record'
+const pollMs = 1_000
+const quotaPollMs = 60_000
+const directoryLabel = 'skein.acme-directory'
+
+/** Orders and renews certificates, and stores them as secrets. Only the leader runs it, so each name is ordered once. */
+export class AcmeController {
+  readonly loop: ControllerLoop
+  readonly #deps: AcmeDeps
+  readonly #failures = new Map<string, Failure>()
+  /** The hosts that are due but wait for their namespace's budget, with that namespace. */
+  readonly #spentOf = new Map<string, string>()
+  /** The hosts whose renewal a user has asked for. */
+  readonly #asked = new Set<string>()
+  /** The hosts whose certificate's authority this leader has checked. */
+  readonly #checked = new Set<string>()
+  #ordering: string | undefined
+  readonly #budget = new OrderBudget()
+
+  constructor(deps: AcmeDeps) {
+    this.#deps = deps
+    this.loop = controllerLoop(deps, {
+      name: 'acme',
+      wakeOn: (change) =>
+        change.kind === 'cluster' ||
+        (change.kind === 'service' && change.type === 'set' && change.object.spec.routes !== undefined),
+      gatherMs: 0,
+      round: () => this.#round(),
+    })
+  }
+
+  /** Why the last order for the host failed. */
+  failureOf(host: string): string | undefined {
+    const namespace = this.#spentOf.get(host)
+    return namespace === undefined ? this.#failures.get(host)?.why : quotaMessage(namespace)
+  }
+
+  isRenewing(host: string): boolean {
+    return this.#asked.has(host) || this.#ordering === host
+  }
+
+  /** Orders the host's certificate in the next round, even if it is not due. Returns the reason if that is not possible. */
+  renew(host: string): string | undefined {
+    if (this.isRenewing(host)) return undefined
+    if (isRehearsal(this.#deps.store.view())) return 'ACME is paused during the test restore'
+    const [nowMs, namespace] = [this.#deps.clock.wallMs(), this.#hosts().get(host)]
+    const { notBeforeMs = 0 } = this.#failures.get(host) ?? {}
+    if (notBeforeMs > nowMs) return `the certificate authority accepts no orders before ${new Date(notBeforeMs).toISOString()}`
+    if (namespace !== undefined && this.#allowedMs(namespace) > nowMs) return quotaMessage(namespace)
+    const lack = lackOf(this.#deps.acme, host)
+    if (lack !== undefined) return lack
+    this.#asked.add(host)
+    this.loop.wake()
+    return undefined
+  }
+
+  async #round(): Promise<Next> {
+    const { clock, store } = this.#deps
+    if (isRehearsal(store.view())) return undefined
+    await this.loop.submit(this.#interimEnds())
+    const hosts = this.#hosts()
+    for (const host of this.#failures.keys()) if (!hosts.has(host)) this.#failures.delete(host)
+    for (const host of this.#asked) if (!hosts.has(host)) this.#asked.delete(host)
+    for (const host of hosts.keys()) this.#warnOfOtherAuthority(host)
+    await this.#removeRecord()
+    // An order may take minutes, so a namespace gets one in each round.
+    const served = new Set<string>()
+    for (const [host, namespace] of hosts) {
+      if (this.loop.signal.aborted || (namespace !== undefined && served.has(namespace))) continue
+      if (Math.max(this.#dueMs(host), this.#allowedMs(namespace)) > clock.wallMs()) continue
+      if (namespace !== undefined) this.#budget.note(namespace, clock.wallMs())
+      if (namespace !== undefined) served.add(namespace)
+      this.#ordering = host
+      await this.#renew(host)
+      this.#ordering = undefined
+      this.#asked.delete(host)
+      await this.#removeRecord()
+    }
+    return { againMs: Math.max(pollMs, this.#planNext() - clock.wallMs()) }
+  }
+
+  /** Browsers reject a staging authority's certificate, which would stay for two months. */
+  #warnOfOtherAuthority(host: string): void {
+    const { store, acme, clock, logger } = this.#deps
+    if (acme === undefined || this.#checked.has(host)) return
+    this.#checked.add(host)
+    const issuer = store.view().secretByName(acmeSecretName(host))?.labels[directoryLabel]
+    if (!issuer || issuer === acme.directory || this.#dueMs(host) <= clock.wallMs()) return
+    logger.warn(
+      {},
+      `${host} keeps its certificate from ${issuer} until it is due; to replace it now, run skein certificate renew ${host}`,
+    )
+  }
+
+  /** A host that returns to ACME may still have a certificate from before, and then needs no order. */
+  #interimEnds(): readonly Op[] {
+    return [...this.#interimHosts()]
+      .filter((host) => (readValidity(this.#read(host))?.toMs ?? 0) > this.#deps.clock.wallMs())
+      .map((host) => ({ op: 'routes.certified', host }))
+  }
+
+  #interimHosts(): ReadonlySet<string> {
+    const services = [...this.#deps.store.view().services()]
+    return new Set(services.flatMap(({ served }) => served?.certificates?.map(({ host }) => host) ?? []))
+  }
+
+  /** Returns when the next order can begin, at the latest in an hour, and notes which hosts wait for a budget. */
+  #planNext(): number {
+    const nowMs = this.#deps.clock.wallMs()
+    let nextMs = nowMs + hourMs
+    this.#spentOf.clear()
+    for (const [host, namespace] of this.#hosts()) {
+      const [dueMs, allowedMs] = [this.#dueMs(host), this.#allowedMs(namespace)]
+      if (namespace !== undefined && dueMs <= nowMs && allowedMs > nowMs) this.#spentOf.set(host, namespace)
+      nextMs = Math.min(nextMs, Math.max(dueMs, allowedMs))
+    }
+    // The admin may raise a quota at any time.
+    return this.#spentOf.size > 0 ? Math.min(nextMs, nowMs + quotaPollMs) : nextMs
+  }
+
+  #allowedMs(namespace: string | undefined): number {
+    const limit = quotaOf(this.#deps.store.view(), namespace, 'acmeOrders')
+    return namespace === undefined || limit === undefined ? 0 : this.#budget.nextMs(namespace, limit)
+  }
+
+  /** Each with its namespace, which is undefined for `default`. */
+  #hosts(): ReadonlyMap<string, string | undefined> {
+    const routes = allRoutes(this.#deps.store.view()).filter(({ tls }) => tls === 'acme')
+    return new Map(routes.map(({ host, service }) => [host, service.namespace]))
+  }
+
+  /** A new version of the service ends the pause, so that a user who has mended the cause need not wait for a day. */
+  #dueMs(host: string): number {
+    const failure = this.#failures.get(host)
+    if (this.#asked.has(host)) return 0
+    if (failure === undefined) return renewalMs(this.#read(host))
+    return Math.max(failure.notBeforeMs, failure.versions === this.#versionsOf(host) ? failure.retryAtMs : 0)
+  }
+
+  #versionsOf(host: string): string {
+    const routes = allRoutes(this.#deps.store.view()).filter((route) => route.host === host && route.tls === 'acme')
+    return routes.map(({ service }) => `${service.id} ${service.specVersion}`).join()
+  }
+
+  async #renew(host: string): Promise<void> {
+    const { clock, logger, acme } = this.#deps
+    const { dnsTimeoutMs = dnsDefaults.timeoutMs, dnsWaitMs = dnsDefaults.waitMs } = acme ?? {}
+    const limitMs = orderMs + (isWildcard(host) ? dnsTimeoutMs + dnsWaitMs : 0)
+    const overdue = new AbortController()
+    const cancel = clock.after(limitMs, () => overdue.abort())
+    const signal = anySignal([overdue.signal, this.loop.signal])
+    const versions = this.#versionsOf(host)
+    let notBeforeMs = 0
+    const limited = (retryAfter: unknown): void => {
+      notBeforeMs = Math.max(notBeforeMs, clock.wallMs() + retryAfterMs(retryAfter, clock.wallMs()))
+    }
+    try {
+      const pem = await abortable(this.#order(host, signal, limited), signal, 'order')
+      await this.#write(host, pem)
+      if (renewalMs(pem) <= clock.wallMs()) throw new Error('the new certificate is due for renewal already; check the clock')
+      this.#failures.delete(host)
+      logger.info({ host }, 'received a certificate')
+    } catch (error) {
+      const count = (this.#failures.get(host)?.count ?? 0) + 1
+      const why = overdue.signal.aborted ? `the order took longer than ${limitMs / 1000} s` : messageOf(error)
+      const retryAtMs = Math.max(notBeforeMs, clock.wallMs() + pauseAfter(count))
+      this.#failures.set(host, { count, why, retryAtMs, notBeforeMs, versions })
+      if (this.loop.signal.aborted) return
+      logger.warn({ host, retryAt: new Date(retryAtMs).toISOString(), error: why }, 'could not get a certificate')
+      this.#deps.failed()
+    } finally {
+      cancel()
+    }
+  }
+
+  async #order(host: string, signal: AbortSignal, limited: OrderDeps['limited']): Promise<string> {
+    const { acme, clock, proxies } = this.#deps
+    const lack = lackOf(acme, host)
+    if (acme === undefined || lack !== undefined) throw new Error(lack)
+    const stored = this.#read(acme.directory)
+    const accountKey = stored ?? newKey()
+    if (stored === undefined) await this.#write(acme.directory, accountKey)
+    const wait = (): Promise<void> => pause(clock, pollMs, signal).then(() => signal.throwIfAborted())
+    // The authority may ask any node, and a node may not have received the route yet.
+    const publish = async (token: string, answer: string): Promise<void> => {
+      signal.throwIfAborted()
+      if (isWildcard(host)) return await this.#addRecord(challengeRecord(host, answer), signal)
+      for (let round = 1; ; round++, await wait()) {
+        const answers = await proxies.askAll({ type: 'challenge', host, token, answer })
+        const verdict = judgeChallenge(answers, this.#deps.node, round)
+        if (verdict === 'published') return
+        if (verdict === 'failed') throw new Error(`no node can answer the challenge: ${listProblems(answers)}`)
+      }
+    }
+    return await orderCertificate(host, { ...acme, accountKey, signal, publish, limited, pause: wait })
+  }
+
+  async #addRecord(record: DnsRecord, signal: AbortSignal): Promise<void> {
+    await this.#write(recordSubject, `${record.name} ${record.value}`)
+    await this.#runDnsCommand('present', record, signal)
+    await pause(this.#deps.clock, this.#deps.acme?.dnsWaitMs ?? dnsDefaults.waitMs, signal)
+    signal.throwIfAborted()
+  }
+
+  /** A leader that stops leaves the record to the next leader, whose order may need the same value. */
+  async #removeRecord(): Promise<void> {
+    const { store, acme, logger } = this.#deps
+    const { signal } = this.loop
+    const secret = store.view().secretByName(acmeSecretName(recordSubject))
+    if (secret === undefined || acme?.dnsCommand === undefined) return
+    // A user with the right to create secrets can write this one too. The command therefore gets only a well-formed challenge.
+    const [, name, value] = /^(_acme-challenge\.[-\w.]+) ([-\w]+)$/.exec(this.#read(recordSubject) ?? '') ?? []
+    try {
+      // The command has logged its failure. Repeating it would hold up every later order.
+      if (name && value) await this.#runDnsCommand('cleanup', { name, value }, signal).catch(() => undefined)
+      if (!signal.aborted) await store.submit([{ op: 'secret.remove', id: secret.id }], { by: 'acme', signal })
+    } catch (error) {
+      logger.debug({ error: messageOf(error) }, 'the note of a DNS record could not be removed')
+    }
+  }
+
+  #runDnsCommand(action: 'present' | 'cleanup', record: DnsRecord, signal: AbortSignal): Promise<void> {
+    const { acme, clock, logger } = this.#deps
+    const { dnsCommand: command = [], dnsTimeoutMs: timeoutMs = dnsDefaults.timeoutMs } = acme ?? {}
+    return runDnsCommand(action, record, { command, timeoutMs, clock, logger, signal })
+  }
+
+  #read(subject: string): string | undefined {
+    const secret = this.#deps.store.view().secretByName(acmeSecretName(subject))
+    const value = secret && this.#deps.open(secret.id)
+    return value && new TextDecoder().decode(value)
+  }
+
+  async #write(subject: string, pem: string): Promise<void> {
+    const { store, random, seal, acme } = this.#deps
+    const [id, name, labels] = [makeId(random), acmeSecretName(subject), { [directoryLabel]: acme?.directory ?? '' }]
+    const old = store.view().secretByName(name)
+    const routes: readonly ServedRoute[] = [...allRoutes(store.view()), ...servedRoutes(store.view())]
+    const users = new Set(
+      routes.flatMap(({ host, certificate, service }) => ([host, certificate?.host].includes(subject) ? service.id : [])),
+    )
+    const ops: Op[] = old === undefined ? [] : [{ op: 'secret.remove', id: old.id }]
+    ops.push({ op: 'secret.create', id, name, labels, sealed: seal(id, Buffer.from(pem)) })
+    for (const user of users) ops.push({ op: 'service.certified', id: user })
+    if (this.#interimHosts().has(subject)) ops.push({ op: 'routes.certified', host: subject })
+    await store.submit(ops, { by: 'acme', signal: this.loop.signal })
+  }
+}
+
+/** The option that this manager lacks to order the host's certificate. */
+function lackOf(acme: AcmeOptions | undefined, host: string): string | undefined {
+  if (acme === undefined) return 'no authority is set; start every manager with --acme-directory, or the option acme'
+  if (!isWildcard(host) || acme.dnsCommand !== undefined) return undefined
+  return 'a wildcard needs a DNS command, and the leader has none; start every manager with --acme-dns-command, or the option acme.dnsCommand'
+}
+
+function quotaMessage(namespace: string): string {
+  return `namespace ${namespace} has used its quota acmeOrders for these three hours; wait, or ask the cluster's admin to raise it`
+}

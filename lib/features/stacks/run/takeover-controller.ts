@@ -1,0 +1,40 @@
+/** Starts or removes the services that an overtaken release has left stopped. */
+
+import { nanoid } from 'nanoid'
+import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
+import type { Release } from '../../../model/stacks/release.js'
+import { type Ending, endingsOf } from './overtaken-takeovers.js'
+
+const pollMs = 2_000
+
+export function takeoverController(deps: FeatureDeps): ControllerLoop {
+  const { store, clock } = deps
+  return controllerLoop(deps, {
+    name: 'takeovers',
+    subscribe: (wake) => [store.onWrite(['release'], () => wake())],
+    async round({ view }) {
+      let isOpen = false
+      for (const release of [...view.releases()]) {
+        const endings = endingsOf(store.view(), release, { nowMs: store.time.peek(), wallMs: clock.wallMs() })
+        isOpen ||= endings.length > 0
+        // One step at a time, because it may change what the others need.
+        const next = endings.find((ending) => ending.type !== 'wait')
+        if (next !== undefined) await carryOut(deps, release, next)
+      }
+      return isOpen ? { againMs: pollMs } : undefined
+    },
+  })
+}
+
+/** Calls the ordinary handlers in the submitter's name, as the release would have. */
+async function carryOut(
+  deps: FeatureDeps,
+  { namespace, run }: Release,
+  ending: Exclude<Ending, { type: 'wait' }>,
+): Promise<void> {
+  const [{ key: _key, ...named }, { id: ref, version }] = [run?.submitter ?? {}, ending.service]
+  const head = { requestId: nanoid(), namespace, deadlineMs: 30_000, principal: { ...named, role: 'operator' } } as const
+  if (ending.type === 'remove') await deps.control().carryOut('services.remove', { ref }, head)
+  else await deps.control().carryOut('services.replace', { ref, version, spec: ending.spec }, head)
+}

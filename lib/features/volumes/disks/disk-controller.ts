@@ -1,0 +1,155 @@
+import { messageOf } from '../../../base/errors.js'
+import {
+  type ControllerDeps,
+  type ControllerLoop,
+  controllerLoop,
+  type Next,
+  type Round,
+} from '../../../control/manager/controllers/controller.js'
+import { isOrdinary } from '../../../control/manager/controllers/health.js'
+import type { Engines } from '../../../control/manager/engines/engines.js'
+import { sourceOf } from '../../../model/data/volume.js'
+import { nodeLevelOf } from '../../../model/level.js'
+import { disksLevel } from '../../../model/nodes/disk.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { hasReason } from '../../../model/tasks/task-status.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { knowsDisks, lineageOf } from '../../../protocol/store/resources/disk/queries.js'
+import { isKeptCopy, nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
+import type { Store } from '../../../protocol/store/store.js'
+import type { Change } from '../../../protocol/store/watch/changes.js'
+import { explainOps } from '../transfers/admit.js'
+import { askWithinMs } from '../transfers/passes.js'
+import { foundOps, goneSpares, missingNotes, outdatedNotes, strayNotes } from './copies.js'
+import { holdWhy } from './holds.js'
+import { bindingsByNode, measuredOps } from './sizes.js'
+
+interface DiskDeps extends ControllerDeps {
+  readonly store: Store
+  readonly engines: Engines
+}
+
+/** A writer passes its quota by what it writes in this time. A shorter time costs more entries in the log. */
+const roundMs = 5_000
+/** For the copies, and for the sizes on a node that has no known data. */
+const slowRoundMs = 30_000
+/** Gathers the changes that call for a round. */
+const gatherMs = 50
+/** The rest follows in the next round. */
+const foundAtOnceMax = 100
+
+/** Keeps the recorded sizes and the list of copies in step with the engines. A node that does not answer changes nothing. */
+export class DiskController {
+  readonly loop: ControllerLoop
+  readonly #deps: DiskDeps
+  /** By chore and node: when it last began, and for which state of the tables. */
+  readonly #visits = new Map<string, { readonly atMs: number; readonly state: string }>()
+
+  constructor(deps: DiskDeps) {
+    this.#deps = deps
+    this.loop = controllerLoop(deps, {
+      name: 'disks',
+      wakeOn: (change) => this.#notice(change),
+      subscribe: (wake) => [deps.store.onWrite(['spare', 'namespace', 'disk'], wake)],
+      gatherMs,
+      round: (round) => this.#round(round),
+    })
+  }
+
+  #notice(change: Change): boolean {
+    const hasFilled = change.kind === 'task' && change.type === 'set' && hasReason(change.object, 'filled-disk')
+    if (hasFilled) this.#visits.delete(`sizes ${change.object.node}`)
+    return hasFilled || change.kind === 'node' || change.kind === 'cluster'
+  }
+
+  #round({ view }: Round): Next {
+    if (!knowsDisks(view)) return undefined
+    const bindings = bindingsByNode(view)
+    const copies = new Map<string | undefined, string>()
+    for (const spare of view.spares()) {
+      const node = nodeOfSpare(view, spare)?.id
+      copies.set(node, `${copies.get(node) ?? view.namespaceCount()} ${spare.id} ${spare.expiresAtMs} ${spare.isPinned}`)
+    }
+    for (const node of this.#deps.engines.nodes()) {
+      const { id, stateAtMs } = node
+      const names = bindings.get(id) ?? []
+      this.#visit(`copies ${id}`, `${stateAtMs} ${copies.get(id)}`, slowRoundMs, () => this.#compareCopies(node))
+      const everyMs = names.length > 0 || view.disk(id) !== undefined ? roundMs : slowRoundMs
+      if (measures(node))
+        this.#visit(`sizes ${id}`, `${stateAtMs} ${names.length} ${view.disk(id)?.holds.length ?? 0}`, everyMs, () =>
+          this.#measure(id, names),
+        )
+    }
+    for (const { node } of view.disks())
+      if (view.node(node) === undefined)
+        this.#visit(`sizes ${node}`, '', roundMs, () => {
+          const gone = view.disk(node)?.sizes.map(({ name }) => name) ?? []
+          return this.loop.submit([{ op: 'disk.measured', node, changed: [], gone, holds: [] }])
+        })
+    for (const [key, { atMs }] of this.#visits) if (this.#deps.clock.now() - atMs > slowRoundMs) this.#visits.delete(key)
+    return { againMs: roundMs + gatherMs }
+  }
+
+  /** Begins the chore if it is due or `state` has changed. A slow node holds up no other. */
+  #visit(key: string, state: string, everyMs: number, chore: () => Promise<void>): void {
+    const { clock, logger } = this.#deps
+    const last = this.#visits.get(key)
+    if (last?.state === state && clock.now() - last.atMs < everyMs) return
+    const failed = (error: unknown): void => {
+      if (!isOrdinary(error)) {
+        // A round that skipped the chore would count as a success.
+        this.#visits.delete(key)
+        throw error
+      }
+      logger.debug({ chore: key, error: messageOf(error) }, "a node's disk could not be checked")
+      // The first question after a change must not be lost for a whole slow round.
+      if (last?.state !== state) this.#visits.set(key, { atMs: clock.now() - everyMs + roundMs, state })
+    }
+    this.loop.spawn(key, () => {
+      this.#visits.set(key, { atMs: clock.now(), state })
+      return chore().catch(failed)
+    })
+  }
+
+  async #compareCopies(record: Node): Promise<void> {
+    const { store, engines } = this.#deps
+    const [{ signal }, { id: node }] = [this.loop, record]
+    const before = [...store.view().spares()]
+    const inventory = { node, before, volumes: await engines.ask(node, 'listVolumes', {}, askWithinMs, signal) }
+    const gone = goneSpares(store.view(), inventory)
+    const forgotten = gone.map(({ id }): Op => ({ op: 'spare.forget', id }))
+    await this.loop.submit([...forgotten, ...foundOps(store.view(), inventory, foundAtOnceMax)])
+    const snapshots = gone.filter(isKeptCopy).map(({ id }) => id)
+    if (snapshots.length > 0)
+      this.#deps.logger.warn(
+        { node: record.name, snapshots },
+        'volume snapshots were deleted outside skein, as by docker volume prune; take new ones with skein volume snapshot create',
+      )
+    const outdated = measures(record) ? outdatedNotes(store.view(), inventory) : []
+    for (const name of outdated) await engines.ask(node, 'removeVolume', { name }, askWithinMs, signal)
+    const volumes = inventory.volumes.filter(({ name }) => !outdated.includes(name))
+    for (const note of measures(record) ? missingNotes(store.view(), { ...inventory, volumes }) : [])
+      await engines.ask(node, 'noteCopy', note, askWithinMs, signal)
+    for (const name of strayNotes(store.view(), inventory)) await engines.ask(node, 'removeVolume', { name }, askWithinMs, signal)
+  }
+
+  async #measure(node: string, bindings: readonly string[]): Promise<void> {
+    const { store, engines } = this.#deps
+    const isAwaited = [...store.view().disks()].some(({ holds }) => holds.length > 0)
+    const question = { sources: bindings.map(sourceOf), clusters: lineageOf(store.view()), isAwaited }
+    const report = await engines.ask(node, 'measureData', question, askWithinMs, this.loop.signal)
+    await this.loop.submit(measuredOps(store.view(), node, bindings, report, store.time.now()))
+    // The node itself holds these tasks back, and cannot say why.
+    const waiting = report.fillers.length === 0 ? [] : [...store.view().tasksOfNode(node)]
+    await this.loop.submit(
+      waiting.flatMap((task) => {
+        const why = task.observed === 'preparing' ? holdWhy(store.view(), task, 'disk') : undefined
+        return why === undefined ? [] : explainOps(store.view(), task, why)
+      }),
+    )
+  }
+}
+
+function measures(node: Node): boolean {
+  return nodeLevelOf(node) >= disksLevel
+}

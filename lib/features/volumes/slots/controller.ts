@@ -1,0 +1,239 @@
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
+import { type ControllerLoop, controllerLoop, type Next, type Round } from '../../../control/manager/controllers/controller.js'
+import { isOrdinary } from '../../../control/manager/controllers/health.js'
+import { lookUpMs } from '../../../control/manager/engines/engines.js'
+import { chunksOf } from '../../../control/orchestrator/chunks.js'
+import type { Spare } from '../../../model/data/transfer.js'
+import { marksLevel, sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
+import { levelOf, nodeLevelOf } from '../../../model/level.js'
+import type { Node } from '../../../model/nodes/node.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { nodeOfSpare, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
+import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slot-queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { Change } from '../../../protocol/store/watch/changes.js'
+import type { SlotVolume } from '../../../runtime/drivers/engine-store.js'
+import { expiringIn, inOrderOfEviction } from './bounds.js'
+import { hasLostItsSlot, hasStarted, isAtWork, usersOf } from './facts.js'
+import { planSlotVolumes } from './plan.js'
+import {
+  automaticOn,
+  isCandidate,
+  isReceiving,
+  isRecordable,
+  lookOps,
+  measuredOps,
+  recordedBySource,
+  retiredOn,
+  surveyOps,
+} from './survey.js'
+
+type Deps = Pick<ControlDeps, 'store' | 'engines'>
+
+interface Looked {
+  readonly firstMs: number
+  readonly lastMs: number
+  readonly usedAtMs: number | undefined
+}
+
+/**
+ * A database that is younger than `candidate` when its node dies is taken for other data, and its task fails over. An empty volume
+ * raises no alert until a look finds data.
+ */
+const lookMs = { first: 1_000, candidate: 5_000, empty: 60_000 }
+/** A node with retired volumes may delete them for space, and a container may keep one from being measured. */
+const surveyMs = { awaited: 2_000, withRetired: 30_000, other: 600_000 }
+const gatherMs = 200
+/** A full look walks all files. */
+const answerWithinMs = 600_000
+
+/** Keeps the records of the slots' own volumes in step with the tasks and the engines. */
+export class SlotVolumeController {
+  readonly loop: ControllerLoop
+  readonly #deps: ControlDeps
+  /** By node, when its last survey began, and for which state of the tables. */
+  readonly #surveys = new Map<string, { readonly atMs: number; readonly state: string; readonly failures: number }>()
+  /** By node, the list of retired volumes that it has got. */
+  readonly #noted = new Map<string, string>()
+  /** By binding, the first and the last look since a task was last given the volume. */
+  #looks = new Map<string, Looked>()
+  /** Counts the removed tasks that may have left a volume without a record. */
+  #removals = 0
+
+  constructor(deps: ControlDeps) {
+    this.#deps = deps
+    this.loop = controllerLoop(deps, {
+      name: 'slot volumes',
+      wakeOn: (change) => this.#notice(change),
+      subscribe: (wake) => [deps.store.onWrite(['volume', 'spare', 'transfer', 'namespace'], wake)],
+      gatherMs,
+      round: (round) => this.#round(round),
+    })
+  }
+
+  #notice(change: Change): boolean {
+    const view = this.#deps.store.view()
+    if (change.kind === 'service') return view.hasVolumes || !isEmpty(view.spares())
+    if (change.kind !== 'task') return change.kind === 'cluster' || change.kind === 'node'
+    if (change.type === 'set') return !isEmpty(view.automaticVolumes())
+    const service = view.service(change.was.service)
+    const mayLeaveVolume = change.was.desired === 'remove' && (service === undefined || service.imageVolumesVersion !== undefined)
+    if (mayLeaveVolume) this.#removals++
+    return mayLeaveVolume || !isEmpty(view.automaticVolumes())
+  }
+
+  async #round({ view, submit }: Round): Promise<Next> {
+    for (const ops of chunksOf(planSlotVolumes(view, this.#deps.store.time.now()))) await submit(ops)
+    const nodes = this.#deps.engines.nodes().filter((node) => nodeLevelOf(node) >= marksLevel)
+    const automatic = byNode(view.automaticVolumes(), ({ name }) => homeOf(view, name)?.node)
+    const retired = byNode(view.spares(), (spare) =>
+      spare.retired && !spare.isDropped ? nodeOfSpare(view, spare)?.id : undefined,
+    )
+    this.#looks = new Map([...this.#looks].filter(([name, { usedAtMs }]) => view.volume(name)?.automatic?.usedAtMs === usedAtMs))
+    for (const id of this.#surveys.keys()) if (view.node(id) === undefined) this.#forget(id)
+    const waitsMs = nodes.flatMap((node) => [
+      this.#survey(view, node, retired.get(node.id) ?? []),
+      this.#look(view, node, automatic.get(node.id) ?? []),
+    ])
+    return nodes.length === 0 ? undefined : { againMs: Math.max(gatherMs, Math.min(...waitsMs)) }
+  }
+
+  /** Begins a survey if one is due. Returns the time until the next. */
+  #survey(view: View, node: Node, retired: readonly Spare[]): number {
+    const { id, stateAtMs } = node
+    const nowMs = this.#deps.clock.now()
+    const state = [stateAtMs, nodeLevelOf(node), levelOf(view.cluster), this.#removals, ...retired.map(stateOf)].join()
+    const last = this.#surveys.get(id)
+    const failures = last?.state === state ? last.failures : 0
+    const usualMs = retired.length > 0 ? surveyMs.withRetired : surveyMs.other
+    const everyMs = failures === 0 ? usualMs : Math.min(usualMs, surveyMs.awaited * 2 ** (failures - 1))
+    if (last?.state === state && nowMs < last.atMs + everyMs) return last.atMs + everyMs - nowMs
+    this.loop.spawn(`survey ${id}`, async () => {
+      const isDone = await this.#tend(node).catch((error: unknown) => (isOrdinary(error) ? false : Promise.reject(error)))
+      this.#surveys.set(id, { atMs: this.#deps.clock.now(), state, failures: isDone ? 0 : failures + 1 })
+      this.loop.wake()
+    })
+    return usualMs
+  }
+
+  /** Resolves with false if work is left, such as a volume that a container still holds. */
+  async #tend(node: Node): Promise<boolean> {
+    const { store, engines } = this.#deps
+    const { signal, submit } = this.loop
+    const found = await surveyNode(this.#deps, node, submit, signal)
+    if (found === undefined)
+      return await this.#prune(node.id, await engines.ask(node.id, 'listSlotVolumes', {}, lookUpMs, signal))
+    await this.#prune(
+      node.id,
+      found.filter((each) => each.isOurs && !isRecordable(store.view(), each)),
+    )
+    const unmeasured = retiredOn(store.view(), node.id).filter(({ retired }) => retired?.diskBytes === undefined)
+    const isFree = ({ sources }: Spare): boolean => found.some(({ name, users }) => name === sources[0] && users.length === 0)
+    const due = isReceiving(store.view(), node.id) ? [] : unmeasured.filter(isFree)
+    const names = due.map(({ sources: [name = ''] }) => name)
+    const looks =
+      due.length === 0 ? [] : await engines.ask(node.id, 'lookAtVolumes', { names, depth: 'full' }, answerWithinMs, signal)
+    const ops = due.flatMap((spare, index) => {
+      const look = looks[index]
+      return look && store.view().spare(spare.id) === spare && !isReceiving(store.view(), node.id)
+        ? measuredOps(store.view(), node.id, spare, look)
+        : []
+    })
+    for (const chunk of chunksOf(ops)) await submit(chunk)
+    await this.#noteRetired(node)
+    return due.length === unmeasured.length && !isReceiving(store.view(), node.id)
+  }
+
+  /** Deletes the unrecorded volumes of slots that are gone, as releases before 0.8.0 did. */
+  async #prune(node: string, volumes: readonly SlotVolume[]): Promise<true> {
+    const { store, engines } = this.#deps
+    const recorded = recordedBySource(store.view())
+    for (const volume of volumes) {
+      const isKept = recorded.has(volume.name) || occupantOf(store.view(), node, volume.name) !== undefined
+      if (!isKept && hasLostItsSlot(store.view(), volume))
+        await engines.ask(node, 'removeVolume', { name: volume.name }, answerWithinMs, this.loop.signal)
+    }
+    return true
+  }
+
+  async #noteRetired({ id, stateAtMs }: Node): Promise<void> {
+    const { store, engines } = this.#deps
+    const expiring = expiringIn(store.view()).filter((spare) => nodeOfSpare(store.view(), spare)?.id === id)
+    const names = inOrderOfEviction(expiring).flatMap(({ sources }) => sources)
+    const list = [stateAtMs, ...names].join()
+    if (this.#noted.get(id) !== list) await engines.ask(id, 'noteRetired', { names }, lookUpMs, this.loop.signal)
+    this.#noted.set(id, list)
+  }
+
+  /** Begins the looks that are due. Returns the time until the next. */
+  #look(view: View, node: Node, bindings: readonly VolumeBinding[]): number {
+    const { store, engines, clock } = this.#deps
+    const nowMs = clock.now()
+    const dueAtMs = (binding: VolumeBinding): number => nextLookAtMs(view, binding, this.#looks.get(binding.name))
+    const watched = recordsSlotVolumes(view, node) ? bindings : []
+    const due = watched.filter((binding) => dueAtMs(binding) <= nowMs)
+    if (due.length > 0)
+      this.loop.spawn(`look ${node.id}`, async () => {
+        for (const { name, automatic } of due)
+          this.#looks.set(name, { firstMs: nowMs, ...this.#looks.get(name), lastMs: nowMs, usedAtMs: automatic?.usedAtMs })
+        const question = { names: due.map(({ name }) => sourceOf(name)), depth: 'routine' } as const
+        const [answered] = await engines.askAll([node], 'lookAtVolumes', question, answerWithinMs, this.loop.signal)
+        const ops = due.flatMap(({ name }, index) => {
+          const [binding, look] = [store.view().volume(name), answered?.answer[index]]
+          return binding && look && homeOf(store.view(), name)?.node === node.id ? lookOps(store.view(), binding, look) : []
+        })
+        for (const chunk of chunksOf(ops)) await this.loop.submit(chunk)
+      })
+    return watched.reduce((least, binding) => Math.min(least, Math.max(dueAtMs(binding) - nowMs, lookMs.first)), surveyMs.other)
+  }
+
+  #forget(node: string): void {
+    this.#surveys.delete(node)
+    this.#noted.delete(node)
+  }
+}
+
+/** Brings the node's records up to date. Resolves with its volumes, or with undefined if it chooses and deletes them itself. */
+export async function surveyNode(
+  { store, engines }: Deps,
+  node: Node,
+  submit: (ops: readonly Op[]) => Promise<unknown>,
+  signal?: AbortSignal,
+) {
+  if (!recordsSlotVolumes(store.view(), node)) return undefined
+  const before = new Set([...automaticOn(store.view(), node.id), ...retiredOn(store.view(), node.id)])
+  const found = await engines.ask(node.id, 'findSlotVolumes', {}, 2 * lookUpMs, signal)
+  if (found === null) return undefined
+  for (const ops of chunksOf(surveyOps(store.view(), { node: node.id, found, before }))) await submit(ops)
+  return found
+}
+
+/** Infinite if a look would change nothing. A task writes most of its files just after its start, so the first pauses are short. */
+function nextLookAtMs(view: View, binding: VolumeBinding, looked: Looked | undefined): number {
+  const [users, isEmpty] = [usersOf(view, binding), binding.automatic?.isEmpty]
+  const mayChange = isEmpty !== false || isCandidate(view, binding)
+  if (!mayChange || (users.length > 0 && !users.some(hasStarted))) return Number.POSITIVE_INFINITY
+  if (looked === undefined) return Number.NEGATIVE_INFINITY
+  const isWatched = isCandidate(view, binding) && users.some((task) => isAtWork(view, task))
+  return (
+    looked.lastMs + Math.min(isWatched ? lookMs.candidate : lookMs.empty, Math.max(lookMs.first, looked.lastMs - looked.firstMs))
+  )
+}
+
+function stateOf({ id, expiresAtMs, retired }: Spare): string {
+  return `${id} ${expiresAtMs} ${retired?.diskBytes}`
+}
+
+function isEmpty(items: Iterable<unknown>): boolean {
+  return items[Symbol.iterator]().next().done === true
+}
+
+function byNode<Item>(items: Iterable<Item>, nodeOf: (item: Item) => string | undefined): ReadonlyMap<string, readonly Item[]> {
+  const groups = new Map<string, Item[]>()
+  for (const item of items) {
+    const node = nodeOf(item)
+    if (node !== undefined && !groups.get(node)?.push(item)) groups.set(node, [item])
+  }
+  return groups
+}

@@ -1,0 +1,125 @@
+import { whenAborted } from '../../../base/async/abort.js'
+import { messageOf } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import {
+  type ControllerDeps,
+  type ControllerLoop,
+  controllerLoop,
+  type Round,
+} from '../../../control/manager/controllers/controller.js'
+import { isCaughtUpAfter, opsAfterSetback, type TransferWork, workOf } from '../../../control/orchestrator/volumes/work.js'
+import { legIdsOf } from '../../../model/data/restore.js'
+import { isActive, type Spare, type Transfer } from '../../../model/data/transfer.js'
+import { withoutScopes } from '../../../model/tenants/scope.js'
+import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
+import { askWithinMs, finish, type PassDeps, PermanentError, prepare, runPass, submitAll } from './passes.js'
+import { placesOf } from './places.js'
+import { mayBeSame } from './verdict.js'
+
+/** Between the passes of a transfer whose tasks may not stop yet. */
+const refreshMs = 15_000
+const discardWithinMs = 600_000
+const discardPauseMaxMs = 60_000
+
+/** Lets the nodes do the work of transfers, and delete the spare copies that are dropped. The planner decides the phases. */
+export class TransferController {
+  readonly loop: ControllerLoop
+  readonly #deps: PassDeps & ControllerDeps
+  /** Each transfer's present step, with what makes it pointless. */
+  readonly #steps = new Map<AbortController, () => boolean>()
+
+  constructor(deps: PassDeps & ControllerDeps) {
+    this.#deps = deps
+    this.loop = controllerLoop(deps, {
+      name: 'transfers',
+      wakeOn: ['node'],
+      subscribe: (wake) => [deps.store.onWrite(['transfer', 'spare'], wake)],
+      round: (round) => this.#round(round),
+    })
+    whenAborted(this.loop.signal, () => {
+      for (const step of this.#steps.keys()) step.abort()
+    })
+  }
+
+  #round({ view, spawn }: Round): void {
+    for (const [step, isPointless] of this.#steps) if (isPointless()) step.abort()
+    for (const transfer of view.transfers()) if (isActive(transfer)) spawn(`transfer ${transfer.id}`, () => this.#tend(transfer))
+    for (const spare of view.spares()) if (spare.isDropped) spawn(`spare ${spare.id}`, () => this.#discard(spare))
+  }
+
+  async #tend(first: Transfer): Promise<void> {
+    const { id, from, to } = first
+    const { store, clock, engines } = this.#deps
+    const { signal: stopping } = this.loop
+    const count = { passes: 0, errors: 0 }
+    for (let transfer = store.view().transfer(id); transfer && isActive(transfer); transfer = store.view().transfer(id)) {
+      if (stopping.aborted) return
+      const [{ phase, leg }, work, step] = [transfer, workOf(store.view(), transfer), new AbortController()]
+      this.#steps.set(step, () => {
+        const now = store.view().transfer(id)
+        return now?.phase !== phase || now.leg !== leg || workOf(store.view(), now) !== work
+      })
+      try {
+        if (work === undefined || work === 'refresh') await pause(clock, refreshMs, step.signal)
+        if (work !== undefined && !step.signal.aborted)
+          await this.#do(work, store.view().transfer(id) ?? transfer, count, step.signal)
+        if (work !== undefined) count.errors = 0
+      } catch (error) {
+        const now = store.view().transfer(id)
+        if (step.signal.aborted || now === undefined) continue
+        const setback = {
+          why: withoutScopes(messageOf(error)),
+          isFinal: error instanceof PermanentError,
+          errorsInARow: ++count.errors,
+        }
+        await submitAll(this.#deps, opsAfterSetback(now, setback), stopping).catch(() => undefined) // the next attempt reports again
+        await pause(clock, 500 * 2 ** Math.min(count.errors, 6), step.signal)
+      } finally {
+        this.#steps.delete(step)
+      }
+    }
+    // A node that does not answer ends an idle session by itself.
+    const end = (id: string) => [from, to].map(({ node }) => engines.ask(node, 'endData', { id }, askWithinMs, stopping))
+    await Promise.allSettled(legIdsOf(first).flatMap(end))
+  }
+
+  async #do(work: TransferWork, was: Transfer, count: { passes: number }, signal: AbortSignal): Promise<void> {
+    if (work === 'prepare') return await prepare(this.#deps, was, signal)
+    const [{ id, leg = 'write' }, pass] = [was, was.pass + 1]
+    await submitAll(this.#deps, [{ op: 'transfer.pass', id, pass: was.pass }], signal)
+    const { changedBytes, totalBytes: sizeBytes } = await runPass(this.#deps, { ...was, pass }, signal)
+    if (leg === 'fetch' || (leg !== 'write' && work === 'last-pass'))
+      return await submitAll(this.#deps, [{ op: 'transfer.endLeg', id, pass, sizeBytes }], signal)
+    if (work === 'last-pass') return await finish(this.#deps, { ...was, pass }, signal)
+    if (work === 'early-pass' && isCaughtUpAfter(this.#deps.store.view(), was, ++count.passes, changedBytes))
+      await submitAll(this.#deps, [{ op: 'transfer.report', id, pass, isCaughtUp: true, reason: '' }], signal)
+  }
+
+  /** Data that has replaced the spare copy under its name is somebody else's, and stays. */
+  async #discard(spare: Spare): Promise<void> {
+    const { store, clock, engines, logger } = this.#deps
+    const { id, kind, sources, marks } = spare
+    const { signal } = this.loop
+    for (let pauseMs = 500; !signal.aborted && store.view().spare(id) !== undefined; pauseMs *= 2) {
+      const node = nodeOfSpare(store.view(), spare)
+      // The node's return begins this job again.
+      if (node === undefined || node.state === 'down') return
+      try {
+        const findings = marks && (await engines.ask(node.id, 'inspectData', { sources }, askWithinMs, signal))
+        const places = placesOf(spare).filter(({ source }, index) => mayBeSame(marks?.[source], findings?.[index]?.mark ?? ''))
+        await engines.ask(
+          node.id,
+          'discardData',
+          { id, places, onlyOwn: kind === 'partial' || spare.isInPlace === true },
+          discardWithinMs,
+          signal,
+        )
+        await submitAll(this.#deps, [{ op: 'spare.forget', id }], signal)
+      } catch (error) {
+        if (pauseMs === 8_000)
+          logger.warn({ copy: id, node: node.name, why: messageOf(error) }, 'a volume snapshot cannot be deleted yet')
+        await pause(clock, Math.min(pauseMs, discardPauseMaxMs), signal)
+      }
+    }
+  }
+}

@@ -1,0 +1,60 @@
+import type { ControlDeps } from '../../control/manager/api/deps.js'
+import { controllerLoop, type Round } from '../../control/manager/controllers/controller.js'
+import { isOrdinary } from '../../control/manager/controllers/health.js'
+import type { Controller } from '../../control/manager/controllers/leadership.js'
+import { type Engines, lookUpMs } from '../../control/manager/engines/engines.js'
+import { isPath, marksLevel, sourceOf, unseenMark } from '../../model/data/volume.js'
+import { nodeLevelOf } from '../../model/level.js'
+import type { Op } from '../../protocol/store/command.js'
+import { boundVolumesOfTask, hasMarks, homeOf } from '../../protocol/store/resources/volume/queries.js'
+
+/** The pause before a round. Until the round, a new volume cannot be told from its replacement; a shorter pause gathers less. */
+const firstPauseMs = 100
+/** The pause doubles up to this while work is left. */
+const pauseMaxMs = 600_000
+
+/** Records the marks of bound data. */
+export function volumeController(deps: ControlDeps): Controller {
+  const { store, engines } = deps
+  return controllerLoop(deps, {
+    name: 'volumes',
+    wakeOn(change) {
+      if (change.kind !== 'task') return change.kind === 'cluster' || change.kind === 'node'
+      return (
+        change.type === 'set' && store.view().spec(change.object.service, change.object.specVersion)?.task.mounts !== undefined
+      )
+    },
+    gatherMs: firstPauseMs,
+    async round(round) {
+      const nodes = engines.nodes().filter((node) => nodeLevelOf(node) >= marksLevel)
+      // A node that fails is asked again in the next round.
+      const work = nodes.map(({ id }) => markData(engines, id, round))
+      const results = await Promise.allSettled(work)
+      for (const result of results) if (result.status === 'rejected' && !isOrdinary(result.reason)) throw result.reason
+      const isDone = results.every((result) => result.status === 'fulfilled' && result.value)
+      return isDone ? undefined : { againMs: Math.min(pauseMaxMs, 2 * round.waitedMs) }
+    },
+  })
+}
+
+/** Resolves with false if some data is still to appear. */
+async function markData(engines: Engines, node: string, { view, signal, submit }: Round): Promise<boolean> {
+  if (!hasMarks(view)) return true
+  const unmarked = [...view.volumes()].filter(({ name, mark }) => mark === undefined && homeOf(view, name)?.node === node)
+  const tasks = unmarked.length === 0 ? [] : [...view.tasksOfNode(node)]
+  const usedIn = (state: string) =>
+    new Set(tasks.flatMap((task) => (task.observed === state ? boundVolumesOfTask(view, task) : [])))
+  const [starting, running] = [usedIn('starting'), usedIn('running')]
+  const due = unmarked.filter(({ name, hasData, awaits }) => (hasData && awaits !== 'creation') || starting.has(name))
+  if (due.length === 0) return true
+  const sources = due.map(({ name }) => sourceOf(name))
+  const findings = await engines.ask(node, 'inspectData', { sources }, lookUpMs, signal)
+  const ops = due.flatMap(({ name }, index): Op[] => {
+    const finding = findings[index]
+    const mark = finding?.state === 'present' ? finding.mark : isPath(name) && running.has(name) ? unseenMark : undefined
+    const isOpen = view.volume(name)?.mark === undefined
+    return mark !== undefined && isOpen ? [{ op: 'volume.mark', name, node, mark }] : []
+  })
+  await submit(ops)
+  return ops.length === due.length
+}

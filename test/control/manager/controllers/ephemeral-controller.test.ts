@@ -1,0 +1,88 @@
+import t from 'tap'
+import { silentLogger } from '../../../../lib/base/logger.js'
+import { ephemeralController, shownMs } from '../../../../lib/control/manager/controllers/ephemeral-controller.js'
+import type { Op } from '../../../../lib/protocol/store/command.js'
+import { found, openHarness } from '../../../protocol/store/harness.js'
+
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+
+const worker = (id: string, isEphemeral: boolean): Op[] => [
+  {
+    op: 'node.create',
+    id,
+    name: id,
+    role: 'worker',
+    availability: 'active',
+    labels: {},
+    address: '',
+    raftId: undefined,
+    isEphemeral,
+  },
+  { op: 'node.certify', id, key: 'key', root: 'root', notAfterMs: 1 },
+  { op: 'node.status', id, state: 'down', message: '' },
+]
+
+t.test('a node restored from a backup is kept, so that it gets its labels when it joins', async (t) => {
+  const { store, clock, submit } = await openHarness()
+  const [create, , status] = worker('node00000001', true) as [Op, Op, Op]
+  await submit(found, create, status)
+  const controller = ephemeralController({ store, clock, logger: silentLogger, silence: () => 2 * shownMs })
+  controller.start()
+  clock.advance(2 * shownMs)
+  await turn()
+  t.equal([...store.view().nodes()].length, 1)
+  await controller.stop()
+})
+
+t.test('ephemeral workers are forgotten a day after they went down, whatever fails meanwhile', async (t) => {
+  const { store, clock, submit } = await openHarness()
+  await submit(found, ...worker('node00000001', true), ...worker('node00000002', false))
+  const names = (): string[] => [...store.view().nodes()].map(({ name }) => name)
+  let failures = 1
+  let silenceMs = shownMs
+  const controller = ephemeralController({
+    store: {
+      time: store.time,
+      onChange: (listener) => store.onChange(listener),
+      view: () => store.view(),
+      submit: async (ops, options) => {
+        if (failures-- > 0) throw new Error('no quorum')
+        return await store.submit(ops, options)
+      },
+    },
+    clock,
+    logger: silentLogger,
+    silence: () => silenceMs,
+  })
+  controller.start()
+  const pass = async (ms: number): Promise<void> => {
+    clock.advance(ms)
+    await turn()
+  }
+  await pass(shownMs - 1)
+  t.equal(names().length, 2)
+  silenceMs = 60_000
+  await pass(600_000)
+  t.equal(names().length, 2, 'the wall clock jumped: this leader heard them a minute ago')
+  silenceMs = shownMs
+  await pass(600_000)
+  t.equal(names().length, 2, 'no quorum just then')
+  await pass(600_000)
+  t.same(names(), ['node00000002'])
+  await submit(...worker('node00000003', true))
+  await controller.stop()
+  await pass(2 * shownMs)
+  t.equal(names().length, 2, 'it no longer leads')
+})
+
+t.test('setting the wall clock back by a year does not keep dead workers for a year', async (t) => {
+  const { store, clock, submit } = await openHarness()
+  await submit(found, ...worker('node00000001', true))
+  const correctedMs = clock.wallMs() - 365 * shownMs
+  clock.wallMs = () => correctedMs + clock.now()
+  clock.advance(shownMs)
+  const controller = ephemeralController({ store, clock, logger: silentLogger, silence: () => shownMs })
+  controller.start()
+  await controller.stop()
+  t.same([...store.view().nodes()], [])
+})

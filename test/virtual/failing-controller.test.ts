@@ -1,0 +1,46 @@
+import t from 'tap'
+import { SkeinError } from '../../lib/base/errors.js'
+import { Engines } from '../../lib/control/manager/engines/engines.js'
+import { JoinServer } from '../../lib/control/manager/joining/join-server.js'
+import { Store } from '../../lib/protocol/store/store.js'
+import { eventually, pass, startCluster } from './support.js'
+
+t.test('a controller that keeps throwing is listed until it succeeds, and the others work on', async (t) => {
+  const { stepRotation } = JoinServer.prototype
+  const mend = () => void Object.assign(JoinServer.prototype, { stepRotation })
+  t.teardown(mend)
+  JoinServer.prototype.stepRotation = () => {
+    throw new TypeError('broken')
+  }
+  const { client } = await startCluster(t, { managers: 1 })
+  const listed = async () => (await client.problems()).items.filter(({ id }) => id.startsWith('keeper/'))
+  await client.kv.put('brief', 'x', { ttlMs: 1_000 })
+  t.same(await listed(), [])
+  await pass(65_000)
+  t.match(await listed(), { length: 1, 0: { id: 'keeper/root rotation', kind: 'host', detail: 'on m1: broken' } })
+  t.notOk(await client.kv.get('brief', { stale: true }))
+  mend()
+  await pass(30_000)
+  await eventually('the problem ends', async () => (await listed()).length === 0)
+})
+
+for (const [title, error, expected] of [
+  ['a lasting bug in the work on volumes or disks is listed', new TypeError('broken'), ['keeper/disks', 'keeper/slot volumes']],
+  ["a failing engine is not a keeper's fault", new SkeinError('ERR_SKEIN_PRECONDITION', 'silent', { what: 'engine' }), []],
+] as const)
+  t.test(title, async (t) => {
+    const { nodes, ask } = Engines.prototype
+    t.teardown(() => void Object.assign(Engines.prototype, { nodes, ask }))
+    // No node of a virtual cluster has an engine, so the test names them all.
+    const { view } = Store.prototype
+    t.teardown(() => void Object.assign(Store.prototype, { view }))
+    Store.prototype.view = function () {
+      Engines.prototype.nodes = () => [...view.call(this).nodes()]
+      return view.call(this)
+    }
+    Engines.prototype.ask = () => Promise.reject(error)
+    const { client } = await startCluster(t, { managers: 1 })
+    await pass(90_000)
+    const ids = (await client.problems()).items.map(({ id }) => id)
+    t.same(ids.filter((id) => id.startsWith('keeper/')).sort(), expected)
+  })
