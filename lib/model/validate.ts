@@ -164,7 +164,11 @@ export function flagOr<Other extends v.GenericSchema>(other: Other) {
 }
 
 /** Adds a condition to a schema. The condition sees only values that the schema accepts. */
-export function such<Base extends v.GenericSchema>(base: Base, holds: (value: v.InferOutput<Base>) => boolean, expected: string) {
+export function refine<Base extends v.GenericSchema>(
+  base: Base,
+  holds: (value: v.InferOutput<Base>) => boolean,
+  expected: string,
+) {
   return v.pipe(
     base,
     v.check((value) => holds(value), expected),

@@ -130,7 +130,7 @@ export function tagged<Key extends string, Variants extends Readonly<Record<stri
 }
 
 /** Reads a value and converts it with `make`, which may throw its own SkeinError. */
-export function refine<T, U>(reader: Reader<T>, make: (value: T, path: string) => U): Reader<U> {
+export function transform<T, U>(reader: Reader<T>, make: (value: T, path: string) => U): Reader<U> {
   return (value, path) => make(reader(value, path), path)
 }
 

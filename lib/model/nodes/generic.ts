@@ -1,6 +1,6 @@
 /** Generic resources are whole, countable things of a node, such as GPUs. The leader counts them, and each node hands out the ids. */
 import * as v from 'valibot'
-import { check, listOf, mapOf, plainData, such, text, textOr, wholeNumber } from '../validate.js'
+import { check, listOf, mapOf, plainData, refine, text, textOr, wholeNumber } from '../validate.js'
 
 /** What one task reserves, by kind. `all` is everything that its node has of the kind, and at least one. */
 export type GenericNeeds = Readonly<Record<string, number | 'all'>>
@@ -18,7 +18,7 @@ const countMax = 1_000
 
 const kind = text(/^[a-z][-_a-z0-9]{0,62}$/, 'a kind such as gpu: 1 to 63 small letters, digits, - and _, first a letter')
 const count = wholeNumber(1, countMax, 'whole resources')
-const ids = such(
+const ids = refine(
   listOf(text(/^[-\w.:/=@]{1,128}$/, 'an id of 1 to 128 letters, digits and - _ . : / = @'), countMax, 'ids'),
   (list) => list.length > 0 && new Set(list).size === list.length,
   'at least one id, and no id twice',
@@ -27,10 +27,10 @@ const fewKinds = (map: object): boolean => Object.keys(map).length <= kindsMax
 const expectedKinds = `at most ${kindsMax} kinds`
 
 /** @internal */
-export const genericNeedsSchema = such(mapOf(kind, textOr(text(/^all$/, '"all" or a number'), count)), fewKinds, expectedKinds)
+export const genericNeedsSchema = refine(mapOf(kind, textOr(text(/^all$/, '"all" or a number'), count)), fewKinds, expectedKinds)
 /** @internal */
-export const genericCountsSchema = such(mapOf(kind, count), fewKinds, expectedKinds)
-const declaredSchema = such(
+export const genericCountsSchema = refine(mapOf(kind, count), fewKinds, expectedKinds)
+const declaredSchema = refine(
   mapOf(
     kind,
     v.lazy((input): typeof ids | typeof count => (Array.isArray(input) ? ids : count)),

@@ -3,7 +3,7 @@
 import { payloadNameSchema } from '../data/payload.js'
 import type { Table } from '../spec/spec-field.js'
 import { bytesFrom, dayMs, milliseconds, someMilliseconds } from '../spec/spec-values.js'
-import { flag, flagOr, listOf, mapOf, oneOf, type Schema, such, text, wholeNumber } from '../validate.js'
+import { flag, flagOr, listOf, mapOf, oneOf, refine, type Schema, text, wholeNumber } from '../validate.js'
 import { isAddressRange } from './address-ranges.js'
 import { pathForm } from './http-route.js'
 import type { RouteOptions } from './route-options.js'
@@ -18,19 +18,19 @@ export const framingHeader =
   /^(?:connection|content-length|expect|keep-alive|proxy-connection|te|trailer|transfer-encoding|upgrade)$/i
 
 const token = (expected: string) => text(tokenForm, expected)
-const headerName = such(
+const headerName = refine(
   token('the name of a header'),
   (name) => !framingHeader.test(name),
   'a header that does not control the connection or the length of the body',
 )
 const headerNames = listOf(headerName, 64, 'names of headers')
-const headers = such(
+const headers = refine(
   mapOf(headerName, text(/^[\t -~]{0,4096}$/, 'at most 4096 printable ASCII characters, without a line break')),
   (all) => Object.keys(all).length <= 64 && JSON.stringify(all).length <= 12 * 1024,
   'at most 64 headers of 12 KiB in all',
 )
 const ranges = listOf(
-  such(text(/^.{1,64}$/, 'an IP address or a range'), isAddressRange, 'an IP address, or a range such as 10.0.0.0/8'),
+  refine(text(/^.{1,64}$/, 'an IP address or a range'), isAddressRange, 'an IP address, or a range such as 10.0.0.0/8'),
   1024,
   'addresses',
 )
@@ -38,10 +38,10 @@ const mediaTypes = listOf(text(/^[-\w.+]{1,64}\/[-\w.+]{1,128}$/, 'a media type 
 const requests = wholeNumber(1, 1_000_000, 'requests')
 const lifeMs = wholeNumber(0, 400 * dayMs, 'milliseconds')
 const url = (form: RegExp, expected: string) =>
-  such(text(form, expected), (given) => URL.canParse(given.includes('://') ? given : `http://${given}`), expected)
+  refine(text(form, expected), (given) => URL.canParse(given.includes('://') ? given : `http://${given}`), expected)
 
 export const routeOptionFields = {
-  allow: { ...option, schema: such(ranges, (list) => list.length > 0, 'at least one address; leave it out to allow all') },
+  allow: { ...option, schema: refine(ranges, (list) => list.length > 0, 'at least one address; leave it out to allow all') },
   deny: { ...option, schema: ranges },
   redirectTo: {
     ...option,
@@ -104,7 +104,7 @@ export const routeOptionFields = {
   guardPrefix: { ...option, schema: flag() },
   requestHeaders: {
     ...option,
-    schema: such(
+    schema: refine(
       headers,
       (all) => Object.entries(all).every(([name, value]) => !/^host$/i.test(name) || /^[-\w.:[\]]{1,260}$/.test(value)),
       'a host name in Host',

@@ -9,9 +9,9 @@ import {
   optional,
   type Reader,
   read,
-  refine,
   string,
   tagged,
+  transform,
 } from '../../base/wire/decode.js'
 import { decode, encode } from '../../base/wire/index.js'
 import { bucketCount, hashBytes } from './buckets.js'
@@ -117,7 +117,7 @@ export function decodeGossip(data: Uint8Array): GossipMessage {
   return read(messageReader, decode(data, gossipMessageMaxBytes), 'gossip')
 }
 
-const name = refine(string, (text, path) => {
+const name = transform(string, (text, path) => {
   if (nameForm.test(text)) return text
   throw badMessage(path, 'at most 256 printable ASCII characters', text)
 })
@@ -146,18 +146,18 @@ const summary: Reader<OwnerSummary> = (value, path) => {
   }
 }
 
-const summaries = refine(array(summary), (owners, path) => {
+const summaries = transform(array(summary), (owners, path) => {
   if (new Set(owners.map(({ owner }) => owner)).size === owners.length) return owners
   throw badMessage(path, 'each owner once', owners)
 })
 
-const boundedBytes = refine(bytes, (value, path) => {
+const boundedBytes = transform(bytes, (value, path) => {
   if (value.length <= rowMaxBytes) return value
   throw badMessage(path, `at most ${rowMaxBytes} bytes`, value)
 })
 
 /** Checks that versions ascend within (from, to], because the order of the keyspace's log depends on it. */
-const delta: Reader<Delta> = refine(
+const delta: Reader<Delta> = transform(
   object({
     owner: name,
     epoch: natural,
@@ -182,7 +182,7 @@ const delta: Reader<Delta> = refine(
 )
 
 const bucketNumbers = array(
-  refine(natural, (value, path) => {
+  transform(natural, (value, path) => {
     if (value < bucketCount) return value
     throw badMessage(path, 'a bucket in 0..255', value)
   }),
@@ -199,12 +199,12 @@ const answer: Reader<'wants-answer' | 'is-answer'> = (value, path) => {
   throw badMessage(path, 'wants-answer or is-answer', value)
 }
 
-const hash = refine(bytes, (value, path) => {
+const hash = transform(bytes, (value, path) => {
   if (value.length === hashBytes) return value
   throw badMessage(path, '8 bytes', value)
 })
 
-const hashes = refine(bytes, (value, path) => {
+const hashes = transform(bytes, (value, path) => {
   if (value.length === bucketCount * hashBytes) return value
   throw badMessage(path, '2,048 bytes', value)
 })

@@ -56,11 +56,11 @@ const messageMaxBytes = chainMax * certificateMaxBytes + 4096
 /** First bytes of the one message whose form never changes: magic, min version, max version. */
 const magic = Buffer.from('skein')
 
-const instance = wire.refine(wire.string, (value, path) => {
+const instance = wire.transform(wire.string, (value, path) => {
   if (/^[\w-]{1,32}$/.test(value)) return value
   throw wire.badMessage(path, '1 to 32 word characters', value)
 })
-const chain = wire.refine(wire.array(wire.bytes), (value, path) => {
+const chain = wire.transform(wire.array(wire.bytes), (value, path) => {
   if (value.length <= chainMax && value.every((each) => each.length <= certificateMaxBytes)) return value
   throw wire.badMessage(path, `at most ${chainMax} certificates of at most ${certificateMaxBytes} bytes`, value)
 })

@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { decode, encode } from '../../base/wire/codec.js'
-import { array, badMessage, bytes, natural, number, object, optional, read, refine, string } from '../../base/wire/decode.js'
+import { array, badMessage, bytes, natural, number, object, optional, read, string, transform } from '../../base/wire/decode.js'
 import { numbersPerPrefix } from '../../model/apps/put-run.js'
 import { opReader, type StoreCommand } from './command.js'
 import type { PutRun } from './put-run.js'
@@ -84,7 +84,7 @@ function unpackPut(parts: readonly unknown[]): StoreCommand {
 /** A caller's request id has at most 128 characters. A retried transaction appends the attempt number. */
 const requestIdMax = 140
 
-const requestId = refine(string, (id, path) => {
+const requestId = transform(string, (id, path) => {
   if (id.length >= 1 && id.length <= requestIdMax) return id
   throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `${path}: expected 1 to ${requestIdMax} characters, got ${id.length}`, { path })
 })

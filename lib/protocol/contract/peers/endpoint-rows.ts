@@ -10,8 +10,8 @@ import {
   oneOf,
   optional,
   type Reader,
-  refine,
   string,
+  transform,
 } from '../../../base/wire/decode.js'
 import { isFailing, isUnready } from '../../../model/spec/health.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
@@ -63,7 +63,7 @@ export type SlotRun = readonly [first: number, step: number, count: number, gene
 export const bundleTasksMax = 1_024
 const portsMax = 16
 
-const port = refine(natural, (value, path) => {
+const port = transform(natural, (value, path) => {
   if (value >= 1 && value <= 65_535) return value
   throw badMessage(path, 'a port from 1 to 65535', value)
 })
@@ -77,7 +77,7 @@ export const readEndpointRow = object({
   namespace: optional(string),
 }) as Reader<EndpointRow>
 
-const runs = refine(array(array(natural, { lengthMax: 4 }), { lengthMax: bundleTasksMax }), (all, path) => {
+const runs = transform(array(array(natural, { lengthMax: 4 }), { lengthMax: bundleTasksMax }), (all, path) => {
   const tasks = all.reduce((sum, run) => sum + (run.length === 4 ? (run[2] ?? 0) : Number.POSITIVE_INFINITY), 0)
   if (tasks <= bundleTasksMax) return all as unknown as readonly SlotRun[]
   throw badMessage(path, `runs of four numbers, with at most ${bundleTasksMax} tasks`, all)

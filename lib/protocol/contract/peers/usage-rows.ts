@@ -9,8 +9,8 @@ import {
   object,
   optional,
   type Reader,
-  refine,
   string,
+  transform,
 } from '../../../base/wire/decode.js'
 import { bucketsMax, type TaskFigures, type Traffic, type UsageRow } from '../../../model/tasks/usage.js'
 
@@ -60,14 +60,14 @@ export const faultLengthMax = 300
 /** Sums over all nodes and over an hour stay finite, also as 32-bit numbers. */
 export const figureMax = 1e30
 
-const signed = refine(number, (value, path) => {
+const signed = transform(number, (value, path) => {
   if (Math.abs(value) <= figureMax) return value
   throw badMessage(path, `at most ${figureMax}`, value)
 })
-const amount = refine(signed, (value) => Math.max(0, value))
-const fault = refine(string, (text) => text.slice(0, faultLengthMax))
+const amount = transform(signed, (value) => Math.max(0, value))
+const fault = transform(string, (text) => text.slice(0, faultLengthMax))
 const sum = object({ total: amount, tasks: natural })
-const latencies = refine(array(natural, { lengthMax: 2 * bucketsMax }), (pairs, path) => {
+const latencies = transform(array(natural, { lengthMax: 2 * bucketsMax }), (pairs, path) => {
   if (pairs.length % 2 === 0 && pairs.every((each, at) => at % 2 === 1 || each < bucketsMax)) return pairs
   throw badMessage(path, 'buckets and counts in turn', pairs)
 })

@@ -11,8 +11,8 @@ import {
   oneOf,
   optional,
   type Reader,
-  refine,
   string,
+  transform,
 } from '../../../base/wire/decode.js'
 import type { TaskState } from '../../../model/tasks/task.js'
 import { reportedStatus, type TaskStatus } from '../../../model/tasks/task-status.js'
@@ -86,9 +86,9 @@ const messageLengthMax = 300
 
 const reported = oneOf(...reportedStates)
 /** The reader truncates too, so that an overlong message from a worker is never stored. */
-const shortened = refine(string, (message) => message.slice(0, messageLengthMax))
+const shortened = transform(string, (message) => message.slice(0, messageLengthMax))
 
-export const readTaskRow = refine(
+export const readTaskRow = transform(
   object({
     state: reported,
     message: string,
@@ -101,7 +101,7 @@ export const readTaskRow = refine(
 
 /** The largest valid `Date` value (ECMAScript, section "Time Values"). */
 const latestMs = 8.64e15
-const moment = refine(natural, (ms) => Math.min(ms, latestMs))
+const moment = transform(natural, (ms) => Math.min(ms, latestMs))
 
 const closedPort = object({ name: shortened, why: shortened, isIntended: boolean })
 const untrustedProxy = object({ service: shortened, address: shortened })
@@ -120,10 +120,10 @@ export const readLoadRow = object({
   writeAgeMs: optional(natural),
   datagrams: optional(boolean),
   certificateEndsMs: optional(moment),
-  closedPorts: optional(refine(array(closedPort), (ports) => ports.slice(0, closedPortsMax))),
-  untrustedProxies: optional(refine(array(untrustedProxy), (proxies) => proxies.slice(0, untrustedProxiesMax))),
+  closedPorts: optional(transform(array(closedPort), (ports) => ports.slice(0, closedPortsMax))),
+  untrustedProxies: optional(transform(array(untrustedProxy), (proxies) => proxies.slice(0, untrustedProxiesMax))),
   isReplaced: optional(boolean),
-  nodeVersion: optional(refine(string, (version) => version.slice(0, 16))),
+  nodeVersion: optional(transform(string, (version) => version.slice(0, 16))),
   mtu: optional(object({ host: natural, containers: natural })),
   wallMs: optional(moment),
   diskError: optional(shortened),

@@ -18,8 +18,8 @@ import {
   type Reader,
   read,
   record,
-  refine,
   string,
+  transform,
 } from '../../../base/wire/decode.js'
 import { readTaskReason } from '../../../model/reasons/read-task.js'
 import { rank, taskStates } from '../../../model/tasks/task.js'
@@ -181,7 +181,7 @@ const limitation = object({ cpuNanos: optional(natural), memoryBytes: optional(n
 
 const payloadRefs = array(object({ id: string, target: string }))
 
-const firstFields: Reader<AssignedTask['spec']> = refine(
+const firstFields: Reader<AssignedTask['spec']> = transform(
   object({
     driver: string,
     command: array(string),
@@ -232,7 +232,7 @@ const assignedTask: Reader<AssignedTask> = object({
   ),
 })
 
-const taskReport: Reader<TaskReport> = refine(
+const taskReport: Reader<TaskReport> = transform(
   object({ id: string, state: oneOf(...taskStates), message: string, reason: optional(anything), exitCode: optional(integer) }),
   ({ reason, ...report }) => (reason === undefined ? report : { ...report, reason: readTaskReason(reason, report.message) }),
 )

@@ -10,8 +10,8 @@ import {
   optional,
   type Reader,
   record,
-  refine,
   string,
+  transform,
 } from '../../../../base/wire/decode.js'
 import { isRefused } from '../../../../model/cluster.js'
 import { legacyNodeText } from '../../../../model/legacy-text/nodes.js'
@@ -39,7 +39,7 @@ import { withdrawNode } from '../routed/ops.js'
 import { loseProjectFiles } from '../stack/ops.js'
 
 const availability = oneOf('active', 'pause', 'drain')
-const description = refine(anything, checkNodeDescription)
+const description = transform(anything, checkNodeDescription)
 
 /** A missing property is decoded as an explicit `undefined`. */
 const raftId: Reader<number | undefined> = (value, path) =>

@@ -12,8 +12,8 @@ import {
   oneOf,
   type Reader,
   record,
-  refine,
   string,
+  transform,
 } from '../../../../base/wire/decode.js'
 import { delayReasons, type JobScheduleRecord, type Span, type Timing } from '../../../../model/apps/job-schedule.js'
 import {
@@ -96,7 +96,7 @@ const scheduleForm = openFields<JobScheduleRecord>({
   id: text,
   version: count,
   timing: plain(timing),
-  data: { pack: asBytes, unpack: refine(bytes, asText) },
+  data: { pack: asBytes, unpack: transform(bytes, asText) },
   priority: plain(integer),
   group: text,
   policy: plain((value, path) => {
@@ -109,7 +109,7 @@ const scheduleForm = openFields<JobScheduleRecord>({
   dueMs: maybe(count),
   plannedAtMs: count,
   isAfterGap: plain(boolean),
-  used: list(plain(refine(array(natural), ([fromMs = 0, toMs = 0]): Span => [fromMs, toMs]))),
+  used: list(plain(transform(array(natural), ([fromMs = 0, toMs = 0]): Span => [fromMs, toMs]))),
   lastJob: maybe(text),
   delay: maybe(plain(object({ reason: oneOf(...delayReasons), untilMs: natural }))),
 })
