@@ -15,12 +15,12 @@ async function manage(): Promise<void> {
   const peer = await createPeer({ availability: 'drain' })
   let longestMs = 0
   let [wallMs, cpuMs] = [performance.now(), usedMs()]
-  const look = (): void => {
+  const sample = (): void => {
     const [nowMs, usedNowMs] = [performance.now(), usedMs()]
     // Wall time includes other processes and CPU time includes other threads, so take the smaller.
     longestMs = Math.max(longestMs, Math.min(nowMs - wallMs, usedNowMs - cpuMs))
     ;[wallMs, cpuMs] = [nowMs, usedNowMs]
-    setTimeout(look, 1)
+    setTimeout(sample, 1)
   }
   process.on('message', async (question) => {
     if (question === 'stop') {
@@ -31,7 +31,7 @@ async function manage(): Promise<void> {
     longestMs = 0
   })
   process.send?.(await peer.invite('manager'))
-  look()
+  sample()
 }
 
 function usedMs(): number {

@@ -53,14 +53,14 @@ const datagramHeaderBytes = 28
 /** A message over a link, as if it went alone: 35 bytes of frame, channel and TLS record, 52 of IP and TCP. */
 const linkHeaderBytes = 87
 /** Poll rarely, because each poll wakes every member. */
-const lookEveryMs = 3000
+const pollIntervalMs = 3000
 
 /**
  * Waits until all health scores are 0. Members that lagged during the mass start probe less often until then.
  * @throws on timeout, with the remaining scores
  */
 export async function untilHealthy(group: Counted, withinMs: number): Promise<void> {
-  for (const endMs = performance.now() + withinMs; ; await wait(lookEveryMs)) {
+  for (const endMs = performance.now() + withinMs; ; await wait(pollIntervalMs)) {
     const scores = await Promise.all(
       group.members.map(async (member) => ({ ...member, score: (await group.counts(member)).healthScore })),
     )
@@ -85,7 +85,7 @@ export async function countTraffic(group: Counted, forMs: number): Promise<Stead
   const [before, beganMs] = [await totals(), performance.now()]
   let [after, tookMs] = [before, 0]
   while (tookMs < forMs) {
-    await wait(Math.min(lookEveryMs, forMs - tookMs))
+    await wait(Math.min(pollIntervalMs, forMs - tookMs))
     after = await totals()
     tookMs = performance.now() - beganMs
   }

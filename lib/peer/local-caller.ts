@@ -17,7 +17,7 @@ import {
 import type { Cursor } from '../protocol/contract/define.js'
 
 /** How often a watch checks whether it should switch between the local manager and a remote manager. */
-const lookEveryMs = 1_000
+const checkIntervalMs = 1_000
 const againMs = 50
 
 type Open = (source: ControlCaller, signal: AbortSignal | undefined) => AsyncIterable<unknown>
@@ -54,11 +54,11 @@ export function inNameOf(node: () => string, caller: ControlCaller): ControlCall
  */
 export class OwnCaller implements ControlCaller {
   readonly #deps: OwnCallerDeps
-  readonly #looks: Rounds
+  readonly #checks: Rounds
 
   constructor(deps: OwnCallerDeps) {
     this.#deps = deps
-    this.#looks = new Rounds(deps.clock, lookEveryMs)
+    this.#checks = new Rounds(deps.clock, checkIntervalMs)
   }
 
   get stopping(): AbortSignal {
@@ -129,7 +129,7 @@ export class OwnCaller implements ControlCaller {
     while (!over.aborted) {
       const source = this.#source()
       const elsewhere = new AbortController()
-      const release = this.#looks.add(() => this.#source() !== source && elsewhere.abort())
+      const release = this.#checks.add(() => this.#source() !== source && elsewhere.abort())
       // Release on abort too. If the reader abandons the generator between two changes, `finally` never runs.
       over.addEventListener('abort', release, { once: true })
       try {

@@ -161,11 +161,11 @@ export class ManagerPart {
     })
     levelIs(levelOf(manager.store.view().cluster))
     if (this.#deps.self().standalone === true) {
-      const look = (): void => {
+      const check = (): void => {
         if (manager.store.view().nodeCount() > 1) this.#deps.hasCompany()
       }
-      manager.store.onChange(look)
-      look()
+      manager.store.onChange(check)
+      check()
     }
     manager.start()
     this.#usable = this.#begin()

@@ -355,7 +355,7 @@ export class Raft<C, R> implements AsyncDisposable {
     return new Autopilot({
       clock: this.#clock,
       options: resolveAutopilotOptions(options, this.#electionMs),
-      look: () => {
+      observeAsLeader: () => {
         const { id: self, role, term, conf, commitIndex, progress } = this.#runner.status()
         const heardAtMs = (id: RaftId): number | undefined => this.#runner.heardAtMs(id)
         return role === 'leader' ? { self, term, conf, commitIndex, progress, heardAtMs } : undefined

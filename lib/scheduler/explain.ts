@@ -40,7 +40,7 @@ export interface PlacementReport {
   /** Tasks placed in that pass, and tasks still without a node. */
   readonly placed: number
   readonly unplaced: number
-  /** Nodes looked at: the sum over `reasons`. */
+  /** Nodes examined: the sum over `reasons`. */
   readonly evaluated: number
   readonly reasons: readonly PlacementReason[]
   readonly need: Resources

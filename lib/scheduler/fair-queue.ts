@@ -29,7 +29,7 @@ interface Line {
 }
 
 /**
- * A turn costs a look at every node. So a turn grows to this part of the tasks that its line has tried, which bounds the number
+ * A turn costs a scan of every node. So a turn grows to this part of the tasks that its line has tried, which bounds the number
  * of turns. The order is exact for a namespace's first 64 tasks in a pass, and within 3 % after that.
  */
 const turnGrowth = 1 / 32

@@ -12,5 +12,5 @@ export interface PlacementStep {
 
 export const nothing: PlacementStep = { ops: [], report: undefined }
 
-/** Rows looked at between two steps while reading the view: well under a millisecond. */
+/** Rows examined between two steps while reading the view: well under a millisecond. */
 export const rowsPerStep = 2_000

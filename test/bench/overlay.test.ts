@@ -85,17 +85,17 @@ t.test('each timed figure reports its spread, with a bar of 1.5 where that appli
   for (const { figure, ok } of ofOne) if (figure.endsWith('p99 / median')) t.equal(ok, null, 'one seed says nothing of a spread')
 })
 
-/** Two members that send 3 datagrams of 100 bytes and one message of 50 between two looks. */
-function groupOf(scores: (look: number) => readonly [number, number]): Parameters<typeof countTraffic>[0] {
+/** Two members that send 3 datagrams of 100 bytes and one message of 50 between two samples. */
+function groupOf(scores: (sample: number) => readonly [number, number]): Parameters<typeof countTraffic>[0] {
   const members = [0, 1].map((number): Member => ({ number, node: `member${number}`, address: '', pid: 0 }))
-  const looks = [0, 0]
+  const samples = [0, 0]
   return {
     size: 2,
     members,
     counts: async ({ number }): Promise<MemberCounts> => {
-      const look = (looks[number] as number)++
-      const healthScore = scores(look)[number] as number
-      const sent = { datagrams: 3 * look, datagramBytes: 300 * look, linkMessages: look, linkBytes: 50 * look }
+      const sample = (samples[number] as number)++
+      const healthScore = scores(sample)[number] as number
+      const sent = { datagrams: 3 * sample, datagramBytes: 300 * sample, linkMessages: sample, linkBytes: 50 * sample }
       return { ...sent, healthScore, isStreamOnly: false }
     },
   }
@@ -117,7 +117,7 @@ t.test('members that still throttle themselves are waited for, and named when it
 
 t.test('traffic counts datagrams and messages with their headers, and the worst health that was seen', async (t) => {
   const traffic = await countTraffic(
-    groupOf((look) => [0, look]),
+    groupOf((sample) => [0, sample]),
     20,
   )
   t.ok(traffic.worstScore >= 1, 'intermediate samples count too')

@@ -68,7 +68,7 @@ t.test('a rehearsal runs nothing and calls nobody, until a service is started or
   t.match(JSON.stringify(await peer.tasks.why(task.id)), 'skein rehearsal start web')
 
   await peer.rebuild.start('db')
-  // The watch of a new task outlasts several times of the job, and several looks of the webhook.
+  // The watch of a new task outlasts several times of the job, and several checks of the webhook.
   await peer.services.update(
     'db',
     (spec) => ({ ...spec, task: { ...spec.task, env: { A: '1' } }, update: { monitorMs: 2_500 } }),

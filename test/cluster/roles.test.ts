@@ -151,7 +151,7 @@ t.test('a node repeatedly demoted and promoted at once ends as a voter, and noth
     await asked.kv.put('round', String(round))
     await eventually('demoted', () => asked.nodes.demote(moved.id))
     // Vary the timing: before the removal from Raft, after the record changes, and after the node notices.
-    for (let look = 0; look < round * 3; look++) await asked.nodes.get(moved.id)
+    for (let attempt = 0; attempt < round * 3; attempt++) await asked.nodes.get(moved.id)
     await asked.nodes.promote(moved.id)
   }
   await becomes(asked, 'm1,m2,m3', ['leader', 'voter'])

@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import type { Connection, ConnectionUser, Transport } from '../../lib/overlay/transport/index.js'
 
 /** Length of the prefix searched for. Short enough that block, line or column boundaries rarely split it. */
-const lookedForBytes = 24
+const needleBytes = 24
 
 /** The text's prefix as raw bytes, hex, number lists, and base64 at each alignment. */
 export function tracesOf(text: string): readonly Buffer[] {
-  const bytes = Buffer.from(text).subarray(0, lookedForBytes)
+  const bytes = Buffer.from(text).subarray(0, needleBytes)
   const hex = bytes.toString('hex')
   const base64 = [0, 1, 2].map((shift) => {
     const whole = Buffer.concat([Buffer.alloc(shift), bytes]).toString('base64')

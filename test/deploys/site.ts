@@ -25,7 +25,7 @@ export class DeploySite extends Site {
   /** What the next pretended build pushes. */
   builtDigest = `sha256:${createHash('sha256').digest('hex')}`
   readonly escaped = deferred<unknown>()
-  readonly judge: Witness = { mounted: () => undefined, look: () => undefined, escaped: this.escaped.resolve }
+  readonly judge: Witness = { mounted: () => undefined, check: () => undefined, escaped: this.escaped.resolve }
 
   programOf({ serviceName = '', spec }: Assigned): Program {
     return { name: serviceName, role: 'app', version: tagOf(spec.image), settings: '' }

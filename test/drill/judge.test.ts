@@ -47,11 +47,11 @@ t.test('each failed request is charged to one exception, and a client on a healt
 t.test('the alert of a failed move counts once, and must clear when the move succeeds', async (t) => {
   const journal = new Journal(() => 0)
   const move = { line: 'volume move shop_db-data --to h2', startMs: 0 }
-  const look = () => findFalseAlarm([listed({ id: 'volume/shop_db-data/move' })], 'at the end', journal)
+  const check = () => findFalseAlarm([listed({ id: 'volume/shop_db-data/move' })], 'at the end', journal)
   t.match(judgeExit(move, 'BUSY', journal), /failed with BUSY/)
-  t.strictSame([look(), look(), ...journal.uses.values()], [undefined, undefined, 1])
+  t.strictSame([check(), check(), ...journal.uses.values()], [undefined, undefined, 1])
   judgeExit(move, undefined, journal)
-  t.match(look(), /all is well, but/)
+  t.match(check(), /all is well, but/)
 })
 
 t.test('a command is overdue five minutes after the last repair', async (t) => {

@@ -58,11 +58,11 @@ export class Processes {
   /** Waits for a peer to report leadership in a term higher than `above`. */
   async leader(above = 0): Promise<Role & { readonly id: number }> {
     const { promise, resolve } = deferred<Role & { readonly id: number }>()
-    const look = () => {
+    const check = () => {
       for (const [id, role] of this.#roles) if (role.isLeader && role.term > above) resolve({ ...role, id })
     }
-    this.#waiting.add(look)
-    look()
+    this.#waiting.add(check)
+    check()
     return promise
   }
 
@@ -80,7 +80,7 @@ export class Processes {
     } else if (message.type === 'answer') this.#answers.get(message.ask)?.(message)
     else {
       this.#roles.set(id, message)
-      for (const look of [...this.#waiting]) look()
+      for (const check of [...this.#waiting]) check()
     }
   }
 

@@ -63,7 +63,7 @@ export class Group {
     })
     const member = { raft, machine }
     this.#members.set(id, member)
-    raft.observe(() => this.#look())
+    raft.observe(() => this.#check())
     raft.start()
     return member
   }
@@ -119,7 +119,7 @@ export class Group {
     return promise
   }
 
-  #look(): void {
+  #check(): void {
     for (const check of [...this.#checks]) check()
   }
 
@@ -129,7 +129,7 @@ export class Group {
       send: (to, frame) => {
         setImmediate(() => {
           reach(to)?.receive(from, frame)
-          this.#look()
+          this.#check()
         })
         return true
       },

@@ -35,14 +35,14 @@ export async function enterLab({ isMeasuring = false } = {}): Promise<Lab> {
   process.exit(0)
 }
 
-/** Polls until `look` returns something truthy. The deadline only turns a hang into a readable failure. */
+/** Polls until `probe` returns something truthy. The deadline only turns a hang into a readable failure. */
 export async function eventually<T>(
   what: string,
-  look: () => T | Promise<T>,
+  probe: () => T | Promise<T>,
   timeoutMs = 120_000,
 ): Promise<NonNullable<Exclude<T, false>>> {
   for (const untilMs = performance.now() + timeoutMs; performance.now() < untilMs; await sleep(100)) {
-    const found = await look()
+    const found = await probe()
     if (found) return found as NonNullable<Exclude<T, false>>
   }
   throw new Error(`waited in vain until ${what}`)

@@ -132,8 +132,8 @@ export class Kube {
   }
 
   /** Takes a rejection for "not yet". If the time runs out, the error has the end of the program's log. */
-  async #until(program: node.Program, what: string, look: () => Promise<unknown>): Promise<void> {
-    await eventually(what, () => look().catch(() => false)).catch((cause) => {
+  async #until(program: node.Program, what: string, probe: () => Promise<unknown>): Promise<void> {
+    await eventually(what, () => probe().catch(() => false)).catch((cause) => {
       throw new Error(`${cause.message}; ${program} logged:\n${node.lastOutputOf(program)}`)
     })
   }

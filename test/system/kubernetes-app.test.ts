@@ -62,12 +62,12 @@ class Client {
 /** Waits until exactly this many pods exist, all are ready, and none of `gone` is among them. */
 function settled(namespace: KubeNamespace, replicas: number, gone: readonly Json[] = []): Promise<Json[]> {
   const isNew = ({ metadata }: Json) => !gone.some((old) => old.metadata.uid === metadata.uid)
-  async function look() {
+  async function inspect() {
     const pods = await namespace.pods()
     return pods.length === replicas && pods.every((pod) => isReady(pod) && isNew(pod)) && pods
   }
   // An update starts three pods in turn, which takes minutes on an overloaded machine.
-  return eventually(`${replicas} pods are ready in ${namespace.name}`, look, 240_000)
+  return eventually(`${replicas} pods are ready in ${namespace.name}`, inspect, 240_000)
 }
 
 async function walk(t: Test, kind: 'statefulset' | 'deployment'): Promise<void> {

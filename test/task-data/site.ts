@@ -18,7 +18,7 @@ export class DataSite extends Site {
       if (isOfSlot && [...containers].some((other) => other.source === source && isRunning(other)))
         this.errors.push(new Error(`two containers write ${source}`))
     },
-    look() {},
+    check() {},
     escaped: (error: unknown) => void this.errors.push(error),
   }
 

@@ -189,16 +189,16 @@ t.test('the weekly verification finds a changed byte, and that run no longer cou
   const file = join(dir, 'runs', await nextRun(place.peer), '00000001')
   t.type((await place.peer.backups.status()).schedule?.verifiedAt, Date, 'the first run is verified at once')
   writeFileSync(file, readFileSync(file).reverse())
-  /** A new leader looks at the target after a minute. */
-  const lookAfter = async (days: number) => {
+  /** A new leader checks the target after a minute. */
+  const checkAfter = async (days: number) => {
     aheadMs = days * 86_400_000
     await place.stop()
     await place.start()
     await pass(65_000)
   }
-  await lookAfter(6)
+  await checkAfter(6)
   t.same(await problemsOf(place.peer), [])
-  await lookAfter(7)
+  await checkAfter(7)
   t.match(await listed(place.peer, 'backup/verify'), {
     detail: /^runs\/.*00000001 \(a part of the cluster's state\) was changed/,
   })

@@ -6,7 +6,7 @@ import { Calendar, dayMs } from './calendar.js'
 import { eventually, freshDir, pass } from './support.js'
 
 /** A node finds a due renewal within a minute. */
-const lookMs = 65_000
+const checkIntervalMs = 65_000
 
 for (const managerCount of [1, 3])
   for (const wrong of ['the leader', 'all'])
@@ -28,12 +28,12 @@ for (const managerCount of [1, 3])
         const leader = await leaderOf({ managers: places.slice(0, managerCount) })
 
         for (const [name, skew] of skews) if (wrong === 'all' || name === leader.name) skew.ms = 30 * dayMs
-        await pass(2 * lookMs)
+        await pass(2 * checkIntervalMs)
         if (correction === 'by a reboot') await Promise.all(places.map((place) => place.stop()))
         for (const skew of skews.values()) skew.ms = 0
         const { signal } = over
         if (correction === 'by a reboot') for (const place of places) place.start({ signal }).catch(() => {})
-        await pass(2 * lookMs)
+        await pass(2 * checkIntervalMs)
 
         t.ok(await areReady(first.peer, places.length))
         const { items } = await first.peer.nodes.list()

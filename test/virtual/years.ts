@@ -9,7 +9,7 @@ import { FileHost } from './file-hosts.js'
 import { eventually, freshDir, pass } from './support.js'
 
 /** A node finds a due renewal within a minute. */
-const lookMs = 65_000
+const checkIntervalMs = 65_000
 
 class Machine {
   readonly name: string
@@ -77,7 +77,7 @@ export async function liveThreeYears(t: Test, seed: number): Promise<void> {
   const run = async (days: number): Promise<void> => {
     for (let left = days; left > 0; left -= 70) {
       calendar.aheadMs += Math.min(left, 70) * dayMs
-      await pass(lookMs)
+      await pass(checkIntervalMs)
     }
   }
   const rotate = async (): Promise<void> => {
@@ -90,7 +90,7 @@ export async function liveThreeYears(t: Test, seed: number): Promise<void> {
     await meanwhile?.()
     await run(days)
     await machine.start(days > 80 && workers.includes(machine) ? join : undefined)
-    await pass(lookMs)
+    await pass(checkIntervalMs)
   }
   const longDays = () => 91 + below(random, 93)
   const events = {
@@ -106,9 +106,9 @@ export async function liveThreeYears(t: Test, seed: number): Promise<void> {
     'a clock is wrong for a minute': async () => {
       const { skew } = oneOf(all)
       skew.ms = (random() < 0.5 ? -1 : 1) * (1 + below(random, 20 * 24)) * 3_600_000
-      await pass(lookMs)
+      await pass(checkIntervalMs)
       skew.ms = 0
-      await pass(lookMs)
+      await pass(checkIntervalMs)
     },
     'all run': () => run(10 + below(random, 130)),
   }

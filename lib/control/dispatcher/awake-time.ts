@@ -1,10 +1,10 @@
 import { everyShared } from '../../base/async/rounds.js'
 import type { Clock } from '../../base/clock.js'
 
-const lookMs = 1_000
+const checkIntervalMs = 1_000
 
 /**
- * A monotonic clock that leaves out stalls and clock jumps longer than twice `lookMs`. A stalled process cannot receive
+ * A monotonic clock that leaves out stalls and clock jumps longer than twice `checkIntervalMs`. A stalled process cannot receive
  * heartbeats, so that time must not count as a node's silence. Timeouts on this clock fire late rather than early.
  */
 export class AwakeTime {
@@ -16,13 +16,13 @@ export class AwakeTime {
   constructor(clock: Clock) {
     this.#clock = clock
     this.#lastMs = clock.now()
-    this.#cancel = everyShared(clock, lookMs, () => this.now())
+    this.#cancel = everyShared(clock, checkIntervalMs, () => this.now())
   }
 
   now(): number {
     const nowMs = this.#clock.now()
     const passedMs = nowMs - this.#lastMs
-    if (passedMs > 2 * lookMs) this.#lostMs += passedMs
+    if (passedMs > 2 * checkIntervalMs) this.#lostMs += passedMs
     this.#lastMs = nowMs
     return nowMs - this.#lostMs
   }

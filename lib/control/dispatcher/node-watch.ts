@@ -120,11 +120,11 @@ export class NodeWatch {
     if (this.#ended || (this.#timer !== undefined && this.#timer.atMs <= atMs)) return
     this.#timer?.cancel()
     const { clock } = this.#deps
-    const cancel = clock.after(Math.max(0, atMs - clock.now()), () => this.#look(atMs))
+    const cancel = clock.after(Math.max(0, atMs - clock.now()), () => this.#check(atMs))
     this.#timer = { atMs, cancel }
   }
 
-  #look(plannedMs: number): void {
+  #check(plannedMs: number): void {
     const { clock, awake, sessions, membership, settings, view } = this.#deps
     this.#timer = undefined
     const nowMs = clock.now()

@@ -183,7 +183,7 @@ export class Manager<Offers extends Hooks = Hooks> {
     this.survey.start()
     this.raft.start()
     this.#scheduleLossReports()
-    this.#firstElection.look()
+    this.#firstElection.check()
   }
 
   /** Calls `listener` when the leader changes or is lost. This manager is reported as leader only once its controllers run. */
@@ -492,7 +492,7 @@ export class Manager<Offers extends Hooks = Hooks> {
 
   #notifyChange(): void {
     this.#leaderlessSinceMs = this.leaderNode() === undefined ? (this.#leaderlessSinceMs ?? this.#o.clock.now()) : undefined
-    this.#firstElection.look()
+    this.#firstElection.check()
     this.#scheduleLossReports()
     this.#changed.resolve()
     this.#changed = deferred()

@@ -16,7 +16,7 @@ export interface Facts {
   readonly nowMs: number
   /** For duties, schedules and certificates, which follow the wall clock. */
   readonly wallMs: number
-  /** The id of the manager that looks. */
+  /** The id of the manager that runs the check. */
   readonly self: string
   readonly quorum: { readonly voters: number; readonly reachable: number }
   /** By Raft id. */

@@ -16,15 +16,15 @@ export type Planner = (view: View, nowMs: number) => Iterable<PlanStep>
 
 export const nothing: PlanStep = { ops: [], wakeAtMs: undefined }
 
-/** Slots or tasks looked at between two steps: some milliseconds of work. */
+/** Slots or tasks examined between two steps: some milliseconds of work. */
 const itemsPerStep = 2_000
 
 /** Visits all items, with an empty step now and then. */
 export function* inSteps<Item>(items: Iterable<Item>, visit: (item: Item) => unknown): Generator<PlanStep, void> {
-  let looked = 0
+  let visited = 0
   for (const item of items) {
     visit(item)
-    if (++looked % itemsPerStep === 0) yield nothing
+    if (++visited % itemsPerStep === 0) yield nothing
   }
 }
 

@@ -13,7 +13,7 @@ import { isMeantToRun } from './task-facts.js'
 
 /** A task counts once it has waited this long. A shorter time reports room that a stopping task is about to free. */
 const patienceMs = 3_000
-/** Further pending tasks of a service are counted without a look at them, which would block the leader. */
+/** Further pending tasks of a service are counted without being examined, which would block the leader. */
 const slotsReadMax = 5_000
 
 export interface ShortagePlan {

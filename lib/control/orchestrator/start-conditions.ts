@@ -26,7 +26,7 @@ import { policyOf } from './rollout/policy.js'
 import type { Gate } from './start-condition-state.js'
 import { isLeftUnhealthy, unreadyTasksOf } from './task-facts.js'
 
-/** The gates of the services that were already looked at, by id. */
+/** The gates of the services that were already examined, by id. */
 type Seen = Map<string, Gate>
 
 const open: Gate = { state: 'open' }

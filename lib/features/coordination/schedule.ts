@@ -15,7 +15,7 @@ import { SkippedTimes } from './skipped-times.js'
 /** Under `missed: 'skip'` a time still starts this late, which covers an election, the end of a lease, or a restart. */
 const lateMsMax = 60_000
 /** The wall clock can be corrected during a long wait. */
-const lookEveryMs = 5_000
+const checkIntervalMs = 5_000
 
 export interface Schedule {
   readonly timetable: Timetable
@@ -108,5 +108,5 @@ async function untilNextTime(
 ): Promise<void> {
   const nextMs = nextCronMs(expression, timezone, afterMs) ?? Number.POSITIVE_INFINITY
   for (let atMs = lease.wallMs(); atMs >= afterMs && atMs < nextMs && !signal.aborted; atMs = lease.wallMs())
-    await pause(clock, Math.min(nextMs - atMs, lookEveryMs), signal)
+    await pause(clock, Math.min(nextMs - atMs, checkIntervalMs), signal)
 }

@@ -15,16 +15,16 @@ export class WorkSignal {
    */
   constructor(check: () => void, onSeen?: () => void) {
     this.#onSeen = onSeen
-    const look = (): void => {
+    const poll = (): void => {
       // After a pause, a handler's timer can fire before that of the lease, while another worker already has the job.
       check()
       this.assumeSeen()
     }
     const reason = (): unknown => {
-      look()
+      poll()
       return Reflect.get(AbortSignal.prototype, 'reason', this.signal)
     }
-    Object.defineProperty(guarded(this.signal, look), 'reason', { get: reason })
+    Object.defineProperty(guarded(this.signal, poll), 'reason', { get: reason })
   }
 
   get isSeen(): boolean {

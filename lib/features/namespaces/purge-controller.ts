@@ -18,7 +18,7 @@ interface PurgeDeps extends ControllerDeps {
   readonly engines: Pick<Engines, 'ask' | 'askAll' | 'nodes'>
 }
 
-/** Between two looks at tasks that are stopping. After an error the pause doubles, because each attempt asks every engine. */
+/** Between two checks of tasks that are stopping. After an error the pause doubles, because each attempt asks every engine. */
 const pauseMs = { least: 200, most: 15_000 }
 const removeWithinMs = 120_000
 

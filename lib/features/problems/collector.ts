@@ -23,7 +23,7 @@ export interface CollectorDeps extends FeatureDeps, Pick<Facts, 'workersOf' | 'h
 const itemsMax = 500
 /** Longer than an election. */
 const outageMs = 10_000
-/** A look without a predecessor within this time cannot know whether a problem has lasted in between. */
+/** A check without a predecessor within this time cannot know whether a problem has lasted in between. */
 const rememberedMs = 60_000
 
 export class ProblemCollector {
@@ -32,9 +32,9 @@ export class ProblemCollector {
   readonly listeners: ListenerWatch
   readonly #deps: CollectorDeps
   readonly #certificates: () => Facts['certificates']
-  readonly #look: (key: string) => readonly Dated[]
+  readonly #findThrottled: (key: string) => readonly Dated[]
   #open: OpenProblems | undefined
-  #lookedAtMs = Number.NEGATIVE_INFINITY
+  #checkedAtMs = Number.NEGATIVE_INFINITY
   #leaderlessSinceMs: number | undefined
   #hadLeader = false
   #regainedAtMs = Number.NEGATIVE_INFINITY
@@ -43,7 +43,7 @@ export class ProblemCollector {
     this.#deps = deps
     this.listeners = new ListenerWatch(deps)
     this.#certificates = rationed(deps.clock, 100, () => deps.judgeCertificates())
-    this.#look = rationed(deps.clock, 20, () => this.#find())
+    this.#findThrottled = rationed(deps.clock, 20, () => this.#find())
     this.#leaderlessSinceMs = deps.clock.wallMs()
   }
 
@@ -77,11 +77,11 @@ export class ProblemCollector {
   }
 
   /** All problems, before they are folded. */
-  look(): readonly Dated[] {
-    return this.#look(`${this.isLed} ${this.webhookFailure}`)
+  collect(): readonly Dated[] {
+    return this.#findThrottled(`${this.isLed} ${this.webhookFailure}`)
   }
 
-  /** The ids of all problems of the last look, including those within their grace time. */
+  /** The ids of all problems of the last check, including those within their grace time. */
   seenIds(): Iterable<string> {
     return this.#open?.seenIds() ?? []
   }
@@ -91,7 +91,7 @@ export class ProblemCollector {
   }
 
   list(audience: Audience): ProblemList {
-    const problems = this.look()
+    const problems = this.collect()
     const all = listFor(problems, audience)
     const lost = problems.find(({ id }) => id === 'quorum')
     const asOfMs = lost === undefined ? this.#deps.clock.wallMs() : this.#hadLeader ? lost.sinceMs : undefined
@@ -159,10 +159,10 @@ export class ProblemCollector {
       webhookFailure: view.webhook() && this.webhookFailure,
     }
     const features = this.#deps.features()
-    if (this.#open === undefined || clock.now() - this.#lookedAtMs >= rememberedMs)
+    if (this.#open === undefined || clock.now() - this.#checkedAtMs >= rememberedMs)
       this.#open = new OpenProblems(features.endings)
-    this.#lookedAtMs = clock.now()
-    return this.#open.look(facts, findAll(facts, features.all))
+    this.#checkedAtMs = clock.now()
+    return this.#open.update(facts, findAll(facts, features.all))
   }
 }
 

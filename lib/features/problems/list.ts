@@ -46,7 +46,7 @@ export function findAll(facts: Facts, features: readonly ManagerFeature[]): read
 
 /**
  * Dates each problem, and leaves out those within their grace time.
- * @param before The result `sinceMs` of the last look. Records alone would move the beginning, as old attempts are deleted.
+ * @param before The result `sinceMs` of the last check. Records alone would move the beginning, as old attempts are deleted.
  */
 export function dated(found: readonly Found[], before: ReadonlyMap<string, number>, nowMs: number) {
   const all = found.map((each): Dated => ({ ...each, sinceMs: Math.min(each.sinceMs ?? nowMs, before.get(each.id) ?? nowMs) }))

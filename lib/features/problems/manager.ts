@@ -16,7 +16,7 @@ export function problemsManager(deps: CollectorDeps & { readonly askPeerReport: 
     problems: coreProblems,
     offers: {
       unrecordedSilence: () => collector.unrecordedSilence(),
-      openProblem: (id: string) => collector.look().find((each) => each.id === id),
+      openProblem: (id: string) => collector.collect().find((each) => each.id === id),
     },
     start() {
       recordFailovers(deps)

@@ -10,7 +10,7 @@ import { isRehearsal } from '../../protocol/store/resources/cluster/rebuild.js'
 import { type CollectorDeps, ProblemCollector } from './collector.js'
 import type { Reporter } from './webhook/reporter.js'
 
-const lookMs = { withWebhook: 1_000, without: 10_000 } as const
+const checkIntervalMs = { withWebhook: 1_000, without: 10_000 } as const
 const askMs = 1_000
 /** A check starts two containers. So a host with findings is checked again after the age of those findings, within these bounds. */
 const recheckMs = { least: 30_000, most: 3_600_000 } as const
@@ -76,7 +76,11 @@ export class ProblemMonitor {
     for (;;) {
       this.#sleep = new AbortController()
       if (this.#stopping.signal.aborted) return
-      await pause(clock, store.view().webhook() === undefined ? lookMs.without : lookMs.withWebhook, this.#sleep.signal)
+      await pause(
+        clock,
+        store.view().webhook() === undefined ? checkIntervalMs.without : checkIntervalMs.withWebhook,
+        this.#sleep.signal,
+      )
       if (this.#stopping.signal.aborted) return
       try {
         // The failure of an earlier term says nothing about the next leader's deliveries.
@@ -86,7 +90,7 @@ export class ProblemMonitor {
         else this.collector.listeners.forget()
         const reporter = isRehearsal(store.view()) ? undefined : await this.#openReporter()
         if (reporter !== undefined) await reporter.step()
-        else if (leading()) this.collector.look()
+        else if (leading()) this.collector.collect()
       } catch (error) {
         logger.error({ error: messageOf(error) }, 'the look for problems failed')
       }

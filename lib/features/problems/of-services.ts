@@ -69,7 +69,7 @@ function ofRollout(
   { name, rollout: shown, gate, why = '', running }: Shown,
 ): Found | undefined {
   const [common, subject, { rollout }] = [about(service, 'rollout'), qualifiedName(service, name), service]
-  const look = (task: string | undefined): string =>
+  const logsHint = (task: string | undefined): string =>
     task === undefined ? `see skein service ps ${name}` : `read the output with skein task logs ${task}`
   const isOut = running === 0 && service.spec.mode?.job === undefined
   if (gate !== undefined && (gate.state !== 'waiting' || isOut)) {
@@ -82,7 +82,7 @@ function ofRollout(
       ...crashOf(view.taskById(gate.failedTask ?? '')),
       remedy: isWaiting
         ? 'skein service ls shows what it is waiting for'
-        : `${look(gate.failedTask)}; fix the cause, and deploy again`,
+        : `${logsHint(gate.failedTask)}; fix the cause, and deploy again`,
       // A restored service is older than its cluster.
       sinceMs: isOut ? Math.max(service.updatedAtMs, view.cluster?.createdAtMs ?? 0) : undefined,
       graceMs: gate.state === 'failed' ? 0 : gateMs,
@@ -93,7 +93,7 @@ function ofRollout(
   const { phase, rollback, stuckSinceMs, phaseAtMs: sinceMs } = rollout
   const failed = { ...common, detail: shown.reason, sinceMs, ...crashOf(view.taskById(rollout.failedTask ?? '')) }
   if (phase === 'paused') {
-    const remedy = `${look(rollout.failedTask)}; then deploy a fixed version, or run skein service rollback ${name}`
+    const remedy = `${logsHint(rollout.failedTask)}; then deploy a fixed version, or run skein service rollback ${name}`
     return rollout.isPausedByRequest
       ? undefined
       : { ...failed, title: `The rollout of ${subject} has failed and is paused`, remedy }
@@ -103,7 +103,7 @@ function ofRollout(
     return {
       ...failed,
       title,
-      remedy: `${look(rollout.failedTask)}; the next deploy${service.spec.autoscale ? '' : ' or scale'} of ${name} clears this`,
+      remedy: `${logsHint(rollout.failedTask)}; the next deploy${service.spec.autoscale ? '' : ' or scale'} of ${name} clears this`,
     }
   }
   if (stuckSinceMs === undefined || nowMs - stuckSinceMs < stuckMs || shown.endedAt !== undefined) return undefined

@@ -1,4 +1,4 @@
-/** Remembers the listed problems from look to look, and lets one go only with an answer. Pure. */
+/** Remembers the listed problems between checks, and lets one go only with an answer. Pure. */
 
 import {
   type Answer,
@@ -30,7 +30,7 @@ export class OpenProblems {
     this.#endings = endings
   }
 
-  /** The ids of all problems of the last look, including those within their grace time. */
+  /** The ids of all problems of the last check, including those within their grace time. */
   seenIds(): Iterable<string> {
     return this.#sinceMs.keys()
   }
@@ -41,7 +41,7 @@ export class OpenProblems {
   }
 
   /** Returns the problems that are found now, and the earlier ones whose state is unknown. */
-  look(facts: Facts, found: readonly Found[]): readonly Dated[] {
+  update(facts: Facts, found: readonly Found[]): readonly Dated[] {
     const notices = new Map(Array.from(facts.view.notices(), (notice) => [notice.id, notice]))
     for (const [id, notice] of notices) if (!this.#open.has(id) && !this.#ends.has(id)) this.#inherit(facts, notice)
     const cited = new Set(found.flatMap(({ causes = [] }) => causes))

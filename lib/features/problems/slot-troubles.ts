@@ -24,7 +24,7 @@ export interface SlotTrouble {
   readonly relapseMs?: number
 }
 
-/** Bounds the slots of one look, which cost 2 µs each. A service gets an equal share of them, within its own bounds. */
+/** Bounds the slots of one check, which cost 2 µs each. A service gets an equal share of them, within its own bounds. */
 export const slotsRead = { all: 10_000, least: 20, most: 1_000 } as const
 /** Crashes that lie further apart are no loop. */
 const loopMs = 600_000

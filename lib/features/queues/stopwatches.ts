@@ -17,7 +17,7 @@ export class Stopwatches {
   #handlers = 0
   #watches = 0
   #excusedMs = 0
-  #lookedMs = 0
+  #checkedMs = 0
   #cancelTicks: (() => void) | undefined
 
   constructor(clock: Clock) {
@@ -30,10 +30,10 @@ export class Stopwatches {
     this.#handlers++
     if (timeoutMs === 0) return undefined
     if (this.#watches++ === 0) {
-      this.#lookedMs = this.#clock.now()
+      this.#checkedMs = this.#clock.now()
       this.#cancelTicks = this.#clock.every(tickMs, () => this.#share())
     }
-    return { startMs: this.#lookedMs, ownMs: this.#excusedMs }
+    return { startMs: this.#checkedMs, ownMs: this.#excusedMs }
   }
 
   /** A handler has just run: from its start until it waits, or from an unknown moment until it returns. */
@@ -60,8 +60,8 @@ export class Stopwatches {
 
   #blockedMs(leastMs: number): number {
     if (this.#watches === 0) return 0
-    const gapMs = this.#clock.now() - this.#lookedMs
-    this.#lookedMs += gapMs
+    const gapMs = this.#clock.now() - this.#checkedMs
+    this.#checkedMs += gapMs
     return gapMs > leastMs ? gapMs : 0
   }
 }

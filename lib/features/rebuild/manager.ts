@@ -45,12 +45,12 @@ export function rebuildManager(deps: FeatureDeps) {
 async function machinesOf({ store, engines }: FeatureDeps): Promise<ReadonlyMap<string, Machine>> {
   const sources = [...new Set(lostBindings(store.view()).map(({ name }) => sourceOf(name)))]
   const nodes = sources.length === 0 ? [] : engines.nodes()
-  const [looks, surveys] = await Promise.all([
+  const [inspections, surveys] = await Promise.all([
     engines.askAll(nodes, 'inspectData', { sources }, 5 * lookUpMs),
     engines.askAll(nodes, 'surveyData', { places: [] }, surveyWithinMs),
   ])
   return new Map(
-    looks.map(({ node, answer }) => {
+    inspections.map(({ node, answer }) => {
       const found = sources.filter((source, at) => answer[at]?.state === 'present' && !(isPath(source) && answer[at].isEmpty))
       return [node.id, { found, freeBytes: surveys.find((each) => each.node === node)?.answer.engineDisk.freeBytes }]
     }),

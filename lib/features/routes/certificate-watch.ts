@@ -4,10 +4,10 @@ import { inNamespace } from '../../model/tenants/namespace.js'
 import type { Judged } from './route-certificates.js'
 
 /** Timers do not follow a wall clock that is set, so no wait is longer than this. */
-const lookMs = 3_600_000
-/** Changes within this time share one look, because each look parses every certificate. */
+const checkIntervalMs = 3_600_000
+/** Changes within this time share one check, because each check parses every certificate. */
 const settleMs = 500
-/** Keeps one command small. Further events follow with the next look. */
+/** Keeps one command small. Further events follow with the next check. */
 const eventsMax = 100
 
 /** Records an event when a route's certificate gets a problem, or a worse one. A new leader records lasting problems again. */
@@ -28,7 +28,7 @@ export function certificateWatch(deps: ControllerDeps, judge: () => readonly Jud
       for (const each of fresh) recorded.add(keyOf(each))
       // The ACME controller has logged each failed order already.
       for (const { host, state, problem = '' } of fresh) if (state !== 'failing') deps.logger.warn({ host }, problem)
-      const waitMs = all.reduce((least, { changesAtMs }) => Math.min(least, changesAtMs - deps.clock.wallMs()), lookMs)
+      const waitMs = all.reduce((least, { changesAtMs }) => Math.min(least, changesAtMs - deps.clock.wallMs()), checkIntervalMs)
       return all.length === 0 ? undefined : { againMs: fresh.length === eventsMax ? settleMs : Math.max(settleMs, waitMs) }
     },
   })

@@ -39,7 +39,7 @@ import type { OfStack } from '../../protocol/store/resources/release/rows.js'
 import type { View } from '../../protocol/store/view.js'
 import { haveSucceeded, lastVerdictOn, verdictOn, verdictOnFound } from './release-verdict.js'
 
-/** How often a deploy that waits for another looks again. Most deploys write for less than a second. */
+/** How often a deploy that waits for another checks again. Most deploys write for less than a second. */
 const claimPollMs = 50
 
 export function releaseHandlers({ store, clock }: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof releaseMethods> {

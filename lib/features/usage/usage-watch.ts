@@ -40,7 +40,7 @@ interface Measured {
 
 /** A series takes 3 to 13 KB, so the hour takes at most 76 MB. */
 const seriesMax = { services: 5_000, nodes: 2_000 }
-const lookMs = 2_000
+const checkIntervalMs = 2_000
 /** Planners ask for every service in turn. The nodes are walked once for all of them. */
 const unreportedHoldsMs = 100
 const quiet: Figures = { requestsPerSecond: 0, errorsPerSecond: 0 }
@@ -78,7 +78,11 @@ export class UsageWatch {
     for (const row of usage.meters.rows()) sawMeter(row)
     for (const row of usage.rows.rows()) sawRow(row)
     this.#open = { step: this.#step(), sinceMs: clock.now() }
-    this.#undo = [usage.meters.observe(sawMeter), usage.rows.observe(sawRow), usage.chores.every(lookMs, () => this.#look())]
+    this.#undo = [
+      usage.meters.observe(sawMeter),
+      usage.rows.observe(sawRow),
+      usage.chores.every(checkIntervalMs, () => this.#check()),
+    ]
   }
 
   stop(): void {
@@ -145,7 +149,7 @@ export class UsageWatch {
 
   /** The numbers of the last hour's complete steps, oldest first. */
   steps(): readonly number[] {
-    // The step that has just ended is recorded at the next look, and must not pass for a gap until then.
+    // The step that has just ended is recorded at the next check, and must not pass for a gap until then.
     const end = this.#step() === this.#open.step + 1 ? this.#open.step : this.#step()
     return Array.from({ length: stepsKept }, (_, index) => end - stepsKept + index)
   }
@@ -178,7 +182,7 @@ export class UsageWatch {
     return Math.floor(this.#deps.clock.wallMs() / stepMs)
   }
 
-  #look(): void {
+  #check(): void {
     const { step, sinceMs } = this.#open
     if (this.#step() === step) return
     const nowMs = this.#deps.clock.now()

@@ -11,8 +11,8 @@ type Deps = Pick<ControlDeps, 'store' | 'engines'>
 const folders = ['', 'data', 'pgdata', 'db', '18/docker', '19/docker']
 /** An older node ignores the folder of a host directory, and would report the directory itself. */
 const foldersLevel = 7
-/** A look starts a container. It must end within a call's default deadline. */
-const lookWithinMs = 8_000
+/** An inspection starts a container. It must end within a call's default deadline. */
+const inspectTimeoutMs = 8_000
 
 /** Looks for a database's marker file in a binding's data. False if its node does not say. */
 export function holdsDatabase(deps: Deps, name: string): Promise<boolean> {
@@ -26,9 +26,9 @@ export async function hasDatabaseFiles({ store, engines }: Deps, nodeId: string,
   const places = folders.flatMap((each) => databaseMarkers.map((file) => ({ source, folder: posix.join(each, file) })))
   // A node can search a volume, but not a host directory. Without a response, the deploy still warns.
   const search = { names: [source], depth: 'fresh' } as const
-  const [looks, searched] = await Promise.all([
-    engines.ask(node.id, 'lookAtData', { places }, lookWithinMs).catch(() => []),
-    isPath(source) ? [] : engines.ask(node.id, 'lookAtVolumes', search, lookWithinMs).catch(() => []),
+  const [inspections, searched] = await Promise.all([
+    engines.ask(node.id, 'lookAtData', { places }, inspectTimeoutMs).catch(() => []),
+    isPath(source) ? [] : engines.ask(node.id, 'lookAtVolumes', search, inspectTimeoutMs).catch(() => []),
   ])
-  return looks.some(({ top }) => top?.holds === 'one-file') || searched.some(({ database }) => database !== undefined)
+  return inspections.some(({ top }) => top?.holds === 'one-file') || searched.some(({ database }) => database !== undefined)
 }

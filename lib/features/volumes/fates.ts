@@ -37,8 +37,8 @@ export async function fatesOf(
   on?: string,
 ): Promise<readonly DataFate[]> {
   const all = services.flatMap((service) => affectedOf(store.view(), service, operation, on))
-  // The last look may be a minute old, and has not measured the volume.
-  const looksByNode = engines.nodes().map(async (node) => {
+  // The last inspection may be a minute old, and has not measured the volume.
+  const inspectionsByNode = engines.nodes().map(async (node) => {
     const here = all.filter(({ unsure }) => unsure?.node.id === node.id)
     const needsSize = here.some(({ fate }) => fate.fate === 'retired')
     const question = { names: here.map(({ unsure }) => unsure?.volume ?? ''), depth: needsSize ? 'full' : 'fresh' } as const
@@ -46,13 +46,15 @@ export async function fatesOf(
     const [answered] = await engines.askAll(here.length === 0 ? [] : [node], 'lookAtVolumes', question, withinMs)
     return here.map((each, index) => [each, answered?.answer[index]] as const)
   })
-  const looks = new Map((await Promise.all(looksByNode)).flat())
-  return all.flatMap((each) => (looks.get(each)?.state === 'empty' ? [] : fateBySize(store.view(), each, looks.get(each))))
+  const inspections = new Map((await Promise.all(inspectionsByNode)).flat())
+  return all.flatMap((each) =>
+    inspections.get(each)?.state === 'empty' ? [] : fateBySize(store.view(), each, inspections.get(each)),
+  )
 }
 
 /** A large volume must not be promised seven days. */
-function fateBySize(view: View, { fate, place }: Affected, look: VolumeLook | undefined): DataFate {
-  const bound = fate.fate === 'retired' ? boundExceededBy(view, fate.namespace, look) : undefined
+function fateBySize(view: View, { fate, place }: Affected, inspection: VolumeLook | undefined): DataFate {
+  const bound = fate.fate === 'retired' ? boundExceededBy(view, fate.namespace, inspection) : undefined
   if (bound === undefined) return fate
   const { service, slot, nodeName } = fate
   if (bound === 'disk') return { ...fate, text: `${service}.${slot}: ${shortRetirementMessage(place, nodeName)}` }
@@ -98,7 +100,7 @@ export function notablePlacesOf(
   return placesOfSlot(view, task, declared).filter((place) => isReported(place) && !isSkipped(service, place.target))
 }
 
-/** True if the last look found nothing in the place's volume. */
+/** True if the last inspection found nothing in the place's volume. */
 export function wasEmpty(view: View, { data }: Place): boolean {
   return view.volume(data?.name ?? '')?.automatic?.isEmpty === true
 }

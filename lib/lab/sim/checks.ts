@@ -135,7 +135,7 @@ export class Checks {
     if (hardState !== undefined) this.commit(view, hardState.commit, config)
   }
 
-  /** Looks at a node's commit index; `config` is the configuration it has applied. */
+  /** Checks a node's commit index; `config` is the configuration it has applied. */
   commit(view: NodeView, commit: number, config: ConfState): void {
     if (commit <= view.commit) return
     view.commit = commit
@@ -167,13 +167,13 @@ export class Checks {
     this.counts.retired++
   }
 
-  /** Looks at what a disk holds after a sync. */
+  /** Checks what a disk holds after a sync. */
   synced(view: NodeView): void {
     const { term, vote } = view.disk.hardState
     if (vote !== 0) this.#voted(view.id, term, vote)
   }
 
-  /** Looks at an entry that the state machine has just applied; `hash` is over everything applied so far. */
+  /** Checks an entry that the state machine has just applied; `hash` is over everything applied so far. */
   applies(view: NodeView, entry: Entry, hash: number): void {
     const { index, term } = entry
     if (index !== view.applied + 1) {
@@ -192,7 +192,7 @@ export class Checks {
     this.#sameHash(view, index, hash)
   }
 
-  /** Looks at the configuration a node reached by applying the change at `index`. */
+  /** Checks the configuration a node reached by applying the change at `index`. */
   configured(view: NodeView, index: number, config: ConfState): void {
     const fault = configFault(config)
     if (fault !== undefined) this.fail('configuration', `${view.id}: ${configText(config)} at ${index}: ${fault}`)
@@ -206,7 +206,7 @@ export class Checks {
     } else this.#sameConfig(view, index, config)
   }
 
-  /** Looks at a state machine that was replaced by a snapshot. */
+  /** Checks a state machine that was replaced by a snapshot. */
   restores(view: NodeView, snapshot: Snapshot, hash: number): void {
     this.counts.restores++
     if (snapshot.index < view.applied) {
@@ -236,7 +236,7 @@ export class Checks {
     this.readAnswered(view, request, index)
   }
 
-  /** Looks at one follower as its leader sees it. */
+  /** Checks one follower as its leader sees it. */
   progress(view: NodeView, follower: RaftId, match: number, next: number): void {
     if (view.matchesTerm !== view.term) {
       view.matches.clear()

@@ -30,7 +30,7 @@ export interface AutomaticBinding {
   readonly usedAtMs: number
   /** For `compose-anonymous`: the digest of the task template. A task with another template gets a new volume. */
   readonly template?: string
-  /** The result of the last look. Absent until then. */
+  /** The result of the last inspection. Absent until then. */
   readonly isEmpty?: boolean
   /** The hold has been `database`. It ends when a deploy mounts something else at the path, and this remains. */
   readonly hadDatabase?: true
@@ -42,7 +42,7 @@ export interface Retirement {
   readonly service: string
   /** A single replica has started without this data. */
   readonly isMissed?: boolean
-  /** It was empty at the last look before its node was lost. */
+  /** It was empty at the last inspection before its node was lost. */
   readonly wasEmpty?: boolean
   /** The size of its disk, or 0 if the peer cannot see that. Absent until the volume has been measured. */
   readonly diskBytes?: number

@@ -11,7 +11,7 @@ export type Declarations = Readonly<Record<string, readonly string[]>>
 
 /** What a driver can do, with one flag for each ability. */
 export interface Abilities extends Readonly<Record<DriverAbility, boolean>> {
-  /** The driver has a `store`, through which the leader builds images and looks at volumes. */
+  /** The driver has a `store`, through which the leader builds images and inspects volumes. */
   readonly store: boolean
   /** Nothing is known of the driver, so it gets every task that names it and rejects what it cannot run. */
   readonly isAssumed: boolean

@@ -24,7 +24,7 @@ export class Dialability {
   }
 
   /** Tests whether a linked member can be dialled, once per link and address. */
-  look(id: NodeId): void {
+  check(id: NodeId): void {
     const { links, table } = this.#local
     const member = links.has(id) ? table.get(id) : undefined
     const address = member && addressOf(member)

@@ -82,15 +82,15 @@ export class Neighbours {
     this.#arrivedMs = nowMs
     if (this.#unsettledMs !== undefined) return
     this.#unsettledMs = this.#arrivedMs
-    this.#look()
+    this.#check()
   }
 
-  #look(): void {
+  #check(): void {
     const { nowMs, timers } = this.#local
     if (this.#unsettledMs === undefined) return // announced meanwhile
     const dueMs = this.settledMs
     if (nowMs < dueMs) {
-      timers.at(dueMs, () => this.#look())
+      timers.at(dueMs, () => this.#check())
       return
     }
     if (this.#announced.size < this.#count) this.#beginWithFew()

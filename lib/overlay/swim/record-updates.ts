@@ -104,7 +104,7 @@ export class Ledger {
     const accusations = this.suspicions.together(held.state === 'suspect' ? held.accusations : [], verdict.accusations)
     const proof = this.suspicions.proofOf(accusations)
     if (origin !== 'news' && held.state === 'alive' && !(proof !== undefined && this.#isUndivided)) {
-      this.#lookInto(verdict)
+      this.#investigate(verdict)
       return false
     }
     if (proof !== undefined)
@@ -127,12 +127,12 @@ export class Ledger {
    */
   settleOpposite(verdict: Brief): boolean {
     if (this.#isUndivided) return false
-    this.#lookInto(verdict)
+    this.#investigate(verdict)
     return true
   }
 
   /** Probes the accused member and gives it the chance to refute. */
-  #lookInto(verdict: Brief): void {
+  #investigate(verdict: Brief): void {
     const { id, epoch, incarnation, state, profileVersion } = verdict
     if (this.#prober.isProbing(id) || !this.#checks.take(this.#local.nowMs)) return
     // Omit the accusations, so that the member does not reply to each accuser separately.
@@ -164,7 +164,7 @@ export class Ledger {
     const next = this.#local.share(isAsItCame ? record : revised(held, { profile, profileVersion }))
     this.#local.table.set(next)
     if (origin === 'news') this.#local.spread(next, held.profile === undefined ? 'calm' : 'pressing')
-    this.suspicions.dialability.look(next.id)
+    this.suspicions.dialability.check(next.id)
     this.neighbours.moved(held, next)
     this.event('updated', next)
     return true
@@ -190,7 +190,7 @@ export class Ledger {
     if (!isHere(next)) this.#goneSince.set(next.id, Math.trunc(this.#local.nowMs))
     else if (held !== undefined && !isHere(held)) this.#goneSince.delete(next.id)
     if (next.state === 'suspect') this.suspicions.update(next)
-    if (next.profile !== undefined && next.profile !== known) this.suspicions.dialability.look(next.id)
+    if (next.profile !== undefined && next.profile !== known) this.suspicions.dialability.check(next.id)
     if (held !== undefined && isHere(next)) this.neighbours.moved(held, next)
     this.#announce(held, next)
     return true

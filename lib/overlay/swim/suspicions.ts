@@ -29,7 +29,7 @@ interface Suspicion {
   sinceMs: number
   refusedMs: number | undefined
   heardMs: number | undefined
-  /** When the verdict is to be looked at. */
+  /** When the verdict is to be checked. */
   dueMs: number
   verdict: Timer | undefined
 }
@@ -176,13 +176,13 @@ export class Suspicions {
     if (member === undefined) return
     const atMs = this.#deadAtMs(member, suspicion)
     // Even an overdue verdict goes through a timer, because timers compensate for local stalls.
-    const lookMs = Math.ceil(Number.isFinite(atMs) ? Math.max(atMs, nowMs) : nowMs + options.probeIntervalMs)
+    const checkAtMs = Math.ceil(Number.isFinite(atMs) ? Math.max(atMs, nowMs) : nowMs + options.probeIntervalMs)
     // Keep an earlier timer, which reschedules itself when it fires.
-    if (suspicion.verdict?.act !== undefined && suspicion.verdict.dueMs <= lookMs) return
+    if (suspicion.verdict?.act !== undefined && suspicion.verdict.dueMs <= checkAtMs) return
     timers.cancel(suspicion.verdict)
-    const isSoon = lookMs - nowMs <= soonMs
-    suspicion.verdict = isSoon ? timers.at(lookMs, this.#judge, id) : undefined
-    suspicion.dueMs = lookMs
+    const isSoon = checkAtMs - nowMs <= soonMs
+    suspicion.verdict = isSoon ? timers.at(checkAtMs, this.#judge, id) : undefined
+    suspicion.dueMs = checkAtMs
     if (!isSoon) this.#watch()
   }
 

@@ -247,7 +247,7 @@ export class SwimCore {
       if (saw === 'linked') {
         links.add(peer)
         if (dialledAt !== undefined) dialability.accepted(peer, dialledAt)
-        dialability.look(peer)
+        dialability.check(peer)
         if (held === undefined && dialledAt === undefined) introductions.came(peer)
         // A seed, or someone who came in through us.
         const isNew = held === undefined || !isHere(held)
@@ -500,7 +500,7 @@ export class SwimCore {
     this.#sync.prune(this.#local.nowMs)
     // A lone member sends no pings that could carry the queued rumours.
     if (this.#local.table.hereCount === 1 && !this.#ledger.isLeaving) this.#local.rumours.clear()
-    for (const peer of this.#local.links) this.#ledger.suspicions.dialability.look(peer)
+    for (const peer of this.#local.links) this.#ledger.suspicions.dialability.check(peer)
     this.#local.after(housekeepingMs, () => this.#housekeep())
   }
 }

@@ -277,12 +277,12 @@ export class LinkPool implements AsyncDisposable {
   /** Closes the link after `unusedMs` without calls, unless it is wanted again by then. */
   #closeUnused(link: Link, reason: string, isWanted = (): boolean => false): void {
     const { clock, unusedMs } = this.#options
-    const look = (): void => {
+    const check = (): void => {
       if (isWanted()) return
       if (link.isUnusedFor(unusedMs)) link.close(reason)
-      else cancel = clock.after(unusedMs, look)
+      else cancel = clock.after(unusedMs, check)
     }
-    let cancel = clock.after(unusedMs, look)
+    let cancel = clock.after(unusedMs, check)
     void link.ended.then(() => cancel())
   }
 

@@ -392,11 +392,11 @@ export class Link implements RpcLink {
     this.#state = 'up'
     this.#upSinceMs = this.#deps.options.clock.now()
     this.#established = established
-    this.#cancelTimer = rounds.add((dueMs) => this.#look(dueMs))
+    this.#cancelTimer = rounds.add((dueMs) => this.#check(dueMs))
     events.up(this)
   }
 
-  #look(dueMs: number): void {
+  #check(dueMs: number): void {
     const { clock, silentAfterMs } = this.#deps.options
     const nowMs = clock.now()
     const verdict = judgeSilence({ nowMs, dueMs, heardMs: this.#heardMs, silentAfterMs })

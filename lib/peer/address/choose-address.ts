@@ -155,7 +155,7 @@ export class AddressCore {
   }
 
   /** @param address undefined if the host has no usable address */
-  look(nowMs: number, address: string | undefined): AddressChange | undefined {
+  check(nowMs: number, address: string | undefined): AddressChange | undefined {
     const next = address ?? ''
     const isSeenAgain = this.#seen === next
     this.#seen = next

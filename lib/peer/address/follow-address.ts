@@ -40,7 +40,7 @@ export interface AddressDeps {
 }
 
 /** Polling interval. One check costs about 0.1 ms. */
-const lookMs = 2_000
+const checkIntervalMs = 2_000
 /** Maximum number of managers whose routes are looked up. */
 const routesMax = 8
 
@@ -49,25 +49,25 @@ export function followAddress(deps: AddressDeps): void {
   const { bound, advertise, told, clock, logger, signal } = deps
   if (bound === '' || advertise !== undefined || !isAnywhere(bound) || signal.aborted) return
   const core = new AddressCore(told)
-  let isLooking = false
-  const look = async (): Promise<void> => {
+  let isChecking = false
+  const check = async (): Promise<void> => {
     const address = await findNow(deps, core.told)
     if (signal.aborted) return
     const before = core.told
-    const verdict = core.look(clock.now(), address)
+    const verdict = core.check(clock.now(), address)
     if (verdict?.type === 'lost')
       logger.warn({ address: before }, 'this machine has lost the address that others know, and has no other yet')
     if (verdict?.type !== 'moved') return
     logger.info({ before, now: verdict.address }, 'this machine has another address; announcing it to the cluster')
     await deps.moved(verdict.address)
   }
-  const cancel = clock.every(lookMs, () => {
-    if (isLooking) return
-    isLooking = true
-    look()
+  const cancel = clock.every(checkIntervalMs, () => {
+    if (isChecking) return
+    isChecking = true
+    check()
       .catch((error: unknown) => logger.warn({ error: messageOf(error) }, 'the new address could not be saved'))
       .finally(() => {
-        isLooking = false
+        isChecking = false
       })
   })
   signal.addEventListener('abort', cancel, { once: true })

@@ -25,7 +25,7 @@ export interface Holders {
 
 /** How long a stop waits for calls. Without a quorum, they would hold it up until their deadlines. */
 const finishMs = 1_000
-const lookEveryMs = 5
+const pollIntervalMs = 5
 
 export class AppSide implements Holders {
   readonly api: Cluster & Replication
@@ -68,12 +68,12 @@ export class AppSide implements Holders {
     for (const each of [this.#coordinator, ...this.#namespaces.coordinators()]) each.finishWork(withinMs, runsMs)
   }
 
-  /** Lets the calls and broadcasts under way finish. It looks between turns of the event loop, when gathered jobs have left. */
+  /** Lets the calls and broadcasts under way finish. It checks between turns of the event loop, when gathered jobs have left. */
   async finishCalls(signal: AbortSignal | undefined): Promise<void> {
     if (signal?.aborted) return
     const endMs = this.#clock.now() + finishMs
     await setImmediate()
-    while (!this.#isIdle && this.#clock.now() < endMs) await pause(this.#clock, lookEveryMs)
+    while (!this.#isIdle && this.#clock.now() < endMs) await pause(this.#clock, pollIntervalMs)
   }
 
   /** The public object of a client. @param close Stops this, and then the links. */

@@ -3,7 +3,7 @@ import { type FileHandle, open, stat } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
 import { codeOf, SkeinError } from '../../base/errors.js'
 
-const lookMs = 2_000
+const checkIntervalMs = 2_000
 
 /**
  * Detects that a running peer's directory was removed or replaced. Locks and open files would silently keep using the old
@@ -13,7 +13,7 @@ export class DirGuard {
   readonly #path: string
   readonly #handle: FileHandle
   readonly #own: Stats
-  #isLooking = false
+  #isChecking = false
   #cancel: () => void = () => undefined
 
   private constructor(path: string, handle: FileHandle, own: Stats) {
@@ -48,10 +48,10 @@ export class DirGuard {
   /** Calls `lost` once, after two failed checks in a row. One failure may be a brief move or a recreated symlink. */
   watch(clock: Clock, lost: (error: unknown) => void): void {
     let missed = 0
-    const cancel = clock.every(lookMs, () => {
+    const cancel = clock.every(checkIntervalMs, () => {
       // One check at a time: on a hung file system each call would block another thread of libuv's small pool.
-      if (this.#isLooking) return
-      this.#isLooking = true
+      if (this.#isChecking) return
+      this.#isChecking = true
       this.check()
         .then(
           () => {
@@ -64,7 +64,7 @@ export class DirGuard {
           },
         )
         .finally(() => {
-          this.#isLooking = false
+          this.#isChecking = false
         })
     })
     this.#cancel = cancel

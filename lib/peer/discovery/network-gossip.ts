@@ -76,7 +76,7 @@ export class NetworkGossip implements EndpointSink {
   /** Ids of the networks that this node's tasks use. */
   readonly #own = new Set<string>()
   #role: NodeRole
-  /** Network and node pairs in which, at the last `look`, the node had rows without belonging to the network. */
+  /** Network and node pairs in which, at the last `check`, the node had rows without belonging to the network. */
   #strays: ReadonlySet<string> = new Set()
   #authority: Authority | undefined
   #members: Members | undefined
@@ -278,7 +278,7 @@ export class NetworkGossip implements EndpointSink {
    * Call about once a second. The leader retracts the rows of a node found outside their network twice in a row. Such rows are
    * retracted at once if all managers forgot them and only readers still hold them.
    */
-  look(): void {
+  check(): void {
     const { gossip, node } = this.#o
     const authority = this.#authority
     const strays = new Set<string>()

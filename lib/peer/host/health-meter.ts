@@ -26,7 +26,7 @@ const diskEverySamples = 5
 export class HealthMeter {
   readonly #deps: HealthMeterDeps
   #diskFreeBytes: number | undefined
-  #isLooking = false
+  #isChecking = false
   #samples = 0
   #wasStalled = false
   #syncs: Summary | undefined
@@ -40,7 +40,7 @@ export class HealthMeter {
   /** The current health. Disk space is measured asynchronously, so it lags by up to `diskEverySamples` samples. */
   sample(lag: Lag = { latestMs: 0, sustainedMs: 0 }): OwnHealth {
     const { datagrams, certificate } = this.#deps
-    if (this.#samples++ % diskEverySamples === 0) this.#lookAtDisk()
+    if (this.#samples++ % diskEverySamples === 0) this.#checkDisk()
     const writeAgeMs = this.#deps.writeAgeMs()
     // A stall has its own report. In the average it would make the disk look slow long after it has recovered.
     if (this.#wasStalled || isStalled({ writeAgeMs })) this.#syncs = this.#deps.syncSeconds()
@@ -59,15 +59,15 @@ export class HealthMeter {
   }
 
   /** One query at a time, so that a hung network disk blocks only one thread. Its last result is no longer reported. */
-  #lookAtDisk(): void {
-    if (this.#isLooking) {
+  #checkDisk(): void {
+    if (this.#isChecking) {
       this.#diskFreeBytes = undefined
       return
     }
-    this.#isLooking = true
+    this.#isChecking = true
     void this.#deps.diskFreeBytes().then((bytes) => {
       this.#diskFreeBytes = bytes
-      this.#isLooking = false
+      this.#isChecking = false
     })
   }
 

@@ -6,7 +6,7 @@ import { loadPeriodMs, type OwnHealth } from '../../protocol/contract/peers/work
 
 type Platform = Pick<OwnHealth, 'nodeVersion' | 'mtu'>
 
-/** Returns a reader that looks again at most once in a report period. */
+/** Returns a reader that checks again at most once in a report period. */
 export function platformReader(clock: Pick<Clock, 'now'>): () => Platform {
   let last: { readonly atMs: number; readonly platform: Platform } | undefined
   return () => {

@@ -32,9 +32,9 @@ export interface ManagerRediscoveryDeps {
 }
 
 /** Long enough to reach a manager that has not moved. */
-const firstLookMs = 3_000
-/** Workers are many, so they look seldom. A manager's start waits for its look, because it needs a link to the leader. */
-const lookMs = { worker: 15_000, manager: 2_000 }
+const firstCheckMs = 3_000
+/** Workers are many, so they check rarely. A manager's start waits for its check, because it needs a link to the leader. */
+const checkIntervalMs = { worker: 15_000, manager: 2_000 }
 const dialMs = 3_000
 
 export class ManagerRediscovery {
@@ -48,7 +48,7 @@ export class ManagerRediscovery {
   }
 
   start(): void {
-    this.#schedule(firstLookMs)
+    this.#schedule(firstCheckMs)
   }
 
   stop(): void {
@@ -58,14 +58,14 @@ export class ManagerRediscovery {
 
   #schedule(delayMs: number): void {
     this.#cancel = this.#deps.clock.after(delayMs, () => {
-      void this.#look().finally(() => {
-        if (this.#cancel !== undefined) this.#schedule(lookMs[this.#deps.manager() === undefined ? 'worker' : 'manager'])
+      void this.#check().finally(() => {
+        if (this.#cancel !== undefined) this.#schedule(checkIntervalMs[this.#deps.manager() === undefined ? 'worker' : 'manager'])
       })
     })
   }
 
   /** Never rejects. An address that does not answer is dialled again in the next round. */
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { node: self, seeds, pool, manager, managers, heard, refused } = this.#deps
     if (!this.#isLost()) return
     // A lost worker is linked only to demoted managers. A lost manager may be linked to a follower of a leader that has moved.

@@ -18,7 +18,7 @@ export interface ControlFileDeps {
 }
 
 /** Interval for checking the certificate and retrying a failed write. */
-const lookMs = 4_000
+const checkIntervalMs = 4_000
 /** Delay before replacing a certificate that is not yet valid by the local clock. An immediate retry would get the same. */
 const clocksMs = 60_000
 
@@ -51,7 +51,7 @@ export class ControlFile {
       )
       return
     }
-    this.#cancel = this.#deps.clock.every(lookMs, () => {
+    this.#cancel = this.#deps.clock.every(checkIntervalMs, () => {
       if (!this.#isWriting && this.#isDue()) this.#work = this.#try()
       else if (isSealed) void isControlFileLost(this.#deps.dir).then((isLost) => isLost && !this.#isWriting && this.renew())
     })
@@ -77,7 +77,7 @@ export class ControlFile {
   }
 
   /** Renews the certificate now if it is due. Call when the roots change. */
-  look(): void {
+  check(): void {
     if (this.#cancel !== undefined && this.#isDue()) this.renew()
   }
 

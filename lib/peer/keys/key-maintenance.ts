@@ -149,7 +149,7 @@ export class KeyWork {
     this.#judgeSoon()
     this.#deps.removed(news.removed)
     this.#hearOfRoles(news)
-    this.#control?.look()
+    this.#control?.check()
     own.save().catch((error: unknown) => logger.warn({ error: messageOf(error) }, 'the keys could not be saved'))
   }
 

@@ -48,7 +48,7 @@ export interface PeerGossipOptions {
 }
 
 /** Polling interval for changes of the manager list that cause no link event. A leader also retracts stray rows then. */
-const lookMs = { manager: 1_000, worker: 2_000 } as const
+const checkIntervalMs = { manager: 1_000, worker: 2_000 } as const
 
 /** Two of gossip's flush periods. */
 const lastReportMs = 200
@@ -70,7 +70,7 @@ export class PeerGossip implements AsyncDisposable {
   readonly #diskErrors = new Map<string, string>()
   #role: NodeRole
   #undo: (() => void)[] = []
-  #cancelLooks: (() => void) | undefined
+  #cancelChecks: (() => void) | undefined
 
   /** Sends and receives nothing until `start`. */
   constructor(options: PeerGossipOptions) {
@@ -127,9 +127,9 @@ export class PeerGossip implements AsyncDisposable {
         if (event.type === 'up') this.#gossip.relinked(event.node)
         this.networks.meetSoon()
       }),
-      () => this.#cancelLooks?.(),
+      () => this.#cancelChecks?.(),
     )
-    this.#startLooks()
+    this.#startChecks()
     this.#meet()
     this.#gossip.start()
   }
@@ -139,7 +139,7 @@ export class PeerGossip implements AsyncDisposable {
     this.#role = role
     this.#gossip.become(managersScope, partOf(role))
     this.networks.become(role)
-    if (this.#undo.length > 0) this.#startLooks()
+    if (this.#undo.length > 0) this.#startChecks()
     this.#meet()
   }
 
@@ -254,7 +254,7 @@ export class PeerGossip implements AsyncDisposable {
     const unfollow = this.networks.followStore(store, isLeading)
     const states = new Map<string, 'alive' | 'failed'>()
     const refusals = new Refusals()
-    const look = (): void => {
+    const check = (): void => {
       for (const { id, state } of store.view().nodes()) {
         const standing = state === 'down' ? 'failed' : 'alive'
         // The first pass also reports live nodes, because an earlier `followStore` may have left one hidden.
@@ -270,10 +270,10 @@ export class PeerGossip implements AsyncDisposable {
         this.#gossip.setOwnerState(id, 'removed', managersScope)
       }
     }
-    look()
+    check()
     const unlisten = store.onChange((changes) => {
       // An empty list means that a snapshot replaced all tables.
-      if (changes.length === 0 || changes.some(({ kind }) => kind === 'node' || kind === 'cluster')) look()
+      if (changes.length === 0 || changes.some(({ kind }) => kind === 'node' || kind === 'cluster')) check()
     })
     return () => {
       unlisten()
@@ -281,11 +281,11 @@ export class PeerGossip implements AsyncDisposable {
     }
   }
 
-  #startLooks(): void {
-    this.#cancelLooks?.()
-    this.#cancelLooks = this.#o.clock.every(lookMs[this.#role], () => {
+  #startChecks(): void {
+    this.#cancelChecks?.()
+    this.#cancelChecks = this.#o.clock.every(checkIntervalMs[this.#role], () => {
       this.#meet()
-      this.networks.look()
+      this.networks.check()
     })
   }
 

@@ -27,7 +27,7 @@ export interface RebalanceView {
 export interface RebalancePlan {
   /** `try`: open a link to `home`. `move`: the link is stable, so move the session. `give-up`: release the link. */
   readonly act: 'none' | 'try' | 'move' | 'give-up'
-  readonly lookAtMs: number
+  readonly checkAtMs: number
 }
 
 /** A worker that lost its manager waits this long, so that a rolling restart is probably over. */
@@ -37,19 +37,19 @@ export const spreadMs = 60_000
 /** A link that stays up this long counts as stable. */
 const steadyMs = 3_000
 const trialMs = 10_000
-const trialLookMs = 500
+const trialCheckMs = 500
 /** Polling interval for changes of the manager list. */
-const idleLookMs = 5_000
+const idleCheckMs = 5_000
 
 /** The next step, and when to plan again. Pure. */
 export function planRebalance({ home, through, sinceMs, draw, trial, nowMs }: RebalanceView): RebalancePlan {
-  if (home === undefined || home === through) return { act: 'none', lookAtMs: nowMs + idleLookMs }
+  if (home === undefined || home === through) return { act: 'none', checkAtMs: nowMs + idleCheckMs }
   const goAtMs = sinceMs + settleMs + draw * spreadMs
-  if (nowMs < goAtMs) return { act: 'none', lookAtMs: Math.min(goAtMs, nowMs + idleLookMs) }
-  const lookAtMs = nowMs + trialLookMs
-  if (trial === undefined) return { act: 'try', lookAtMs }
-  if (trial.upSinceMs !== undefined && nowMs - trial.upSinceMs >= steadyMs) return { act: 'move', lookAtMs }
-  return { act: nowMs - trial.sinceMs >= trialMs ? 'give-up' : 'none', lookAtMs }
+  if (nowMs < goAtMs) return { act: 'none', checkAtMs: Math.min(goAtMs, nowMs + idleCheckMs) }
+  const checkAtMs = nowMs + trialCheckMs
+  if (trial === undefined) return { act: 'try', checkAtMs }
+  if (trial.upSinceMs !== undefined && nowMs - trial.upSinceMs >= steadyMs) return { act: 'move', checkAtMs }
+  return { act: nowMs - trial.sinceMs >= trialMs ? 'give-up' : 'none', checkAtMs }
 }
 
 export interface SessionRebalancerDeps {
@@ -83,7 +83,7 @@ export class SessionRebalancer {
   }
 
   start(): void {
-    this.#look()
+    this.#check()
   }
 
   /** Idempotent. */
@@ -98,7 +98,7 @@ export class SessionRebalancer {
     return !this.#isOver && this.#home !== undefined && this.#home.node !== this.#through
   }
 
-  #look(): void {
+  #check(): void {
     const { clock, pool, home, through } = this.#deps
     const nowMs = clock.now()
     const [next, now] = [home(), through()]
@@ -128,7 +128,7 @@ export class SessionRebalancer {
       this.#beginAnew()
     }
     if (plan.act === 'move' && next !== undefined) void this.#move(next)
-    else this.#cancel = clock.after(plan.lookAtMs - nowMs, () => this.#look())
+    else this.#cancel = clock.after(plan.checkAtMs - nowMs, () => this.#check())
   }
 
   /** Never rejects. */
@@ -138,7 +138,7 @@ export class SessionRebalancer {
     if (isKnown) this.#deps.move(to)
     this.#letGo()
     this.#beginAnew()
-    this.#look()
+    this.#check()
   }
 
   #beginAnew(): void {

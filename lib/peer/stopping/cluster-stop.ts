@@ -20,10 +20,10 @@ export function isDeserted({ membership, voters, managers }: ClusterStopDeps): b
 
 /** Calls `act` when `isDeserted` holds. Returns an unsubscribe function. */
 export function whenDeserted(deps: ClusterStopDeps, act: () => void): () => void {
-  const look = (): void => {
+  const check = (): void => {
     if (isDeserted(deps)) act()
   }
-  const undo = deps.membership.observe(look)
-  look()
+  const undo = deps.membership.observe(check)
+  check()
   return undo
 }

@@ -22,7 +22,7 @@ export interface DrainOptions {
   draining(): Promise<void>
 }
 
-const lookMs = 100
+const checkIntervalMs = 100
 
 /** Moves the node's tasks elsewhere before it stops; gives up after `timeoutMs`. Never rejects. */
 export async function drainNode(options: DrainOptions): Promise<void> {
@@ -57,6 +57,6 @@ async function tasksGone({ node, nodes, clock, timeoutMs }: DrainOptions, call: 
   for (;;) {
     const { tasks } = await nodes.get(node, call)
     if (tasks === 0 || clock.now() >= endMs) return
-    await pause(clock, lookMs, call.signal)
+    await pause(clock, checkIntervalMs, call.signal)
   }
 }

@@ -9,7 +9,7 @@ import type { Agent } from '../../runtime/agent/index.js'
 const sessionWithinMs = 1_000
 /** Without tasks the session only carries the farewell. A longer wait would delay managers that stop together. */
 const farewellWithinMs = 200
-const lookEveryMs = 10
+const pollIntervalMs = 10
 
 /**
  * Never rejects.
@@ -29,5 +29,5 @@ export async function handOverEarly(
   // The agent needs a session with the new leader to report the end of its tasks.
   const hasSession = (): boolean => manager.leading || (agent.session !== undefined && agent.session !== old)
   const endMs = clock.now() + (agent.reserved().tasks === 0 ? farewellWithinMs : sessionWithinMs)
-  while (!hasSession() && clock.now() < endMs && !deserted.aborted) await pause(clock, lookEveryMs)
+  while (!hasSession() && clock.now() < endMs && !deserted.aborted) await pause(clock, pollIntervalMs)
 }

@@ -30,7 +30,7 @@ export interface QuorumDeps extends Pick<QuorumView, 'leavesForGood'> {
 const earlyMs = 500
 /** How long this manager waits for its own stop to reach its tables. */
 const recordedWithinMs = 1_000
-const lookEveryMs = 20
+const pollIntervalMs = 20
 
 /** Whether this manager's exit would end a quorum that a stopping process still needs. Pure. */
 export function mustStay(view: QuorumView): boolean {
@@ -61,7 +61,7 @@ export async function keepQuorum(deps: QuorumDeps): Promise<void> {
     // Two voters that stop together must not each count on the other. The log orders their stops, so the later one sees both.
     const isRecorded = manager.store.view().node(view.self)?.isStopping && !view.busy.some(({ node }) => node === view.self)
     if ((isRecorded || clock.now() >= recordedByMs) && !mustStay(view)) return
-    await pause(clock, Math.min(lookEveryMs, untilMs - clock.now()))
+    await pause(clock, Math.min(pollIntervalMs, untilMs - clock.now()))
   }
 }
 

@@ -15,7 +15,7 @@ const retryShare = 0.02
 const retryMinMs = 1_000
 const retryMaxMs = 3_600_000
 /** Check at least this often. A clock change moves the renewal time, and can leave a certificate that is not yet valid. */
-const lookMs = 60_000
+const checkIntervalMs = 60_000
 
 /** Where in the window this certificate's renewal lies. @param chance in [0, 1), drawn once per certificate. */
 export function renewalAtMs({ notBeforeMs, notAfterMs }: Validity, chance: number): number {
@@ -40,7 +40,7 @@ export function isKeyDue({ notBeforeMs, notAfterMs }: Validity, nowMs: number): 
  */
 export function renewalDelayMs(validity: Validity, chance: number, nowMs: number, failures: number): number {
   const leftMs = renewalAtMs(validity, chance) - nowMs
-  if (leftMs > 0 && isInTime(validity, nowMs)) return Math.min(leftMs, lookMs)
+  if (leftMs > 0 && isInTime(validity, nowMs)) return Math.min(leftMs, checkIntervalMs)
   if (failures === 0) return 0
   const lifeMs = validity.notAfterMs - validity.notBeforeMs
   const baseMs = Math.max(retryMinMs, Math.min(lifeMs * retryShare, 60_000))

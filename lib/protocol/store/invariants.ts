@@ -34,7 +34,7 @@ export async function brokenInvariantsInTurns(tables: Tables): Promise<readonly 
 function* findings(tables: Tables): Generator<string | undefined> {
   let byService = 0
   let placed = 0
-  let looked = 0
+  let visited = 0
   let byNode = 0
   let previous: Task | undefined
   for (const service of tables.services()) {
@@ -56,7 +56,7 @@ function* findings(tables: Tables): Generator<string | undefined> {
   const nodes = new Set<string>()
   let running = 0
   for (const task of tables.tasks()) {
-    if (++looked % tasksPerPause === 0) yield undefined
+    if (++visited % tasksPerPause === 0) yield undefined
     yield* taskFindings(tables, task)
     if (task.node !== undefined) {
       placed++
@@ -72,7 +72,7 @@ function* findings(tables: Tables): Generator<string | undefined> {
   }
   for (const node of nodes) {
     for (const task of tables.tasksOfNode(node)) {
-      if (++looked % tasksPerPause === 0) yield undefined
+      if (++visited % tasksPerPause === 0) yield undefined
       byNode++
       if (task.node !== node) yield `task ${taskId(task)}: listed on node ${node}, lives on ${task.node}`
     }

@@ -1,7 +1,7 @@
 import createDebug from 'debug'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
-import { Health, type Look } from './health.js'
+import { Health, type LeaderObservation } from './health.js'
 import type { ResolvedAutopilotOptions } from './options.js'
 import { type AutopilotPlan, type AutopilotStep, planAutopilot } from './plan.js'
 
@@ -11,7 +11,7 @@ export interface AutopilotDeps {
   readonly clock: Clock
   readonly options: ResolvedAutopilotOptions
   /** The leader's current view; undefined when this peer is not the leader. */
-  look(): Look | undefined
+  observeAsLeader(): LeaderObservation | undefined
   /** Proposes the change; resolves when it is in force. */
   carryOut(step: AutopilotStep): Promise<void>
 }
@@ -20,7 +20,7 @@ export interface AutopilotDeps {
 export class Autopilot {
   readonly #deps: AutopilotDeps
   readonly #health: Health
-  readonly #lookEveryMs: number
+  readonly #checkIntervalMs: number
   #cancel: (() => void) | undefined
   #work: Promise<void> | undefined
   #plan: AutopilotPlan | undefined
@@ -28,7 +28,7 @@ export class Autopilot {
   constructor(deps: AutopilotDeps) {
     this.#deps = deps
     const { healthyMs, lagEntriesMax } = deps.options
-    this.#lookEveryMs = Math.max(1, Math.floor(healthyMs / 4))
+    this.#checkIntervalMs = Math.max(1, Math.floor(healthyMs / 4))
     this.#health = new Health({ lagEntriesMax, lateMs: healthyMs })
   }
 
@@ -38,7 +38,7 @@ export class Autopilot {
   }
 
   start(): void {
-    this.#cancel ??= this.#deps.clock.every(this.#lookEveryMs, () => this.#look())
+    this.#cancel ??= this.#deps.clock.every(this.#checkIntervalMs, () => this.#check())
   }
 
   /** Resolves once no step is in progress. Idempotent. */
@@ -47,10 +47,10 @@ export class Autopilot {
     await this.#work
   }
 
-  #look(): void {
+  #check(): void {
     const { clock, options } = this.#deps
-    const seen = this.#deps.look()
-    this.#plan = seen && planAutopilot(this.#health.look(seen, clock.now()), clock.now(), options)
+    const seen = this.#deps.observeAsLeader()
+    this.#plan = seen && planAutopilot(this.#health.update(seen, clock.now()), clock.now(), options)
     const step = this.#plan?.step
     if (step === undefined || this.#work !== undefined) return
     debug('%o', step)

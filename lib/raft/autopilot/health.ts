@@ -2,7 +2,7 @@ import type { ConfState, RaftId } from '../core/index.js'
 import type { AutopilotView, MemberHealth } from './plan.js'
 
 /** What a leader sees at one moment. */
-export interface Look {
+export interface LeaderObservation {
   readonly self: RaftId
   readonly term: number
   readonly conf: ConfState
@@ -17,27 +17,27 @@ export class Health {
   readonly #lagEntriesMax: number
   readonly #lateMs: number
   #term = 0
-  #lookedAtMs = Number.NEGATIVE_INFINITY
+  #checkedAtMs = Number.NEGATIVE_INFINITY
   /** Silence before this time does not count against a member, because this peer was stalled or not yet the leader. */
   #listeningSinceMs = 0
   /** When each member first appeared in the configuration. Earlier silence does not count against the member. */
   readonly #memberSinceMs = new Map<RaftId, number>()
   readonly #caughtUpSinceMs = new Map<RaftId, number>()
 
-  /** @param lateMs A longer gap between calls to `look` means that this process stalled and may have unread messages. */
+  /** @param lateMs A longer gap between calls to `update` means that this process stalled and may have unread messages. */
   constructor({ lagEntriesMax, lateMs }: { readonly lagEntriesMax: number; readonly lateMs: number }) {
     this.#lagEntriesMax = lagEntriesMax
     this.#lateMs = lateMs
   }
 
   /** Call at every inspection while this peer leads, in time order. */
-  look({ self, term, conf, commitIndex, progress, heardAtMs }: Look, nowMs: number): AutopilotView {
-    if (term !== this.#term || nowMs - this.#lookedAtMs > this.#lateMs) {
+  update({ self, term, conf, commitIndex, progress, heardAtMs }: LeaderObservation, nowMs: number): AutopilotView {
+    if (term !== this.#term || nowMs - this.#checkedAtMs > this.#lateMs) {
       if (term !== this.#term) this.#caughtUpSinceMs.clear()
       this.#term = term
       this.#listeningSinceMs = nowMs
     }
-    this.#lookedAtMs = nowMs
+    this.#checkedAtMs = nowMs
     const members = new Map<RaftId, MemberHealth>()
     for (const id of [...conf.voters, ...conf.learners]) {
       if (id === self) continue

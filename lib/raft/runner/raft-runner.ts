@@ -279,7 +279,7 @@ export class RaftRunner implements AsyncDisposable {
    */
   async readByLease<T>(look: () => T, o: WaitOptions = {}): Promise<T> {
     this.#refuseUnlessRunning()
-    return await this.#reader.lookByLease(look, o)
+    return await this.#reader.readByLease(look, o)
   }
 
   /** An alias of `read`. */
@@ -348,7 +348,7 @@ export class RaftRunner implements AsyncDisposable {
       this.#grace.heardLeader(sleptTicks)
       this.#age(sleptTicks)
     })
-    this.#stragglers.look()
+    this.#stragglers.check()
     this.#wake()
   }
 
@@ -453,14 +453,14 @@ export class RaftRunner implements AsyncDisposable {
         this.#proposer.flush()
         this.#reader.ask()
         while (this.#node.hasReady()) this.#route(this.#node.ready())
-        this.#stragglers.look()
+        this.#stragglers.check()
         // Send to the followers first. Their writes are on the critical path, and ours runs in parallel (thesis §10.2.1).
         this.#outbox.flush()
         this.#appender.kick()
         hasMore = this.#applier.run(untilMs)
         this.#reader.applied()
         this.#campaignIfAlone()
-        this.#events.look(this.#node.basicStatus(), this.#applier.appliedTerm)
+        this.#events.check(this.#node.basicStatus(), this.#applier.appliedTerm)
         this.#snapshotter.startIfDue()
       } while (this.#node.hasReady() && !hasMore && this.#options.clock.now() < untilMs)
       if (hasMore || this.#node.hasReady()) this.#wake()
@@ -543,7 +543,7 @@ export class RaftRunner implements AsyncDisposable {
     for (let tick = 0; tick < ticks; tick++) {
       const nowMs = this.#options.clock.now()
       this.#contacts.tick()
-      this.#stuckDisk.look(nowMs)
+      this.#stuckDisk.check(nowMs)
       this.#proposals.expire(nowMs)
       this.#reader.tick(nowMs, () => this.quorum())
     }

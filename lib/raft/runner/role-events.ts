@@ -51,7 +51,7 @@ export class RaftEvents {
   }
 
   /** Emits an event if the role, term or leader changed. */
-  look(status: BasicStatus, appliedTerm: number): void {
+  check(status: BasicStatus, appliedTerm: number): void {
     const event = this.#roles.next(status, appliedTerm)
     if (event === undefined) return
     if (event.leader !== 0) this.leaderChanges++

@@ -44,7 +44,7 @@ export interface FenceDeps {
 }
 
 /** Longest time between checks. Timers may pause while the host sleeps, so one long timer could fire too late. */
-const lookMs = 250
+const checkIntervalMs = 250
 
 /** Enforces `ruleFence` with a timer while there are self-fencing tasks. */
 export class Fence {
@@ -63,13 +63,13 @@ export class Fence {
    * Overdue tasks are stopped first: an answer from before a host slept proves nothing about the time since.
    */
   confirmContact(sent: Moment, ledAgoMs: number): void {
-    this.look()
+    this.check()
     const contact = earlierBy(ledAgoMs, sent)
     if (this.#contact === undefined || contact.nowMs > this.#contact.nowMs) this.#contact = contact
   }
 
   /** Stops the tasks that are due and schedules the next check. Call it after adding tasks. */
-  look(): void {
+  check(): void {
     this.#cancel?.()
     this.#cancel = undefined
     if (this.#isClosed) return
@@ -77,13 +77,13 @@ export class Fence {
     if (this.#shut !== undefined) for (const { id } of [...tasks()]) stop(id, this.#shut)
     const { due, nextMs } = ruleFence([...tasks()], this.#contact, momentOf(clock))
     for (const { id, afterMs } of due) stop(id, this.#why(afterMs))
-    if (nextMs !== undefined) this.#cancel = clock.after(Math.min(Math.ceil(nextMs), lookMs), () => this.look())
+    if (nextMs !== undefined) this.#cancel = clock.after(Math.min(Math.ceil(nextMs), checkIntervalMs), () => this.check())
   }
 
   /** Stops every present and future self-fencing task, as if no manager were reachable. */
   shut(why: HaltReason): void {
     this.#shut ??= why
-    this.look()
+    this.check()
   }
 
   /** Ends the checks. */

@@ -135,7 +135,7 @@ export class Worker {
         this.#begin(task, report, units.get(task.id))
       }
     })
-    this.#fence.look()
+    this.#fence.check()
   }
 
   setDiskStalled(isStalled: boolean): void {
@@ -258,7 +258,7 @@ export class Worker {
       if (task.ended === undefined && isTerminal(report.state)) this.#report(task, report)
       this.#begin(task, report, undefined)
     }
-    if (put.length > 0) this.#fence.look()
+    if (put.length > 0) this.#fence.check()
   }
 
   /** Without a session no manager withdraws secrets and configs. Keep only those that active tasks use. */
@@ -541,7 +541,7 @@ export class Worker {
     const report = newReport(again)
     await this.writes.awaitBriefly(this.#options.db.write({ put: [{ task: again, report }] }))
     this.#begin(again, report, undefined)
-    this.#fence.look()
+    this.#fence.check()
   }
 
   #saw(runner: TaskRunner): void {

@@ -83,14 +83,14 @@ function withoutFailing(endpoints: readonly Endpoint[]): Endpoint[] {
   return endpoints.map((each) => (each.eligible && !used.has(each) ? { ...each, eligible: false } : each))
 }
 
-/** Returns how `present` differs from `told`, and updates `told`. Entries of `looked` missing from `present` are removals. */
+/** Returns how `present` differs from `told`, and updates `told`. Entries of `compared` missing from `present` are removals. */
 export function differences(
   told: Map<string, Endpoint>,
   present: readonly Endpoint[],
-  looked: ReadonlyMap<string, Endpoint>,
+  compared: ReadonlyMap<string, Endpoint>,
 ): EndpointChange[] {
   const changes: EndpointChange[] = []
-  const gone = new Map(looked)
+  const gone = new Map(compared)
   for (const next of present) {
     const key = endpointKey(next.node, next.task)
     const prev = told.get(key)

@@ -39,7 +39,7 @@ export interface EngineVolume {
 
 /** What a node has under the name of a volume, or at a path. */
 export interface DataFinding {
-  /** `unknown`: network storage, or a path that the peer cannot look at. */
+  /** `unknown`: network storage, or a path that the peer cannot inspect. */
   readonly state: 'present' | 'missing' | 'unknown'
   /** Words of the form `KIND:VALUE`. A later volume of the same name differs in one of them. */
   readonly mark: string

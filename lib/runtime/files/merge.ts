@@ -147,8 +147,8 @@ function ancestorsOf(paths: readonly string[]): ReadonlySet<string> {
   return ancestors
 }
 
-/** The paths that a merge must look at if it cannot list the whole copy. Parents come first. */
-export function pathsToLookAt(base: Listing, next: Listing, pending: ReadonlySet<string>): readonly string[] {
+/** The paths that a merge must inspect if it cannot list the whole copy. Parents come first. */
+export function pathsToInspect(base: Listing, next: Listing, pending: ReadonlySet<string>): readonly string[] {
   const differs = (path: string): boolean =>
     !isSame(base.get(path), next.get(path)) || access.some((key) => base.get(path)?.[key] !== next.get(path)?.[key])
   const paths = [...[...base.keys(), ...next.keys()].filter(differs), ...pending]

@@ -5,18 +5,18 @@ import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 t.test('a hundred callbacks run once per period on two timers', async (t) => {
   const clock = new ManualClock()
   const rounds = new Rounds(clock, 2_000)
-  const looked = new Array<number>(100).fill(0)
-  const ends = looked.map((_none, at) => {
+  const visited = new Array<number>(100).fill(0)
+  const ends = visited.map((_none, at) => {
     clock.advance(10)
     return rounds.add(() => {
-      looked[at] = (looked[at] as number) + 1
+      visited[at] = (visited[at] as number) + 1
     })
   })
   t.equal(clock.pending, 2)
-  const before = [...looked]
+  const before = [...visited]
   clock.advance(20_000)
   t.same(
-    looked.map((count, at) => count - (before[at] as number)),
+    visited.map((count, at) => count - (before[at] as number)),
     new Array<number>(100).fill(10),
   )
   for (const end of ends) end()
@@ -41,17 +41,17 @@ t.test('a callback first runs within one period and receives its due time', asyn
 t.test('a callback cancelled during its round does not run, and its place is reused', async (t) => {
   const clock = new ManualClock()
   const rounds = new Rounds(clock, 2_000)
-  const looked: string[] = []
+  const visited: string[] = []
   let endSecond = (): void => undefined
   rounds.add(() => {
-    looked.push('first')
+    visited.push('first')
     endSecond()
   })
-  endSecond = rounds.add(() => looked.push('second'))
+  endSecond = rounds.add(() => visited.push('second'))
   clock.advance(2_000)
-  t.same(looked, ['first'])
-  rounds.add(() => looked.push('third'))
+  t.same(visited, ['first'])
+  rounds.add(() => visited.push('third'))
   t.equal(clock.pending, 1)
   clock.advance(2_000)
-  t.same(looked, ['first', 'first', 'third'])
+  t.same(visited, ['first', 'first', 'third'])
 })

@@ -68,14 +68,14 @@ await Promise.all([
 const url = `http://web.test:${httpPort}`
 const usageOf = async (name: string) => (await b.namespace('*').usage.get()).services.find((each) => each.name === name)
 
-/** Keeps requests flowing until `look` returns something. */
-async function under<T>(request: () => Promise<unknown>, what: string, look: () => Promise<T>) {
+/** Keeps requests flowing until `probe` returns something. */
+async function under<T>(request: () => Promise<unknown>, what: string, probe: () => Promise<T>) {
   const done = new AbortController()
   const flow = (async () => {
     while (!done.signal.aborted) await Promise.all([request(), sleep(50)])
   })()
   try {
-    return await eventually(what, look)
+    return await eventually(what, probe)
   } finally {
     done.abort()
     await flow

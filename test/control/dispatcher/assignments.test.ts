@@ -65,7 +65,7 @@ t.test('later messages hold only changes that concern the worker', async (t) => 
 
 t.test('applying every incremental message gives the same state as a complete message', async (t) => {
   fc.assert(
-    fc.property(commands, fc.infiniteStream(fc.boolean()), (all, looks) => {
+    fc.property(commands, fc.infiniteStream(fc.boolean()), (all, checks) => {
       const tables = new Tables()
       const id = nodeIds[0] as string
       const feed = new AssignmentFeed(id)
@@ -81,7 +81,7 @@ t.test('applying every incremental message gives the same state as a complete me
       take(feed.complete(tables, managers))
       for (const [at, each] of all.entries()) {
         applyCommand(tables, each, at + 1)
-        if (looks.next().value === true) take(feed.difference(tables, managers))
+        if (checks.next().value === true) take(feed.difference(tables, managers))
       }
       take(feed.difference(tables, managers))
       const expected = new AssignmentFeed(id).complete(tables, managers).set.map((task) => [task.id, task.desired] as const)

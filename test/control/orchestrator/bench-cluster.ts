@@ -225,7 +225,7 @@ export class BenchCluster {
     return task.observed === 'running' ? undefined : 'running'
   }
 
-  /** Earliest time a planner wants to look again. */
+  /** Earliest time a planner wants to check again. */
   wakeAtMs(): number | undefined {
     const times = [this.#services, planRebalances, this.#reaping].map(
       (planner) => runPlanner(planner, this.tables, this.nowMs).wakeAtMs,

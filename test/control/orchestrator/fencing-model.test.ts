@@ -145,7 +145,7 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
   led[0]?.sessions.add('worker')
   fence.confirmContact(momentOf(workerClock), 0)
   hasTask = true
-  fence.look()
+  fence.check()
   let phaseMs = 0
   for (const phase of phases) {
     clock.after(phaseMs, () => say('open', phase))

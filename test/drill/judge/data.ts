@@ -25,7 +25,7 @@ export class DataJudge {
   }
 
   /** Checks the containers that run now. */
-  async look(running: readonly Placed[]): Promise<void> {
+  async check(running: readonly Placed[]): Promise<void> {
     for (const [errand, service] of [
       ['order', 'db'],
       ['cart', 'cache'],

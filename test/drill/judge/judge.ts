@@ -15,7 +15,7 @@ import { saturationMeter } from './machine-load.js'
 import { explains } from './problems.js'
 import { type Failure, needsOf, RequestJudge } from './requests.js'
 
-const lookMs = 1_000
+const checkIntervalMs = 1_000
 const candourMs = 10_000
 /** docs/guides/ports.md */
 const drainMs = 30_000
@@ -86,7 +86,7 @@ export class Judge {
 
   async #watchEngines(): Promise<void> {
     const wasSaturated = saturationMeter()
-    for (let before: readonly string[] = []; !this.#closing.signal.aborted; await sleep(lookMs)) {
+    for (let before: readonly string[] = []; !this.#closing.signal.aborted; await sleep(checkIntervalMs)) {
       const overdue = findOverdue(this.openCommands, this.journal)
       if (overdue !== undefined) throw new BrokenPromise('progress', overdue)
       if (wasSaturated()) this.journal.busyAtMs = performance.now()
@@ -99,7 +99,7 @@ export class Judge {
       ]
       if (changes.length > 0) this.#story.tell(`    engines: ${changes.join(', ')}`)
       before = now
-      await this.data.look(running)
+      await this.data.check(running)
     }
   }
 
@@ -111,7 +111,7 @@ export class Judge {
       failure.endMs - failure.gapStartMs > candourMs &&
       !explained.has(failure.gapStartMs) &&
       !this.journal.excuse('unexplained outage', { isStarting: false, door: failure.door }, `${failure.gapStartMs}`)
-    for (; !this.#closing.signal.aborted; await sleep(lookMs)) {
+    for (; !this.#closing.signal.aborted; await sleep(checkIntervalMs)) {
       const client = this.#clients.find(isOpen)
       const desk = this.#hosts.find(({ name }) => this.journal.disturbances.every(({ host }) => host !== name))
       if (client === undefined || desk === undefined) continue
@@ -131,7 +131,7 @@ export class Judge {
       if (!isOpen(client)) continue
       // The commands may have seen a cluster that had just recovered. Only a later request can tell.
       const askedMs = performance.now()
-      while (isOpen(client) && (client.failure?.startMs ?? 0) < askedMs + 2 * lookMs) await sleep(lookMs)
+      while (isOpen(client) && (client.failure?.startMs ?? 0) < askedMs + 2 * checkIntervalMs) await sleep(checkIntervalMs)
       if (isOpen(client))
         throw new BrokenPromise(
           'candour',

@@ -9,9 +9,9 @@ const lostSessions = 'select sum(sessions_abandoned + sessions_fatal) from pg_st
 
 export async function judgeSeamless(hosts: readonly Host[], journal: Journal, work: () => Promise<void>): Promise<void> {
   const startMs = journal.nowMs
-  const before = await look(hosts)
+  const before = await inspect(hosts)
   await work()
-  const after = await look(hosts)
+  const after = await inspect(hosts)
   if (after.db !== before.db) throw new BrokenPromise('service', `${before.db} was not kept`)
   const replaced = before.running.filter(({ id }) => !after.running.some((each) => each.id === id))
   // A replaced app abandons its sessions itself.
@@ -22,7 +22,7 @@ export async function judgeSeamless(hosts: readonly Host[], journal: Journal, wo
   if (after.lost !== before.lost) throw new BrokenPromise('service', `the database lost ${after.lost - before.lost} connections`)
 }
 
-async function look(hosts: readonly Host[]) {
+async function inspect(hosts: readonly Host[]) {
   const running = (await runningOn(hosts)).filter(({ service }) => service !== 'report')
   const db = running.find(({ service }) => service === 'db')
   const lost = Number(db && (await exec(db, 'psql', '-U', 'shop', '-Atc', lostSessions)))

@@ -144,7 +144,7 @@ export class Engine {
   freeze(): () => void {
     const set = (isFrozen: boolean): void => {
       this.isFrozen = isFrozen
-      this.#sim.judge.look()
+      this.#sim.judge.check()
     }
     set(true)
     return () => set(false)
@@ -175,6 +175,6 @@ export class Engine {
     if (state === 'healthy') this.#sim.healed.push(container)
     const { name, version } = container.program
     if (message !== undefined) this.#sim.tell(`${this.host}: ${name}.${container.slot} (${version}) ${message}`)
-    this.#sim.judge.look()
+    this.#sim.judge.check()
   }
 }

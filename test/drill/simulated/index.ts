@@ -81,7 +81,7 @@ async function playYear(operator: Operator, steps: readonly Step[], hasJobs: boo
   await operator.until(() => clusterUnrest(sim))
   await operator.deploy(firstFiles)
   await backUp(operator)
-  sim.time.clock.every(1_000, () => sim.judge.look())
+  sim.time.clock.every(1_000, () => sim.judge.check())
   const mailroom = hasJobs ? new Mailroom(operator) : undefined
   for (const step of steps) await (mailroom?.during(() => operator.play(step)) ?? operator.play(step))
   await mailroom?.stop()

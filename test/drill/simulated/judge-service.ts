@@ -18,7 +18,7 @@ export class ServiceJudge {
 
   open(): void {
     this.#isOpen = true
-    this.look()
+    this.check()
   }
 
   close(): void {
@@ -26,7 +26,7 @@ export class ServiceJudge {
     this.gaps.clear()
   }
 
-  look(): void {
+  check(): void {
     if (!this.#isOpen) return
     const { time, judge, hosts } = this.#sim
     for (const { name, engine } of hosts) for (const container of engine.containers) this.hostOf.set(container, name)

@@ -38,8 +38,8 @@ export class Judge {
   }
 
   /** Called whenever a container or a cable changes. */
-  look(): void {
-    this.service.look()
+  check(): void {
+    this.service.check()
   }
 
   mounted(engine: Engine, container: Container, data: Data): void {

@@ -39,7 +39,7 @@ export class PretendedMembership<Far extends Process> implements Membership {
   }
 
   /** Compares what is known with the network. */
-  look(): void {
+  check(): void {
     const nowMs = this.#clock.now()
     const heard = this.#network.sockets.filter(
       ({ host, owner }) => owner !== undefined && !owner.hasLeft && this.#network.reaches(this.#host, host),

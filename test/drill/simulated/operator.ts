@@ -30,7 +30,7 @@ import type { Outcome } from './terminal.js'
 
 /** The longest wait for anything to converge. */
 const patienceMs = 150_000
-const lookEveryMs = 500
+const pollIntervalMs = 500
 const attendEveryMs = 3_000
 
 export class Operator {
@@ -140,7 +140,7 @@ export class Operator {
   /** Waits until `unrest` finds nothing. */
   async until(unrest: () => string | undefined | Promise<string | undefined>): Promise<void> {
     const { time, judge } = this.sim
-    for (const endMs = time.nowMs + patienceMs; ; await this.sleep(lookEveryMs)) {
+    for (const endMs = time.nowMs + patienceMs; ; await this.sleep(pollIntervalMs)) {
       const message = await unrest()
       if (message === undefined) return
       if (time.nowMs > endMs) judge.breaks('rest', `after ${patienceMs / 1_000} s, ${message}`)

@@ -197,7 +197,7 @@ export class Peer {
     void manager.failed.then(this.failed.resolve)
     manager.observeLeader((leader) => leader === this.node && this.#sim.tell(`${host.name} leads`))
     manager.start()
-    this.#unobserve = network.observe(() => this.#membership.look())
+    this.#unobserve = network.observe(() => this.#membership.check())
     network.open(this.links)
     const { signal } = this.#stopping
     const knowsLeader = (): boolean => manager.leaderNode() !== undefined && manager.store.view().node(this.node) !== undefined

@@ -20,7 +20,7 @@ export interface Witness {
   /** Called just before a container starts on this data. */
   mounted(engine: Engine, container: Container, data: Data): void
   /** Called whenever a container or a cable changes. */
-  look(): void
+  check(): void
   escaped(error: unknown): void
 }
 
@@ -118,10 +118,10 @@ export abstract class Site {
   /** Returns the repair. */
   cutCable(host: HostName): () => void {
     const repair = this.network.cut(host)
-    this.judge.look()
+    this.judge.check()
     return () => {
       repair()
-      this.judge.look()
+      this.judge.check()
     }
   }
 

@@ -23,14 +23,14 @@ const site = { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] }
 const web = (first = 'v1', shape = {}) => new RolloutSimulation({ replicas: 1, ...shape }, { level: 5, first })
 const loaded = (more: Partial<ReportedLoad>) => ({ load: () => ({ cpu: 0, memoryFreeBytes: 0, lagMs: 0, ...more }) })
 
-/** A new leader that owes the webhook the end of this problem. Each call of the result is a look. */
+/** A new leader that owes the webhook the end of this problem. Each call of the result is a check. */
 function follow(cluster: BenchCluster, id: string) {
   const open = new OpenProblems(features.endings)
   const record = { id, kind: 'tasks', severity: 'warning', title: id, sinceMs: cluster.nowMs }
   cluster.tables.write({ kind: 'notice', key: id, record })
   return (more?: Partial<Facts>): string => {
     const facts = factsOf(cluster, more)
-    const [problem, end] = [open.look(facts, findAll(facts)).find((each) => each.id === id), open.endOf(id)]
+    const [problem, end] = [open.update(facts, findAll(facts)).find((each) => each.id === id), open.endOf(id)]
     if (problem !== undefined) return problem.unknown === undefined ? 'bad' : `unknown: ${problem.unknown}`
     return end?.is === 'closed' ? `closed: ${end.reason}` : `${end?.is}`
   }
@@ -39,9 +39,9 @@ function follow(cluster: BenchCluster, id: string) {
 /** The list after the grace times. */
 function lastingList(sim: RolloutSimulation, more?: Partial<Facts>, seesCluster = true) {
   const open = new OpenProblems(features.endings)
-  const look = (facts: Facts) => listFor(open.look(facts, findAll(facts)), { seesCluster })
-  for (let step = 0; step < 40; step++) look(factsOf(sim.run(250), more))
-  return look(factsOf(sim, more))
+  const check = (facts: Facts) => listFor(open.update(facts, findAll(facts)), { seesCluster })
+  for (let step = 0; step < 40; step++) check(factsOf(sim.run(250), more))
+  return check(factsOf(sim, more))
 }
 
 t.test('what was removed has not recovered', async (t) => {
@@ -112,12 +112,12 @@ t.test('a quiet site is judged by its last requests', async (t) => {
 
 t.test('the first success after a silent night does not close the problem before the next ones end it', async (t) => {
   const sim = web('v1', site)
-  const look = follow(sim, `route/${sim.id}`)
+  const check = follow(sim, `route/${sim.id}`)
   const served = { ...noTraffic, requestsPerSecond: 1 }
   let last = withTraffic(undefined, { ...served, errorsPerSecond: 1 }, 5, sim.nowMs - dayMs / 2)
   for (const answer of [/^unknown/, /^unknown/, /^recovered/]) {
     last = withTraffic(last, served, 1, sim.nowMs)
-    t.match(look({ lastRequestsOf: () => last }), answer)
+    t.match(check({ lastRequestsOf: () => last }), answer)
   }
 })
 
@@ -136,14 +136,14 @@ function probed(shape: object) {
       },
     },
   })
-  const look = follow(sim, `listener/${sim.id}`)
+  const check = follow(sim, `listener/${sim.id}`)
   async function after(seconds: number, answer: object): Promise<string> {
     state.answer = answer
     for (let second = 0; second < seconds; second++) {
       sim.run(1_000)
       await watch.step(new Set())
     }
-    return look({ listeningOf: (id) => watch.of(id) })
+    return check({ listeningOf: (id) => watch.of(id) })
   }
   return { sim, state, after }
 }
@@ -173,31 +173,31 @@ t.test('a port without a route is tried only from a failed connection to the fir
 t.test('datagrams that pass for a moment behind NAT end no problem', async (t) => {
   const sim = web()
   const { id: to, address } = sim.named('n2')
-  const [look, passing] = [follow(sim, `host/${to}/datagrams`), loaded({ datagrams: true })]
-  t.match(look({ ...passing, dialOf: () => ({ from: '', to, address, fault: 'no answer' }) }), /^unknown/)
-  t.equal(look({ ...passing, dialOf: () => ({ from: '', to, address }) }), 'recovered')
+  const [check, passing] = [follow(sim, `host/${to}/datagrams`), loaded({ datagrams: true })]
+  t.match(check({ ...passing, dialOf: () => ({ from: '', to, address, fault: 'no answer' }) }), /^unknown/)
+  t.equal(check({ ...passing, dialOf: () => ({ from: '', to, address }) }), 'recovered')
 })
 
 t.test('a task that has crashed again and again must last a minute', async (t) => {
   const sim = web()
-  const look = follow(sim, `tasks/${sim.id}`)
+  const check = follow(sim, `tasks/${sim.id}`)
   for (let crashes = 0; crashes < 3; crashes++) {
     for (const task of sim.running(sim.id)) sim.observe(task, 'failed')
     while (sim.running(sim.id).length === 0) sim.run(250)
   }
-  t.equal(look(), 'bad')
+  t.equal(check(), 'bad')
   t.match(lastingList(sim), [{ crash: { service: sim.id, task: `${sim.id}.1.3`, at: Date } }])
   sim.run(25_000)
-  t.match([look(), follow(sim, `tasks/${sim.id}`)()], [/^unknown/, /^unknown/])
+  t.match([check(), follow(sim, `tasks/${sim.id}`)()], [/^unknown/, /^unknown/])
   sim.run(35_000)
-  t.equal(look(), 'recovered')
+  t.equal(check(), 'recovered')
 })
 
 t.test('a service without ports that exits with 0 at every start never counts as recovered', async (t) => {
   const sim = web('exits').run(20_000)
   while (sim.running(sim.id).length > 0) sim.run(100)
-  const look = follow(sim, `tasks/${sim.id}`)
-  const answers = new Set(Array.from({ length: 200 }, () => sim.run(100) && look().split(':')[0]))
+  const check = follow(sim, `tasks/${sim.id}`)
+  const answers = new Set(Array.from({ length: 200 }, () => sim.run(100) && check().split(':')[0]))
   t.same([...answers].sort(), ['bad', 'unknown'])
 })
 
@@ -228,9 +228,9 @@ t.test('a failed update has recovered only when a later one is complete', async 
   const sim = web()
     .deploy('missing', { update: { onFailure: 'rollback' } })
     .run(60_000)
-  const look = follow(sim, `rollout/${sim.id}`)
+  const check = follow(sim, `rollout/${sim.id}`)
   t.same(
-    [look(), sim.deploy('v2').run(100) && look(), sim.run(60_000) && look()],
+    [check(), sim.deploy('v2').run(100) && check(), sim.run(60_000) && check()],
     ['bad', 'unknown: a rollout is in progress', 'recovered'],
   )
 })
@@ -248,10 +248,10 @@ t.test('work has recovered only when a run succeeds', async (t) => {
   }
   const id = cluster.service('report', { mode: { job: {} } })
   cluster.after(1_000)
-  const look = follow(cluster, `job/${id}`)
-  t.match(look(), /^unknown/)
+  const check = follow(cluster, `job/${id}`)
+  t.match(check(), /^unknown/)
   cluster.end(id, 'complete')
-  t.equal(look(), 'recovered')
+  t.equal(check(), 'recovered')
 })
 
 t.test('a new leader does not take an order, or a certificate that is due, for a renewal', async (t) => {
@@ -324,9 +324,9 @@ t.test('an overloaded node is listed instead of its disk and its firewall', asyn
   })
   const listAfter = (ms: number, more: Partial<Facts>) => {
     const open = new OpenProblems(features.endings)
-    const look = (facts: Facts) => listFor(open.look(facts, findAll(facts)), { seesCluster: true })
-    look(factsOf(sim, more))
-    return look(factsOf(sim.run(ms), more)).filter(({ kind }) => kind === 'host')
+    const check = (facts: Facts) => listFor(open.update(facts, findAll(facts)), { seesCluster: true })
+    check(factsOf(sim, more))
+    return check(factsOf(sim.run(ms), more)).filter(({ kind }) => kind === 'host')
   }
   t.match(listAfter(30_000, symptoms(200)), { length: 1, 0: { id: `lag/${id}`, severity: 'critical', detail: /lags by 200 ms/ } })
   t.match(listAfter(120_000, symptoms(40, 120)), { length: 1, 0: { id: `lag/${id}`, severity: 'warning' } })
@@ -370,8 +370,8 @@ t.test('three crashes within a day are listed until they age out or the service 
     )
   const sim = crashing(5, quarterMs)
   t.match(lastingList(sim), [{ severity: 'warning', detail: /^web.1 crashed 5 times in 65 min/, crash: { service: sim.id } }])
-  const look = follow(sim, `crashes/${sim.id}`)
-  t.same([look(), look({ nowMs: sim.nowMs + dayMs }), look()], ['bad', 'recovered', 'bad'])
+  const check = follow(sim, `crashes/${sim.id}`)
+  t.same([check(), check({ nowMs: sim.nowMs + dayMs }), check()], ['bad', 'recovered', 'bad'])
   sim.deploy('v2').run(60_000)
-  t.equal(look(), 'closed: the service was updated or restarted')
+  t.equal(check(), 'closed: the service was updated or restarted')
 })

@@ -34,7 +34,7 @@ async function managers(t: Test) {
     isLed: false,
     regainedAtMs: 0,
     lacksVoter: true,
-    look: () => (collector.isLed ? [] : [lost]),
+    collect: () => (collector.isLed ? [] : [lost]),
     seenIds: () => [],
     endOf: () => undefined,
   }

@@ -158,16 +158,16 @@ t.test('an explicit leaseMs, or an older cluster, reserves nothing', async (t) =
 t.test('a blocked worker keeps a longer lease for ten minutes, and is a problem meanwhile', async (t) => {
   const { cluster, run } = await blocking('mn', 12_000)
   const { store } = cluster.harness
-  const look = () => {
+  const check = () => {
     const hasBlockedWorker = (key: string) => cluster.leader.queues.followers.hasBlockedWorker(key)
     const problems = findQueues({ view: store.view(), workersOf: () => 1, hasBlockedWorker } as never)
     const leases = [...store.view().leases.all()].filter(({ node }) => node === 'm')
     return [leases.map(({ ttlMs }) => ttlMs), Array.from(problems, ({ remedy }) => /thread: true/.test(remedy ?? ''))]
   }
   await run(15_000)
-  t.same(look(), [[60_000], [true]])
+  t.same(check(), [[60_000], [true]])
   await cluster.run(640_000)
-  t.same(look(), [[10_000], []])
+  t.same(check(), [[10_000], []])
 })
 
 t.test('a job under a second lease shares the concurrency of its worker, which counts once', async (t) => {

@@ -157,7 +157,7 @@ t.test('undecodable rows are hidden and undecodable messages are counted, withou
   gossip.partners('managers', ['b'])
   w.clock.advance(500)
   const numbers = other.table('managers', 'names', natural)
-  for (let look = 0; look < 3; look++) t.same([...numbers.rows()], [])
+  for (let attempt = 0; attempt < 3; attempt++) t.same([...numbers.rows()], [])
   t.equal(numbers.get('a', 'k'), undefined)
   t.equal(other.counters.unreadable, 1, 'one row, however often it is looked at')
   gossip.table('managers', 'names', string).set('k', 'other')

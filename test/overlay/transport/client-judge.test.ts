@@ -6,24 +6,24 @@ import type { Link } from '../../../lib/overlay/transport/index.js'
 t.test('a thousand clients are judged some at a time, and nodes not at all', async (t) => {
   const clock = new ManualClock()
   const judge = new ClientJudge(clock)
-  let looks = 0
+  let checks = 0
   const closed: number[] = []
   const links = Array.from({ length: 1_000 }, (_, number) => ({
     isUp: true,
     identity: { role: number % 10 === 0 ? 'worker' : 'app' },
     get isStillBelieved() {
-      looks++
+      checks++
       return number !== 999
     },
     close: () => closed.push(number),
   })) as unknown as Link[]
   judge.judge(links)
-  t.ok(looks > 0 && looks < 50, `${looks} at once`)
+  t.ok(checks > 0 && checks < 50, `${checks} at once`)
   for (let step = 0; step < 5; step++) {
-    const before = looks
+    const before = checks
     clock.advance(100)
     judge.judge(links) // the trust changes over and over
-    t.ok(looks - before < 50)
+    t.ok(checks - before < 50)
   }
   clock.advance(10_000)
   t.same(closed, [999], 'also the last one has its turn')

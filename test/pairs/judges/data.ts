@@ -29,7 +29,7 @@ export class DataJudge {
   mounted({ host, containers }: Engine, container: Container, data: Data): void {
     const { judge, ledger, time } = this.#sim
     const { slot, source, exit } = container
-    this.look()
+    this.check()
     const home = this.#homes.get(slot)
     if (this.restored.delete(data.content)) this.#mayReturn.add(data.content)
     const isOther = home !== undefined && lastWriteOf(home.data) !== data.content && !this.#mayReturn.delete(data.content)
@@ -55,7 +55,7 @@ export class DataJudge {
     return [...this.#homes].filter(([slot]) => this.#sim.records.wanted.has(slot)).map(([, { host }]) => host)
   }
 
-  look(): void {
+  check(): void {
     const contents = this.#sim.hosts.flatMap(({ engine }) => [...engine.data.values()].map(({ content }) => content))
     for (const [slot, { data }] of this.#homes) {
       if (contents.includes(lastWriteOf(data))) continue

@@ -82,13 +82,13 @@ export class Judges implements Witness {
 
   /** Updates the records that limit the exceptions. */
   record(): void {
-    this.#sim.outages.look()
-    this.#sim.records.look()
+    this.#sim.outages.check()
+    this.#sim.records.check()
   }
 
-  look(): void {
+  check(): void {
     this.record()
-    this.observed.look()
+    this.observed.check()
     this.#sim.workers.follow()
     followStalls(this.#sim)
   }
@@ -108,9 +108,9 @@ export class Judges implements Witness {
     const { ledger, operator } = this.#sim
     const { settings } = ledger
     const service = await operator.read()
-    this.data.look()
-    this.routes.look()
-    this.observed.look()
+    this.data.check()
+    this.routes.check()
+    this.observed.check()
     if (service.stale) return
     if (settings === ledger.settings) this.settings.read(service)
     // A visitor who waited at a host when it shut down cannot reach the new tasks.

@@ -19,7 +19,7 @@ export class ObservedJudge {
   }
 
   /** Judges each commit at once, because a proof that comes too early may be earned a moment later. */
-  look(): void {
+  check(): void {
     this.#measure()
     for (const { peer } of this.#sim.hosts) {
       if (!peer?.isServing || this.#followed.has(peer.manager.store)) continue

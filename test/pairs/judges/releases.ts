@@ -22,7 +22,7 @@ export class ReleasesJudge {
     this.#stack = stack
   }
 
-  look(): void {
+  check(): void {
     const [sim, job] = [this.#sim, `${this.#stack}_migrate`]
     const running = sim.running(job)
     for (const migration of running.filter((each) => !this.#migrations.has(each))) void this.#expectEnd(migration)

@@ -34,14 +34,14 @@ export class RoutesJudge {
   /** Requests the host's URLs while `work` runs. Each version of its services must keep the routes with which it began. */
   async during(host: string, work: () => Promise<void>): Promise<void> {
     this.#hosts.add(host)
-    this.look()
+    this.check()
     for (const judge of this.#followed.values()) judge()
     await work()
     this.#hosts.delete(host)
   }
 
   /** A restarted manager has a new store. */
-  look(): void {
+  check(): void {
     if (this.#hosts.size === 0) return
     for (const { peer } of this.#sim.hosts)
       if (peer?.isServing && !this.#followed.has(peer.manager.store)) this.#follow(peer.manager.store)

@@ -96,7 +96,7 @@ function hungDisk(choose: (sim: PairSimulation) => PairSimulation['leader']): Op
         sim.tell(`FAULT hung disk ${host.name}`)
         const [end, unwatch] = [sim.outages.begin(host.name, 'fault'), peer.watchDisk()]
         host.isHung = true
-        sim.outages.look()
+        sim.outages.check()
         await sim.sleep(20_000)
         if (!(await isNamed()))
           sim.judge.finds({ promise: 'candour', text: `the hung disk of ${host.name} is not named after 20 s` })

@@ -47,7 +47,7 @@ function onBooks(play: (books: Books, meanwhile: Meanwhile) => Promise<void>): O
       const books = new Books(sim)
       let isOver = false
       const watched = sim.within(Number.POSITIVE_INFINITY, () => {
-        books.judge.look()
+        books.judge.check()
         return isOver
       })
       await play(books, meanwhile)

@@ -36,7 +36,7 @@ export class Outages {
     const { time } = this.#sim
     const outage = { host, cause, sinceMs: time.nowMs, untilMs: Number.POSITIVE_INFINITY }
     this.hosts.push(outage)
-    this.look()
+    this.check()
     return () => {
       outage.untilMs = time.nowMs
     }
@@ -52,7 +52,7 @@ export class Outages {
     return since(this.gaps, sinceMs - noticeMs).length > 0
   }
 
-  look(): void {
+  check(): void {
     const sim = this.#sim
     const down = since(this.hosts, sim.time.nowMs).filter(({ cause }) => cause !== 'drain')
     const failed = down.filter(isUnplanned).map(({ host }) => host)

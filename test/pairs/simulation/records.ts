@@ -65,7 +65,7 @@ export class Records {
     return this.#slots.has(slot)
   }
 
-  look(): void {
+  check(): void {
     const view = this.#sim.leader?.peer?.manager.store.view()
     if (view === undefined) return
     this.#view = view

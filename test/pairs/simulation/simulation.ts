@@ -19,7 +19,7 @@ import { isGood, names, type Setting } from './shapes.js'
 import { Visitors } from './visitors.js'
 import { Workers } from './workers.js'
 
-const lookEveryMs = 200
+const checkIntervalMs = 200
 
 export class PairSimulation extends Site {
   readonly setting: Setting
@@ -103,7 +103,7 @@ export class PairSimulation extends Site {
 
   /** Resolves with false if the condition does not hold in time. Only a judge decides whether that is a fault. */
   async within(ms: number, holds: () => boolean | Promise<boolean>): Promise<boolean> {
-    for (const endMs = this.time.nowMs + ms; !(await holds()); await this.sleep(lookEveryMs))
+    for (const endMs = this.time.nowMs + ms; !(await holds()); await this.sleep(checkIntervalMs))
       if (this.time.nowMs >= endMs) return false
     return true
   }

@@ -47,10 +47,10 @@ t.test('a machine can lose all addresses, but a loopback-only machine keeps loop
 t.test('a new address is believed when it is seen twice in a row', async (t) => {
   const core = new AddressCore('a:1')
   for (const [atMs, address] of ['a:1', 'b:1', 'a:1', 'b:1', undefined, 'b:1'].entries())
-    t.equal(core.look(atMs, address), undefined, `${atMs}`)
-  t.same(core.look(6, 'b:1'), { type: 'moved', address: 'b:1' })
+    t.equal(core.check(atMs, address), undefined, `${atMs}`)
+  t.same(core.check(6, 'b:1'), { type: 'moved', address: 'b:1' })
   t.equal(core.told, 'b:1')
-  t.equal(core.look(7, 'b:1'), undefined)
+  t.equal(core.check(7, 'b:1'), undefined)
 })
 
 t.test('an address that comes and goes moves the peer at most every half minute', async (t) => {
@@ -58,7 +58,7 @@ t.test('an address that comes and goes moves the peer at most every half minute'
   const moves: number[] = []
   for (let second = 0; second < 120; second++) {
     const address = second % 10 < 5 ? 'b:1' : 'a:1'
-    if (core.look(second * 1000, address)?.type === 'moved') moves.push(second)
+    if (core.check(second * 1000, address)?.type === 'moved') moves.push(second)
   }
   t.ok(moves.length > 1 && moves.length <= 4, moves.join())
   t.ok(moves.every((second, at) => at === 0 || second - (moves[at - 1] as number) >= 30))
@@ -66,7 +66,7 @@ t.test('an address that comes and goes moves the peer at most every half minute'
 
 t.test('a lost address is reported once for each outage', async (t) => {
   const core = new AddressCore('a:1')
-  const said = [undefined, undefined, undefined, undefined, 'a:1', undefined, undefined].map((each) => core.look(0, each)?.type)
+  const said = [undefined, undefined, undefined, undefined, 'a:1', undefined, undefined].map((each) => core.check(0, each)?.type)
   t.same(said, [undefined, 'lost', undefined, undefined, undefined, undefined, 'lost'])
   t.equal(core.told, 'a:1', 'the old one is kept')
 })

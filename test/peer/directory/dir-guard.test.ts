@@ -35,19 +35,19 @@ t.test('the guard reports a loss once and leaves no timer', async (t) => {
   const guard = (await DirGuard.open(dir)) as DirGuard
   const told: unknown[] = []
   guard.watch(clock, (error) => told.push(error))
-  const look = async (): Promise<void> => {
+  const check = async (): Promise<void> => {
     clock.advance(2_000)
     // This check starts after the guard's own, so it also finishes after it.
     for (let asked = 0; asked < 5; asked++) await guard.check().catch(() => undefined)
   }
   renameSync(dir, `${dir}-away`)
-  await look()
+  await check()
   renameSync(`${dir}-away`, dir)
-  await look()
+  await check()
   rmSync(dir, { recursive: true })
-  await look()
+  await check()
   t.same(told, [], 'it may be back in a moment')
-  while (told.length === 0) await look()
+  while (told.length === 0) await check()
   t.match(told, [{ code: 'ERR_SKEIN_DIR_UNUSABLE' }])
   t.equal(clock.pending, 0)
   await guard.close()

@@ -68,7 +68,7 @@ function worker(t: Test) {
     forget: (node: string) => states.delete(node),
     pass(ms: number): void {
       clock.advance(ms)
-      networks.look()
+      networks.check()
     },
     /** The owners whose state is passed to a newly joined network. */
     judgedIn(network: NetworkRef): readonly string[] {

@@ -323,14 +323,14 @@ t.test('endpoints of a node that is paused or suspected are shown and not eligib
 t.test('a watch reacts only to store writes that affect endpoints, and checks only the task that changed', async (t) => {
   const { town: w, a1 } = await town()
   const { networks, endpoints } = w.process('m1')
-  const looks = { all: 0, one: 0 }
+  const checks = { all: 0, one: 0 }
   const { rows, rowsOf } = networks
   networks.rows = () => {
-    looks.all++
+    checks.all++
     return rows.call(networks)
   }
   networks.rowsOf = (row) => {
-    looks.one++
+    checks.one++
     return rowsOf.call(networks, row)
   }
   const watch = endpoints.watch()
@@ -340,13 +340,13 @@ t.test('a watch reacts only to store writes that affect endpoints, and checks on
     await w.submit(put(`key ${key}`))
     await new Promise(setImmediate)
   }
-  t.same(looks, { all: 1, one: 0 }, 'keys')
+  t.same(checks, { all: 1, one: 0 }, 'keys')
   await w.submit({ op: 'tasks.desire', tasks: [w.taskOf('w1').handle], desired: 'shutdown' })
   t.match((await next).value, [{ prev: { task: a1, eligible: true }, next: { task: a1, eligible: false } }])
-  t.same(looks, { all: 1, one: 1 }, 'a task')
+  t.same(checks, { all: 1, one: 1 }, 'a task')
   await w.submit({ op: 'node.status', id: 'w2', state: 'down', message: 'silent' })
   t.equal((await watch.next()).value?.length, 1)
-  t.same(looks, { all: 2, one: 1 }, 'a node')
+  t.same(checks, { all: 2, one: 1 }, 'a node')
   await watch.return(undefined)
 })
 

@@ -25,13 +25,13 @@ t.test('the meter reports recent log sync times only while there is a log', asyn
 })
 
 t.test('a hung disk is queried once and blocks nothing', async (t) => {
-  const looks: Deferred<number | undefined>[] = []
+  const readings: Deferred<number | undefined>[] = []
   const health = new HealthMeter({
     writeAgeMs: () => 0,
     diskFreeBytes: () => {
-      const look = deferred<number | undefined>()
-      looks.push(look)
-      return look.promise
+      const reading = deferred<number | undefined>()
+      readings.push(reading)
+      return reading.promise
     },
     syncSeconds: () => undefined,
     datagrams: () => false,
@@ -39,13 +39,13 @@ t.test('a hung disk is queried once and blocks nothing', async (t) => {
   })
   t.same(health.sample(), { datagrams: false, certificateEndsMs: 5 })
   for (let count = 0; count < 8; count++) health.sample()
-  t.equal(looks.length, 1)
-  looks[0]?.resolve(7)
-  await looks[0]?.promise
+  t.equal(readings.length, 1)
+  readings[0]?.resolve(7)
+  await readings[0]?.promise
   t.equal(health.sample().diskFreeBytes, 7)
-  t.equal(looks.length, 1, 'only every fifth sample queries the disk')
+  t.equal(readings.length, 1, 'only every fifth sample queries the disk')
   health.sample()
-  t.equal(looks.length, 2)
+  t.equal(readings.length, 2)
 })
 
 t.test('the disk of a directory has free bytes, a path that is gone has none', async (t) => {

@@ -36,16 +36,16 @@ t.test('a control file that is not yet valid is rewritten at intervals until the
   await file.start()
   t.ok(existsSync(join(path, 'control.json')))
   /** Disk writes take real time. A check during a write does nothing. */
-  const look = async (): Promise<void> => {
+  const check = async (): Promise<void> => {
     clock.advance(5_000)
     await turn()
   }
-  for (let passed = 0; passed < 10 * minuteMs; passed += 5_000) await look()
+  for (let passed = 0; passed < 10 * minuteMs; passed += 5_000) await check()
   t.ok(issued > 1 && issued <= 11, `${issued} in ten minutes`)
   issuerAheadMs = 0
   const before = issued
-  while (issued === before) await look()
-  for (let passed = 0; passed < hourMs; passed += 5_000) await look()
+  while (issued === before) await check()
+  for (let passed = 0; passed < hourMs; passed += 5_000) await check()
   t.equal(issued, before + 1, `and then not before half of ${lifetimes.nodeMs / hourMs} hours is over`)
   while (!readFileSync(join(path, 'control.json'), 'utf8').includes(last)) await turn()
   await file.stop()
@@ -74,13 +74,13 @@ t.test('a new root causes an immediate rewrite, retried until a certificate from
   const until = async (count: number): Promise<void> => {
     while (issued < count) await turn()
   }
-  file.look()
+  file.check()
   t.equal(issued, 0, 'not before it is started')
   await file.start()
-  file.look()
+  file.check()
   t.equal(issued, 1)
   newest = after
-  file.look()
+  file.check()
   await until(2)
   // No certificate from the new root is available yet.
   while (issued < 3) {
@@ -95,7 +95,7 @@ t.test('a new root causes an immediate rewrite, retried until a certificate from
   }
   while (!readFileSync(join(path, 'control.json'), 'utf8').includes(last)) await turn()
   const settled = issued
-  for (let looks = 0; looks < 20; looks++) {
+  for (let checks = 0; checks < 20; checks++) {
     clock.advance(5_000)
     await turn()
   }

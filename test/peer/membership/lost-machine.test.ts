@@ -53,7 +53,7 @@ t.test(
     rows.cutOff('w1')
     const lostMs = members.clock.now()
     const [knownMs, cleanMs] = [new Map<string, number>(), new Map<string, number>()]
-    const lookOf = (name: string): boolean => {
+    const checkPeer = (name: string): boolean => {
       const nowMs = members.clock.now()
       const isKnown = residentOf(name).membership.member(residentOf('w1').node)?.state === 'failed'
       if (isKnown && !knownMs.has(name)) knownMs.set(name, nowMs)
@@ -61,7 +61,7 @@ t.test(
       return knownMs.has(name) && cleanMs.has(name)
     }
     // Check every resolver at every step, without stopping at the first that is not done.
-    await members.until(() => resolvers.filter((name) => !lookOf(name)).length === 0, 60_000)
+    await members.until(() => resolvers.filter((name) => !checkPeer(name)).length === 0, 60_000)
     for (const name of resolvers) {
       const tookMs = (cleanMs.get(name) ?? Number.NaN) - (knownMs.get(name) ?? Number.NaN)
       t.ok(tookMs >= 0 && tookMs <= cleanWithinMs, `${name}: clean ${tookMs} ms after its verdict`)

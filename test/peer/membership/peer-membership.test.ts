@@ -54,19 +54,19 @@ for (const datagrams of ['on', 'off'] as const) {
       town.cutOff(worker)
       const silent = new Map([[worker.node, town.clock.now()]])
       const seen = new Set<string>()
-      const look = (): boolean => {
+      const check = (): boolean => {
         const verdict = verdicts(town, leader, silent).get(worker.node)
         if (verdict !== undefined) seen.add(verdict)
         return verdict === 'down'
       }
       for (let passed = 0; passed < 4_000; passed += 50) {
         await town.pass(50)
-        look()
+        check()
       }
       town.heal(worker)
       for (let passed = 0; passed < 2_000; passed += 50) {
         await town.pass(50)
-        look() // its session is no faster than the slowest of its links
+        check() // its session is no faster than the slowest of its links
       }
       t.notOk(seen.has('down'), 'nothing is moved')
       await town.until(() => town.isOne(), 5_000)

@@ -40,5 +40,5 @@ t.test('an unreachable manager is released and tried again later', async (t) => 
 })
 
 t.test('every plan schedules the next check in the future', async (t) => {
-  for (let nowMs = 0; nowMs < 2 * goMs; nowMs += 777) t.ok(planRebalance(view({ nowMs })).lookAtMs > nowMs)
+  for (let nowMs = 0; nowMs < 2 * goMs; nowMs += 777) t.ok(planRebalance(view({ nowMs })).checkAtMs > nowMs)
 })

@@ -3,7 +3,7 @@ import t from 'tap'
 import {
   type AutopilotView,
   Health,
-  type Look,
+  type LeaderObservation,
   planAutopilot,
   resolveAutopilotOptions,
 } from '../../../lib/raft/autopilot/index.js'
@@ -26,7 +26,13 @@ interface Seen {
   readonly heard?: Readonly<Record<number, number>>
 }
 
-const look = ({ term = 1, conf: now = conf([1, 2], [3]), commitIndex = 100, match = {}, heard = {} }: Seen): Look => ({
+const observation = ({
+  term = 1,
+  conf: now = conf([1, 2], [3]),
+  commitIndex = 100,
+  match = {},
+  heard = {},
+}: Seen): LeaderObservation => ({
   self: 1,
   term,
   conf: now,
@@ -40,28 +46,28 @@ const of = (view: AutopilotView, id: RaftId) => view.members.get(id)
 
 t.test('a new leader ignores silence from before its term', async (t) => {
   const health = fresh()
-  t.equal(of(health.look(look({ heard: { 2: 5 } }), 90_000), 2)?.heardAtMs, 90_000)
-  t.equal(of(health.look(look({ heard: { 2: 5 } }), 90_500), 2)?.heardAtMs, 90_000)
-  t.equal(of(health.look(look({ heard: { 2: 90_400 } }), 90_500), 2)?.heardAtMs, 90_400)
-  t.equal(of(health.look(look({ term: 2, heard: { 2: 90_400 } }), 90_900), 2)?.heardAtMs, 90_900, 'another term')
+  t.equal(of(health.update(observation({ heard: { 2: 5 } }), 90_000), 2)?.heardAtMs, 90_000)
+  t.equal(of(health.update(observation({ heard: { 2: 5 } }), 90_500), 2)?.heardAtMs, 90_000)
+  t.equal(of(health.update(observation({ heard: { 2: 90_400 } }), 90_500), 2)?.heardAtMs, 90_400)
+  t.equal(of(health.update(observation({ term: 2, heard: { 2: 90_400 } }), 90_900), 2)?.heardAtMs, 90_900, 'another term')
 })
 
 t.test('after a stall, silence is measured from the end of the stall', async (t) => {
   const health = fresh()
-  health.look(look({ heard: { 2: 100 } }), 100)
-  t.equal(of(health.look(look({ heard: { 2: 100 } }), 60_000), 2)?.heardAtMs, 60_000)
+  health.update(observation({ heard: { 2: 100 } }), 100)
+  t.equal(of(health.update(observation({ heard: { 2: 100 } }), 60_000), 2)?.heardAtMs, 60_000)
 })
 
 t.test('a member that was just added has had no chance to speak', async (t) => {
   const health = fresh()
-  for (let nowMs = 0; nowMs <= 100_000; nowMs += 1_000) health.look(look({ conf: conf([1]) }), nowMs)
-  t.equal(of(health.look(look({ conf: conf([1, 4]) }), 101_000), 4)?.heardAtMs, 101_000)
+  for (let nowMs = 0; nowMs <= 100_000; nowMs += 1_000) health.update(observation({ conf: conf([1]) }), nowMs)
+  t.equal(of(health.update(observation({ conf: conf([1, 4]) }), 101_000), 4)?.heardAtMs, 101_000)
 })
 
 t.test('lagging resets the caught-up time, and a member that acknowledged nothing is not caught up', async (t) => {
   const health = fresh()
   const since = (match: number, nowMs: number, commitIndex = 100) =>
-    of(health.look(look({ match: { 3: match }, commitIndex }), nowMs), 3)?.caughtUpSinceMs
+    of(health.update(observation({ match: { 3: match }, commitIndex }), nowMs), 3)?.caughtUpSinceMs
   t.equal(since(50, 0), undefined)
   t.equal(since(90, 100), 100)
   t.equal(since(95, 200, 105), 100)
@@ -108,7 +114,7 @@ t.test('no step loses the quorum, and dead voters are replaced while learners re
         for (const id of members) if (isUp(id, nowMs)) heard[id] = nowMs
         const up = (conf: ConfState): boolean => conf.voters.filter((id) => isUp(id, nowMs)).length * 2 > conf.voters.length
         const match = Object.fromEntries(members.map((id) => [id, isUp(id, nowMs) ? 100 : 50]))
-        const view = health.look(look({ conf: now, match, heard }), nowMs)
+        const view = health.update(observation({ conf: now, match, heard }), nowMs)
         if (!up(now)) continue // a leader without a quorum changes nothing, and steps down
         const { step } = planAutopilot(view, nowMs, options)
         if (step === undefined) continue

@@ -29,7 +29,7 @@ export interface Operation {
 }
 
 /** Read-only operations, which `operations` does not count. */
-const looks: ReadonlySet<Operation['method']> = new Set(['makeDir', 'list', 'open', 'read'])
+const readOperations: ReadonlySet<Operation['method']> = new Set(['makeDir', 'list', 'open', 'read'])
 
 /** A disk with a page cache: what was not synced may or may not survive a power cut, sector by sector, name by name. */
 export class FaultyDisk implements WalFiles {
@@ -167,7 +167,7 @@ export class FaultyDisk implements WalFiles {
   #operate(method: Operation['method'], path: string): void {
     const error = this.fault({ method, path, count: this.operations })
     if (error !== undefined) throw error
-    if (!looks.has(method)) this.operations++
+    if (!readOperations.has(method)) this.operations++
   }
 
   #find(path: string): Inode {

@@ -56,7 +56,7 @@ export interface LinkCallerDeps {
 }
 
 /** How often a pending call checks for a better manager. Most elections end within one or two intervals. */
-const lookEveryMs = 1_000
+const checkIntervalMs = 1_000
 /** ERR_SKEIN_NO_QUORUM is retried for this long, because the manager may be unaware of an election in progress. */
 const noQuorumMs = 3_000
 
@@ -146,7 +146,7 @@ export class LinkCaller implements ControlCaller {
   ): Promise<unknown> {
     const { clock, choice } = this.#deps
     const elsewhere = this.#cancellers.lend(o.signal)
-    const cancel = clock.every(lookEveryMs, () => {
+    const cancel = clock.every(checkIntervalMs, () => {
       void choice.better(link).then((isFound) => isFound && elsewhere.abort())
     })
     try {

@@ -32,7 +32,7 @@ export class ManagerChoice {
   readonly #managers: ManagersInReach
   readonly #shortcut: Shortcut | undefined
   #chosen: Link | undefined
-  #looking: Promise<boolean> | undefined
+  #searching: Promise<boolean> | undefined
   /** Every link that was dialled and chosen, by address. Old links stay open because streams may still use them. */
   readonly #dialled = new Map<string, Link>()
   /** The links that were left only for speed, each with its running check. */
@@ -57,10 +57,10 @@ export class ManagerChoice {
   /** True if `link` now returns a better link than `than`. Concurrent callers share one search. Never rejects. */
   better(than: Link): Promise<boolean> {
     if ((this.chosen ?? than) !== than) return this.#detours.has(than) ? this.#hasFailed(than) : Promise.resolve(true)
-    this.#looking ??= this.#look(than).finally(() => {
-      this.#looking = undefined
+    this.#searching ??= this.#findBetter(than).finally(() => {
+      this.#searching = undefined
     })
-    return this.#looking
+    return this.#searching
   }
 
   onMove(observer: (move: Move) => void): () => void {
@@ -114,7 +114,7 @@ export class ManagerChoice {
   }
 
   /** Asks all other managers in parallel, so that unreachable managers cannot use up the time. */
-  async #look(than: Link): Promise<boolean> {
+  async #findBetter(than: Link): Promise<boolean> {
     if (await knowsLeader(than)) return false
     let isFound = false
     const ask = async ({ address, link: linked = this.#dialled.get(address) }: OtherManager): Promise<Link> => {

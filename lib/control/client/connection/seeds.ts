@@ -68,13 +68,13 @@ export class Seeds {
   async #refresh(entry: Entry): Promise<void> {
     // Empty results are not cached. The caller already waits between attempts.
     if (entry.found.length > 0 && this.#clock.now() - entry.atMs < lookupMs) return
-    entry.lookup ??= this.#look(entry).finally(() => {
+    entry.lookup ??= this.#resolveEntry(entry).finally(() => {
       entry.lookup = undefined
     })
     await entry.lookup
   }
 
-  async #look(entry: Entry): Promise<void> {
+  async #resolveEntry(entry: Entry): Promise<void> {
     const address = parseHostPort(entry.said)
     if (address === undefined) return
     try {

@@ -38,7 +38,7 @@ import { judgeStop } from './stop-wait.js'
 /** A goal fails after this long without progress, unless the caller set a timeout. */
 const patienceMs = 60_000
 /** Goals are also polled at this interval, because the watch may lag or be refused. */
-const lookEveryMs = 1_000
+const pollIntervalMs = 1_000
 /** No change announces a node's report on a trial period, so it is polled for at this interval. */
 const reportPollMs = 100
 /** A healthy node's reports lag by up to two heartbeats. That must not make a short timeout expire. */
@@ -51,10 +51,10 @@ const countsPollMs = 500
 const manySlots = 50
 const restPerSlotMs = 2
 /** The most goals that are polled concurrently. */
-const looksMax = 8
+const concurrentPollsMax = 8
 
 /** The result of polling a goal once. */
-interface Look {
+interface PollResult {
   readonly checked: ProgressCheck
   /** The answer came from a manager without quorum and may be out of date. */
   readonly isStale: boolean
@@ -96,8 +96,8 @@ export async function* follow(
   if (signal?.aborted) onAbort()
   try {
     while (open.length > 0) {
-      const due = open.filter((tracker) => tracker.dueInMs <= 0).slice(0, looksMax)
-      const found = await Promise.all(due.map((tracker) => tracker.look()))
+      const due = open.filter((tracker) => tracker.dueInMs <= 0).slice(0, concurrentPollsMax)
+      const found = await Promise.all(due.map((tracker) => tracker.poll()))
       if (signal?.aborted) throw aborted(signal)
       for (const each of found) if (each !== undefined) yield each
       open = open.filter((tracker) => !tracker.isOver)
@@ -141,7 +141,7 @@ class GoalTracker {
   #reading: { readonly tasks: TaskReading; readonly specVersion: number; readonly untilMs: number } | undefined
   /** Since when the observed state has matched the goal. */
   #stableSinceMs: number | undefined
-  #lookAtMs: number
+  #pollAtMs: number
   /** No poll starts before this time, even if a change arrives. */
   #restUntilMs: number
   /** True if the service's counts fell short of the goal at the last poll. */
@@ -170,17 +170,17 @@ class GoalTracker {
     this.#timeoutMs = timeoutMs
     this.#monitorMs = monitorMs
     this.#signal = signal
-    this.#beganMs = this.#advancedMs = this.#lookAtMs = this.#restUntilMs = clock.now()
+    this.#beganMs = this.#advancedMs = this.#pollAtMs = this.#restUntilMs = clock.now()
   }
 
   get dueInMs(): number {
-    return Math.max(this.#lookAtMs, this.#restUntilMs) - this.#clock.now()
+    return Math.max(this.#pollAtMs, this.#restUntilMs) - this.#clock.now()
   }
 
   onChange(change: Change): void {
     if (change.type === 'mark') return
-    if (change.type === 'resync' || change.kind === 'node' || this.#id === undefined) this.#lookAtMs = this.#clock.now()
-    else if (this.#isOurs(change.type === 'set' ? change.object : change.was)) this.#lookAtMs = this.#clock.now()
+    if (change.type === 'resync' || change.kind === 'node' || this.#id === undefined) this.#pollAtMs = this.#clock.now()
+    else if (this.#isOurs(change.type === 'set' ? change.object : change.was)) this.#pollAtMs = this.#clock.now()
   }
 
   /** True if the changed object is the goal's service or node, or one of its tasks. */
@@ -189,7 +189,7 @@ class GoalTracker {
   }
 
   /** Polls the goal. Returns undefined if nothing changed. Never rejects: an error fails the goal. */
-  async look(): Promise<Followed | undefined> {
+  async poll(): Promise<Followed | undefined> {
     if (this.#clock.now() < this.#countsOnlyUntilMs && (await this.#countsFallShort())) {
       this.#pollCountsUntil(this.#countsOnlyUntilMs)
       return undefined
@@ -198,7 +198,7 @@ class GoalTracker {
     this.#restMaxMs = Number.POSITIVE_INFINITY
     const beginMs = this.#clock.now()
     // A change that arrives during the poll makes the next poll due at once.
-    this.#lookAtMs = beginMs + lookEveryMs
+    this.#pollAtMs = beginMs + pollIntervalMs
     try {
       return await this.#judge(await this.#read())
     } catch (error) {
@@ -207,10 +207,10 @@ class GoalTracker {
       const tookMs = this.#clock.now() - beginMs
       // A poll of few tasks is slow only because it has waited, as for an election. That is no reason to rest.
       const slots = Math.max(this.#last?.desired ?? 0, this.#last?.slots.length ?? 0, this.#last?.ending?.length ?? 0)
-      const restMs = Math.min(restFactor * tookMs, Math.max(lookEveryMs, slots * restPerSlotMs), this.#restMaxMs)
+      const restMs = Math.min(restFactor * tookMs, Math.max(pollIntervalMs, slots * restPerSlotMs), this.#restMaxMs)
       // Leave time for a final poll before the deadline.
       this.#restUntilMs = Math.min(beginMs + tookMs + restMs, this.#endMs - 2 * tookMs)
-      if (restMs > lookEveryMs && this.#awaitsCounts) this.#pollCountsUntil(this.#restUntilMs)
+      if (restMs > pollIntervalMs && this.#awaitsCounts) this.#pollCountsUntil(this.#restUntilMs)
     }
   }
 
@@ -227,8 +227,8 @@ class GoalTracker {
     }
   }
 
-  async #judge(look: Look): Promise<Followed | undefined> {
-    const { checked, isStale, leaderMs, failure } = look
+  async #judge(polled: PollResult): Promise<Followed | undefined> {
+    const { checked, isStale, leaderMs, failure } = polled
     const { progress } = checked
     if (failure !== undefined) return this.#fail(failure, progress)
     const nowMs = this.#clock.now()
@@ -239,18 +239,18 @@ class GoalTracker {
     this.#bestRunning = Math.max(this.#bestRunning, progress.running)
     this.#stableSinceMs = checked.isReached && !isStale ? (this.#stableSinceMs ?? nowMs) : undefined
     if (this.#stableSinceMs !== undefined) {
-      const leftMs = trialLeftMs(checked, nowMs - this.#stableSinceMs, leaderMs, look.monitorMs ?? 0)
-      const excusedMs = this.#endMs - nowMs < lookEveryMs ? reportLagMs : 0
-      if (leftMs <= 0 && !awaitsReports(checked, look.reports ?? instantReports, look.monitorMs ?? 0, excusedMs)) {
+      const leftMs = trialLeftMs(checked, nowMs - this.#stableSinceMs, leaderMs, polled.monitorMs ?? 0)
+      const excusedMs = this.#endMs - nowMs < pollIntervalMs ? reportLagMs : 0
+      if (leftMs <= 0 && !awaitsReports(checked, polled.reports ?? instantReports, polled.monitorMs ?? 0, excusedMs)) {
         this.isOver = true
         return { goal: this.#goal, state: 'reached', progress: { ...progress, phase: 'converged' } }
       }
-      this.#lookAtMs = Math.min(this.#lookAtMs, nowMs + (leftMs > 0 ? leftMs : Math.max(reportPollMs, -leftMs / 4)))
-      this.#restMaxMs = Math.max(lookEveryMs, Math.abs(leftMs))
+      this.#pollAtMs = Math.min(this.#pollAtMs, nowMs + (leftMs > 0 ? leftMs : Math.max(reportPollMs, -leftMs / 4)))
+      this.#restMaxMs = Math.max(pollIntervalMs, Math.abs(leftMs))
     }
     const leftMs = this.#endMs - nowMs
-    if (leftMs <= 0) return this.#fail(await look.describe(nowMs - this.#beganMs), progress)
-    this.#lookAtMs = Math.min(this.#lookAtMs, nowMs + leftMs)
+    if (leftMs <= 0) return this.#fail(await polled.describe(nowMs - this.#beganMs), progress)
+    this.#pollAtMs = Math.min(this.#pollAtMs, nowMs + leftMs)
     const shown = JSON.stringify(progress)
     if (shown === this.#shown) return undefined
     this.#shown = shown
@@ -278,7 +278,7 @@ class GoalTracker {
     signal: this.#signal,
   })
 
-  async #read(): Promise<Look> {
+  async #read(): Promise<PollResult> {
     switch (this.#goal.type) {
       case 'converged':
         return await this.#readService(this.#goal)
@@ -291,7 +291,7 @@ class GoalTracker {
     }
   }
 
-  async #readService(goal: ServiceReading['goal']): Promise<Look> {
+  async #readService(goal: ServiceReading['goal']): Promise<PollResult> {
     const service = await this.#caller.call('services.get', { ref: this.#id ?? goal.service }, this.#head())
     this.#id = service.id
     this.#awaitsCounts = fallsShort(service, goal)
@@ -305,7 +305,7 @@ class GoalTracker {
     // A longer `update.monitorMs` applies to rollouts only, not to creating or scaling, unless the goal asks for it.
     this.#proofMs = goal.awaitsProof && service.rollout === undefined ? policyMs : undefined
     // The rollout's own end is the better answer, so a short timeout cuts its last wait only at the last polls.
-    const monitorMs = this.#endMs - this.#clock.now() < 1.5 * lookEveryMs ? ownMs : this.#monitorMs
+    const monitorMs = this.#endMs - this.#clock.now() < 1.5 * pollIntervalMs ? ownMs : this.#monitorMs
     const reading = { goal, service, tasks: items, hasSeenRollout: this.#hasSeenRollout, monitorMs }
     const { checked, failure } = await judgeService(this.#caller, reading)
     // The leader ends every rollout, except one that waits for an operator to promote its canary or settle a task's data.
@@ -361,13 +361,13 @@ class GoalTracker {
     return tasks
   }
 
-  async #readRemoved(service: string): Promise<Look> {
+  async #readRemoved(service: string): Promise<PollResult> {
     this.#id = service
     const { items, stale } = await readTasksOfRemoved(this.#caller, service, this.#head)
     return this.#ends(items[0]?.serviceName ?? service, items, stale)
   }
 
-  async #readStopped(ref: string): Promise<Look> {
+  async #readStopped(ref: string): Promise<PollResult> {
     const { items, stale } = await readTasks(this.#caller, { service: this.#id ?? ref }, this.#head)
     const service = await this.#caller.call('services.get', { ref: this.#id ?? ref }, this.#head())
     this.#id = service.id
@@ -376,7 +376,7 @@ class GoalTracker {
     return { ...this.#ends(service.name, items, stale), ...judgeStop(service, items) }
   }
 
-  async #readNode(ref: string): Promise<Look> {
+  async #readNode(ref: string): Promise<PollResult> {
     const node = await this.#caller.call('nodes.get', { ref: this.#id ?? ref }, this.#head())
     this.#id = node.id
     const { items, stale } = await readTasks(this.#caller, { node: node.id }, () => ({
@@ -394,7 +394,7 @@ class GoalTracker {
     return { ...this.#ends(node.name, tasks, stale), failure: node.availability === 'drain' ? undefined : failure }
   }
 
-  #ends(name: string, tasks: readonly Task[], isStale: boolean): Look {
+  #ends(name: string, tasks: readonly Task[], isStale: boolean): PollResult {
     const checked = progressOfEnds(tasks)
     const { progress } = checked
     const describe = (afterMs: number): SkeinError =>

@@ -13,7 +13,7 @@ interface EphemeralControllerDeps extends ControllerDeps {
 
 /** How long a down ephemeral worker stays listed, so that operators can see what happened to it. */
 export const shownMs = 24 * 3_600_000
-const lookMs = 600_000
+const checkIntervalMs = 600_000
 
 /** Deletes long-dead workers that had no data directory. Each restart creates a new node, so their records would pile up. */
 export function ephemeralController(deps: EphemeralControllerDeps): Controller {
@@ -26,14 +26,14 @@ export function ephemeralController(deps: EphemeralControllerDeps): Controller {
     silence(node.id) >= missedForMs
   return controllerLoop(deps, {
     name: 'ephemeral nodes',
-    retryMs: lookMs,
+    retryMs: checkIntervalMs,
     async round({ view }) {
       const gone = [...view.nodes()].filter(isGone)
       if (gone.length > 0) {
         await store.submit([{ op: 'nodes.forget', nodes: gone.map(({ id }) => id) }], { by: 'leader' })
         logger.info({ nodes: gone.map(({ name }) => name) }, 'workers without a directory, down for a day, are forgotten')
       }
-      return { againMs: lookMs }
+      return { againMs: checkIntervalMs }
     },
   })
 }

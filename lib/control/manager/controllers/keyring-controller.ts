@@ -3,7 +3,7 @@ import { type ControllerDeps, controllerLoop, type Next } from './controller.js'
 import type { Controller } from './leadership.js'
 
 /** The longest time between checks. Timers pause while a host is suspended, but the wall clock advances. */
-const lookMs = 60_000
+const checkIntervalMs = 60_000
 
 /** Creates the first datagram keys and rotates them on schedule, or sooner after a node is removed. */
 export function keyringController(deps: ControllerDeps, join: Pick<JoinServer, 'rotationDueInMs' | 'rotateKeyring'>): Controller {
@@ -22,7 +22,7 @@ export function keyringController(deps: ControllerDeps, join: Pick<JoinServer, '
       if (view.cluster === undefined) return undefined
       const nowMs = deps.clock.now()
       dueMs = Math.min(dueMs, nowMs + join.rotationDueInMs)
-      return dueMs > nowMs ? { againMs: Math.min(dueMs - nowMs, lookMs) } : rotate()
+      return dueMs > nowMs ? { againMs: Math.min(dueMs - nowMs, checkIntervalMs) } : rotate()
     },
   })
 }

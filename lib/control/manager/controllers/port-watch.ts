@@ -19,7 +19,7 @@ interface PortWatchDeps extends ControllerDeps {
   readonly proxies: Pick<Proxies, 'ask'>
 }
 
-/** Changes within this time share one look at the tasks. A longer time delays the first probe. */
+/** Changes within this time share one scan of the tasks. A longer time delays the first probe. */
 const gatherMs = 50
 /** The pause between probes of moved tasks. A longer one slows each move of a drain. */
 const arrivalMs = 200

@@ -46,7 +46,7 @@ export interface SurveyDeps {
   load(node: string): NodeLoad | undefined
 }
 
-const lookMs = 1_000
+const checkIntervalMs = 1_000
 const pingMs = 1_500
 /** Spare managers are hubs up to this number. Each hub costs every node a dial. */
 const hubsMax = 7
@@ -71,7 +71,7 @@ export class Survey {
   start(): void {
     const { clock, store, pool } = this.#deps
     this.#undo = [
-      everyShared(clock, lookMs, () => this.#look()),
+      everyShared(clock, checkIntervalMs, () => this.#check()),
       store.onChange((changes) => {
         if (changes.length === 0 || changes.some(({ kind }) => kind === 'node')) this.#followed = undefined
       }),
@@ -180,7 +180,7 @@ export class Survey {
     return this.#deps.leaderNode() === this.#deps.node
   }
 
-  #look(): void {
+  #check(): void {
     const leader = this.#deps.leaderNode()
     const { book } = this
     if (!this.#leads && (leader === undefined || !this.#isOlder(leader))) {

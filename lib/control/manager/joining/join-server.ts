@@ -170,11 +170,11 @@ export class JoinServer implements JoinApi {
    * @returns the cluster record against which the token was verified
    */
   async #refuseSecret(role: TokenRole, secret: string): Promise<Cluster> {
-    const look = (cluster: Cluster): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> | undefined =>
+    const check = (cluster: Cluster): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> | undefined =>
       checkSecret(cluster.access, this.#authority(), role, secret)
-    if (look(this.#cluster())?.detail.part === 'secret') await this.#deps.confirm()
+    if (check(this.#cluster())?.detail.part === 'secret') await this.#deps.confirm()
     const cluster = this.#cluster()
-    const wrong = look(cluster)
+    const wrong = check(cluster)
     if (wrong !== undefined) throw wrong
     return cluster
   }

@@ -23,7 +23,7 @@ export interface KeyLinksDeps {
 type Refusal = SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'>
 
 /** A revoked key must lose its streams within a second, and a follower learns of the revocation up to a heartbeat late. */
-const lookEveryMs = 250
+const checkIntervalMs = 250
 /** A failed report of use is repeated after this time. */
 const reportMs = 10_000
 
@@ -42,7 +42,7 @@ export class KeyLinks implements KeyDesk {
   #reported = { hourMs: 0, ids: new Set<string>() }
   #isReporting = false
   #reportFromMs = 0
-  #cancelLooks: (() => void) | undefined
+  #cancelChecks: (() => void) | undefined
   #isStopped = false
 
   constructor(deps: KeyLinksDeps) {
@@ -87,7 +87,7 @@ export class KeyLinks implements KeyDesk {
       this.#audit(fingerprint, remote, refusal)
       return refusal
     }
-    this.#cancelLooks ??= this.#deps.clock.every(lookEveryMs, () => this.#look())
+    this.#cancelChecks ??= this.#deps.clock.every(checkIntervalMs, () => this.#check())
     this.#noteUse(fingerprint)
     void this.#report()
     return undefined
@@ -96,7 +96,7 @@ export class KeyLinks implements KeyDesk {
   /** Closes the links. A peer that goes on as a worker has no records by which to end them. */
   stop(): void {
     this.#isStopped = true
-    this.#cancelLooks?.()
+    this.#cancelChecks?.()
     for (const link of this.#deps.pool.linksOfRole('key')) link.close('the peer is no longer a manager')
   }
 
@@ -113,7 +113,7 @@ export class KeyLinks implements KeyDesk {
     void this.#deps.control.audit.refused({ ...facts, ...(!isFormer && inNamespace(key.namespace)) })
   }
 
-  #look(): void {
+  #check(): void {
     for (const link of this.#deps.pool.linksOfRole('key')) {
       const refusal = this.refusal(link.identity.key)
       if (refusal === undefined) this.#noteUse(link.identity.key)

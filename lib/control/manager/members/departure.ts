@@ -30,7 +30,7 @@ export interface DepartureDeps extends Pick<FeatureDeps, 'clock' | 'features' | 
 
 /** Long enough for a learner to catch up, an election and a removal. A supervisor would kill a much slower shutdown. */
 const leaveWithinMs = 6_000
-const lookAgainMs = 50
+const recheckMs = 50
 
 /** If this manager leads, transfers leadership so that a planned stop costs no election timeout. Never rejects. */
 export async function handOver(deps: DepartureDeps): Promise<void> {
@@ -66,7 +66,7 @@ export async function giveUpVote(deps: DepartureDeps, floor: number | undefined)
     await handOver(deps)
     if (floor === undefined || clock.now() >= endMs || !mayLoseVote(deps, floor)) return
     await promoteSpare(deps, endMs)
-    await pause(clock, lookAgainMs)
+    await pause(clock, recheckMs)
   }
 }
 
@@ -122,7 +122,7 @@ export async function leaveForGood(deps: DepartureDeps): Promise<void> {
         refusal = error
       }
     }
-    if (!isRemoved) await pause(clock, lookAgainMs)
+    if (!isRemoved) await pause(clock, recheckMs)
   }
   undo()
   if (!isRemoved && refusal !== undefined && stayingManagers(deps).length > 0)
@@ -143,7 +143,7 @@ async function installSuccessor(deps: DepartureDeps, endMs: number): Promise<voi
     } catch (error) {
       logger.debug({ step, error: messageOf(error) }, 'no other manager votes yet')
     }
-    await pause(clock, lookAgainMs)
+    await pause(clock, recheckMs)
   }
 }
 
@@ -186,11 +186,11 @@ async function unlessGone({ links, pool, membership }: DepartureDeps, to: number
         if (event.type === 'down' && event.node === links.nodeOf(to)) end()
       }),
     )
-    const look = (): void => {
+    const check = (): void => {
       if (membership?.member(links.nodeOf(to) ?? '')?.state === 'left') end()
     }
-    if (membership !== undefined) undo.push(membership.observe(look))
-    look()
+    if (membership !== undefined) undo.push(membership.observe(check))
+    check()
   })
   try {
     await Promise.race([done, gone])

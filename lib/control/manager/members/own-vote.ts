@@ -19,7 +19,7 @@ export const resignLevel = 7
 /** The longest time that a start waits for its vote. */
 export const settleWithinMs = 10_000
 const callMs = 1_000
-const lookAgainMs = 25
+const recheckMs = 25
 
 /** Whether a stopping manager sets `Node.isStopping`. Without `expect`, a manager with a directory always keeps its vote. */
 export function announcesStop(own: Pick<Node, 'isEphemeral'>, floor: number | undefined, level: number): boolean {
@@ -79,7 +79,7 @@ export class OwnVote {
         return logger.warn({}, 'this manager started before the voters were updated; check skein node ls before you stop another')
       if (raft.status().conf.voters.includes(id)) index ??= raft.status().appliedIndex
       if (index !== undefined && isSettled(await this.#askAcknowledged(index).catch(() => []))) return
-      await pause(clock, lookAgainMs, signal)
+      await pause(clock, recheckMs, signal)
     }
   }
 
@@ -130,7 +130,7 @@ export class OwnVote {
       } catch (error) {
         logger.debug({ error: messageOf(error) }, 'the leader has not recorded whether this manager is stopping')
       }
-      await pause(clock, 4 * lookAgainMs, signal)
+      await pause(clock, 4 * recheckMs, signal)
     }
     this.#isPublishing = false
   }

@@ -9,11 +9,11 @@ export interface RoleControllerDeps extends ControllerDeps {
   readonly raft: Pick<RaftRunner, 'status' | 'changeConf' | 'transferLeadership'>
   /** As in `RolesView`. */
   readonly votes: RolesView['votes']
-  readonly voters?: Pick<VoterController, 'look'>
+  readonly voters?: Pick<VoterController, 'check'>
 }
 
 /** The polling interval while a step has to wait, for example for a learner to catch up. */
-const lookAgainMs = 50
+const recheckMs = 50
 
 /** Reconciles the Raft configuration with the managers' records, one safe step at a time, and completes demotions. */
 export function roleController(deps: RoleControllerDeps): Controller {
@@ -46,11 +46,11 @@ export function planMembers(
   const wanted = managers.filter(({ becoming }) => becoming !== 'worker')
   const leaving = managers.filter(({ becoming }) => becoming === 'worker')
   const answering = new Set(quorum.answering)
-  const finding = voters?.look(records)
+  const finding = voters?.check(records)
   const absent = finding?.absent
   const step = planRoles({ self, conf, commitIndex, wanted, leaving, votes, absent, progress, answering }) ?? finding?.step
   if (step !== undefined) return { step, againMs: 0 }
-  return { againMs: leaving.length === 0 && equal(wanted, conf, votes, absent) ? finding?.againMs : lookAgainMs }
+  return { againMs: leaving.length === 0 && equal(wanted, conf, votes, absent) ? finding?.againMs : recheckMs }
 }
 
 async function carryOut({ raft, store }: RoleControllerDeps, step: VotesStep, signal: AbortSignal): Promise<unknown> {

@@ -34,7 +34,7 @@ export interface VoterFinding {
   readonly step: VotesStep | undefined
   /** Managers that must not get a vote now, by Raft id. */
   readonly absent: ReadonlySet<number>
-  /** The delay until the next look. */
+  /** The delay until the next check. */
   readonly againMs: number
 }
 
@@ -49,7 +49,7 @@ export class VoterController {
   readonly #deps: VoterControllerDeps
   readonly #options: ResolvedAutopilotOptions
   readonly #health: Health
-  /** By Raft id: when this leader first looked at the manager. */
+  /** By Raft id: when this leader first checked the manager. */
   readonly #knownSinceMs = new Map<number, number>()
   /** By Raft id of a new manager: the manager that it replaced. */
   readonly #replaced = new Map<number, number>()
@@ -67,13 +67,13 @@ export class VoterController {
   }
 
   /** Undefined if votes do not depend on presence, so that an idle leader needs no timer. */
-  look(records: readonly ManagerRecord[]): VoterFinding | undefined {
+  check(records: readonly ManagerRecord[]): VoterFinding | undefined {
     const { clock, raft, store, votersWanted, electionMs } = this.#deps
     const floor = this.#deps.floor()
     const isFixed = floor === undefined && votersWanted === undefined && !records.some(({ isEphemeral }) => isEphemeral)
     if (isFixed || records.length < 2) return undefined
     const status = raft.status()
-    const health = this.#health.look({ ...status, self: status.id, heardAtMs: (id) => raft.heardAtMs(id) }, clock.now())
+    const health = this.#health.update({ ...status, self: status.id, heardAtMs: (id) => raft.heardAtMs(id) }, clock.now())
     this.#notePromotion(records, status)
     const isSingle = store.view().cluster?.expect === 1
     const managers = this.#attendees(records, health, status)

@@ -31,7 +31,7 @@ export class FirstElection {
   }
 
   /** Call after any change of links or Raft state. */
-  look(): void {
+  check(): void {
     if (this.#isOver) return
     const { clock, tickMs, raft, reachable } = this.#deps
     const { id, leader, term, conf } = raft.status()

@@ -2,25 +2,25 @@ import { Rounds } from '../../../base/async/rounds.js'
 import type { Clock } from '../../../base/clock.js'
 
 /** Consecutive checks without a leader that are tolerated. Counting checks instead of time ignores stalls of this process. */
-const looksMax = 5
+const checksMax = 5
 
 /** Detects when this manager has been without a leader for so long that its tables may be stale. */
 export class LeaderAbsence {
-  readonly #looks: Rounds
+  readonly #checks: Rounds
   readonly #isLed: () => boolean
 
   /** @param waitMs how long there must have been no leader: several elections */
   constructor(clock: Clock, waitMs: number, isLed: () => boolean) {
-    this.#looks = new Rounds(clock, waitMs / looksMax)
+    this.#checks = new Rounds(clock, waitMs / checksMax)
     this.#isLed = isLed
   }
 
   /** Calls `act` once after `waitMs` without a leader, counted from this call at the earliest. Returns a cancel function. */
   observe(act: () => void): () => void {
     let missed = 0
-    const stop = this.#looks.add(() => {
+    const stop = this.#checks.add(() => {
       missed = this.#isLed() ? 0 : missed + 1
-      if (missed <= looksMax) return
+      if (missed <= checksMax) return
       stop()
       act()
     })

@@ -68,7 +68,7 @@ function stopReplaced(view: View, { slot, occupancy }: Place, changes: TaskChang
   }
 }
 
-/** Creates or starts the slot's task. Returns when to look again. */
+/** Creates or starts the slot's task. Returns when to check again. */
 function advance(view: View, place: Place, changes: TaskChanges, nowMs: number, silence: Silence): number | undefined {
   const { slot, occupancy, node } = place
   const waiting = occupancy.state === 'filled' ? occupancy.task : undefined

@@ -45,6 +45,6 @@ async function isMissing({ store, engines }: Deps, name: string): Promise<boolea
   if (finding?.state === 'present' || !isPath(source)) return finding?.state === 'missing'
   // Only a container sees the paths that are hidden from the peer.
   const isHidden = finding?.state === 'unknown' || store.view().volume(name)?.mark === unseenMark
-  const [look] = isHidden ? await engines.ask(node.id, 'lookAtData', { places: [{ source }] }, 4 * lookUpMs) : [finding]
-  return look?.state === 'missing'
+  const [inspection] = isHidden ? await engines.ask(node.id, 'lookAtData', { places: [{ source }] }, 4 * lookUpMs) : [finding]
+  return inspection?.state === 'missing'
 }

@@ -1,4 +1,4 @@
-/** Runs the schedule on the leader. Between runs it looks at the target, verifies, and removes old runs. */
+/** Runs the schedule on the leader. Between runs it checks the target, verifies, and removes old runs. */
 
 import { anySignal } from '../../../base/async/any-signal.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
@@ -20,7 +20,7 @@ import { savedBindings } from './plan.js'
 import { guardedTarget, type StoredTarget, unsealTarget } from './stored-target.js'
 
 /** The leader lists the target this often, and so notices a run that was deleted or has failed a verification. */
-const lookEveryMs = 3_600_000
+const checkIntervalMs = 3_600_000
 const verifyEveryMs = 7 * 86_400_000
 /** The wall clock may be set, or the host suspended, during a longer sleep. */
 const sleepMaxMs = 60_000
@@ -29,7 +29,7 @@ const failureCharsMax = 2_000
 
 export function backupScheduleController(deps: FeatureDeps): ControllerLoop {
   const { store, clock } = deps
-  let lookAtMs = clock.now() + sleepMaxMs
+  let checkAtMs = clock.now() + sleepMaxMs
   return controllerLoop(deps, {
     name: 'backups',
     subscribe: (wake) => [store.onWrite(['backupSchedule'], wake)],
@@ -37,7 +37,7 @@ export function backupScheduleController(deps: FeatureDeps): ControllerLoop {
       const schedule = view.backupSchedule()
       if (schedule === undefined || schedule.isPaused) return undefined
       const untilRunMs = nextRunMs(schedule, view.backupHistory(), clock.wallMs()) - clock.wallMs()
-      const waitMs = Math.min(untilRunMs, lookAtMs - clock.now(), sleepMaxMs)
+      const waitMs = Math.min(untilRunMs, checkAtMs - clock.now(), sleepMaxMs)
       if (waitMs > 0) return { againMs: waitMs }
       const replaced = new AbortController()
       const unwatch = store.onWrite(['backupSchedule'], () => {
@@ -45,8 +45,8 @@ export function backupScheduleController(deps: FeatureDeps): ControllerLoop {
       })
       try {
         const turn = new Turn(deps, schedule, anySignal([signal, replaced.signal]))
-        await turn.look({ mayPrune: untilRunMs <= 0 && (await turn.run()) })
-        lookAtMs = clock.now() + lookEveryMs
+        await turn.check({ mayPrune: untilRunMs <= 0 && (await turn.run()) })
+        checkAtMs = clock.now() + checkIntervalMs
       } catch (error) {
         if (!replaced.signal.aborted) throw error
       } finally {
@@ -57,7 +57,7 @@ export function backupScheduleController(deps: FeatureDeps): ControllerLoop {
   })
 }
 
-/** One run or look. Faults of the target are recorded, so only a failure to record is thrown. */
+/** One run or check. Faults of the target are recorded, so only a failure to record is thrown. */
 class Turn {
   readonly #deps: FeatureDeps
   readonly #schedule: ScheduleRecord
@@ -116,7 +116,7 @@ class Turn {
   }
 
   /** Complete runs go only after a new complete run, and only after the verification that is due. */
-  async look({ mayPrune }: { readonly mayPrune: boolean }): Promise<void> {
+  async check({ mayPrune }: { readonly mayPrune: boolean }): Promise<void> {
     const { store, clock, cluster } = this.#deps
     await this.#verify()
     const known = knownBackups(this.#history)

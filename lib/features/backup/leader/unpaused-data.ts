@@ -22,7 +22,7 @@ import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
 import { changesIn, Refusal } from '../../../runtime/files/mirror/changes.js'
 import { rootName } from '../../../runtime/files/sent-archive.js'
-import { faultOfData, lookWithinMs, refusal, senderOf } from '../../volumes/transfers/begin.js'
+import { faultOfData, inspectTimeoutMs, refusal, senderOf } from '../../volumes/transfers/begin.js'
 import { exportFrames } from '../../volumes/transfers/export.js'
 import { PermanentError, runBefore } from '../../volumes/transfers/passes.js'
 import { type ArchiveListener, type Directory, directoriesTo, storedArchive, storedFile } from '../command-archive.js'
@@ -108,7 +108,7 @@ export class UnpausedData {
     const [task] = running()
     if (task === undefined || askTask === undefined)
       throw again(`${service.spec.name} has no running task for its backup command`)
-    const { directories, diskBytes } = await this.#look(choice, node, signal)
+    const { directories, diskBytes } = await this.#inspect(choice, node, signal)
     // A dump can be larger than the data, and a base backup includes its log.
     const quotaBytes = 2 * (quotaOf(store.view(), service.namespace, 'volumeBytes') ?? Number.POSITIVE_INFINITY)
     const limit = quotaBytes < diskBytes ? "twice the namespace's quota volumeBytes" : "the size of the volume's disk"
@@ -181,32 +181,32 @@ export class UnpausedData {
   async #exitCodeOf(command: readonly string[], node: Node, task: string, signal: AbortSignal): Promise<number | undefined> {
     const { engines, askTask } = this.#deps
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false } as const
-    return await engines.within(lookWithinMs, async (overdue) => {
+    return await engines.within(inspectTimeoutMs, async (overdue) => {
       for await (const answer of askTask?.(node.id, task, request, anySignal([signal, overdue])) ?? [])
         if (answer.type === 'exit') return answer.code
       return undefined
     })
   }
 
-  async #look({ binding, setting }: ModeChoice, node: Node, signal: AbortSignal) {
+  async #inspect({ binding, setting }: ModeChoice, node: Node, signal: AbortSignal) {
     const paths = directoriesTo(setting.path)
     const places = paths.map((path) => ({
       source: sourceOf(binding),
       folder: isCopyPath(binding) ? posix.join(rootName, path) : path,
     }))
-    const [fault, looks] = await Promise.all([
+    const [fault, inspections] = await Promise.all([
       faultOfData(this.#deps, [binding], node.id, false),
-      this.#deps.engines.ask(node.id, 'lookAtData', { places }, lookWithinMs, signal),
+      this.#deps.engines.ask(node.id, 'lookAtData', { places }, inspectTimeoutMs, signal),
     ]).catch((error: unknown) => Promise.reject(again(withoutScopes(messageOf(error)))))
     if (fault !== undefined) throw refusal(fault)
     const directories = paths.map((path, at): Directory => {
-      const top = looks[at]?.top
+      const top = inspections[at]?.top
       if (top !== undefined && top.holds !== 'one-file') return { ...top, path }
       throw refusal(
         `${posix.join(setting.target, path)} is not a directory, so the output of its backup command cannot be restored there`,
       )
     })
     // Some network file systems report a size of 0.
-    return { directories, diskBytes: looks[0]?.diskBytes || Number.POSITIVE_INFINITY }
+    return { directories, diskBytes: inspections[0]?.diskBytes || Number.POSITIVE_INFINITY }
   }
 }

@@ -33,7 +33,7 @@ export { shownPlan } from './write-run.js'
 export { openTarget }
 
 /** The caller of `schedule` may have no way to the target. */
-const lookWithinMs = 5_000
+const inspectTimeoutMs = 5_000
 
 export async function run(deps: ClientDeps, given: SealedTarget, options?: BackupRunOptions): Promise<BackupRun> {
   const { onRetry, pin, ...o } = options ?? {}
@@ -106,11 +106,11 @@ export async function schedule(deps: ClientDeps, spec: BackupScheduleSpec, o: Ca
 /** A passphrase is typed only once, so it is tried on the cluster's last run. If it fits, that run's key serves again. */
 async function keyFor({ call, clock }: ClientDeps, { passphrase, ...place }: SealedTarget, o: Call | undefined) {
   const [{ cluster }, late] = [await call('status', {}, signalOf(o)), new AbortController()]
-  const cancel = clock.after(lookWithinMs, () => late.abort())
+  const cancel = clock.after(inspectTimeoutMs, () => late.abort())
   const signal = anySignal([late.signal, o?.signal ?? []].flat())
   // The first write reports a fault of the target.
-  const look = async () => earlierKey(openTarget(place, clock), cluster, { passphrase, signal })
-  const earlier = await look().catch(() => undefined)
+  const findKey = async () => earlierKey(openTarget(place, clock), cluster, { passphrase, signal })
+  const earlier = await findKey().catch(() => undefined)
   cancel()
   const warning = "this passphrase does not decrypt the cluster's last backup there; if it is mistyped, repeat the command"
   const key = typeof earlier === 'object' ? earlier : await keyFromPassphrase(passphrase)

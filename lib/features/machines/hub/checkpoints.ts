@@ -61,7 +61,7 @@ export class Checkpoints {
   }
 
   /** Starts a checkpoint if one is due, and returns the write in progress. That promise never rejects. */
-  look(copy: Copy): Promise<void> | undefined {
+  check(copy: Copy): Promise<void> | undefined {
     const { store } = this.#deps
     const { name } = copy
     const record = store.view().machines.get(name)
@@ -103,7 +103,7 @@ export class Checkpoints {
       this.#failures.delete(name) // it was of a removed namesake
       await submit([{ op: 'machine.open', name, ...versionOf(copy) }], { by: 'leader' })
     }
-    await this.look(copy)
+    await this.check(copy)
   }
 
   async #attempt(copy: Copy): Promise<void> {

@@ -221,7 +221,7 @@ async function prepare(deps: MachineDeps, checkpoints: Checkpoints, proposal: Pr
     if (record()?.checkpoint === undefined) throw notOpen(name, checkpoints.failureOf(name))
     await checkReady(deps, copy, proposal, left())
   }
-  const writing = checkpoints.look(copy)
+  const writing = checkpoints.check(copy)
   const refusal = () => {
     const now = record()
     return now && refuseFullTail(now, data, checkpoints.failureOf(name))
@@ -306,7 +306,7 @@ async function resultAt(
   try {
     const copy = await copyOf(deps, name, head)
     const answer = await copy.at(index, () => answerOf(copy.resultAt(index)), head)
-    void checkpoints.look(copy)
+    void checkpoints.check(copy)
     return answer
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error

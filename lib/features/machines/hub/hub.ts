@@ -30,7 +30,7 @@ const closeMs = 5_000
 const refreshMs = 60_000
 const writeMs = 10_000
 /** How often a call checks that the other manager still answers Raft. A paused process keeps its link open. */
-const lookEveryMs = 250
+const checkIntervalMs = 250
 
 export class MachineHub {
   readonly router: Router
@@ -79,7 +79,7 @@ export class MachineHub {
       // A leader that stops too may hand over meanwhile. Without any leader the quorum is gone, and waiting is useless.
       for (let attempts = 0; attempts < 3 && !over.signal.aborted; attempts++) {
         if ((await this.refresh(name).catch(() => undefined)) !== undefined) return
-        await pause(clock, lookEveryMs, over.signal)
+        await pause(clock, checkIntervalMs, over.signal)
       }
     }
     const work = async (): Promise<void> => {
@@ -128,7 +128,10 @@ export class MachineHub {
   async #send(node: string, request: MachineRequest, signal: AbortSignal | undefined): Promise<unknown> {
     const { pool, clock } = this.#deps
     const over = new AbortController()
-    const undo = [whenAborted(signal, () => over.abort()), clock.every(lookEveryMs, () => this.#answers(node) || over.abort())]
+    const undo = [
+      whenAborted(signal, () => over.abort()),
+      clock.every(checkIntervalMs, () => this.#answers(node) || over.abort()),
+    ]
     try {
       return await pool.call(node, 'machine.call', request, { deadlineMs: Math.max(1, request.deadlineMs), signal: over.signal })
     } catch (cause) {

@@ -43,11 +43,11 @@ export class Episodes {
   /** The problems that have ended lately, with the hold time of their next episode. */
   readonly #ended = new Map<string, { readonly atMs: number; readonly holdMs: number }>()
   readonly #warmAtMs: number
-  #lookedAtMs: number
+  #checkedAtMs: number
 
   constructor(nowMs: number) {
     this.#warmAtMs = nowMs + times.warmUpMs
-    this.#lookedAtMs = nowMs
+    this.#checkedAtMs = nowMs
   }
 
   /**
@@ -65,7 +65,7 @@ export class Episodes {
       }
       episode.problem = problem
       // Doubt keeps an episode open, but wakes nobody.
-      const lastedMs = episode.lastSeenMs === this.#lookedAtMs && problem.unknown === undefined ? nowMs - this.#lookedAtMs : 0
+      const lastedMs = episode.lastSeenMs === this.#checkedAtMs && problem.unknown === undefined ? nowMs - this.#checkedAtMs : 0
       episode.presentMs += lastedMs
       episode.criticalMs = problem.severity === 'critical' ? (episode.criticalMs ?? 0) + lastedMs : 0
     }
@@ -75,7 +75,7 @@ export class Episodes {
       if (!noticed.has(id) && nowMs - episode.lastSeenMs >= keptMs) this.#open.delete(id)
     }
     for (const [id, { atMs }] of this.#ended) if (nowMs - atMs > times.calmMs && !this.#open.has(id)) this.#ended.delete(id)
-    this.#lookedAtMs = nowMs
+    this.#checkedAtMs = nowMs
   }
 
   /**
@@ -83,7 +83,7 @@ export class Episodes {
    * @param reasons By id, why problems were closed without evidence of recovery.
    */
   due(notices: readonly Notice[], reasons?: ReadonlyMap<string, string>): readonly Change[] {
-    const nowMs = this.#lookedAtMs
+    const nowMs = this.#checkedAtMs
     const sentAs = new Map(notices.map(({ id, severity }) => [id, severity]))
     const began = [...this.#open].flatMap(([id, { problem, presentMs, criticalMs = 0 }]): Change[] => {
       // A receiver may wake somebody only for critical problems, so a warning that turns critical begins again.
@@ -105,7 +105,7 @@ export class Episodes {
     for (const id of ids) {
       const holdMs = Math.min(2 * this.#holdMs(id), times.holdMsMax)
       this.#open.delete(id)
-      if (this.#ended.size < episodesMax || this.#ended.has(id)) this.#ended.set(id, { atMs: this.#lookedAtMs, holdMs })
+      if (this.#ended.size < episodesMax || this.#ended.has(id)) this.#ended.set(id, { atMs: this.#checkedAtMs, holdMs })
     }
   }
 

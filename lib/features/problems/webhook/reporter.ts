@@ -20,7 +20,7 @@ export interface ReporterDeps {
   readonly clock: Clock
   readonly store: Pick<Store, 'view' | 'submit'>
   readonly storage: Storage
-  readonly collector: Pick<ProblemCollector, 'isLed' | 'look' | 'seenIds' | 'endOf' | 'regainedAtMs' | 'lacksVoter'>
+  readonly collector: Pick<ProblemCollector, 'isLed' | 'collect' | 'seenIds' | 'endOf' | 'regainedAtMs' | 'lacksVoter'>
   readonly node: string
   readonly stopping: AbortSignal
   /** Aborts when this manager's leadership ends. Undefined unless it leads. */
@@ -68,14 +68,14 @@ export class Reporter {
     const term = this.#deps.term()
     if (!collector.isLed) {
       const isMine = this.hasRaisedAlarm || (await this.#isFirstSurvivor())
-      const lost = isMine ? listFor(collector.look(), everything).filter(({ id }) => id === 'quorum') : []
+      const lost = isMine ? listFor(collector.collect(), everything).filter(({ id }) => id === 'quorum') : []
       return this.#alarm.step(lost, new Set(lost.map(({ id }) => id)))
     }
     this.#alarm.step([], new Set())
     if (term === undefined) return
     const isNewTerm = this.#leading?.term !== term
     if (this.#leading?.term !== term) this.#leading = { term, announcer: this.#announcer(this.#storeBook(term)) }
-    const all = collector.look().filter(({ id }) => id !== 'webhook')
+    const all = collector.collect().filter(({ id }) => id !== 'webhook')
     const listed = listFor(all, everything)
     const [present, reasons] = [new Set(collector.seenIds()), new Map<string, string>()]
     for (const { id } of store.view().notices()) {

@@ -140,7 +140,7 @@ export class Followers {
     if (index.count('waiting') === 0) this.#wakeAhead(queue, index.count('active') === 0)
   }
 
-  /** Wakes as many idle workers as the jobs need. Returns when to look again. */
+  /** Wakes as many idle workers as the jobs need. Returns when to check again. */
   wake(queue: string, nowMs: number): number {
     let jobs = startable(this.#queues, queue, nowMs)
     const followers = jobs === 0 ? [] : this.#of(queue)

@@ -61,7 +61,7 @@ export class QueueController implements Controller {
   constructor(deps: QueueControllerDeps, activity: JobActivity) {
     this.activity = activity
     this.#deps = deps
-    this.followers = new Followers(deps, (queue) => this.#lookSoon(queue))
+    this.followers = new Followers(deps, (queue) => this.#checkSoon(queue))
     this.#reservations = new Reservations(deps)
   }
 
@@ -69,9 +69,9 @@ export class QueueController implements Controller {
     this.#unobserve = this.#queues.observe((queue, id, job) => {
       if (id !== undefined) this.#results.written(queue, id, job)
       if (job !== undefined && isRevoked(job)) this.followers.notify(queue, job.hold?.lease)
-      this.#lookSoon(queue)
+      this.#checkSoon(queue)
     })
-    for (const record of this.#queues.all()) this.#lookSoon(nameKey(record))
+    for (const record of this.#queues.all()) this.#checkSoon(nameKey(record))
   }
 
   async stop(): Promise<void> {
@@ -136,12 +136,12 @@ export class QueueController implements Controller {
     })
   }
 
-  #lookSoon(queue: string): void {
-    if (this.#changed.size === 0) queueMicrotask(() => this.#look())
+  #checkSoon(queue: string): void {
+    if (this.#changed.size === 0) queueMicrotask(() => this.#check())
     this.#changed.add(queue)
   }
 
-  #look(): void {
+  #check(): void {
     const queues = [...this.#changed]
     this.#changed.clear()
     if (this.#isStopped) return
@@ -154,7 +154,7 @@ export class QueueController implements Controller {
         Math.min(this.followers.wake(queue, nowMs), moreStartsAtMs(this.#queues.record(queue), nowMs)),
       ]
       if (tidyMs <= nowMs) void this.#tidy(queue)
-      this.#lookAt(queue, tidyMs <= nowMs ? wakeMs : Math.min(tidyMs, wakeMs), nowMs)
+      this.#checkQueue(queue, tidyMs <= nowMs ? wakeMs : Math.min(tidyMs, wakeMs), nowMs)
     }
   }
 
@@ -165,7 +165,7 @@ export class QueueController implements Controller {
     return Math.min(dueMs, (nextToDrop(this.#queues, queue)?.atMs ?? Number.POSITIVE_INFINITY) + dropLateMs)
   }
 
-  #lookAt(queue: string, wantedMs: number, nowMs: number): void {
+  #checkQueue(queue: string, wantedMs: number, nowMs: number): void {
     if (wantedMs === Number.POSITIVE_INFINITY) return
     const waitMs = Math.min(Math.max(wantedMs - nowMs, gatherMs), sleepMsMax)
     const timer = this.#timers.get(queue)
@@ -173,7 +173,7 @@ export class QueueController implements Controller {
     timer?.cancel()
     const cancel = this.#deps.clock.after(waitMs, () => {
       this.#timers.delete(queue)
-      this.#lookSoon(queue)
+      this.#checkSoon(queue)
     })
     this.#timers.set(queue, { atMs: nowMs + waitMs, cancel })
     this.#cancelClockChecks ??= this.#deps.clock.every(checkClockMs, () => this.#fireOverdueTimers())
@@ -185,7 +185,7 @@ export class QueueController implements Controller {
       if (atMs > nowMs) continue
       cancel()
       this.#timers.delete(queue)
-      this.#lookSoon(queue)
+      this.#checkSoon(queue)
     }
   }
 
@@ -197,11 +197,11 @@ export class QueueController implements Controller {
       const op = { op: 'queue.tidy', queue: record.name, count: jobsPerCommand, ...inNamespace(record.namespace) } as const
       await store.submit([op], { by: 'leader' })
       this.#tidying.delete(queue)
-      this.#lookSoon(queue)
+      this.#checkSoon(queue)
     } catch (error) {
       logger.debug({ queue: record.name, error: messageOf(error) }, 'delayed or old jobs could not be moved; trying again')
       this.#tidying.delete(queue)
-      if (!this.#isStopped) this.#lookAt(queue, store.time.now() + retryMs, store.time.now())
+      if (!this.#isStopped) this.#checkQueue(queue, store.time.now() + retryMs, store.time.now())
     }
   }
 }

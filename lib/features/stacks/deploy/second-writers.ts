@@ -27,7 +27,7 @@ async function holdsDatabase({ calls, call }: Workflow, names: readonly string[]
   try {
     return await calls.call('volumes.holdDatabase', { names: [...names] }, call)
   } catch (error) {
-    // Managers before 0.8.0 cannot look, and their deploys only warn.
+    // Managers before 0.8.0 cannot check, and their deploys only warn.
     if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD'])) return false
     throw error
   }

@@ -39,7 +39,7 @@ export async function outdatedTagWarnings(flow: Workflow, removed: readonly Serv
   const outdated = await Promise.all(
     inCompose.map(async ({ spec }) => {
       const [tag = ''] = spec.task.image?.split('@') ?? []
-      // The removal must not depend on this look, which managers before 0.8.0 refuse.
+      // The removal must not depend on this check, which managers before 0.8.0 refuse.
       const held = await withHeldImage(flow, { ...spec, task: { ...spec.task, image: tag } }).catch(() => spec)
       return [tag, spec.task.image].includes(held.task.image) ? [] : tag
     }),

@@ -16,7 +16,7 @@ import {
 } from '../../../protocol/store/resources/volume/slot-queries.js'
 import { anonymousUseOf, chooseVolume, type Use, volumeSlotOf } from './choice.js'
 import { whyTaskIsRefused } from './dropped-database.js'
-import { isCandidate, lookOps } from './survey.js'
+import { inspectionOps, isCandidate } from './survey.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
@@ -27,8 +27,8 @@ export type SlotAdmission =
   | { readonly type: 'displace'; readonly ops: readonly Op[] }
   | { readonly type: 'refuse'; readonly why: string }
 
-/** A look may start a container. A slower node does not hold up the task, and its volume is retired. */
-const lookWithinMs = 2 * lookUpMs
+/** An inspection may start a container. A slower node does not hold up the task, and its volume is retired. */
+const inspectTimeoutMs = 2 * lookUpMs
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the node's engine does not answer */
 export async function admitSlotVolumes(
@@ -74,15 +74,17 @@ export async function admitSlotVolumes(
   }
 }
 
-/** The routine looks are seconds apart, and a database may have appeared since the last. */
+/** The routine inspections are seconds apart, and a database may have appeared since the last. */
 async function databaseOps({ store, engines }: Deps, binding: VolumeBinding): Promise<readonly Op[]> {
   const home = engines.nodes().filter(({ id }) => id === homeOf(store.view(), binding.name)?.node)
   const [answered] = await engines.askAll(
     home,
     'lookAtVolumes',
     { names: [sourceOf(binding.name)], depth: 'fresh' },
-    lookWithinMs,
+    inspectTimeoutMs,
   )
-  const [look] = answered?.answer ?? []
-  return look === undefined ? [] : lookOps(store.view(), binding, look).filter(({ op }) => op === 'slotVolume.hold')
+  const [inspection] = answered?.answer ?? []
+  return inspection === undefined
+    ? []
+    : inspectionOps(store.view(), binding, inspection).filter(({ op }) => op === 'slotVolume.hold')
 }

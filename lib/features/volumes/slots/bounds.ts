@@ -59,9 +59,9 @@ export function evictionsOf(view: View, nowMs: number): readonly Eviction[] {
 export function boundExceededBy(
   view: View,
   namespace: string | undefined,
-  look: VolumeLook | undefined,
+  inspection: VolumeLook | undefined,
 ): 'quota' | 'disk' | undefined {
-  const { sizeBytes = 0, diskBytes = 0 } = look ?? {}
+  const { sizeBytes = 0, diskBytes = 0 } = inspection ?? {}
   if (sizeBytes > (quotaOf(view, namespace, 'volumeBytes') ?? sizeBytes)) return 'quota'
   return diskBytes > 0 && sizeBytes > diskShare * diskBytes ? 'disk' : undefined
 }

@@ -19,10 +19,10 @@ import { hasLostItsSlot, hasStarted, isAtWork, usersOf } from './facts.js'
 import { planSlotVolumes } from './plan.js'
 import {
   automaticOn,
+  inspectionOps,
   isCandidate,
   isReceiving,
   isRecordable,
-  lookOps,
   measuredOps,
   recordedBySource,
   retiredOn,
@@ -31,7 +31,7 @@ import {
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
-interface Looked {
+interface InspectionTimes {
   readonly firstMs: number
   readonly lastMs: number
   readonly usedAtMs: number | undefined
@@ -39,13 +39,13 @@ interface Looked {
 
 /**
  * A database that is younger than `candidate` when its node dies is taken for other data, and its task fails over. An empty volume
- * raises no alert until a look finds data.
+ * raises no alert until an inspection finds data.
  */
-const lookMs = { first: 1_000, candidate: 5_000, empty: 60_000 }
+const inspectIntervalMs = { first: 1_000, candidate: 5_000, empty: 60_000 }
 /** A node with retired volumes may delete them for space, and a container may keep one from being measured. */
 const surveyMs = { awaited: 2_000, withRetired: 30_000, other: 600_000 }
 const gatherMs = 200
-/** A full look walks all files. */
+/** A full inspection walks all files. */
 const answerWithinMs = 600_000
 
 /** Keeps the records of the slots' own volumes in step with the tasks and the engines. */
@@ -56,8 +56,8 @@ export class SlotVolumeController {
   readonly #surveys = new Map<string, { readonly atMs: number; readonly state: string; readonly failures: number }>()
   /** By node, the list of retired volumes that it has got. */
   readonly #noted = new Map<string, string>()
-  /** By binding, the first and the last look since a task was last given the volume. */
-  #looks = new Map<string, Looked>()
+  /** By binding, the first and the last inspection since a task was last given the volume. */
+  #inspectionTimes = new Map<string, InspectionTimes>()
   /** Counts the removed tasks that may have left a volume without a record. */
   #removals = 0
 
@@ -90,11 +90,13 @@ export class SlotVolumeController {
     const retired = byNode(view.spares(), (spare) =>
       spare.retired && !spare.isDropped ? nodeOfSpare(view, spare)?.id : undefined,
     )
-    this.#looks = new Map([...this.#looks].filter(([name, { usedAtMs }]) => view.volume(name)?.automatic?.usedAtMs === usedAtMs))
+    this.#inspectionTimes = new Map(
+      [...this.#inspectionTimes].filter(([name, { usedAtMs }]) => view.volume(name)?.automatic?.usedAtMs === usedAtMs),
+    )
     for (const id of this.#surveys.keys()) if (view.node(id) === undefined) this.#forget(id)
     const waitsMs = nodes.flatMap((node) => [
       this.#survey(view, node, retired.get(node.id) ?? []),
-      this.#look(view, node, automatic.get(node.id) ?? []),
+      this.#inspectDue(view, node, automatic.get(node.id) ?? []),
     ])
     return nodes.length === 0 ? undefined : { againMs: Math.max(gatherMs, Math.min(...waitsMs)) }
   }
@@ -132,12 +134,12 @@ export class SlotVolumeController {
     const isFree = ({ sources }: Spare): boolean => found.some(({ name, users }) => name === sources[0] && users.length === 0)
     const due = isReceiving(store.view(), node.id) ? [] : unmeasured.filter(isFree)
     const names = due.map(({ sources: [name = ''] }) => name)
-    const looks =
+    const inspections =
       due.length === 0 ? [] : await engines.ask(node.id, 'lookAtVolumes', { names, depth: 'full' }, answerWithinMs, signal)
     const ops = due.flatMap((spare, index) => {
-      const look = looks[index]
-      return look && store.view().spare(spare.id) === spare && !isReceiving(store.view(), node.id)
-        ? measuredOps(store.view(), node.id, spare, look)
+      const inspection = inspections[index]
+      return inspection && store.view().spare(spare.id) === spare && !isReceiving(store.view(), node.id)
+        ? measuredOps(store.view(), node.id, spare, inspection)
         : []
     })
     for (const chunk of chunksOf(ops)) await submit(chunk)
@@ -166,26 +168,36 @@ export class SlotVolumeController {
     this.#noted.set(id, list)
   }
 
-  /** Begins the looks that are due. Returns the time until the next. */
-  #look(view: View, node: Node, bindings: readonly VolumeBinding[]): number {
+  /** Begins the inspections that are due. Returns the time until the next. */
+  #inspectDue(view: View, node: Node, bindings: readonly VolumeBinding[]): number {
     const { store, engines, clock } = this.#deps
     const nowMs = clock.now()
-    const dueAtMs = (binding: VolumeBinding): number => nextLookAtMs(view, binding, this.#looks.get(binding.name))
+    const dueAtMs = (binding: VolumeBinding): number => nextInspectionAtMs(view, binding, this.#inspectionTimes.get(binding.name))
     const watched = recordsSlotVolumes(view, node) ? bindings : []
     const due = watched.filter((binding) => dueAtMs(binding) <= nowMs)
     if (due.length > 0)
       this.loop.spawn(`look ${node.id}`, async () => {
         for (const { name, automatic } of due)
-          this.#looks.set(name, { firstMs: nowMs, ...this.#looks.get(name), lastMs: nowMs, usedAtMs: automatic?.usedAtMs })
+          this.#inspectionTimes.set(name, {
+            firstMs: nowMs,
+            ...this.#inspectionTimes.get(name),
+            lastMs: nowMs,
+            usedAtMs: automatic?.usedAtMs,
+          })
         const question = { names: due.map(({ name }) => sourceOf(name)), depth: 'routine' } as const
         const [answered] = await engines.askAll([node], 'lookAtVolumes', question, answerWithinMs, this.loop.signal)
         const ops = due.flatMap(({ name }, index) => {
-          const [binding, look] = [store.view().volume(name), answered?.answer[index]]
-          return binding && look && homeOf(store.view(), name)?.node === node.id ? lookOps(store.view(), binding, look) : []
+          const [binding, inspection] = [store.view().volume(name), answered?.answer[index]]
+          return binding && inspection && homeOf(store.view(), name)?.node === node.id
+            ? inspectionOps(store.view(), binding, inspection)
+            : []
         })
         for (const chunk of chunksOf(ops)) await this.loop.submit(chunk)
       })
-    return watched.reduce((least, binding) => Math.min(least, Math.max(dueAtMs(binding) - nowMs, lookMs.first)), surveyMs.other)
+    return watched.reduce(
+      (least, binding) => Math.min(least, Math.max(dueAtMs(binding) - nowMs, inspectIntervalMs.first)),
+      surveyMs.other,
+    )
   }
 
   #forget(node: string): void {
@@ -209,15 +221,19 @@ export async function surveyNode(
   return found
 }
 
-/** Infinite if a look would change nothing. A task writes most of its files just after its start, so the first pauses are short. */
-function nextLookAtMs(view: View, binding: VolumeBinding, looked: Looked | undefined): number {
+/** Infinite if an inspection would change nothing. A task writes most of its files just after its start, so the first pauses are short. */
+function nextInspectionAtMs(view: View, binding: VolumeBinding, times: InspectionTimes | undefined): number {
   const [users, isEmpty] = [usersOf(view, binding), binding.automatic?.isEmpty]
   const mayChange = isEmpty !== false || isCandidate(view, binding)
   if (!mayChange || (users.length > 0 && !users.some(hasStarted))) return Number.POSITIVE_INFINITY
-  if (looked === undefined) return Number.NEGATIVE_INFINITY
+  if (times === undefined) return Number.NEGATIVE_INFINITY
   const isWatched = isCandidate(view, binding) && users.some((task) => isAtWork(view, task))
   return (
-    looked.lastMs + Math.min(isWatched ? lookMs.candidate : lookMs.empty, Math.max(lookMs.first, looked.lastMs - looked.firstMs))
+    times.lastMs +
+    Math.min(
+      isWatched ? inspectIntervalMs.candidate : inspectIntervalMs.empty,
+      Math.max(inspectIntervalMs.first, times.lastMs - times.firstMs),
+    )
   )
 }
 

@@ -18,8 +18,8 @@ import { isMountedNext, slotOf } from './facts.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
-/** A look may start a container. */
-const lookWithinMs = 3 * lookUpMs
+/** An inspection may start a container. */
+const inspectTimeoutMs = 3 * lookUpMs
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export async function refuseHiddenDatabase(deps: Deps, service: Service | undefined, next: ServiceSpec): Promise<void> {
@@ -50,7 +50,7 @@ export async function refuseHiddenDatabase(deps: Deps, service: Service | undefi
 /** The database's directory, relative to the volume. If the node does not answer, the record decides. */
 export async function databaseIn({ store, engines }: Deps, { name, automatic }: VolumeBinding): Promise<string | undefined> {
   const home = engines.nodes().filter(({ id }) => id === homeOf(store.view(), name)?.node)
-  const [answered] = await engines.askAll(home, 'lookAtVolumes', { names: [sourceOf(name)], depth: 'fresh' }, lookWithinMs)
+  const [answered] = await engines.askAll(home, 'lookAtVolumes', { names: [sourceOf(name)], depth: 'fresh' }, inspectTimeoutMs)
   return answered === undefined && automatic?.hold === 'database' ? '' : answered?.answer[0]?.database
 }
 
@@ -72,7 +72,7 @@ async function stateOf({ store, engines }: Deps, source: string, { name }: Volum
     )
     return finding?.state === 'missing' || (finding?.state === 'present' && finding.isEmpty) ? 'missing' : 'data'
   }
-  const answers = await engines.askAll(nodes, 'lookAtVolumes', { names: [source], depth: 'fresh' }, lookWithinMs)
+  const answers = await engines.askAll(nodes, 'lookAtVolumes', { names: [source], depth: 'fresh' }, inspectTimeoutMs)
   const states = answers.map(({ answer }) => answer[0]?.state)
   if (states.includes('data') || (answers.length === 0 && view.volume(source)?.hasData)) return 'data'
   return states.includes('empty') ? 'empty' : 'missing'

@@ -134,7 +134,7 @@ function successorOf(view: View, { binding, automatic, node }: Subject): Task | 
   )
 }
 
-/** Undefined if the hold stays as it is. Only a look at the files leads to `database`. */
+/** Undefined if the hold stays as it is. Only an inspection of the files leads to `database`. */
 function nextHoldOf(view: View, service: Service, subject: Subject): 'none' | 'ordinary' | undefined {
   const { binding, automatic } = subject
   if (isToBeBackedUp(view, service, subject)) return 'ordinary'

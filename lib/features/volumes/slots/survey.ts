@@ -119,8 +119,8 @@ export function nameOfFound(view: View, volume: FoundVolume): string | undefined
   return slotBindingName({ path, volume: name, scopedService: spec ? scopedServiceOf(spec) : scopeOf(ownerOf(name)) + id, slot })
 }
 
-/** Records what a look has shown of a volume that is in use. */
-export function lookOps(view: View, binding: VolumeBinding, { state, database }: VolumeLook): readonly Op[] {
+/** Records what an inspection has shown of a volume that is in use. */
+export function inspectionOps(view: View, binding: VolumeBinding, { state, database }: VolumeLook): readonly Op[] {
   const { name, automatic } = binding
   if (automatic === undefined || state === 'missing') return []
   const isEmpty = state === 'empty'
@@ -139,15 +139,15 @@ export function isCandidate(view: View, binding: VolumeBinding): boolean {
 }
 
 /** Deletes a retired volume that is empty, and records the size of any other. No container may have it any more. */
-export function measuredOps(view: View, node: string, spare: Spare, look: VolumeLook): readonly Op[] {
+export function measuredOps(view: View, node: string, spare: Spare, inspection: VolumeLook): readonly Op[] {
   const {
     id,
     names: [name = ''],
     nodeName,
     expiresAtMs,
   } = spare
-  if (look.state !== 'data') return [dropOp(spare)]
-  const { sizeBytes = 0, diskBytes = 0 } = look
+  if (inspection.state !== 'data') return [dropOp(spare)]
+  const { sizeBytes = 0, diskBytes = 0 } = inspection
   return [
     { op: 'retired.measured', id, node, sizeBytes, diskBytes },
     retiredEvent(view, { id, name, service: spare.retired?.service ?? '', nodeName, expires: expiresAtMs !== undefined }),

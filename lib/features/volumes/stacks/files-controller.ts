@@ -7,7 +7,7 @@ import { inNamespace } from '../../../model/tenants/namespace.js'
 import { projectPathsOf } from '../../../protocol/store/resources/stack/queries.js'
 import { stateOfFiles } from './read-files.js'
 
-const lookEveryMs = 5_000
+const checkIntervalMs = 5_000
 
 export function projectFilesController(deps: FeatureDeps): ControllerLoop {
   return controllerLoop(deps, {
@@ -31,7 +31,7 @@ export function projectFilesController(deps: FeatureDeps): ControllerLoop {
         const of = { stack: record.stack, ...inNamespace(record.namespace) }
         if (paths.length > 0) await submit([{ op: 'stackNode.filesArrived', ...of, node: node.name, paths }])
       }
-      return isWaiting ? { againMs: lookEveryMs } : undefined
+      return isWaiting ? { againMs: checkIntervalMs } : undefined
     },
   })
 }

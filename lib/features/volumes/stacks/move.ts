@@ -65,7 +65,7 @@ export async function prepareMove(deps: FilesDeps, stack: StackNode, from: Node,
   const warnings = [...(await hostPathsLeft(deps, stack, from, to)), ...(await unmovedVolumesOf(deps, stack, from.id))]
   refuseLeaving(stack, request, warnings)
   const paths = projectPathsOf(view, stack)
-  // The plan's look at a bound directory creates the parents of that directory, so this look comes first.
+  // The plan's inspection of a bound directory creates the parents of that directory, so this one comes first.
   const states = await Promise.all(paths.map(({ path }) => stateOfFiles(deps, to.id, path)))
   warnings.push(
     ...(await checkPresentFiles(

@@ -1,4 +1,4 @@
-/** Looks at the project files of a stack on a node, and reads them while its tasks run. */
+/** Inspects the project files of a stack on a node, and reads them while its tasks run. */
 
 import { createHash, randomUUID } from 'node:crypto'
 import { memory } from '../../../base/text/size-text.js'
@@ -10,7 +10,7 @@ import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import type { ProjectPath } from '../../../protocol/store/resources/stack/queries.js'
 import { type Change, changesIn, Refusal } from '../../../runtime/files/mirror/changes.js'
 import type { RootLook } from '../../../runtime/files/mirror/commands.js'
-import { lookWithinMs, type TransferDeps } from '../transfers/begin.js'
+import { inspectTimeoutMs, type TransferDeps } from '../transfers/begin.js'
 
 export type FilesDeps = TransferDeps & { readonly bulk: Bulk }
 
@@ -28,8 +28,8 @@ export async function stateOfFiles({ engines }: TransferDeps, node: string, path
   if (own?.state === 'missing' || marker?.state === 'present') return 'missing'
   if (own?.state === 'present') return own.isEmpty ? 'empty' : 'data'
   // Only a container sees what the peer's user cannot.
-  const looks = await engines.ask(node, 'lookAtData', { places: sources.map((source) => ({ source })) }, lookWithinMs)
-  return looks[1]?.state === 'missing' ? (looks[0]?.state ?? 'missing') : 'missing'
+  const inspections = await engines.ask(node, 'lookAtData', { places: sources.map((source) => ({ source })) }, inspectTimeoutMs)
+  return inspections[1]?.state === 'missing' ? (inspections[0]?.state ?? 'missing') : 'missing'
 }
 
 /**
@@ -47,7 +47,7 @@ export async function* readFiles(
   if ((await stateOfFiles(deps, node.id, path)) === 'missing') throw new Refusal(`${node.name} lacks it`)
   const [id, places] = [randomUUID(), [{ source: path }]]
   // The node refuses a path that holds the peer's own directory, which has the cluster's keys.
-  await deps.engines.ask(node.id, 'lookAtData', { places }, lookWithinMs, signal)
+  await deps.engines.ask(node.id, 'lookAtData', { places }, inspectTimeoutMs, signal)
   const isInner = (entry: string): boolean =>
     inner.some((each) => isWithin(path + Buffer.from(entry.slice(1), 'latin1').toString(), each))
   try {

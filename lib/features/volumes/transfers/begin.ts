@@ -22,8 +22,8 @@ import { judgeData } from './verdict.js'
 
 export type TransferDeps = Pick<ControlDeps, 'store' | 'engines'>
 
-/** A look at a path starts a container. */
-export const lookWithinMs = 50_000
+/** Inspecting a path starts a container. */
+export const inspectTimeoutMs = 50_000
 
 export function refusal(message: string): SkeinError {
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'transfer-refused' })
@@ -89,13 +89,13 @@ export async function movePlan(
     return { source, ...(labels && { labels }) }
   })
   const places = parts.map(({ source }) => ({ source }))
-  const own = await deps.engines.ask(from.id, 'lookAtData', { places }, lookWithinMs)
+  const own = await deps.engines.ask(from.id, 'lookAtData', { places }, inspectTimeoutMs)
   const others = [...view.nodes()].filter((node) => node.id !== from.id)
   const able = targetsFor(view, names, from.id, planned)
   return await firstOf(name, to ? [to] : able.length > 0 ? able : others, async (target) => {
     const plan: TransferPlan = { id, kind: 'move', names, parts, from: refOf(from), to: refOf(target), ...(stack && { stack }) }
-    const looks = await checkTarget(deps, plan, target)
-    const shared = looks.findIndex(({ identity }, index) => identity !== '' && identity === own[index]?.identity)
+    const inspections = await checkTarget(deps, plan, target)
+    const shared = inspections.findIndex(({ identity }, index) => identity !== '' && identity === own[index]?.identity)
     if (shared >= 0)
       throw taken(parts[shared]?.source ?? '', target.name, 'both nodes see the same one, so bind it there instead')
     return plan
@@ -161,10 +161,10 @@ export async function checkTarget({ store, engines }: TransferDeps, plan: Transf
   }
   if (kind === 'move' || spare !== undefined) checkPlan(view, plan)
   const places = parts.filter(({ overwrites }) => !overwrites).map(({ source }) => ({ source }))
-  const looks = await engines.ask(target.id, 'lookAtData', { places }, lookWithinMs)
-  const full = places.find((_place, index) => looks[index]?.state !== 'missing' && looks[index]?.state !== 'empty')
+  const inspections = await engines.ask(target.id, 'lookAtData', { places }, inspectTimeoutMs)
+  const full = places.find((_place, index) => inspections[index]?.state !== 'missing' && inspections[index]?.state !== 'empty')
   if (full !== undefined) throw taken(full.source, target.name)
-  return looks
+  return inspections
 }
 
 /** The data that a move has left behind may be better than the state that a restore brings. */

@@ -11,7 +11,7 @@ import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
 import { warningsOfFollowers } from '../stacks/present-files.js'
-import { lookWithinMs, refusal, type TransferDeps } from './begin.js'
+import { inspectTimeoutMs, refusal, type TransferDeps } from './begin.js'
 import { labelsOf } from './restore-plan.js'
 import { seenPlaces } from './seen-data.js'
 
@@ -26,7 +26,7 @@ export async function placesInPlace(deps: TransferDeps, spare: Spare, signal?: A
 export async function arrivalOps({ store, engines }: TransferDeps, id: string, spare: Spare): Promise<readonly Op[]> {
   const { node, nodeName, sources, sizeBytes } = spare
   const [[source = ''], [name = '']] = [sources, spare.names]
-  const [finding] = await engines.ask(node, 'inspectData', { sources }, lookWithinMs)
+  const [finding] = await engines.ask(node, 'inspectData', { sources }, inspectTimeoutMs)
   const mark =
     finding?.state === 'unknown' && isPath(source) ? unseenMark : finding?.state === 'present' ? finding.mark : undefined
   if (mark === undefined) throw refusal(`the ${describeData(name)} on ${nodeName} is gone; repeat the command`)

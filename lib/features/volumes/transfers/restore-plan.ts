@@ -15,7 +15,7 @@ import { closureOf, groupOf, nodeOfSpare } from '../../../protocol/store/resourc
 import { boundVolumesOfTask, homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import { slotLabelsOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { checkTarget, faultOfData, firstOf, lookWithinMs, refusal, sameNamespace, type TransferDeps } from './begin.js'
+import { checkTarget, faultOfData, firstOf, inspectTimeoutMs, refusal, sameNamespace, type TransferDeps } from './begin.js'
 import { safeguarded } from './safeguards.js'
 
 interface RestoreRequest {
@@ -101,8 +101,8 @@ async function examine(deps: TransferDeps, bindings: readonly string[], source: 
   if (home === undefined || names.some((name) => view.volume(name)?.awaits === 'restore'))
     return { ...part, state: 'missing', isLost: true }
   try {
-    const [look] = await deps.engines.ask(home.id, 'lookAtData', { places: [{ source }] }, lookWithinMs)
-    const state = look?.state ?? 'data'
+    const [inspection] = await deps.engines.ask(home.id, 'lookAtData', { places: [{ source }] }, inspectTimeoutMs)
+    const state = inspection?.state ?? 'data'
     return { ...part, state, isLost: state === 'missing' || (await faultOfData(deps, names, home.id, false)) !== undefined }
   } catch {
     // The data of an engine that does not answer counts as intact. With --force it can still be restored on another node.

@@ -12,7 +12,7 @@ import type { Node } from '../../../model/nodes/node.js'
 import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
 import type { DataPlace, DataSurvey } from '../../../runtime/drivers/engine-data.js'
 import { rootName } from '../../../runtime/files/sent-archive.js'
-import { lookWithinMs, refusal, type TransferDeps } from './begin.js'
+import { inspectTimeoutMs, refusal, type TransferDeps } from './begin.js'
 import { originOf, routeOf } from './places.js'
 import { seenPlaces } from './seen-data.js'
 
@@ -24,8 +24,8 @@ export async function safeguarded(deps: TransferDeps, plan: TransferPlan, presen
     names: [name = ''],
   } = plan
   const places = originOf(plan)
-  const looks = await deps.engines.ask(from.node, 'lookAtData', { places }, lookWithinMs)
-  if (looks.some(({ state }) => state === 'missing')) throw copyIsGone(plan)
+  const inspections = await deps.engines.ask(from.node, 'lookAtData', { places }, inspectTimeoutMs)
+  if (inspections.some(({ state }) => state === 'missing')) throw copyIsGone(plan)
   if (isCopyPath(name) && deps.store.view().spare(plan.spare ?? '')?.kind === 'upload') await refuseUnseenUpload(deps, plan)
   if (present.length === 0) return plan
   const bound = present.map((source) => ({ source }))
@@ -71,8 +71,8 @@ export async function lackWithoutUndo(deps: TransferDeps, transfer: Transfer, si
 /** A client before 0.6.0 unpacks a plain archive beside the folder that the tasks of sent files see. */
 async function refuseUnseenUpload({ engines }: TransferDeps, plan: TransferPlan): Promise<void> {
   const places = originOf(plan).map(({ source, part }) => ({ source, folder: `${part}/${rootName}` }))
-  const [look] = await engines.ask(plan.from.node, 'lookAtData', { places }, lookWithinMs)
-  if (look?.state === 'missing')
+  const [inspection] = await engines.ask(plan.from.node, 'lookAtData', { places }, inspectTimeoutMs)
+  if (inspection?.state === 'missing')
     throw refusal(
       `the tasks would see none of this archive in the ${describeData(plan.names[0] ?? '')}; import it with skein 0.6.0 or later`,
     )
@@ -101,7 +101,7 @@ export async function survey(
   id: string,
   { names }: TransferPlan,
   given: readonly DataPlace[],
-  { withinMs = lookWithinMs, signal }: { readonly withinMs?: number; readonly signal?: AbortSignal } = {},
+  { withinMs = inspectTimeoutMs, signal }: { readonly withinMs?: number; readonly signal?: AbortSignal } = {},
 ): Promise<DataSurvey | undefined> {
   if (!canCheck(deps.store.view().node(id))) return undefined
   const ask = async (overdue: AbortSignal): Promise<DataSurvey> => {

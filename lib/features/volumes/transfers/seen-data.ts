@@ -44,8 +44,8 @@ interface End {
 }
 
 export const fetchWithinMs = 3_600_000
-/** A look starts a container. */
-const lookWithinMs = 90_000
+/** An inspection starts a container. */
+const inspectTimeoutMs = 90_000
 
 /** The places on a node, with the images' volumes inside them. The places of a spare copy hold everything themselves. */
 export async function seenPlaces(deps: Deps, end: End, places: readonly DataPlace[], signal?: AbortSignal): Promise<SeenPlaces> {
@@ -86,7 +86,7 @@ async function declaredBy(
   const hasSome = store.view().service(slot.service)?.imageVolumesVersion !== undefined
   if (!hasSome && lastRunOf(store.view(), slot.service, slot.slot) !== undefined) return []
   const present = async (): Promise<readonly string[]> => {
-    const volumes = await engines.ask(node, 'listSlotVolumes', {}, lookWithinMs, signal)
+    const volumes = await engines.ask(node, 'listSlotVolumes', {}, inspectTimeoutMs, signal)
     return volumes.flatMap(({ service, path }) => (service === slot.service && path) || [])
   }
   if (!hasSome && !isWritten) return await present()
@@ -118,8 +118,14 @@ export async function sparingUncopied(
     })),
   )
   if (all.length === 0) return seen
-  const looks = await engines.ask(copy.node, 'lookAtData', { places: all.map(({ place }) => place) }, lookWithinMs, signal)
-  const spared = all.flatMap(({ inner }, at) => (looks[at]?.state === 'data' ? [] : inner))
+  const inspections = await engines.ask(
+    copy.node,
+    'lookAtData',
+    { places: all.map(({ place }) => place) },
+    inspectTimeoutMs,
+    signal,
+  )
+  const spared = all.flatMap(({ inner }, at) => (inspections[at]?.state === 'data' ? [] : inner))
   return {
     places: seen.places.map(({ inner = [], ...place }) => ({ ...place, inner: inner.filter((each) => !spared.includes(each)) })),
     warnings: [
@@ -174,7 +180,7 @@ export async function destinationOf({ store, engines }: Deps, name: string): Pro
   const home = engines.nodes().find(({ id }) => id === homeOf(store.view(), name)?.node)
   const places = [{ source: sourceOf(name), folder: isSent ? rootName : '' }]
   // The data may be imported elsewhere because its engine is broken.
-  const [look] = await engines.askAll(home === undefined ? [] : [home], 'lookAtData', { places }, lookWithinMs)
-  const top = look?.answer[0]?.top
+  const [inspection] = await engines.askAll(home === undefined ? [] : [home], 'lookAtData', { places }, inspectTimeoutMs)
+  const top = inspection?.answer[0]?.top
   return { isSent, top, ...(isPath(sourceOf(name)) && top?.holds !== 'files' && { mayBeFile: true }) }
 }

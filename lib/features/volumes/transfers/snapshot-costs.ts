@@ -10,7 +10,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { recordsRestorePoints } from '../../../protocol/store/resources/backup/restore-points.js'
 import { sizesByName } from '../../../protocol/store/resources/disk/queries.js'
 import { copiesOf } from '../../../protocol/store/resources/transfer/queries.js'
-import { lookWithinMs } from './begin.js'
+import { inspectTimeoutMs } from './begin.js'
 import { routeOf } from './places.js'
 
 type Deps = Pick<ControlDeps, 'clock' | 'engines' | 'store'>
@@ -72,7 +72,7 @@ export function expectedBytes({ store }: Deps, { id, names, parts }: Transfer): 
 async function surveyTarget({ store, engines }: Deps, transfer: Transfer, signal: AbortSignal) {
   if (transfer.scheduledAtMs === undefined || !recordsRestorePoints(store.view())) return undefined
   const places = routeOf(transfer).received
-  const survey = await engines.ask(transfer.to.node, 'surveyData', { places }, lookWithinMs, signal).catch(() => undefined)
+  const survey = await engines.ask(transfer.to.node, 'surveyData', { places }, inspectTimeoutMs, signal).catch(() => undefined)
   if (survey === undefined) return undefined
   const usedBytes = survey.places.reduce((sum, place) => sum + (place?.usedBytes ?? 0), 0)
   return { usedBytes, freeBytes: survey.engineDisk.freeBytes - marginBytes, startBytes: Math.max(0, survey.startBytes ?? 0) }

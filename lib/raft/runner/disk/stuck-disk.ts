@@ -23,7 +23,7 @@ export class StuckDisk {
     this.#deps = deps
   }
 
-  look(nowMs: number): void {
+  check(nowMs: number): void {
     const { patienceMs, writingSinceMs, heirs, node } = this.#deps
     const sinceMs = writingSinceMs()
     if (sinceMs === undefined || nowMs - Math.max(sinceMs, this.#yieldedMs) < patienceMs) return

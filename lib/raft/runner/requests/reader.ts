@@ -40,7 +40,7 @@ export class Reader {
   }
 
   /** Calls `look` in the same turn as a successful lease check, or else after a confirmation round. */
-  async lookByLease<T>(look: () => T, o: WaitOptions): Promise<T> {
+  async readByLease<T>(look: () => T, o: WaitOptions): Promise<T> {
     if (!this.#options.leaseReads) throw withoutLease()
     const deadline = this.#deadlineOf(o)
     const index = this.#node.leaseIndex(this.#moment())

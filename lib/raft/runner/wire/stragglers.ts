@@ -16,7 +16,7 @@ export class Stragglers {
   }
 
   /** Call after stepping messages. An acknowledgement that arrives after its commit must not clear the straggler. */
-  look(): void {
+  check(): void {
     const { commit, raftState } = this.#node.basicStatus()
     if (raftState !== 'StateLeader') this.#ids = nobody
     else if (commit !== this.#commit) this.#ids = this.#node.behindCommit()

@@ -16,7 +16,7 @@ import { frames } from './output.js'
 const exitPollMs = 50
 /** A peer without root kills through a shell in the container, which takes a moment. */
 const killWaitMs = 10_000
-/** Most probes end before the first look at their start. A probe that times out before that look has no result. */
+/** Most probes end before the first poll of their start. A probe that times out before that poll has no result. */
 const startPollMs = 100
 /** The engine writes its own failure to start a command to that command's output, and gives it the exit code 126. */
 const containerdTrouble = /^(?!OCI runtime).*(?:containerd|ttrpc|transport|connection error|: unavailable).*/
@@ -74,8 +74,8 @@ async function attendProbe(engine: Engine, Id: string, options: ExecOptions): Pr
   const hasProcess = async () => (await engine.read<Dockerode.ExecInspectInfo>(`/exec/${Id}/json`, { signal })).Pid !== 0
   let firstOutput: string | undefined
   const watchStart = async (): Promise<void> => {
-    let looks = 0
-    do await sleep(++looks * startPollMs, undefined, { signal })
+    let polls = 0
+    do await sleep(++polls * startPollMs, undefined, { signal })
     while (!(await hasProcess()))
     options.onDelay?.(undefined)
   }

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { filesLimits } from '../../../model/data/files.js'
-import { isSame, type Listing, pathsToLookAt, planMerge, type Shape } from '../../files/merge.js'
+import { isSame, type Listing, pathsToInspect, planMerge, type Shape } from '../../files/merge.js'
 import { parentOf, readSent, rootName, shownPath, stateFile } from '../../files/sent-archive.js'
 import { archiveEnd, headerOf, paddingOf } from '../../files/tar.js'
 import { type ReadEntry, readTar } from '../../files/tar-reader.js'
@@ -110,7 +110,7 @@ async function listCopy(
   if (isComplete) return { now: seen, isComplete }
   // A path that the new version does not touch may count as unchanged.
   const now = new Map([...base, ...seen])
-  for (const path of pathsToLookAt(base, next, pending).filter((each) => !seen.has(each))) {
+  for (const path of pathsToInspect(base, next, pending).filter((each) => !seen.has(each))) {
     now.delete(path)
     if (path !== rootName && now.get(parentOf(path))?.type !== 'directory') continue
     for await (const entry of entriesAt(place, path)) {

@@ -1,4 +1,4 @@
-/** Looks at what an engine's host has under the name of a volume, or at a path. */
+/** Inspects what an engine's host has under the name of a volume, or at a path. */
 import { createHash } from 'node:crypto'
 import type { BigIntStats } from 'node:fs'
 import { opendir, stat } from 'node:fs/promises'
@@ -10,10 +10,10 @@ import { type Engine, type EngineVersion, ignoring } from './engine.js'
 import { label, volumeLabel } from './labels.js'
 
 type Inspected = Dockerode.VolumeInspectInfo & { readonly CreatedAt?: string }
-type Look = Omit<DataFinding, 'writers'>
+type Inspection = Omit<DataFinding, 'writers'>
 
-const missing: Look = { state: 'missing', mark: '', isEmpty: true, isOurs: false }
-const unknown: Look = { ...missing, state: 'unknown' }
+const missing: Inspection = { state: 'missing', mark: '', isEmpty: true, isOurs: false }
+const unknown: Inspection = { ...missing, state: 'unknown' }
 /** A checkout or a new file system brings these into a directory that has no data. */
 const placeholders = new Set(['.gitkeep', '.gitignore', '.keep', 'lost+found'])
 
@@ -26,12 +26,14 @@ export async function inspectData(
   const running = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { signal })
   const foreign = running.filter(({ Labels }) => Labels?.[label.node] !== node)
   const findings = sources.map(async (source) => {
-    const look = await (isPath(source) ? lookAtPath(engine, source, signal) : lookAtVolume(engine, source, cluster, signal))
+    const inspection = await (isPath(source)
+      ? inspectPath(engine, source, signal)
+      : inspectVolume(engine, source, cluster, signal))
     const writes = ({ RW, Name, Source }: Dockerode.ContainerInfo['Mounts'][number]): boolean =>
       RW && (isPath(source) ? posix.resolve('/', Source) === source : Name === source)
     const writers = foreign.filter(({ Mounts }) => Mounts?.some(writes))
     return {
-      ...look,
+      ...inspection,
       writers: writers.map(({ Names, Id }) => Names[0]?.slice(1) ?? Id),
       writingServices: writers.flatMap(serviceOf),
     }
@@ -45,7 +47,7 @@ function serviceOf({ Labels }: Dockerode.ContainerInfo): string | readonly never
   return name?.slice(0, 256) ?? []
 }
 
-async function lookAtVolume(engine: Engine, name: string, cluster: string, signal: AbortSignal): Promise<Look> {
+async function inspectVolume(engine: Engine, name: string, cluster: string, signal: AbortSignal): Promise<Inspection> {
   const volume = await engine.read<Inspected>(`/volumes/${encodeURIComponent(name)}`, { signal }).catch(ignoring(404))
   if (volume === undefined) return missing
   if (!isOnNodeDisk({ driver: volume.Driver, driverOptions: volume.Options ?? {} })) return unknown
@@ -77,7 +79,7 @@ function inodeMark({ ino, birthtimeNs }: BigIntStats): string {
   return `inode:${ino}-${birthtimeNs}`
 }
 
-async function lookAtPath(engine: Engine, path: string, signal: AbortSignal): Promise<Look> {
+async function inspectPath(engine: Engine, path: string, signal: AbortSignal): Promise<Inspection> {
   try {
     const found = await stat(path, { bigint: true })
     const isEmpty = found.isDirectory() && (await isEmptyDirectory(path))

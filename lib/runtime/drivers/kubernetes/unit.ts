@@ -35,7 +35,7 @@ export interface PodParts {
 const cleanupMs = 30_000
 /** A pod that stays this long past its grace period is on a lost node, where no kubelet confirms its end. */
 const lostAfterMs = 30_000
-/** Only events tell why a container is not created. Most pods run before the first look. */
+/** Only events tell why a container is not created. Most pods run before the first poll. */
 const eventsMs = 5_000
 const unstarted: UnitEnd = { code: killedCode, why: legacyTaskText({ code: 'never-started' }) }
 

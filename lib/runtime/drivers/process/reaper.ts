@@ -61,11 +61,11 @@ export function underReaper(
 }
 
 let found: { readonly path: string; readonly prctl: number } | undefined
-let isLookedFor = false
+let hasSearched = false
 
 function reaper(): typeof found {
-  if (isLookedFor) return found
-  isLookedFor = true
+  if (hasSearched) return found
+  hasSearched = true
   const [prctl, path] = [prctlNumbers[process.arch], isProcessOneAnInit() ? undefined : findPerl()]
   if (prctl !== undefined && path !== undefined) found = { path, prctl }
   return found

@@ -106,10 +106,10 @@ function followChild(child: ChildProcess, { pipes, spawned }: TaskStart): Follow
   if (child.pid !== undefined) spawned(child.pid)
   const exited = deferred<Exit>()
   let unnamed = 0
-  const look = (): void => {
+  const check = (): void => {
     if (child.exitCode === null && child.pid !== undefined) unnamed ||= (exitStatusOf(child.pid) ?? 0) & signalBits
   }
-  for (const { source } of pipes ?? []) source.whenEnded(look)
+  for (const { source } of pipes ?? []) source.whenEnded(check)
   child.once('exit', (code, signal) =>
     exited.resolve({ code: code ?? 0, signal: signal === null ? unnamed : osConstants.signals[signal] }),
   )

@@ -72,7 +72,7 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<Change>): A
     return yield* send(roots, remote, { ...command, grafts, attributes })
   }
   if (command.type === 'learn') remote = await RemoteIndex.of(input)
-  if (command.type === 'look') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(roots.map(lookAt))) }
+  if (command.type === 'look') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(roots.map(inspectRoot))) }
   if (command.type === 'peek')
     yield {
       type: 'data',
@@ -90,7 +90,7 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<Change>): A
   yield end
 }
 
-function lookAt(root: string): RootLook {
+function inspectRoot(root: string): RootLook {
   const stats = lstatSync(root, { bigint: true, throwIfNoEntry: false })
   if (stats === undefined) return { state: 'missing', identity: '' }
   const isEmpty = stats.isDirectory() && readdirSync(root).every((name) => placeholders.has(name))

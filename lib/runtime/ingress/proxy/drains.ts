@@ -4,8 +4,8 @@ import { type Activity, closesStreams, type Drain, waitsFor } from './drain-rule
 import type { LocalTask } from './local-tasks.js'
 import { activityOf } from './splice.js'
 
-/** A drain notices a connection that has fallen silent this much later at most. Each look visits all its connections. */
-const lookMs = 100
+/** A drain notices a connection that has fallen silent this much later at most. Each check visits all its connections. */
+const checkIntervalMs = 100
 
 /** The connections that the kernel carries to a container of this node. */
 export interface DirectConnections {
@@ -43,7 +43,7 @@ export class Drains {
       if (closesStreams(drain)) this.#closeStreamsEverywhere(id)
       const isProxiedBusy = task.open.all().some(({ carries, socket }) => waitsFor(drain, carries, activityOf(socket)))
       if (!isProxiedBusy && (direct === undefined || !waitsFor(drain, 'session', direct))) return
-      await task.open.emptied(lookMs)
+      await task.open.emptied(checkIntervalMs)
     }
   }
 
@@ -52,7 +52,7 @@ export class Drains {
     this.#stoppingSinceMs ??= performance.now()
     this.#closer ??= setInterval(() => {
       for (const passage of this.#context.passages.all()) if (closesStreams(this.#drainOf(passage))) passage.stream?.close()
-    }, lookMs).unref()
+    }, checkIntervalMs).unref()
   }
 
   /** Resolves when the proxy may end. */
@@ -62,7 +62,7 @@ export class Drains {
     while (passages.all().some((passage) => this.#delaysNode(passage))) {
       // These tasks are containers that outlive the peer.
       for (const [id, task] of local.all) if (closesStreams(this.#stopDrain(task.drainMs))) this.#closeStreamsEverywhere(id)
-      await passages.emptied(lookMs)
+      await passages.emptied(checkIntervalMs)
     }
   }
 

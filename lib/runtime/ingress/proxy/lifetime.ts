@@ -36,7 +36,7 @@ interface LifetimeCalls {
 export type ProxyCalls = NodeProxy & LifetimeCalls
 
 /** The address of an ended container stays in use for at most this long. Within this time no other process gets its number. */
-const lookMs = 500
+const checkIntervalMs = 500
 
 export class Lifetime {
   readonly #identity: ProxyIdentity
@@ -84,7 +84,7 @@ export class Lifetime {
       if (this.#kept === undefined) process.exit()
       this.#peer = undefined
       this.#alone = { sinceMs: performance.now(), hadContainers: this.#proxy.countContainers() > 0 }
-      this.#look()
+      this.#check()
     })
     return peer
   }
@@ -96,7 +96,7 @@ export class Lifetime {
     server.on('error', ignore).on('connection', (socket) => this.#serve(new SocketPort(Carrier.over(socket))))
     this.#kept = { server, path, build }
     this.#proxy.prepareToOutlive()
-    setInterval(() => this.#look(), lookMs)
+    setInterval(() => this.#check(), checkIntervalMs)
     // A kept proxy has no standard error, because it would hold open the pipe of a peer that has ended.
     closeSync(2)
     openSync('/dev/null', 'w')
@@ -106,7 +106,7 @@ export class Lifetime {
     })
   }
 
-  #look(): void {
+  #check(): void {
     if (this.#proxy.isDone()) void this.#end()
     if (this.#alone === undefined || this.#isEnding) return
     this.#proxy.forgetEnded()

@@ -11,7 +11,7 @@ function started(id: number, voters = [1, 2, 3]) {
   const election = new FirstElection({ clock, tickMs: 100, raft: raft as never, reachable: () => linked })
   const link = (...ids: readonly number[]): void => {
     for (const each of ids) linked.add(each)
-    election.look()
+    election.check()
   }
   return { clock, state, asked, link, linked, election }
 }
@@ -55,7 +55,7 @@ t.test('a manager does not campaign with a leader, without a majority or a vote,
     ['a leader is heard', ({ state }) => Object.assign(state, { leader: 2 })],
     ['another one has asked', ({ state }) => Object.assign(state, { term: 8 })],
     ['it asks already', ({ state }) => Object.assign(state, { role: 'candidate' })],
-    ['its links are gone', ({ linked, election }) => [linked.clear(), election.look()]],
+    ['its links are gone', ({ linked, election }) => [linked.clear(), election.check()]],
     ['it is stopped', ({ election }) => election.stop()],
   ]
   for (const [what, happens] of rows) {

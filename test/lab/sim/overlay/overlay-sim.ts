@@ -181,13 +181,13 @@ export class OverlaySim {
     const start = this.nowMs
     const end = start + durationMs
     let [isOver, answer] = [false, undefined as number | undefined]
-    const look = (): void => {
+    const check = (): void => {
       if (isDone()) [isOver, answer] = [true, this.nowMs - start]
       else if (this.nowMs >= end) isOver = true
-      else this.after(Math.min(everyMs, end - this.nowMs), look)
+      else this.after(Math.min(everyMs, end - this.nowMs), check)
     }
     // The first check comes after `everyMs`, or at the end of a shorter run.
-    this.after(durationMs <= everyMs ? durationMs : Math.min(everyMs, durationMs), look)
+    this.after(durationMs <= everyMs ? durationMs : Math.min(everyMs, durationMs), check)
     while (!isOver) {
       const event = this.#queue.next()
       if (event === undefined) break

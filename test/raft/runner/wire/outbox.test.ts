@@ -19,7 +19,7 @@ function leaderOf(count: number) {
   }
   const turn = (): void => {
     for (const message of leader.take()) outbox.push(message)
-    stragglers.look()
+    stragglers.check()
     outbox.flush()
   }
   const outbox = new RaftOutbox(

@@ -31,7 +31,7 @@ export class DockerData {
   readonly #sessions = new Map<string, Session>()
 
   readonly calls: Calls = {
-    lookAtData: ({ places }, signal) => this.#look(places, signal),
+    lookAtData: ({ places }, signal) => this.#inspect(places, signal),
     surveyData: ({ places }, signal) => this.#survey(places, signal),
     checkCopy: ({ places }, signal) => this.#check(places, signal),
     offerPass: async ({ id, places, pass, stillness }) => {
@@ -83,15 +83,15 @@ export class DockerData {
     return session
   }
 
-  async #look(places: readonly DataPlace[], signal: AbortSignal): Promise<readonly RootLook[]> {
+  async #inspect(places: readonly DataPlace[], signal: AbortSignal): Promise<readonly RootLook[]> {
     const own = places.find(({ source }) => isWithin(this.#deps.dir ?? '', source))
     if (own !== undefined) throw new Error(`${own.source} holds the peer's own directory, and cannot be moved or replaced`)
     const isThere = await Promise.all(places.map(async ({ source }) => isPath(source) || findVolume(this.#deps.engine, source)))
     const opened = places.filter(({ source, folder }, index) => isThere[index] && (isPath(source) || folder !== undefined))
     const answer = opened.length === 0 ? undefined : await this.#once('look', opened, signal)
-    const looks = JSON.parse(answer?.toString() ?? '[]') as readonly RootLook[]
+    const inspections = JSON.parse(answer?.toString() ?? '[]') as readonly RootLook[]
     return places.map(
-      (place, index) => looks[opened.indexOf(place)] ?? { state: isThere[index] ? 'data' : 'missing', identity: '' },
+      (place, index) => inspections[opened.indexOf(place)] ?? { state: isThere[index] ? 'data' : 'missing', identity: '' },
     )
   }
 

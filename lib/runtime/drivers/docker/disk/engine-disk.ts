@@ -9,10 +9,10 @@ import { volumeLabel } from '../labels.js'
 import { Bystanders } from './bystanders.js'
 import { byteGauge, inodeGauge } from './gauges.js'
 import { DiskGuard, type GuardDeps } from './guard.js'
-import { type DiskCheckDeps, Looks } from './looks.js'
 import { Meter } from './meter.js'
 import { Reserve } from './reserve.js'
 import { RetiredVolumes } from './retired.js'
+import { type DiskCheckDeps, VolumeInspector } from './volume-inspector.js'
 import { type WatchedUnit, type Writer, writerOf } from './writers.js'
 
 interface DiskDeps extends Pick<GuardDeps, 'logger' | 'root'>, DiskCheckDeps {
@@ -24,7 +24,7 @@ interface DiskDeps extends Pick<GuardDeps, 'logger' | 'root'>, DiskCheckDeps {
 }
 
 export class EngineDisk {
-  readonly looks: Looks
+  readonly inspector: VolumeInspector
   readonly retired: RetiredVolumes
   readonly #deps: DiskDeps
   readonly #closing = new AbortController()
@@ -65,7 +65,7 @@ export class EngineDisk {
     this.#deps = deps
     this.#reserve = deps.dir === undefined ? undefined : new Reserve(deps.dir)
     this.#meter = new Meter(deps.engine, closing)
-    this.looks = new Looks(deps)
+    this.inspector = new VolumeInspector(deps)
     this.retired = new RetiredVolumes({ ...deps, closing })
     const relieve = () => this.retired.relieve()
     this.#guards = [

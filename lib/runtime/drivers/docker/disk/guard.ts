@@ -20,14 +20,14 @@ export interface GuardDeps {
   root(): string | undefined
 }
 
-/** A look is one `statfs`. */
-const lookMs = { roomy: 1_000, low: 200 }
+/** A check is one `statfs`. */
+const checkIntervalMs = { roomy: 1_000, low: 200 }
 /** A task starts after this time, even if its volumes have not been measured yet. */
 const baselineWithinMs = 2_000
 
 export class DiskGuard {
   readonly #deps: GuardDeps
-  /** An ended writer stays for one look, because a task that fills the disk often exits over that. Later growth may be a restore. */
+  /** An ended writer stays for one check, because a task that fills the disk often exits over that. Later growth may be a restore. */
   readonly #writers = new Set<Writer>()
   /** By service. */
   readonly #holds = new Map<string, { readonly program: string; resumeBytes: number }>()
@@ -52,7 +52,8 @@ export class DiskGuard {
   /** Another image, command or set of mounts may be the cure, so such a task gets its chance. */
   async awaitRoom(task: Writer['task'], signal: AbortSignal): Promise<void> {
     const unwanted = anySignal([signal, this.#deps.closing])
-    while (this.#holds.get(task.service)?.program === programOf(task)) await sleep(lookMs.low, undefined, { signal: unwanted })
+    while (this.#holds.get(task.service)?.program === programOf(task))
+      await sleep(checkIntervalMs.low, undefined, { signal: unwanted })
     this.#holds.delete(task.service)
   }
 
@@ -80,7 +81,7 @@ export class DiskGuard {
   async #run(): Promise<void> {
     const { closing: signal } = this.#deps
     while (!signal.aborted) {
-      const pauseMs = this.#last === undefined ? lookMs.roomy : lookMs.low
+      const pauseMs = this.#last === undefined ? checkIntervalMs.roomy : checkIntervalMs.low
       await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined) // aborted
       const ended = [...this.#writers].filter(({ hasEnded }) => hasEnded)
       const room = signal.aborted ? undefined : await this.#room()

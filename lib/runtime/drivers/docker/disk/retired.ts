@@ -15,8 +15,8 @@ interface RetiredDeps extends Pick<GuardDeps, 'logger' | 'root' | 'closing'> {
   readonly dir: string | undefined
 }
 
-/** A look is one `statfs`. */
-const lookMs = 1_000
+/** A check is one `statfs`. */
+const checkIntervalMs = 1_000
 const listFile = 'retired-volumes'
 
 export class RetiredVolumes {
@@ -88,7 +88,7 @@ export class RetiredVolumes {
     const { closing: signal } = this.#deps
     while (!signal.aborted && this.#names?.length) {
       await this.relieve()
-      await sleep(lookMs, undefined, { signal, ref: false }).catch(() => undefined) // aborted
+      await sleep(checkIntervalMs, undefined, { signal, ref: false }).catch(() => undefined) // aborted
     }
     this.#loop = undefined
   }

@@ -21,8 +21,8 @@ export interface HostDeps extends ProbeDeps, Pick<DriverHost, 'logger' | 'status
   namesObstacle(): string | undefined
 }
 
-/** Each look at the firewall runs a program, so containers that start together share one look. */
-const lookMs = { periodic: 10_000, fresh: 2_000 }
+/** Each check of the firewall runs a program, so containers that start together share one check. */
+const checkIntervalMs = { periodic: 10_000, fresh: 2_000 }
 /** Covers the start of the proxy and of two containers on a busy host. */
 const probeMs = 40_000
 
@@ -34,7 +34,7 @@ export class HostCheck {
   readonly #closing = new AbortController()
   /** The rules that were last probed. */
   #rules = ''
-  #look: { readonly atMs: number; readonly done: Promise<void> } | undefined
+  #lastCheck: { readonly atMs: number; readonly done: Promise<void> } | undefined
   #checking: Promise<readonly HostProblem[]> | undefined
   #timer: NodeJS.Timeout | undefined
 
@@ -45,12 +45,12 @@ export class HostCheck {
   /** Call this when a container has got names. Waits for the probe of a new firewall, so that a deploy can report it. Never rejects. */
   async watch(): Promise<void> {
     this.watchLater()
-    const done = this.#lookAgain()
+    const done = this.#recheck()
     if (this.#rules === '') await done
   }
 
   watchLater(): void {
-    if (!this.#closing.signal.aborted) this.#timer ??= setInterval(() => void this.#lookAgain(), lookMs.periodic).unref()
+    if (!this.#closing.signal.aborted) this.#timer ??= setInterval(() => void this.#recheck(), checkIntervalMs.periodic).unref()
   }
 
   /** Callers share a check that is under way. Never rejects. */
@@ -67,8 +67,9 @@ export class HostCheck {
     await this.#inTurn(async () => undefined)
   }
 
-  #lookAgain(): Promise<void> {
-    if (this.#look !== undefined && performance.now() - this.#look.atMs < lookMs.fresh) return this.#look.done
+  #recheck(): Promise<void> {
+    if (this.#lastCheck !== undefined && performance.now() - this.#lastCheck.atMs < checkIntervalMs.fresh)
+      return this.#lastCheck.done
     const done = this.#inTurn(async () => {
       if (this.#closing.signal.aborted) return
       const suspects = findSuspects(await ruleset(), 'input')
@@ -80,7 +81,7 @@ export class HostCheck {
         this.#rules = suspects.rules
       }
     }).catch((error: unknown) => this.#deps.logger.debug({ why: messageOf(error) }, 'could not probe the firewall'))
-    this.#look = { atMs: performance.now(), done }
+    this.#lastCheck = { atMs: performance.now(), done }
     return done
   }
 

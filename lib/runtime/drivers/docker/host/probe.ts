@@ -1,4 +1,4 @@
-/** Looks at names from inside real containers. Their image is empty and runs the peer's own Node, so no registry is needed. */
+/** Checks names from inside real containers. Their image is empty and runs the peer's own Node, so no registry is needed. */
 
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'

@@ -42,7 +42,7 @@ export interface ReadyImage {
 export interface StoreDriver {
   readonly engine: Engine
   readonly dir: string | undefined
-  readonly disk: Pick<EngineDisk, 'calls' | 'looks' | 'retired'>
+  readonly disk: Pick<EngineDisk, 'calls' | 'inspector' | 'retired'>
   readonly data: Pick<TaskData, 'find'>
   readonly retained: Pick<RetainedContainers, 'freeVolume'>
   readonly holders: Pick<Holders, 'hold'>
@@ -145,7 +145,7 @@ export class DockerStore implements EngineStore {
 
   readonly slots: NonNullable<EngineStore['slots']> = () => ({
     findSlotVolumes: ({ slot }, signal) => this.#driver().data.find(slot, signal),
-    lookAtVolumes: (question, signal) => this.#driver().disk.looks.at(question, signal),
+    lookAtVolumes: (question, signal) => this.#driver().disk.inspector.at(question, signal),
     holdVolumes: ({ names }, signal) => this.#driver().holders.hold(names, signal),
     noteRetired: ({ names }) =>
       this.#driver()
@@ -265,11 +265,11 @@ export class DockerStore implements EngineStore {
     signal: AbortSignal,
   ): Promise<ReadyImage> {
     const wanted = platform ?? own
-    const look = async (): Promise<ReadyImage | undefined> => {
+    const findReady = async (): Promise<ReadyImage | undefined> => {
       const found = await findPulled(engine, name, signal)
       return found && (await forPlatform(engine, found, wanted, signal))
     }
-    const present = await look()
+    const present = await findReady()
     if (present !== undefined && fitOf(present.info, wanted) === 'exact') return present
     // A pull of a bare tag would replace an image that the user has put there.
     if (present !== undefined && platform === undefined && !name.includes('@')) return present
@@ -283,7 +283,7 @@ export class DockerStore implements EngineStore {
       if (present === undefined || signal.aborted || (platform !== undefined && fitOf(present.info, wanted) === 'none'))
         throw error
     }
-    const pulled = await look()
+    const pulled = await findReady()
     if (pulled === undefined) throw new Error('the image was removed during its pull')
     return pulled
   }

@@ -40,7 +40,7 @@ export class DefaultBridge {
     return bridge && { id: defaultBridgeName, name: defaultBridgeName, aliases: [], bridge }
   }
 
-  /** Makes the next task look at the bridge again, because the engine may have restarted with other settings. */
+  /** Makes the next task inspect the bridge again, because the engine may have restarted with other settings. */
   forget(): void {
     this.#claimed = undefined
   }

@@ -12,14 +12,14 @@ import { parseSockets, type TcpSocket } from './socket-table.js'
 interface Watched {
   listeners: readonly TcpSocket[]
   readonly firstMs: number
-  lookedMs: number
+  checkedMs: number
   isDue: boolean
   /** The container's TCP counters, and since when they have that value. */
   traffic?: { readonly counters: string; readonly sinceMs: number }
 }
 
-/** A look walks the kernel's table of all sockets, which takes milliseconds. So a container that does not listen is asked ever less. */
-const lookMs = { first: 100, until: 60_000, again: 1_000 }
+/** A check walks the kernel's table of all sockets, which takes milliseconds. So a container that does not listen is asked ever less. */
+const checkIntervalMs = { first: 100, until: 60_000, again: 1_000 }
 
 export class DirectPaths {
   readonly #context: ProxyContext
@@ -48,7 +48,7 @@ export class DirectPaths {
   /** A connection to the service took the proxy. Its task may listen on a new port. */
   noteProxied(service: string): void {
     const watched = this.#watched.get(directTaskOf(this.#context, service) ?? '')
-    if (watched === undefined || watched.isDue || performance.now() < watched.lookedMs + lookMs.again) return
+    if (watched === undefined || watched.isDue || performance.now() < watched.checkedMs + checkIntervalMs.again) return
     watched.isDue = true
     this.#changed()
   }
@@ -78,20 +78,21 @@ export class DirectPaths {
 
   async #listenersOf(id: string, pid: number, address: string): Promise<readonly TcpSocket[]> {
     const nowMs = performance.now()
-    const watched = this.#watched.get(id) ?? { listeners: [], firstMs: nowMs, lookedMs: nowMs, isDue: true }
+    const watched = this.#watched.get(id) ?? { listeners: [], firstMs: nowMs, checkedMs: nowMs, isDue: true }
     this.#watched.set(id, watched)
     if (!watched.isDue) return watched.listeners
     watched.isDue = false
-    watched.lookedMs = nowMs
+    watched.checkedMs = nowMs
     // The process may be hidden or a namesake, and a sandbox such as gVisor has sockets of its own. No drain could count those.
     if (!(await read(pid, 'fib_trie')).replace(/\s+/g, ' ').includes(` ${address} /32 host LOCAL`)) return []
     watched.listeners = (await socketsOf(pid)).filter(({ state, local }) => state === 'listening' && !local.startsWith('127.'))
     const ageMs = nowMs - watched.firstMs
-    const lookAgain = (): void => {
+    const recheck = (): void => {
       watched.isDue = true
       this.#changed()
     }
-    if (watched.listeners.length === 0 && ageMs < lookMs.until) setTimeout(lookAgain, lookMs.first + ageMs / 3).unref()
+    if (watched.listeners.length === 0 && ageMs < checkIntervalMs.until)
+      setTimeout(recheck, checkIntervalMs.first + ageMs / 3).unref()
     return watched.listeners
   }
 

@@ -17,17 +17,20 @@ export interface LineLook {
 /** The layout of a megabyte takes a browser most of a second, so a row shows this much until it is opened. */
 const shownMax = { chars: 1_000, traceChars: 8_000, fields: 12, marks: 20 }
 
-export function Line(props: { row: LogRow; look: LineLook; isTrace: boolean; isTarget: boolean }) {
-  const { row, look, isTrace, isTarget } = props
+export function Line(props: { row: LogRow; check: LineLook; isTrace: boolean; isTarget: boolean }) {
+  const { row, check, isTrace, isTarget } = props
   return useMemo(() => {
     const { atMs, task, node, stream, text } = row
-    const [name, at, json] = [look.nameOf(task), new Date(atMs).toISOString(), jsonLine(text)]
+    const [name, at, json] = [check.nameOf(task), new Date(atMs).toISOString(), jsonLine(text)]
     const tone = json?.level && toneOfLevel(levelText(json.level))
     return (
       <div class={`line from-${stream} ${tone ?? ''} ${isTrace ? 'trace' : ''}`} aria-current={isTarget || undefined}>
         {!isTrace && (
           <span class="origin">
-            <a href={look.hrefOf({ task: look.search.task ?? '', at, line: markOf(row) })} title="Show the lines around this one">
+            <a
+              href={check.hrefOf({ task: check.search.task ?? '', at, line: markOf(row) })}
+              title="Show the lines around this one"
+            >
               {day(atMs) !== day() && `${day(atMs)} `}
               {timeOfDay(atMs) + at.slice(-5, -1)}
             </a>{' '}
@@ -37,19 +40,19 @@ export function Line(props: { row: LogRow; look: LineLook; isTrace: boolean; isT
           </span>
         )}
         <span class="text">
-          {json ? <Json json={json} text={text} look={look} /> : <Text text={text} grep={look.search.grep} />}
+          {json ? <Json json={json} text={text} check={check} /> : <Text text={text} grep={check.search.grep} />}
           {row.isOpen && <small> (incomplete line)</small>}
         </span>
       </div>
     )
-  }, [row, look, isTrace, isTarget])
+  }, [row, check, isTrace, isTarget])
 }
 
-function Json({ json: { level, message, fields }, text, look }: { json: JsonLine; text: string; look: LineLook }) {
+function Json({ json: { level, message, fields }, text, check }: { json: JsonLine; text: string; check: LineLook }) {
   const [isRaw, setRaw] = useState(false)
-  const { grep } = look.search
+  const { grep } = check.search
   const searchFor = (field: Field): string =>
-    look.hrefOf({ ...look.search, at: '', line: '', grep: field.join('=').slice(0, 256) })
+    check.hrefOf({ ...check.search, at: '', line: '', grep: field.join('=').slice(0, 256) })
   const traces = fields.filter(([, value]) => value.includes('\n')).slice(0, shownMax.fields)
   const short = fields.filter(isInline)
   return (

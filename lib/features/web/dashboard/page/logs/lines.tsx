@@ -9,8 +9,8 @@ import type { LogReader } from './reader.js'
 /** Several screens. More rows make each batch of a flood slower to draw. */
 const drawnRows = 500
 
-export function Lines(props: { reader: LogReader; look: LineLook; redraw: () => void; children?: ComponentChildren }) {
-  const { reader, look, redraw, children } = props
+export function Lines(props: { reader: LogReader; check: LineLook; redraw: () => void; children?: ComponentChildren }) {
+  const { reader, check, redraw, children } = props
   const box = useRef<HTMLDivElement>(null)
   /** Where the reader's row stands in the box, and the last scroll position that is accounted for. */
   const place = useRef<{ row?: LogRow | undefined; offset: number; top: number }>({ offset: 0, top: 0 })
@@ -65,21 +65,21 @@ export function Lines(props: { reader: LogReader; look: LineLook; redraw: () => 
         {hasFirst && earlierMs !== undefined && edge('earlier')}
         {entries.flatMap((entry) =>
           entry.map((row) => (
-            <Line key={row} row={row} look={look} isTrace={row !== entry[0]} isTarget={row === reader.target} />
+            <Line key={row} row={row} check={check} isTrace={row !== entry[0]} isTarget={row === reader.target} />
           )),
         )}
         {hasLast && reader.isReady && laterMs !== undefined && edge('later')}
-        {rows.length === 0 && <p class="muted">{whyEmpty(reader, look)}</p>}
+        {rows.length === 0 && <p class="muted">{whyEmpty(reader, check)}</p>}
       </div>
       <div class="row">
         <small class="coverage">
           {rows.length > 0 &&
-            `${coverageOf(reader)} ${look.search.grep ? 'Click a timestamp to see the surrounding lines.' : ''}`}
+            `${coverageOf(reader)} ${check.search.grep ? 'Click a timestamp to see the surrounding lines.' : ''}`}
         </small>
         {children}
         {(reader.isLive || !isAtEnd) && rows.length > 0 && (
           <button type="button" class="small" onClick={isAtEnd ? hold : () => reader.toEnd()}>
-            {isAtEnd ? 'Pause' : look.search.until ? 'Jump to end' : 'Follow'}
+            {isAtEnd ? 'Pause' : check.search.until ? 'Jump to end' : 'Follow'}
           </button>
         )}
       </div>

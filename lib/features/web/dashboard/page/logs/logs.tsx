@@ -19,7 +19,7 @@ interface Subject {
 export function LogPage({ query, ...subject }: Subject & { query: string }) {
   const { kind, name, services } = subject
   const log = useLog(subject, query)
-  const { search } = log.look
+  const { search } = log.check
   const ofService = useSite().tasks.filter(({ service }) => kind === 'logs' && service === services[0]?.id)
   const slots = ofService.map(({ slot }) => String(slot)).slice(0, 200)
   const tasks = new Set([...slots, ...(search.task ? [search.task.replace(/\..*/, ''), search.task] : [])])
@@ -35,7 +35,7 @@ export function LogPage({ query, ...subject }: Subject & { query: string }) {
       <Search
         search={search}
         tasks={Array.from(tasks, (task) => [task, `Task ${task.replace('.', ', attempt ')}`])}
-        onSearch={(next) => location.replace(log.look.hrefOf(next))}
+        onSearch={(next) => location.replace(log.check.hrefOf(next))}
       />
       <Log {...log} />
     </div>
@@ -46,9 +46,9 @@ export function LogPanel({ service }: { service: ServiceRow }) {
   const [query, setQuery] = useState('')
   const log = useLog({ kind: 'logs', name: service.name, services: [service] }, query)
   return (
-    <Panel title="Logs" tools={<a href={log.look.hrefOf(log.look.search)}>Fill the window</a>}>
+    <Panel title="Logs" tools={<a href={log.check.hrefOf(log.check.search)}>Fill the window</a>}>
       <div class="logs">
-        <Search search={log.look.search} tasks={[]} onSearch={(next) => setQuery(queryOf({ ...next }))} />
+        <Search search={log.check.search} tasks={[]} onSearch={(next) => setQuery(queryOf({ ...next }))} />
         <Log {...log} />
       </div>
     </Panel>
@@ -62,10 +62,10 @@ function useLog({ kind, name, services }: Subject, query: string) {
     const search: LogSearch = Object.fromEntries(new URLSearchParams(query))
     const names = new Map(services.map((service) => [service.id, service.name.replace(`${service.stack}_`, '')]))
     const nameOf = (task: string): string => task.replace(/^(\w+)(\.\d+).*/, (_, id, slot) => `${names.get(id)}${slot}`)
-    const look: LineLook = { search, nameOf, hrefOf: (next) => hrefOf(kind, name, { ...next }) }
+    const check: LineLook = { search, nameOf, hrefOf: (next) => hrefOf(kind, name, { ...next }) }
     const redraw = (): void => setDrawn({})
     const nameChars = Math.min(24, 2 + Math.max(...Array.from(names.values(), ({ length }) => length)))
-    return { reader: new LogReader(ids, search, redraw), look, redraw, name, nameChars }
+    return { reader: new LogReader(ids, search, redraw), check, redraw, name, nameChars }
   }, [ids.join(), query])
   useEffect(() => log.reader.start(), [log])
   return log
@@ -75,7 +75,7 @@ function Log({ nameChars, ...log }: ReturnType<typeof useLog>) {
   return (
     <div class="logs" style={{ '--name': `${nameChars}ch` }}>
       <div class="gaps">
-        {[...timeFaults(log.look.search), log.reader.fault, ...log.reader.notices].map((text) => (
+        {[...timeFaults(log.check.search), log.reader.fault, ...log.reader.notices].map((text) => (
           <Fault key={text} text={text} />
         ))}
       </div>
@@ -86,10 +86,10 @@ function Log({ nameChars, ...log }: ReturnType<typeof useLog>) {
   )
 }
 
-function Download({ reader, look, name }: { reader: LogReader; look: LineLook; name: string }) {
+function Download({ reader, check, name }: { reader: LogReader; check: LineLook; name: string }) {
   const [{ lines, fault }, setState] = useState<{ lines?: number; fault?: string }>({})
   const textOf = ({ atMs, task, node, text }: LogRow) =>
-    `${new Date(atMs).toISOString()} ${look.nameOf(task)}@${node} | ${text}\n`
+    `${new Date(atMs).toISOString()} ${check.nameOf(task)}@${node} | ${text}\n`
   const download = async (): Promise<void> => {
     setState({ lines: 0 })
     try {

@@ -5,7 +5,7 @@ import { ActionButton } from '../confirm.js'
 import { Badge, Bar, Facts, Fault, Panel, Time } from '../parts.js'
 import { useSite } from '../site.js'
 import { useRead } from '../use-cluster.js'
-import { looks } from './states.js'
+import { jobStateStyles } from './states.js'
 
 /** Each read carries the job's data. */
 const everyMs = 4_000
@@ -41,7 +41,7 @@ export function Job({ queue, id, backHref }: { queue: string; id: string; backHr
           <h3 ref={heading} tabIndex={-1}>
             {id}
           </h3>
-          {job && <Badge tone={looks[job.state].tone}>{job.state}</Badge>}
+          {job && <Badge tone={jobStateStyles[job.state].tone}>{job.state}</Badge>}
           <span class="end">{job && <JobButtons queue={queue} job={job} />}</span>
         </div>
         <Fault text={fault} />
@@ -56,7 +56,7 @@ function Details(job: JobDetails) {
   const { state, atMs, addedAtMs, attempts, attemptsMax, priority, group, node, data, result, errors, progress, logs } = job
   const facts = {
     Added: <Time atMs={addedAtMs} />,
-    [looks[state].time]: <Time atMs={atMs} />,
+    [jobStateStyles[state].time]: <Time atMs={atMs} />,
     Attempts: `${attempts} (attemptsMax is ${attemptsMax})`,
     Priority: priority,
     Group: group,

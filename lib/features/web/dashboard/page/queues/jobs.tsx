@@ -8,7 +8,7 @@ import { useSite } from '../site.js'
 import { useRead } from '../use-cluster.js'
 import { JobButtons, Progress } from './job.js'
 import { Pager } from './pager.js'
-import { looks } from './states.js'
+import { jobStateStyles } from './states.js'
 
 const everyMs = 2_000
 
@@ -41,7 +41,7 @@ export function Jobs({ queue, state, chosen }: { queue: QueueRow; state: JobStat
           <thead>
             <tr>
               <th>Job</th>
-              <th>{looks[state].time}</th>
+              <th>{jobStateStyles[state].time}</th>
               <th class="figure">Attempts</th>
               {hasProgress && <th>Progress</th>}
               <th colSpan={2}>{rows.some(({ error }) => error) && 'Last error'}</th>

@@ -9,7 +9,7 @@ import { useSite } from '../site.js'
 import { Job } from './job.js'
 import { Jobs } from './jobs.js'
 import { Schedules } from './schedules.js'
-import { looks, states } from './states.js'
+import { jobStateStyles, states } from './states.js'
 
 const stepMs = 1_000
 /** The graphs span at least this time, so that their axes show two full minutes. */
@@ -50,7 +50,7 @@ export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) 
         {states.map((each) => (
           <a
             key={each}
-            class={`panel ${counts[each] > 0 ? looks[each].tone : 'off'}`}
+            class={`panel ${counts[each] > 0 ? jobStateStyles[each].tone : 'off'}`}
             href={hrefOf('queues', id, { state: each })}
             aria-current={each === state}
           >

@@ -1,4 +1,4 @@
-/** Looks into volumes for the leader: whether they are empty, whether they hold a database, and how large they are. */
+/** Inspects volumes for the leader: whether they are empty, whether they hold a database, and how large they are. */
 import { databaseMarkers } from '../../../../model/data/database-markers.js'
 import { type Peek, peekAt } from '../../../files/mirror/peek.js'
 import type { SlotCalls, VolumeLook } from '../../engine-slots.js'
@@ -9,7 +9,7 @@ import { canWalk, type Tree } from './sizes.js'
 
 export interface DiskCheckDeps {
   readonly engine: Engine
-  /** Looks from inside a container. */
+  /** Inspects from inside a container. */
   peek(volumes: readonly string[], signal: AbortSignal): Promise<readonly Peek[]>
 }
 
@@ -19,11 +19,11 @@ interface Remembered {
   readonly peek: Peek | undefined
 }
 
-/** A routine look that needs a container is repeated after a quarter of the time since the first, up to this limit. */
+/** A routine inspection that needs a container is repeated after a quarter of the time since the first, up to this limit. */
 const pauseMaxMs = 600_000
 const volumesPerContainer = 50
 
-export class Looks {
+export class VolumeInspector {
   readonly #deps: DiskCheckDeps
   readonly #remembered = new Map<string, Remembered>()
 
