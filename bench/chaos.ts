@@ -15,8 +15,8 @@ if ('error' in asked) {
   const { seed, minutes, historyFile, format, only } = asked
   process.stderr.write(`seed ${seed}, ${minutes} minutes, history in ${historyFile}\n`)
   try {
-    const say = (message: string): void => void process.stderr.write(`${message}\n`)
-    const report = await runChaos({ seed, durationMs: minutes * 60_000, historyFile, say, only })
+    const print = (message: string): void => void process.stderr.write(`${message}\n`)
+    const report = await runChaos({ seed, durationMs: minutes * 60_000, historyFile, print, only })
     process.stdout.write(format === 'json' ? formatJson(report) : formatText(report))
     process.exitCode = failuresOf(report).length === 0 ? 0 : 1
   } catch (error) {

@@ -14,12 +14,12 @@ const restMs = 2000
 
 /** Kills one member, waits until all others declare it dead, restarts it, and waits until all see it alive. */
 export async function killOne(group: MemberGroup, victim: Member): Promise<Known> {
-  const said = group.accusations.length
+  const countBefore = group.accusations.length
   const atMs = monotonicMs()
   group.signal(victim, 'SIGKILL')
   const heardMs = new Map<string, number>()
   await until(`all know that ${victim.node} died`, () => {
-    for (const { type, observer, subject, atMs: when } of group.accusations.slice(said))
+    for (const { type, observer, subject, atMs: when } of group.accusations.slice(countBefore))
       if (type === 'failed' && subject === victim.node && !heardMs.has(observer)) heardMs.set(observer, when - atMs)
     return heardMs.size >= group.size - 1
   })

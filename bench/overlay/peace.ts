@@ -10,10 +10,10 @@ export interface Calm {
 
 /** Counts false accusations while `disturb` runs. @throws if a member exits meanwhile */
 export async function watchPeace(group: MemberGroup, disturb: () => Promise<void>): Promise<Calm> {
-  const said = group.accusations.length
+  const countBefore = group.accusations.length
   const beganMs = performance.now()
   await Promise.race([disturb(), group.broken])
-  const accusations = group.accusations.slice(said)
+  const accusations = group.accusations.slice(countBefore)
   return {
     falseDead: accusations.filter(({ type }) => type === 'failed').length,
     suspicions: accusations.filter(({ type }) => type === 'suspect').length,

@@ -30,9 +30,9 @@ const address = await runIn(engine, 'db', 'hostname -i')
 
 /** Queries that only read make the network the largest part of a transaction. */
 async function measure(host: string, seconds: number): Promise<number> {
-  const said = await runIn(engine, 'client', `pgbench -h ${host} -S -c 8 -j 2 -T ${seconds}`)
-  const [, rate] = /tps = ([\d.]+)/.exec(said) ?? []
-  if (rate === undefined) throw new Error(said)
+  const output = await runIn(engine, 'client', `pgbench -h ${host} -S -c 8 -j 2 -T ${seconds}`)
+  const [, rate] = /tps = ([\d.]+)/.exec(output) ?? []
+  if (rate === undefined) throw new Error(output)
   return Number(rate)
 }
 

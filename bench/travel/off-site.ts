@@ -82,7 +82,7 @@ async function travel(lab: Lab, engine: TestEngine, megabytes: number, withResti
     await wipe(engine)
     execFileSync('sync')
     const up = startUp(scope, engine, 'new', `--restore ${url}`, s3.env)
-    const restore = await costOf(() => up.says(/restored all data from \S+/, 1_800_000))
+    const restore = await costOf(() => up.prints(/restored all data from \S+/, 1_800_000))
     const restoreMb = residentMb(up.pid, 'VmHWM') - (idleMb[0] ?? 0)
     if ((await sh('cksum *')).stdout !== digest) throw new Error('the restored files differ')
     return { backup, restore, restic, elections, addedMb: { backup: Math.round(backupMb), restore: Math.round(restoreMb) } }

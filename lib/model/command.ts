@@ -1,4 +1,4 @@
-/** What a log entry says besides its operations, and what applying it gives. The operations are in `protocol/store/resources`. */
+/** What a log entry contains besides its operations, and what applying it gives. The operations are in `protocol/store/resources`. */
 
 import type { TaskState } from './tasks/task.js'
 import type { TaskStatus } from './tasks/task-status.js'

@@ -9,7 +9,7 @@ export interface FaultDeps {
   leader(): Promise<Machine | undefined>
   /** Begins to replace a dead manager. The replacement must finish in the next quiet period at the latest. */
   replace(machine: Machine): void
-  say(message: string): void
+  print(message: string): void
 }
 
 /** What a machine needs so that the fault can be made there. */

@@ -8,7 +8,7 @@ export interface ManagersDeps {
   readonly invite: string
   /** A client that talks only to this machine. */
   clientOf(machine: Machine): Cluster
-  say(message: string): void
+  print(message: string): void
 }
 
 /** Acts as the cluster's operator: checks on the managers through the public API, and replaces a lost one. */
@@ -72,12 +72,12 @@ export class Managers {
   }
 
   async #replace(machine: Machine): Promise<void> {
-    const { machines, invite, say } = this.#deps
+    const { machines, invite, print } = this.#deps
     const others = machines.all.filter((other) => other !== machine)
     await this.#remove(machine, others)
     this.#whyNotReplaced = undefined
     await machines.empty(machine)
-    say(`a new ${machine.name} joins`)
+    print(`a new ${machine.name} joins`)
     machine.isAway = false
     void machines.start(machine, invite.replace(/@.*$/, `@${others.map(({ ready }) => ready?.address).join(',')}`))
   }

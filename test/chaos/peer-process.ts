@@ -17,21 +17,21 @@ export type Order = ClockJump | { readonly ask: 'tables' }
 /** Lines on standard output. */
 export type PeerProcessMessage = Ready | { readonly restored: true } | { readonly tables: OwnTables | null }
 
-const say = (message: PeerProcessMessage): void => void process.stdout.write(`${JSON.stringify(message)}\n`)
+const send = (message: PeerProcessMessage): void => void process.stdout.write(`${JSON.stringify(message)}\n`)
 const [, , options = '', limits] = process.argv
 
 const jump = shiftClocks()
 createInterface({ input: process.stdin }).on('line', async (line) => {
   const order = JSON.parse(line) as Order
   if ('clock' in order) jump(order)
-  else say({ tables: (await readOwnTables()) ?? null })
+  else send({ tables: (await readOwnTables()) ?? null })
 })
 process.stdin.unref()
-if (limits !== undefined) watchOwnTables(JSON.parse(limits) as LogLimits, () => say({ restored: true }))
+if (limits !== undefined) watchOwnTables(JSON.parse(limits) as LogLimits, () => send({ restored: true }))
 const peer = await createPeer(JSON.parse(options) as PeerOptions)
 // Only the founder's invite is needed. The call may fail after a restart into a broken cluster.
 const invite = await peer.invite('manager', { deadlineMs: 1_000 }).catch(() => undefined)
-say({ address: peer.address, invite })
+send({ address: peer.address, invite })
 const error = await peer.ended
 console.error(error)
 process.exitCode = 1

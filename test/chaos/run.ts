@@ -28,7 +28,7 @@ export interface ChaosOptions {
   /** Kinds of fault to make. Default: all that can be made here. */
   readonly only?: readonly FaultName[]
   /** Receives one line per event. */
-  readonly say?: (message: string) => void
+  readonly print?: (message: string) => void
 }
 
 const clientsPerMachine = 2
@@ -52,14 +52,14 @@ export function whyMissing(): Readonly<Record<Need, string | undefined>> {
  * disk timing, so runs with the same seed are only similar.
  */
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
-  const { seed, durationMs, historyFile, only = faultNames, say = () => undefined } = options
+  const { seed, durationMs, historyFile, only = faultNames, print = () => undefined } = options
   const why = whyMissing()
   const skipped = only.flatMap((fault) => {
     const { needs } = faults[fault]
     const reason = needs && why[needs]
     return reason === undefined ? [] : [{ fault, why: reason }]
   })
-  for (const { fault, why } of skipped) say(`no ${fault}: ${why}`)
+  for (const { fault, why } of skipped) print(`no ${fault}: ${why}`)
   const made = only.filter((name) => skipped.every(({ fault }) => fault !== name))
   const file = createWriteStream(historyFile)
   await once(file, 'open')
@@ -74,14 +74,14 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   )
   const clients: (Cluster & AsyncDisposable)[] = []
   try {
-    const invite = await found(machines, say)
+    const invite = await found(machines, print)
     for (const { ready } of machines.all) {
       for (let at = 0; at < clientsPerMachine; at++) clients.push(await connect(invite.replace(/@.*$/, `@${ready?.address}`)))
     }
-    const run = new Run({ machines, clusters: clients, invite, file, seed, say })
+    const run = new Run({ machines, clusters: clients, invite, file, seed, print })
     const availability = await run.play(made, planRounds(durationMs))
     const { history } = run
-    say(`judging ${history.length} operations`)
+    print(`judging ${history.length} operations`)
     return {
       seed,
       verdict: checkHistory(history),
@@ -110,7 +110,7 @@ interface RunParts {
   readonly invite: string
   readonly file: WriteStream
   readonly seed: number
-  readonly say: (message: string) => void
+  readonly print: (message: string) => void
 }
 
 /** One chaos run on a cluster that is already founded. */
@@ -130,7 +130,7 @@ class Run {
       machines: parts.machines,
       invite: parts.invite,
       clientOf: ({ number }) => parts.clusters[number * clientsPerMachine] as Cluster,
-      say: (message) => this.#say(message),
+      print: (message) => this.#print(message),
     })
     this.#clients = parts.clusters.map((cluster, at) => {
       const deps: WorkloadDeps = {
@@ -179,10 +179,10 @@ class Run {
     for (const [round, { faultsMs, quietMs }] of rounds.entries()) {
       const name = `fault period ${round + 1}`
       const fromMs = this.#elapsedMs()
-      this.#say(name)
+      this.#print(name)
       await Promise.all([this.#injectFaults(kinds, round, AbortSignal.timeout(Math.ceil(faultsMs))), sleep(faultsMs)])
       faultPeriods.push({ fromMs, toMs: this.#elapsedMs() })
-      this.#say('quiet period: every fault is healed')
+      this.#print('quiet period: every fault is healed')
       await Promise.all([this.#recover(name), sleep(quietMs)])
       if (!this.#hasRecovered) break
     }
@@ -195,7 +195,7 @@ class Run {
       machines: this.#parts.machines,
       leader: () => this.#managers.leader(),
       replace: (machine) => this.#managers.replace(machine),
-      say: (message) => this.#say(message),
+      print: (message) => this.#print(message),
     }
     const repeating = kinds.map(async (name) => {
       // One random stream for each kind and round, so that the timing of one does not change the plans of another.
@@ -228,7 +228,7 @@ class Run {
     while (Object.values(service().servedMs).includes(null) && sinceMs() <= recoveredWithinMs) await sleep(100)
     const recovery = { after, healedAtMs, ...service(), votersMs, unfinished }
     this.recoveries.push(recovery)
-    this.#say(describeRecovery(recovery))
+    this.#print(describeRecovery(recovery))
   }
 
   /** Waits until all managers have applied the same entries. Any difference between their tables is then a bug. */
@@ -253,18 +253,20 @@ class Run {
     return performance.now() - this.#startedMs
   }
 
-  #say(message: string): void {
-    this.#parts.say(`${(this.#elapsedMs() / 1000).toFixed(1)} s  ${message}`)
+  #print(message: string): void {
+    this.#parts.print(`${(this.#elapsedMs() / 1000).toFixed(1)} s  ${message}`)
   }
 }
 
 /** The first founds, the others join as managers; resolves to the join string. */
-async function found(machines: Machines, say: (message: string) => void): Promise<string> {
+async function found(machines: Machines, print: (message: string) => void): Promise<string> {
   const [first, ...others] = machines.all as [Machine, ...Machine[]]
   const { invite } = await machines.startFirst(first)
   if (invite === undefined) throw new Error(`${first.name} gave no join string`)
   await Promise.all(others.map((machine) => machines.startFirst(machine, invite)))
-  say(`${machines.all.length} managers are up: ${machines.all.map(({ name, ready }) => `${name} ${ready?.address}`).join(', ')}`)
+  print(
+    `${machines.all.length} managers are up: ${machines.all.map(({ name, ready }) => `${name} ${ready?.address}`).join(', ')}`,
+  )
   return invite
 }
 

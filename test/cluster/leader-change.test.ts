@@ -42,11 +42,11 @@ t.test('killing the leader marks no worker down and restarts no task', { timeout
   })
   await eventually('all run', async () => (await second.services.get('web')).running === 2 * workersTotal)
   const ids = new Set(workers.map(({ id }) => id))
-  const said: string[] = []
+  const messages: string[] = []
   const watching = new AbortController()
   const watched = (async () => {
     for await (const change of second.watch({ kinds: ['node'], signal: watching.signal }))
-      if (change.type === 'set' && ids.has(change.object.id)) said.push((change.object as Node).state)
+      if (change.type === 'set' && ids.has(change.object.id)) messages.push((change.object as Node).state)
   })().catch(() => undefined)
   const startsBefore = starts.length
   t.equal(startsBefore, 2 * workersTotal)
@@ -62,7 +62,7 @@ t.test('killing the leader marks no worker down and restarts no task', { timeout
   await eventually('all run', async () => (await leader.services.get('web')).running === 3 * workersTotal)
   t.equal(starts.length, 3 * workersTotal, 'only the new replicas started')
   t.equal(new Set(starts).size, starts.length, 'each once')
-  t.notOk(said.includes('down'))
+  t.notOk(messages.includes('down'))
   watching.abort()
   await watched
 })

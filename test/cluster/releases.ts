@@ -79,11 +79,11 @@ export class ReleaseYard {
     const child = spawn(process.execPath, args, { cwd: this.dir, stdio: ['ignore', 'pipe', 'pipe'] })
     this.#running.add(child)
     child.once('exit', () => this.#running.delete(child))
-    let said = ''
+    let output = ''
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      said += text
+      output += text
     })
-    return { child, stderr: () => said }
+    return { child, stderr: () => output }
   }
 
   async close(): Promise<void> {

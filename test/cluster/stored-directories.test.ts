@@ -17,7 +17,7 @@ const stored = fileURLToPath(new URL('../../../test/data', import.meta.url))
 
 t.setTimeout(600_000)
 
-for (const [format, id, said] of [
+for (const [format, id, expected] of [
   ['format-1', '9qe6zucrk7ca', 'release-1 '],
   ['format-2', 'hnkllaet8d2d', 'release-2 '],
   ['format-3', '9htkr4hdnut0', 'release-3 hunter2'],
@@ -38,10 +38,10 @@ for (const [format, id, said] of [
     const lines: string[] = []
     await eventually('a task has printed its line', async () => {
       for await (const { text } of peer.services.logs('web')) lines.push(text)
-      return lines.some((text) => text.startsWith(said))
+      return lines.some((text) => text.startsWith(expected))
     })
     t.ok(
-      lines.some((text) => text.startsWith(said)),
+      lines.some((text) => text.startsWith(expected)),
       'the secret was opened',
     )
   })

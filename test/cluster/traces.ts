@@ -58,10 +58,10 @@ function ifThere<T>(read: () => T): T | undefined {
 
 /** Every byte that the links of one peer carry, either way, as they are before TLS hides them. */
 export class Recorder {
-  readonly #said: Buffer[] = []
+  readonly #output: Buffer[] = []
 
   get bytes(): Buffer {
-    return Buffer.concat(this.#said)
+    return Buffer.concat(this.#output)
   }
 
   over(transport: Transport): Transport {
@@ -73,7 +73,7 @@ export class Recorder {
   }
 
   #hear(connection: Connection): Connection {
-    const note = (message: Uint8Array): void => void this.#said.push(Buffer.from(message))
+    const note = (message: Uint8Array): void => void this.#output.push(Buffer.from(message))
     const own: Pick<Connection, 'open' | 'send'> = {
       open: (user: ConnectionUser) =>
         connection.open({

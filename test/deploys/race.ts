@@ -13,7 +13,7 @@ type Ending = 'succeeded' | 'overtaken' | 'failed' | 'killed'
 
 interface Manner {
   readonly isLast: boolean
-  readonly saysYes: boolean
+  readonly confirms: boolean
 }
 
 /** The options of `skein deploy --yes`. */
@@ -31,7 +31,7 @@ export async function race(seed: number): Promise<readonly Ending[]> {
       versions = random() < 0.2 ? initial : changed(site, versions)
       const { begun, ended } = start(site, `deploy ${endings.length + 1}`, versions, {
         isLast: left === 1,
-        saysYes: seed % 2 === 0,
+        confirms: seed % 2 === 0,
       })
       endings.push(ended)
       await begun
@@ -60,7 +60,7 @@ function changed({ time: { random } }: DeploySite, was: Versions): Versions {
 }
 
 /** The last deploy prunes and is not killed. Any client may stall for longer than its claim lasts, or execute its release itself. */
-function start(site: DeploySite, name: string, versions: Versions, { isLast, saysYes }: Manner) {
+function start(site: DeploySite, name: string, versions: Versions, { isLast, confirms }: Manner) {
   const { random } = site.time
   const [begun, killed] = [deferred(), deferred<Ending>()]
   const o = { prune: isLast || random() < 0.7, wait: isLast || random() < 0.85 }
@@ -79,7 +79,7 @@ function start(site: DeploySite, name: string, versions: Versions, { isLast, say
     (method) => method === 'releases.enter' && begun.resolve(),
   )
   site.tell(`${name}: ${JSON.stringify({ ...versions, ...o })}`)
-  const ended = stacks.deploy(fileOf(versions), { ...o, ...(saysYes && yes) }).then(
+  const ended = stacks.deploy(fileOf(versions), { ...o, ...(confirms && yes) }).then(
     (): Ending => 'succeeded',
     (error: unknown): Ending => {
       if (!(error instanceof SkeinError)) throw error

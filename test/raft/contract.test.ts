@@ -67,12 +67,12 @@ t.test('a joint quorum decides as both of its halves do, whichever is named firs
   const indexes = fc.array(fc.nat(15), { minLength: 9, maxLength: 9 })
   fc.assert(
     fc.property(ids, ids, cast, indexes, (one, two, votes, at) => {
-      const said = new Map([...votes.entries()].filter((vote): vote is [number, boolean] => vote[1] !== undefined))
+      const cast = new Map([...votes.entries()].filter((vote): vote is [number, boolean] => vote[1] !== undefined))
       const acked = new Map(at.entries())
       const [joint, other] = [new Joint(one, two), new Joint(two, one)]
-      const halves = [new Joint(one), new Joint(two)].map((half) => half.vote(said))
+      const halves = [new Joint(one), new Joint(two)].map((half) => half.vote(cast))
       const expected = halves.includes('VoteLost') ? 'VoteLost' : halves.includes('VotePending') ? 'VotePending' : 'VoteWon'
-      if (joint.vote(said) !== expected || other.vote(said) !== expected) return false
+      if (joint.vote(cast) !== expected || other.vote(cast) !== expected) return false
       const least = Math.min(new Joint(one).commit(acked), new Joint(two).commit(acked))
       return (
         joint.commit(acked) === least &&

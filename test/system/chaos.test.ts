@@ -20,10 +20,10 @@ t.test(
     const historyFile = `${t.testdir()}/history.jsonl`
     // Each run uses a new seed. A failure prints the seed, and `npm run chaos -- --seed` repeats the faults.
     const seed = process.pid
-    const said: string[] = []
-    report = await runChaos({ seed, durationMs, historyFile, say: (message) => said.push(message) })
+    const messages: string[] = []
+    report = await runChaos({ seed, durationMs, historyFile, print: (message) => messages.push(message) })
     const { verdict, crashes, recoveries, operations, history, faults: made } = report
-    const told = { story: said.join('\n') }
+    const told = { story: messages.join('\n') }
     t.equal(verdict.outcome, 'linearizable', `seed ${seed}: ${'witness' in verdict ? verdict.witness : ''}`, told)
     t.strictSame(recoveries.flatMap(recoveryFailures), [], `seed ${seed}: the cluster recovers in time`, told)
     t.equal(recoveries.length, 2, 'after the faults, and after the final restart')

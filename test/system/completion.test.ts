@@ -31,8 +31,8 @@ for (const [shell, ask] of Object.entries(askers)) {
     const dir = t.testdir({ script: deps.out() })
     for (const [LINE, expected] of Object.entries(offers)) {
       const env = { PATH: '/usr/bin:/bin', HOME: dir, LINE }
-      const said = execFileSync(shell, ['-c', `source ./script; ${ask}`], { cwd: dir, env, encoding: 'utf8' })
-      t.same(said.match(/\S+/g)?.sort() ?? [], expected, LINE)
+      const output = execFileSync(shell, ['-c', `source ./script; ${ask}`], { cwd: dir, env, encoding: 'utf8' })
+      t.same(output.match(/\S+/g)?.sort() ?? [], expected, LINE)
     }
   })
 }

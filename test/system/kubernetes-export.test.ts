@@ -38,9 +38,9 @@ t.test('the shop runs under kubectl apply', slow, async (t) => {
     if (!t.passing()) t.comment(await ns.story())
     await ns.remove()
   })
-  const { yaml, said } = await exportIn(dir, ...registry)
-  t.notMatch(yaml + said, 'value-of-')
-  for (const [line] of said.matchAll(/(?<=^ {2}kubectl ).*/gm)) await ns.kubectl(line.replace('=./', `=${dir}/`).split(' '))
+  const { yaml, output } = await exportIn(dir, ...registry)
+  t.notMatch(yaml + output, 'value-of-')
+  for (const [line] of output.matchAll(/(?<=^ {2}kubectl ).*/gm)) await ns.kubectl(line.replace('=./', `=${dir}/`).split(' '))
   await ns.apply(yaml)
 
   const isUp = async (name: string) => (await ns.pods(`app.kubernetes.io/name=${name}`)).some(isReady)
@@ -100,7 +100,7 @@ t.test('the export of every public file that skein reads passes strict validatio
   for (const file of files) {
     const name = dirname(file) === copy ? basename(file) : relative(selfHosted, file)
     const overridden = file.endsWith('.nginx.yml') ? ['-c', 'docker-compose.yml'] : []
-    const { code, objects, said } = await exportIn(
+    const { code, objects, output } = await exportIn(
       dirname(file),
       'public',
       ...overridden,
@@ -110,7 +110,7 @@ t.test('the export of every public file that skein reads passes strict validatio
       '*',
       ...registry,
     )
-    if (code !== 0) t.match(said, /ERR_SKEIN_INVALID_STACK: .* problems?, nothing was created/, `skein does not read ${name}`)
+    if (code !== 0) t.match(output, /ERR_SKEIN_INVALID_STACK: .* problems?, nothing was created/, `skein does not read ${name}`)
     else t.same(await refusals(ns, objects), [], `${name}: ${objects.length} objects`)
     exportedCount += Number(code === 0)
   }

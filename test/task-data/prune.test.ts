@@ -7,14 +7,14 @@ t.test('a plan and a deploy name the data of a service that they prune', async (
   await play({ kind: 'database', operation: 'remove', variant: 'plain' }, async ({ cluster }) => {
     await cluster.services.update('db', (spec) => ({ ...spec, labels: { [stackLabel]: 'shop' } }))
     const renamed = { name: 'shop', text: JSON.stringify({ services: { postgres: { image: 'registry.test/store:v1' } } }) }
-    const said: string[] = []
-    const onProgress = (event: StackEvent) => void (event.type === 'warning' && said.push(event.text))
+    const messages: string[] = []
+    const onProgress = (event: StackEvent) => void (event.type === 'warning' && messages.push(event.text))
     const line = /db\.1: the image's VOLUME \/data is kept on h1 for 7 days/
     await cluster.stacks.plan(renamed, { onProgress })
-    t.notMatch(said.splice(0).join(), line, 'without prune, the service stays')
+    t.notMatch(messages.splice(0).join(), line, 'without prune, the service stays')
     await cluster.stacks.plan(renamed, { prune: true, onProgress })
-    t.match(said.splice(0).join(), line)
+    t.match(messages.splice(0).join(), line)
     await cluster.stacks.deploy(renamed, { prune: true, onProgress })
-    t.match(said.join(), line)
+    t.match(messages.join(), line)
   })
 })

@@ -82,7 +82,7 @@ t.test('the only manager renews at its start, without a warning', async (t) => {
   const warnings: unknown[] = []
   await manager.stop()
   calendar.aheadMs += 30 * dayMs
-  await manager.start({ logger: { ...silentLogger, warn: (...said: unknown[]) => void warnings.push(said) } })
+  await manager.start({ logger: { ...silentLogger, warn: (...args: unknown[]) => void warnings.push(args) } })
   await pass(5_000)
   const { certificateEnds } = (await manager.peer.nodes.list()).items.find(({ name }) => name === 'm1')?.load ?? {}
   t.equal(Math.round((Number(certificateEnds) - calendar.nowMs) / dayMs), 90)
@@ -244,15 +244,15 @@ for (const story of ['worker', 'expired worker', 'retired root', 'only manager',
 
     const stored = () => new KeyStore(node.dir).read(undefined)
     const before = await stored()
-    const [said, giveUp] = [[] as unknown[], new AbortController()]
-    const logger = { ...silentLogger, warn: (...args: unknown[]) => void said.push(args) }
+    const [messages, giveUp] = [[] as unknown[], new AbortController()]
+    const logger = { ...silentLogger, warn: (...args: unknown[]) => void messages.push(args) }
     const join = await (role === 'manager' ? manager.peer.tokens.rotate('worker') : manager.peer.invite('worker'))
-    const started = node.start({ join, logger, signal: giveUp.signal }).catch((error: Error) => said.push(error.message))
+    const started = node.start({ join, logger, signal: giveUp.signal }).catch((error: Error) => messages.push(error.message))
     await pass(15_000)
     giveUp.abort()
     await started
     await node.stop()
-    t.match(JSON.stringify(said), `belongs to another key; after restoring a VM snapshot, run \`skein token rotate ${role}`)
+    t.match(JSON.stringify(messages), `belongs to another key; after restoring a VM snapshot, run \`skein token rotate ${role}`)
     t.same((await stored())?.certificate, before?.certificate)
 
     await node.start({ join: await manager.peer.tokens.rotate(role) })

@@ -13,22 +13,22 @@ for (const [kind, deploy, wait] of [
     const { stacks, services } = client
     const shop = (version: number) =>
       stackOf({ migrate: { command: `work m${version} 3000`, deploy }, web: { command: `serve v${version}`, depends_on } })
-    const said: string[] = []
-    const onWarning = (text: string): void => void (text.includes('cancelled') && said.push(text))
+    const messages: string[] = []
+    const onWarning = (text: string): void => void (text.includes('cancelled') && messages.push(text))
     await stacks.deploy(shop(1))
     const ended = endOf(stacks.deploy(shop(2), { wait }))
     await eventually('the migration runs', async () => log.includes('+m2'))
     await stacks.stop('shop', { onWarning })
     await ended
-    t.match(said.splice(0), [/shop_migrate .* cancelled by a stop; to run it, deploy again/])
+    t.match(messages.splice(0), [/shop_migrate .* cancelled by a stop; to run it, deploy again/])
     news()
     t.equal(await endOf(stacks.start('shop', { onWarning })), wait ? 'succeeds' : 'ERR_SKEIN_ROLLED_BACK')
     await pass(10_000)
-    t.strictSame([news(), said.length, (await services.get('shop_migrate')).cancelled], [['+v1'], 1, true])
+    t.strictSame([news(), messages.length, (await services.get('shop_migrate')).cancelled], [['+v1'], 1, true])
     await stacks.deploy(shop(2))
     t.strictSame(news(), ['+m2', 'm2 done', '-v1', '+v2'])
     await stacks.stop('shop', { onWarning })
-    t.equal(said.length, 1, 'a completed migration is not cancelled')
+    t.equal(messages.length, 1, 'a completed migration is not cancelled')
   })
 
 for (const [failure_action, code] of [
@@ -44,13 +44,13 @@ for (const [failure_action, code] of [
       stackOf({
         web: { command: `serve v${version}`, deploy, 'x-skein-pre-deploy': { command: ['work', `m${version}`, '3000'] } },
       })
-    const said: string[] = []
+    const messages: string[] = []
     await stacks.deploy(shop(1))
     const ended = endOf(stacks.deploy(shop(2)))
     await eventually('the command runs', async () => log.includes('+m2'))
-    await stacks.stop('shop', { onWarning: (text) => void said.push(text) })
+    await stacks.stop('shop', { onWarning: (text) => void messages.push(text) })
     await ended
-    t.match(said, [/shop_web .* the pre-deploy task was cancelled by a stop/])
+    t.match(messages, [/shop_web .* the pre-deploy task was cancelled by a stop/])
     news()
     if (code !== undefined) {
       t.equal(await endOf(stacks.start('shop')), code)
@@ -80,12 +80,12 @@ t.test('a deploy that only starts the stack retries its cancelled first migratio
 t.test('a one-off command says that its version is not promoted', async (t) => {
   const { client } = await startStopping(t)
   const deploy = { replicas: 2, update_config: { 'x-skein-canary': { promote: 'manual' } } }
-  const said: string[] = []
+  const messages: string[] = []
   for (const command of ['serve v1', 'serve v2']) {
     await endOf(client.stacks.deploy(stackOf({ web: { command, deploy } })))
-    await client.services.run('shop_web', ['work', 'console', '1'], { onWarning: (text) => void said.push(text) })
+    await client.services.run('shop_web', ['work', 'console', '1'], { onWarning: (text) => void messages.push(text) })
   }
-  t.strictSame(said, [
+  t.strictSame(messages, [
     'the command runs in version 2 of shop_web, which has not been promoted; see skein rollout status shop_web',
   ])
 })

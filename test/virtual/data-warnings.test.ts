@@ -211,9 +211,9 @@ t.test('a restore names the completed jobs and the access keys, and can keep tho
 
   const source = { url: pathToFileURL(freshDir(t)).href, passphrase, dir: freshDir(t) }
   await old.backups.run({ url: source.url, passphrase })
-  const said: string[] = []
-  await restoreRun({ ...source, onWarning: (text) => said.push(text) })
-  t.match(said, [/: seed;/, /: ci;/])
+  const messages: string[] = []
+  await restoreRun({ ...source, onWarning: (text) => messages.push(text) })
+  t.match(messages, [/: seed;/, /: ci;/])
   await t.rejects(restoreRun({ ...source, skipCompletedJobs: true }), { message: /restored without --skip-completed-jobs/ })
   t.match((await restoreRun({ ...source, dir: freshDir(t), skipCompletedJobs: true }))?.warnings, [/: ci;/])
 })

@@ -140,10 +140,10 @@ t.test('a drain names the tasks that cannot move, also with --detach', async (t)
   const drivers = [inlineDriver({ functions: { serve: async ({ signal }) => void (await once(signal, 'abort')) } })]
   await startPeer(t, { name: 'n2', join: await peer.invite('worker'), drivers })
   await eventually('n2 is ready', async () => (await peer.nodes.get('n2')).state === 'ready')
-  const said = await cli('node drain n1 --detach')
-  t.match(said, /warning: the drain stops a task of db that no other node can run: .*--move-volumes/)
-  t.match(said, /warning: the drain stops a task of pinned (?!.*--move-volumes).*skein node activate n1/)
-  t.notMatch(said, /web/)
+  const output = await cli('node drain n1 --detach')
+  t.match(output, /warning: the drain stops a task of db that no other node can run: .*--move-volumes/)
+  t.match(output, /warning: the drain stops a task of pinned (?!.*--move-volumes).*skein node activate n1/)
+  t.notMatch(output, /web/)
 })
 
 t.test('stack rm says that it forgets Compose mode', async (t) => {

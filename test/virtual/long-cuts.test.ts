@@ -8,7 +8,7 @@ import { clock, eventually, pass, startCluster } from './support.js'
 const pauseToleranceMs = 30_000
 
 /** The state and message that `peer` has on record for each of these nodes. */
-async function said(peer: Peer, of: readonly Place[]): Promise<readonly string[]> {
+async function statesOf(peer: Peer, of: readonly Place[]): Promise<readonly string[]> {
   const { items } = await peer.nodes.list()
   return of.map(({ name }) => {
     const node = items.find((each) => each.name === name)
@@ -17,7 +17,7 @@ async function said(peer: Peer, of: readonly Place[]): Promise<readonly string[]
 }
 
 const areHeld = async (peer: Peer, silent: readonly Place[]): Promise<boolean> =>
-  (await said(peer, silent)).every((message) => message.startsWith('degraded: unresponsive along with many other nodes'))
+  (await statesOf(peer, silent)).every((message) => message.startsWith('degraded: unresponsive along with many other nodes'))
 
 const executing = (places: readonly Place[]): readonly string[] => places.flatMap((place) => [...place.executing]).sort()
 /** Maps task ids to `<service>.<slot>`. */
@@ -92,7 +92,7 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   await leader.peer.kv.put('who', 'the larger half')
   await pass(pauseToleranceMs)
   await eventually('the others are given up', async () =>
-    (await said(leader.peer, away)).every((message) => message.startsWith('down')),
+    (await statesOf(leader.peer, away)).every((message) => message.startsWith('down')),
   )
   // Wait for the records too, because they decide which of two attempts in a slot is kept.
   await eventually('the majority side runs all movable tasks, and the records agree', async () => {

@@ -59,12 +59,12 @@ t.test('a plan names the services that the files no longer list, but not those o
   const { stacks } = await setUp(t)
   await stacks.deploy(filesOf('db1', 'web1', { tool: inline('tool1') }))
   const notesOf = async (o: object) => {
-    const said: string[] = []
+    const messages: string[] = []
     await stacks.plan(filesOf('db1', 'web1'), {
       ...o,
-      onProgress: (event) => void (event.type === 'note' && said.push(event.text)),
+      onProgress: (event) => void (event.type === 'note' && messages.push(event.text)),
     })
-    return said.filter((text) => text.includes('not in the files'))
+    return messages.filter((text) => text.includes('not in the files'))
   }
   t.match(await notesOf({ services: ['db'] }), [/^shop_tool: not in the files, and kept; --prune/])
   t.strictSame(await notesOf({ prune: true }), [])

@@ -216,9 +216,9 @@ t.test("a stop names a service's one-off command, and the stack's removal ends i
   }
   const ended = endOf(follow())
   await eventually('it runs', async () => log.includes('+console'))
-  const said: string[] = []
-  await client.stacks.stop('shop', { onProgress: (event) => void (event.type === 'warning' && said.push(event.text)) })
-  t.match(said, [/shop_web-run-\w+ is a one-off command, and still runs/])
+  const messages: string[] = []
+  await client.stacks.stop('shop', { onProgress: (event) => void (event.type === 'warning' && messages.push(event.text)) })
+  t.match(messages, [/shop_web-run-\w+ is a one-off command, and still runs/])
   news()
   t.match(await client.stacks.remove('shop'), { removed: ['shop_web', 'shop_db'], warnings: undefined })
   t.strictSame([news(), (await client.services.list()).items], [['-console'], []])

@@ -137,8 +137,8 @@ export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: Ver
     // An `unknown` node is already treated as degraded, so keep that state until the node would be down.
     const isUnheard = state === 'degraded' && node.state === 'unknown' && found.state !== 'down'
     // Update the record when the reason for `degraded` changes, because operators read it.
-    const isSaid = state !== 'degraded' || hasNodeReason(node, reason)
-    const isSame = state === 'same' || isUnheard || (state === node.state && isHeld === wasHeld && isSaid)
+    const isRecorded = state !== 'degraded' || hasNodeReason(node, reason)
+    const isSame = state === 'same' || isUnheard || (state === node.state && isHeld === wasHeld && isRecorded)
     if (!isSame) changes.push({ node: node.id, state: state as NodeState, message: legacyNodeText[reason] })
   }
   return { changes, wakeAtMs, held }

@@ -41,7 +41,7 @@ export function fencesItself(view: View, task: Task): boolean {
 
 /** Milliseconds until the task has certainly stopped if its node stays silent. 0 if it has stopped or is not self-fencing. */
 export function fencedInMs(view: View, task: Task, silence: Silence): number {
-  if (task.node === undefined || isSaidToBeOver(view, task)) return 0
+  if (task.node === undefined || isReportedEnded(view, task)) return 0
   const spec = view.spec(task.service, task.specVersion)?.task
   if (spec?.selfFenceAfterMs === undefined) return 0
   return Math.max(0, fencedAfterMs(spec, spec.selfFenceAfterMs) - silence(task.node))
@@ -51,7 +51,7 @@ export function fencedInMs(view: View, task: Task, silence: Silence): number {
  * The leader sets `orphaned` without a report. For an existing node it waits for the fence first, but removing a node orphans its
  * tasks at once, so those tasks may still run.
  */
-function isSaidToBeOver(view: View, { observed, node }: Task): boolean {
+function isReportedEnded(view: View, { observed, node }: Task): boolean {
   return isTerminal(observed) && (observed !== 'orphaned' || (node !== undefined && view.node(node) !== undefined))
 }
 

@@ -1,4 +1,4 @@
-/** Says what a restored cluster does that its operator may not expect. Pure. */
+/** Describes what a restored cluster does that its operator may not expect. Pure. */
 
 import { nameKey } from '../../model/apps/lease.js'
 import { listOf } from '../../model/nodes/host-measures.js'

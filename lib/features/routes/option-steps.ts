@@ -1,4 +1,4 @@
-/** What `skein why` says about the options that may answer a request before a task gets it. Pure. */
+/** What `skein why` prints about the options that may answer a request before a task gets it. Pure. */
 
 import { nodeLevelOf } from '../../model/level.js'
 import { isFailing } from '../../model/spec/health.js'

@@ -1,4 +1,4 @@
-/** Says what an operation would do to the data of running services, by the table of fates. */
+/** Predicts what an operation would do to the data of running services, by the table of fates. */
 
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'

@@ -107,7 +107,7 @@ function acceptDockerSpellings(parent: Command): void {
   }
 }
 
-/** Scripts written for Swarm say `--detach=false` to wait. commander gives a switch no value, so each spelling is a switch. */
+/** Scripts written for Swarm pass `--detach=false` to wait. commander gives a switch no value, so each spelling is a switch. */
 function acceptDetachValues(command: Command): void {
   command.addOption(new Option('--detach=false').hideHelp())
   command.addOption(new Option('--detach=true').hideHelp().implies({ detach: true }))

@@ -68,7 +68,7 @@ export async function engineOptions(deps: CliDeps, flags: EngineFlags, dir: stri
 }
 
 /** `--no-docker` silences this. Windows has a note of its own, because it runs no processes either. */
-export function sayIfNoEngine(deps: CliDeps, flags: EngineFlags): void {
+export function warnIfNoEngine(deps: CliDeps, flags: EngineFlags): void {
   if (process.platform === 'win32' || (flags.docker ?? deps.findEngine?.()) !== undefined) return
   deps.stdout.write('  found no Docker, so this node runs processes but no containers; --docker SOCKET names an engine\n')
 }

@@ -19,7 +19,7 @@ export class FailureInJson extends Error {
 }
 
 /** Prints the failure on stderr. In JSON format, also prints it as the single value on stdout. */
-export function sayFailure(deps: CliDeps, error: unknown, format: 'text' | 'json', namespace?: string): void {
+export function printFailure(deps: CliDeps, error: unknown, format: 'text' | 'json', namespace?: string): void {
   deps.stderr.write(`✖ ${visibleMessage(`${codeOf(error)}: ${withNamespaceFlag(messageOf(error), namespace)}`)}\n`)
   const stack = error instanceof Error && !(error instanceof SkeinError) && deps.env.DEBUG !== undefined ? error.stack : undefined
   if (stack !== undefined) deps.stderr.write(`${visibleMessage(stack)}\n`)

@@ -8,11 +8,11 @@ const patienceMs = 2_000
 /** Reads a file argument; `-` is stdin. Waiting for a pipe or a terminal prints a notice, and ends on Ctrl-C or `--timeout`. */
 export function fileReader({ deps, output, signal }: Session): ReadFile {
   return async (file, bytesMax) => {
-    const sayWaiting = (): void =>
-      output.say(
+    const printWaiting = (): void =>
+      output.print(
         `waiting for ${file === '-' ? 'standard input' : file}: it is a pipe or a terminal, and is still open; press Ctrl-C to cancel`,
       )
-    const cancel = deps.clock.after(patienceMs, sayWaiting)
+    const cancel = deps.clock.after(patienceMs, printWaiting)
     try {
       return file === '-' ? await deps.readStdin() : await readAtMost(file, bytesMax, signal)
     } finally {

@@ -3,7 +3,7 @@ import { deferred } from '../../base/async/deferred.js'
 import { allOptions } from './command.js'
 import type { CliDeps } from './deps.js'
 import { type ExitCode, exitCodeOf, exitCodes } from './exit-codes.js'
-import { FailureInJson, sayFailure, writeJsonFailure } from './failure.js'
+import { FailureInJson, printFailure, writeJsonFailure } from './failure.js'
 import { buildProgram } from './program.js'
 
 /**
@@ -49,7 +49,7 @@ async function runCommand(argv: readonly string[], deps: CliDeps, isUnread: () =
     if (!(error instanceof CommanderError)) {
       const code = exitCodeOf(error)
       const format = isJson && !isInJson ? 'json' : 'text'
-      if (!(isUnread() && code === exitCodes.interrupted)) sayFailure(deps, error, format, namespace)
+      if (!(isUnread() && code === exitCodes.interrupted)) printFailure(deps, error, format, namespace)
       return code
     }
     if (error.exitCode === 0) return exitCodes.done // help that was asked for, or the version

@@ -130,7 +130,7 @@ export class Session implements AsyncDisposable {
   async #connect(o: { readonly discover?: boolean }): Promise<Cluster & AsyncDisposable> {
     const context = chosenContext(this.deps, this.options)
     if (context?.isImplied && existsSync(join(dataDir(this.deps, {}), controlFile)))
-      this.output.say(`(using context ${context.name}; pass --dir .skein to use the peer in this directory)`)
+      this.output.print(`(using context ${context.name}; pass --dir .skein to use the peer in this directory)`)
     const { url, dir } = context === undefined ? await controlUrl(this.deps, this.options) : { url: context.connect }
     this.#dir = dir
     // A peer writes a new key into its control file at each start, and before the last one expires.
@@ -145,7 +145,7 @@ export class Session implements AsyncDisposable {
     } catch (error) {
       const hint = dir === undefined && context?.ssh === undefined ? privateAddressHint(url) : undefined
       const isUnanswered = isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') || isSkeinError(this.signal.reason, 'ERR_SKEIN_TIMEOUT')
-      if (hint !== undefined && isUnanswered && this.output.options.format === 'table') this.output.say(hint)
+      if (hint !== undefined && isUnanswered && this.output.options.format === 'table') this.output.print(hint)
       if (dir === undefined || !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error
       // A killed peer leaves its control file behind.
       const message = `${error.message}; the peer of ${dir} appears to have stopped: start it again with ${dir === installedDir ? 'systemctl' : `\`skein up --dir ${dir}\``} (if it runs with --listen none, its managers are not responding)`

@@ -221,7 +221,7 @@ async function carryOut(
   founding: Founding | undefined,
 ) {
   const starting = (...starts: Work['start'][]) => jobs.filter(({ work }) => starts.includes(work.start))
-  const say = ({ facts }: Job, text: string) => notify('onProgress', o.onProgress, `${facts.target}: ${text}`)
+  const report = ({ facts }: Job, text: string) => notify('onProgress', o.onProgress, `${facts.target}: ${text}`)
   await onEach(jobs, (job) => addRules(job.shell, job.work.rules))
   await onEach(jobs, (job) => deleteRules(job.shell, job.facts.ufw ?? [], job.work.staleSources))
   const [blocked] = await dialEachOther(jobs, ({ rules }) => rules.length > 0)
@@ -233,12 +233,12 @@ async function carryOut(
     const fill = async (): Promise<void> => {
       for (const text of (await founding?.prepare(job.shell, facts.dir, name)) ?? []) {
         // The services start long before the result is there.
-        say(job, `warning: ${text}`)
+        report(job, `warning: ${text}`)
         ofRestore.push(text)
       }
     }
     await configure(job, job.work, start === 'found' ? { fill } : {})
-    if (start !== undefined) say(job, start === 'found' ? 'has bootstrapped the cluster' : 'its peer runs')
+    if (start !== undefined) report(job, start === 'found' ? 'has bootstrapped the cluster' : 'its peer runs')
   })
   const manager = jobs.find(({ work }) => isManager(work))
   let context = withTargets(o.context ?? { connect: await createKey(manager as Job, o) }, targets, jobs)
@@ -253,18 +253,18 @@ async function carryOut(
     })
     await configure(job, job.work)
     await until(job.facts.target, 'its node is ready again', o, () => isReady(job))
-    say(job, 'has restarted with its new settings')
+    report(job, 'has restarted with its new settings')
   }
   await onEach(starting('join'), async (job) => {
     await configure(job, job.work, {
       join: await until(job.facts.target, 'the cluster has a leader', o, () => client.invite('worker')),
     })
-    say(job, 'has joined')
+    report(job, 'has joined')
   })
   await onEach(starting('found', 'join', 'resume'), (job) => until(job.facts.target, 'its node is ready', o, () => isReady(job)))
   for (const job of jobs.filter(({ work }) => work.isPromoted)) {
     await changeRole(client, job.facts.target, job.work.name, 'promote', o)
-    say(job, 'is a manager')
+    report(job, 'is a manager')
   }
   const { items } = await client.nodes.list()
   // An interrupted run may have left a promotion in progress.

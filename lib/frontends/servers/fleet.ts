@@ -141,7 +141,7 @@ export async function until<T>(
   o: ChangeOptions,
   check: () => Promise<T | false | undefined>,
 ): Promise<T> {
-  let [why, said] = ['', '']
+  let [why, lastReported] = ['', '']
   for (const endMs = systemClock.now() + patienceMs; systemClock.now() < endMs; await pause(systemClock, 200, o.signal)) {
     o.signal?.throwIfAborted()
     const value = await check().catch((error: unknown) => {
@@ -150,9 +150,9 @@ export async function until<T>(
     })
     if (value) return value
     const text = `${target}: waiting until ${what}${why}`
-    if (text === said || systemClock.now() < endMs - patienceMs + quietMs) continue
+    if (text === lastReported || systemClock.now() < endMs - patienceMs + quietMs) continue
     notify('onProgress', o.onProgress, text)
-    said = text
+    lastReported = text
   }
   throw serverError(
     target,

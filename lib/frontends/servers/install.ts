@@ -181,8 +181,8 @@ export async function restart({ shell, facts }: Server): Promise<void> {
     if systemctl restart "$1" 2>/dev/null; then rm -f ${paths.dueRestart}
     else echo failed; journalctl --sync || true; journalctl -q -u "$1" --since "@$since" -n 12 -o cat || true; fi`
   const { name } = setupOf(facts, '')
-  const said = (await shell.run(script, { args: [name] })).trim().replace(/^failed/, ':')
-  if (said !== '') throw serverError(shell.target, 'start', `the peer does not start (journalctl -u ${name})${said}`)
+  const output = (await shell.run(script, { args: [name] })).trim().replace(/^failed/, ':')
+  if (output !== '') throw serverError(shell.target, 'start', `the peer does not start (journalctl -u ${name})${output}`)
 }
 
 /** Stops the peer with its containers and its proxy, for good. */

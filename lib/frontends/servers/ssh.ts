@@ -77,29 +77,33 @@ export function sshArguments(target: string, o: SshOptions, more: readonly strin
  * @param stdout Where a forced command explains itself, such as cloud-init's "Please login as the user…".
  */
 export function sshFailure(target: string, stderr: string, stdout = ''): SkeinError {
-  const said = stderr.trim().split(/\r?\n/).at(-1) ?? ''
+  const lastLine = stderr.trim().split(/\r?\n/).at(-1) ?? ''
   const removal = /ssh-keygen -f .*/.exec(stderr)?.[0].trim() ?? 'ssh-keygen -R'
   const reasons = [
     [/ENOENT/, 'no-ssh', 'there is no ssh on the PATH; install the OpenSSH client'],
-    [/user config file|[Bb]ad configuration option|Bad owner or perm/, 'ssh-config', `ssh cannot use its config: ${said}`],
+    [/user config file|[Bb]ad configuration option|Bad owner or perm/, 'ssh-config', `ssh cannot use its config: ${lastLine}`],
     [
       /IDENTIFICATION HAS CHANGED|host key for .* has changed/i,
       'changed-host-key',
       `its host key has changed. If you have reinstalled the server, forget the old key with ${removal}`,
     ],
     [/Host key verification failed/, 'unknown-host-key', 'its host key is not known; log in once with ssh, and check the key'],
-    [/Permission denied \(|Too many authentication/, 'refused-key', `it refuses the login; check the user and the key (${said})`],
+    [
+      /Permission denied \(|Too many authentication/,
+      'refused-key',
+      `it refuses the login; check the user and the key (${lastLine})`,
+    ],
     [
       /sudo.*(password|authentication|terminal) is required/,
       'sudo',
       'sudo requires a password; log in as root, or allow NOPASSWD',
     ],
-    [/sudo/, 'sudo', `the user cannot use sudo; log in as root, or allow NOPASSWD (${said})`],
+    [/sudo/, 'sudo', `the user cannot use sudo; log in as root, or allow NOPASSWD (${lastLine})`],
   ] as const
   const [, reason, message] = reasons.find(([sign]) => sign.test(stderr)) ?? []
   if (reason !== undefined) return serverError(target, reason, message)
   const printed = stdout.trim().split(/\r?\n/).at(-1)?.slice(0, 300)
-  const why = [said, printed && `the server says: ${printed}`].filter(Boolean).join('; ')
+  const why = [lastLine, printed && `the server says: ${printed}`].filter(Boolean).join('; ')
   return new SkeinError('ERR_SKEIN_UNREACHABLE', `${target} cannot be reached: ${why || 'ssh has exited'}`, { address: target })
 }
 

@@ -113,12 +113,12 @@ class SshTransport implements Transport {
         return await this.#ws.dial(place, credentials, giveUp.signal, stream)
       } catch (error) {
         stream.destroy()
-        const said = await stderr
-        if (/administratively prohibited/.test(said))
+        const output = await stderr
+        if (/administratively prohibited/.test(output))
           throw serverError(target, 'no-forwarding', 'its sshd forwards no TCP; set AllowTcpForwarding to local there')
-        const isLoggedIn = /open failed|forwarding (request )?failed/.test(said) || said.trim() === ''
+        const isLoggedIn = /open failed|forwarding (request )?failed/.test(output) || output.trim() === ''
         if (isSkeinError(error, 'ERR_SKEIN_OTHER_CLUSTER')) errors.push(error)
-        else if (!isLoggedIn) throw sshFailure(target, said)
+        else if (!isLoggedIn) throw sshFailure(target, output)
       } finally {
         forget()
         cancel()
@@ -146,16 +146,16 @@ function forward(target: string, place: string, ssh: SshOptions): { stream: Dupl
       // ssh has exited, but is not reaped yet. macOS reports EPERM for a group that holds only zombies.
     }
   }
-  let said = ''
-  child.stderr.setEncoding('utf8').on('data', (text) => (said = (said + text).slice(-8_192)))
-  child.on('error', (error) => (said += String(codeOf(error))))
+  let output = ''
+  child.stderr.setEncoding('utf8').on('data', (text) => (output = (output + text).slice(-8_192)))
+  child.on('error', (error) => (output += String(codeOf(error))))
   process.on('exit', kill)
   const closed = new Promise((resolve) => child.on('close', resolve)).then(() => process.off('exit', kill))
   const stream = Duplex.from({ readable: child.stdout, writable: child.stdin })
   stream.on('error', () => undefined).once('close', kill) // the link sees the close
   const ended = new Promise((resolve) => stream.once('close', resolve))
   // A program that ssh has started may keep stderr open.
-  return { stream, stderr: ended.then(() => settlesWithin(closed, systemClock, headStartMs)).then(() => said) }
+  return { stream, stderr: ended.then(() => settlesWithin(closed, systemClock, headStartMs)).then(() => output) }
 }
 
 /** Dials the targets in order, each when the one before has failed or had its head start. @throws {AggregateError} */

@@ -296,14 +296,14 @@ async function waitFor(
   check: () => Promise<string[]>,
 ) {
   const { target } = job.facts
-  for (let [sinceMs, said] = [systemClock.now(), '']; ; await pause(systemClock, 1_000, o.signal)) {
+  for (let [sinceMs, lastReported] = [systemClock.now(), '']; ; await pause(systemClock, 1_000, o.signal)) {
     const why = (await check().catch((error: unknown) => [messageOf(error)])).join('; ')
     o.signal?.throwIfAborted()
     if (why === '') return
     if (systemClock.now() > sinceMs + limitMs)
       throw serverError(target, reason, `${message}: ${why}. Fix that, and run skein server upgrade again`)
-    if (why !== said) notify('onProgress', o.onProgress, `${target}: waiting: ${why}`)
-    said = why
+    if (why !== lastReported) notify('onProgress', o.onProgress, `${target}: waiting: ${why}`)
+    lastReported = why
   }
 }
 

@@ -5,13 +5,13 @@ import type { ConfState, RaftId } from '../../raft/core/state.js'
  *
  * Source: Ongaro 2014 §4.3 (joint consensus: a decision needs a majority of both halves).
  */
-export function hasQuorum(config: ConfState, says: (node: RaftId) => boolean): boolean {
-  return hasMajority(config.voters, says) && (config.votersOutgoing.length === 0 || hasMajority(config.votersOutgoing, says))
+export function hasQuorum(config: ConfState, agrees: (node: RaftId) => boolean): boolean {
+  return hasMajority(config.voters, agrees) && (config.votersOutgoing.length === 0 || hasMajority(config.votersOutgoing, agrees))
 }
 
-function hasMajority(voters: readonly RaftId[], says: (node: RaftId) => boolean): boolean {
+function hasMajority(voters: readonly RaftId[], agrees: (node: RaftId) => boolean): boolean {
   let count = 0
-  for (const voter of voters) if (says(voter)) count++
+  for (const voter of voters) if (agrees(voter)) count++
   return count * 2 > voters.length
 }
 

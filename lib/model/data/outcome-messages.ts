@@ -56,15 +56,15 @@ function wayBackOf({ kind }: Place, node: string): string {
  * @param isHeld Other data, or the service's mode, keeps the tasks on their nodes.
  */
 export function imageWarning(places: readonly Place[], { isHeld }: { readonly isHeld: boolean }): string | undefined {
-  const say = (kind: PlaceKind, fate: string): string | undefined => {
+  const warningFor = (kind: PlaceKind, fate: string): string | undefined => {
     const paths = places.flatMap((place) => (place.kind === kind ? place.target : []))
     const advice = 'mount a named volume there to keep its data'
     return paths.length === 0 ? undefined : `the image's VOLUME ${paths.slice(0, 5).join(', ')} ${fate}; ${advice}`
   }
   const loose = isHeld
     ? undefined
-    : say('image', 'does not follow the task through a failover, unless it holds a single database')
-  return loose ?? say('inner', 'is no part of the mount around it, and is retired with the service')
+    : warningFor('image', 'does not follow the task through a failover, unless it holds a single database')
+  return loose ?? warningFor('inner', 'is no part of the mount around it, and is retired with the service')
 }
 
 /** Compares two inventories, and names what tasks have written and will no longer see. */

@@ -259,8 +259,8 @@ export class Gossip implements AsyncDisposable {
       }
       this.#received++
       const answers = scope.space.receive(from, message)
-      const bytesSaid = this.#send(scope.space, answers)
-      if (isBounded && (message.type !== 'deltas' || answers.length > 0)) this.#budget.spend(from, bytesSaid)
+      const bytesSent = this.#send(scope.space, answers)
+      if (isBounded && (message.type !== 'deltas' || answers.length > 0)) this.#budget.spend(from, bytesSent)
       this.#settle(scope)
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
@@ -316,14 +316,14 @@ export class Gossip implements AsyncDisposable {
 
   /** Returns the total size of the messages, including those that could not be sent. */
   #send(space: Space, sends: readonly Send[]): number {
-    let saidBytes = 0
+    let sentBytes = 0
     // Encode a message once, however many recipients it has.
     const encoded = new Map<GossipMessage, Uint8Array>()
     for (const { to, message } of sends) {
       const bytes = encoded.get(message) ?? encodeGossip(message)
       encoded.set(message, bytes)
       assert(bytes.length <= gossipMessageMaxBytes, 'a gossip message fits its channel')
-      saidBytes += bytes.length
+      sentBytes += bytes.length
       if (this.#o.send(to, bytes)) {
         this.#sent++
         this.#sentBytes += bytes.length
@@ -332,7 +332,7 @@ export class Gossip implements AsyncDisposable {
         space.greet(to)
       }
     }
-    return saidBytes
+    return sentBytes
   }
 
   #tell({ space, tables }: Scope): void {

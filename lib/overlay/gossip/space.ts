@@ -93,7 +93,7 @@ interface Hot {
   /** Rows up to this version were pushed twice. */
   readonly from: number
   /** Rows up to this version were pushed at least once. */
-  readonly said: number
+  readonly pushed: number
   /** Flushes to skip before the next push. */
   restsLeft: number
 }
@@ -416,16 +416,16 @@ export class Space {
       const keyspace = this.#holdings.get(owner)
       if (keyspace?.isWhole !== true) continue
       const { epoch, max } = keyspace.summary
-      const { from, said } = hot.epoch === epoch ? hot : { from: 0, said: 0 }
+      const { from, pushed } = hot.epoch === epoch ? hot : { from: 0, pushed: 0 }
       if (max <= from) continue
       const delta = keyspace.deltaSince(from, chunkBytes)
       deltas.push(delta)
       if (owner !== this.#self) bytes += deltaBytes(delta)
-      if (max <= said) continue
-      const first = keyspace.deltaSince(said, chunkBytes)
+      if (max <= pushed) continue
+      const first = keyspace.deltaSince(pushed, chunkBytes)
       firsts.push(first)
       const restsLeft = owner === this.#self ? 0 : Math.floor(deltaBytes(first) / pacedBytes)
-      this.#hot.set(owner, { epoch, from: said, said: max, restsLeft })
+      this.#hot.set(owner, { epoch, from: pushed, pushed: max, restsLeft })
     }
     const messages = deltaMessages(this.#scope, deltas, { push: true })
     return [...to.flatMap((node) => messages.map((message) => ({ to: node, message }))), ...this.#tellReaders(firsts)]
@@ -524,7 +524,7 @@ export class Space {
   #heat({ owner, summary: { epoch, max } }: Keyspace, before: number): void {
     if (max <= before) return
     // An existing entry already covers the owner's latest version.
-    if (!this.#hot.has(owner)) this.#hot.set(owner, { epoch, from: before, said: before, restsLeft: 0 })
+    if (!this.#hot.has(owner)) this.#hot.set(owner, { epoch, from: before, pushed: before, restsLeft: 0 })
     this.#stir()
   }
 

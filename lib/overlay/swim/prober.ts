@@ -327,10 +327,10 @@ export class Prober {
     const relays = this.#relaysTo(member)
     probe.relays = relays.length
     // Attach the suspicion. If our rumours do not spread, the suspect would otherwise ack the relay and never refute.
-    const said = member.state === 'alive' ? [] : [inShort(member)]
+    const suspicions = member.state === 'alive' ? [] : [inShort(member)]
     for (const { id } of relays) {
       probe.unheard.add(id)
-      this.#local.sendSurely(id, { type: 'ping-req', seq: probe.seq, target: probe.id, remainingMs }, said)
+      this.#local.sendSurely(id, { type: 'ping-req', seq: probe.seq, target: probe.id, remainingMs }, suspicions)
     }
     // From here on an answer may be to any of several pings.
     probe.isTimed = false

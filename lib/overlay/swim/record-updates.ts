@@ -59,7 +59,7 @@ export class Ledger {
     this.#prober = prober
     this.neighbours = new Neighbours(local)
     this.suspicions = new Suspicions(local, {
-      say: (record) => this.#accept(record, 'news'),
+      publish: (record) => this.#accept(record, 'news'),
       conclude: (record) => this.#accept(record, 'conclusion'),
       check: (subject, dial) => prober.check(subject, dial),
     })
@@ -236,8 +236,8 @@ export class Ledger {
     const incarnation = Math.max(record.incarnation, record.profileVersion, self.incarnation) + 1
     // A forged record can exhaust the incarnation numbers. A new epoch resets them.
     if (incarnation > numberMax) return this.#outbid(self.epoch, self.profile)
-    if (record.profileVersion <= self.profileVersion) this.say(revised(self, { incarnation }))
-    else this.say(revised(self, { incarnation, profileVersion: incarnation, profile: profileOf(self, incarnation) }))
+    if (record.profileVersion <= self.profileVersion) this.publish(revised(self, { incarnation }))
+    else this.publish(revised(self, { incarnation, profileVersion: incarnation, profile: profileOf(self, incarnation) }))
     const short = [inShort(this.#local.self)]
     const accusers = new Set([from, ...record.accusations.map(({ by }) => by)])
     for (const accuser of accusers) this.#local.send(accuser, { type: 'gossip' }, { records: short })
@@ -254,38 +254,40 @@ export class Ledger {
     this.#outbidMs = nowMs
     this.#local.emit({ type: 'outbid', epoch })
     const later = { ...(profile as Profile), version: 1 }
-    this.say(revised(self, { epoch: epoch + 1, incarnation: 1, profileVersion: 1, profile: later }))
+    this.publish(revised(self, { epoch: epoch + 1, incarnation: 1, profileVersion: 1, profile: later }))
     return true
   }
 
   /** Publishes our next incarnation, with any profile change. Starts a new epoch if the incarnation numbers are exhausted. */
-  sayAnew(change?: ProfileChange): void {
+  publishIncarnation(change?: ProfileChange): void {
     const { self } = this.#local
     const profile = change === undefined ? self.profile : { ...(self.profile as Profile), ...change }
     const incarnation = self.incarnation + 1
     if (incarnation > numberMax) {
       const isPossible = !this.#isLeaving && self.epoch < numberMax
-      if (!this.#outbid(self.epoch, profile) && isPossible) this.#local.after(outbidMs, () => this.sayAnew(change))
+      if (!this.#outbid(self.epoch, profile) && isPossible) this.#local.after(outbidMs, () => this.publishIncarnation(change))
       return
     }
     const told = { ...(profile as Profile), version: incarnation }
-    this.say(revised(self, change === undefined ? { incarnation } : { incarnation, profileVersion: incarnation, profile: told }))
+    this.publish(
+      revised(self, change === undefined ? { incarnation } : { incarnation, profileVersion: incarnation, profile: told }),
+    )
   }
 
   /** Stores and spreads a new version of our own record. */
-  say(self: MemberRecord): void {
+  publish(self: MemberRecord): void {
     const before = this.#local.self
     this.#local.table.set(self)
     this.#local.spread(self.profile === before.profile ? inShort(self) : self)
   }
 
   /** Sends a member the record that we hold about it. Rate limited. */
-  tell(id: NodeId, said: MemberRecord): void {
+  tell(id: NodeId, record: MemberRecord): void {
     const { nowMs } = this.#local
-    const againMs = isDegraded(said) ? tellDegradedAgainMs : tellAgainMs
+    const againMs = isDegraded(record) ? tellDegradedAgainMs : tellAgainMs
     if (nowMs - (this.#told.get(id) ?? Number.NEGATIVE_INFINITY) < againMs) return
     this.#told.set(id, nowMs)
-    this.#local.send(id, { type: 'gossip' }, { records: [inShort(said)] })
+    this.#local.send(id, { type: 'gossip' }, { records: [inShort(record)] })
   }
 
   /** Announces that we leave. Claims about this member are no longer refuted. */

@@ -36,8 +36,8 @@ interface Suspicion {
 
 export interface Judged {
   /** Stores and spreads a record that this member produced. */
-  readonly say: (record: MemberRecord) => void
-  /** Like `say`, for a verdict that other members reach on their own from the same accusations. */
+  readonly publish: (record: MemberRecord) => void
+  /** Like `publish`, for a verdict that other members reach on their own from the same accusations. */
   readonly conclude: (record: MemberRecord) => void
   /** Probe this member now. */
   readonly check: (id: NodeId, dial?: Dial) => void
@@ -73,7 +73,7 @@ export class Suspicions {
     const what = saw === 'refused' && !this.#isTelling(held) ? 'silent' : saw
     const accusations = this.together(held.accusations, [{ by: this.#local.id, saw: what }])
     const isNews = accusations !== held.accusations
-    if (isNews) this.#judged.say(revised(held, { state: 'suspect', accusations }))
+    if (isNews) this.#judged.publish(revised(held, { state: 'suspect', accusations }))
     const suspicion = this.#open.get(id)
     if (suspicion === undefined) return
     this.#recheckLater(id)

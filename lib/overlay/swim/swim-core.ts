@@ -296,7 +296,7 @@ export class SwimCore {
     return this.#at(nowMs, () => {
       this.#prober.reset()
       this.#ledger.suspicions.restart()
-      this.#ledger.sayAnew()
+      this.#ledger.publishIncarnation()
       this.#wasHeard = false
       this.#contactMembers()
     })
@@ -324,7 +324,7 @@ export class SwimCore {
 
   #change(change: ProfileChange): void {
     if (change.lanes !== undefined) this.#local.emit({ type: 'lanes', lanes: change.lanes })
-    this.#ledger.sayAnew(change)
+    this.#ledger.publishIncarnation(change)
   }
 
   /**

@@ -257,7 +257,7 @@ export class Handshake {
 
 function readHello(payload: Uint8Array): VersionRange {
   const [min, max] = payload.subarray(magic.length)
-  // Longer is fine: a newer hello may say more.
+  // Longer is fine: a newer hello may have more fields.
   if (magic.compare(payload.subarray(0, magic.length)) !== 0 || min === undefined || max === undefined || min < 1 || min > max) {
     throw wire.badMessage('handshake', 'a hello of skein', payload)
   }

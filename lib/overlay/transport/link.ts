@@ -152,7 +152,7 @@ export class Link implements RpcLink {
       message: (bytes) => this.#guard(() => this.#receive(bytes)),
       drained: () => {
         this.#outbox.pump()
-        this.#sayRead()
+        this.#acknowledgeRead()
       },
       closed: (end) => this.#connectionClosed(end),
     })
@@ -317,7 +317,7 @@ export class Link implements RpcLink {
     const number = Buffer.from(message).readUInt32BE(1)
     if (message[0] === markType) {
       this.#readUpTo = number
-      this.#sayRead()
+      this.#acknowledgeRead()
     }
     if (message[0] === readType) this.#outbox.read(number)
     if (message[0] === probeType) this.#outbox.sendAnswer(channels.control, numbered(answerType, number))
@@ -329,7 +329,7 @@ export class Link implements RpcLink {
   }
 
   /** Acknowledges the newest mark, which covers all earlier marks. Retried on drain, because the peer's sending depends on it. */
-  #sayRead(): void {
+  #acknowledgeRead(): void {
     if (this.#readUpTo === undefined || !this.#outbox.sendAnswer(channels.control, numbered(readType, this.#readUpTo))) return
     this.#readUpTo = undefined
   }

@@ -44,7 +44,7 @@ export async function writeControlFile(dir: StateDir, url: string, place: 'disk'
 
 /** @param url if given, the file is removed only if it holds this URL: another peer may have replaced the directory */
 export async function removeControlFile(dir: Pick<StateDir, 'path'>, url?: string): Promise<void> {
-  if (url !== undefined && (await said(dir)) !== textOf(url)) return
+  if (url !== undefined && (await readControlText(dir)) !== textOf(url)) return
   // A file that holds our URL is ours, even if the directory was restored from a copy.
   const memory = await memoryOf(dir, url === undefined ? await prefixOf(dir) : memoryPrefix)
   if (memory !== undefined) await rm(memory, { recursive: true, force: true })
@@ -65,7 +65,7 @@ export async function removeOpenControlFile(dir: Pick<StateDir, 'path'>): Promis
   }
 }
 
-async function said(dir: Pick<StateDir, 'path'>): Promise<string | undefined> {
+async function readControlText(dir: Pick<StateDir, 'path'>): Promise<string | undefined> {
   return await readFile(join(dir.path, controlFile), 'utf8').catch(() => undefined) // the file was removed
 }
 

@@ -415,8 +415,8 @@ export class NetworkGossip implements EndpointSink {
 
   #stateOf(owner: string): OwnerState {
     if (this.#removed.has(owner)) return 'removed'
-    const said = this.#members?.member(owner)?.state
-    if (said === 'left' || said === 'failed') return said
+    const memberState = this.#members?.member(owner)?.state
+    if (memberState === 'left' || memberState === 'failed') return memberState
     return this.#authority?.store.view().node(owner)?.state === 'down' ? 'failed' : 'alive'
   }
 

@@ -50,7 +50,7 @@ export class OwnEndpoints implements TaskWitness {
       for (const network of networks) this.#count(network, 1)
     }
     const row = endpointRowOf(task, report, this.#address)
-    if (row !== undefined) this.#say(task.id, row)
+    if (row !== undefined) this.#publish(task.id, row)
     else if (isUnready(report)) {
       // The row may also be from before a restart of the peer.
       this.#rows.delete(task.id)
@@ -61,7 +61,7 @@ export class OwnEndpoints implements TaskWitness {
   /** Republishes all rows with this peer's new address. */
   moved(address: string): void {
     this.#address = address
-    for (const [id, row] of [...this.#rows]) this.#say(id, { ...row, host: hostOf(address) })
+    for (const [id, row] of [...this.#rows]) this.#publish(id, { ...row, host: hostOf(address) })
   }
 
   gone(id: string): void {
@@ -69,7 +69,7 @@ export class OwnEndpoints implements TaskWitness {
     this.#end(id)
   }
 
-  #say(id: string, row: EndpointRow): void {
+  #publish(id: string, row: EndpointRow): void {
     this.#rows.set(id, row)
     for (const network of this.#live.get(id) ?? []) this.#sink.set(network, id, row)
   }

@@ -74,7 +74,7 @@ export class StartupWatch {
       // Two managers with one id would vote twice, so the refused one stops. Of two workers only a new or a renamed one
       // stops; otherwise a stolen key could shut down its real owner.
       const mayStay = this.#runningMs >= newMs && !this.#deps.isManager() && !pool.isRenamed
-      if (isDouble && mayStay) this.#sayDouble(error)
+      if (isDouble && mayStay) this.#logDuplicate(error)
       // 'retired-root' does not count: the manager may still learn of the key, during founding or after catching up.
       if (isSkeinError(error, 'ERR_SKEIN_BAD_CERTIFICATE') && error.detail.reason === 'unknown-root')
         this.#estranged.add(event.node)
@@ -88,7 +88,7 @@ export class StartupWatch {
     return clock.now() - (runningSinceMs() ?? Number.POSITIVE_INFINITY)
   }
 
-  #sayDouble(error: SkeinError): void {
+  #logDuplicate(error: SkeinError): void {
     if (this.#isDoubled) return
     this.#isDoubled = true
     this.#deps.logger.error(
@@ -131,7 +131,7 @@ export class StartupWatch {
       stopped.reject(this.#failure?.error ?? new SkeinError('ERR_SKEIN_STOPPED', `stopped before ${what}`, { what }))
     stopping.addEventListener('abort', onAbort, { once: true })
     if (stopping.aborted) onAbort()
-    const quiet = this.#sayWhileWaiting(what, progress)
+    const quiet = this.#logWhileWaiting(what, progress)
     this.#waits++
     try {
       await Promise.race([done, stopped.promise, this.over.then((error) => Promise.reject(error))])
@@ -143,11 +143,11 @@ export class StartupWatch {
   }
 
   /** Returns a function that stops the logging. */
-  #sayWhileWaiting(what: string, progress: (() => string) | undefined): () => void {
+  #logWhileWaiting(what: string, progress: (() => string) | undefined): () => void {
     const { clock, logger } = this.#deps
     const beganMs = clock.now()
     let cancel = (): void => undefined
-    const say = (): void => {
+    const logProgress = (): void => {
       const waitedSeconds = Math.round((clock.now() - beganMs) / 1_000)
       const why = progress?.() ?? this.#lastTrouble
       // At the first `waitedSeconds`, `skein up` tells systemd that the peer has started.
@@ -155,9 +155,9 @@ export class StartupWatch {
         { waitedSeconds, ...(why !== undefined && { why }) },
         `still waiting until ${what}${why === undefined ? '' : `; ${why}`}`,
       )
-      cancel = clock.after(nextLogMs, say)
+      cancel = clock.after(nextLogMs, logProgress)
     }
-    cancel = clock.after(firstLogMs, say)
+    cancel = clock.after(firstLogMs, logProgress)
     return () => cancel()
   }
 }

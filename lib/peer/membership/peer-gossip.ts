@@ -223,25 +223,25 @@ export class PeerGossip implements AsyncDisposable {
 
   /** The load that a node reports; undefined without a recent load report, even if its other rows are fresh. */
   loadOf(node: string): ReportedLoad | undefined {
-    const said = freshLoad(this.#load.get(node, ''), this.#loadAges.ageMs(node, this.#o.clock.now()))
-    if (said === undefined) return undefined
-    const { cpu, memoryFreeBytes, lagMs, diskFreeBytes, syncMs, datagrams, certificateEndsMs, closedPorts, isReplaced } = said
+    const reported = freshLoad(this.#load.get(node, ''), this.#loadAges.ageMs(node, this.#o.clock.now()))
+    if (reported === undefined) return undefined
+    const { cpu, memoryFreeBytes, lagMs, diskFreeBytes, syncMs, datagrams, certificateEndsMs, closedPorts, isReplaced } = reported
     const clockAheadMs = this.#clocks.aheadMs(node)
     return {
       cpu,
       memoryFreeBytes,
       lagMs,
-      ...(said.sustainedLagMs !== undefined && { sustainedLagMs: said.sustainedLagMs }),
+      ...(reported.sustainedLagMs !== undefined && { sustainedLagMs: reported.sustainedLagMs }),
       ...(diskFreeBytes !== undefined && { diskFreeBytes }),
       ...(syncMs !== undefined && { syncMs }),
-      ...(said.writeAgeMs !== undefined && { writeAgeMs: said.writeAgeMs }),
+      ...(reported.writeAgeMs !== undefined && { writeAgeMs: reported.writeAgeMs }),
       ...(datagrams !== undefined && { datagrams }),
       ...(certificateEndsMs !== undefined && { certificateEnds: new Date(certificateEndsMs) }),
       ...(closedPorts && { closedPorts }),
-      ...(said.untrustedProxies && { untrustedProxies: said.untrustedProxies }),
+      ...(reported.untrustedProxies && { untrustedProxies: reported.untrustedProxies }),
       ...(isReplaced && { isReplaced }),
-      ...(said.nodeVersion !== undefined && { nodeVersion: said.nodeVersion }),
-      ...(said.mtu && { mtu: said.mtu }),
+      ...(reported.nodeVersion !== undefined && { nodeVersion: reported.nodeVersion }),
+      ...(reported.mtu && { mtu: reported.mtu }),
       ...(clockAheadMs !== undefined && { clockAheadMs }),
     }
   }

@@ -1,4 +1,4 @@
-/** Says which role may call which method over a link. It reads the declarations; an undeclared method is denied. */
+/** Decides which role may call which method over a link. It reads the declarations; an undeclared method is denied. */
 import { SkeinError } from '../../base/errors.js'
 import { type KeyHolder, labelOfKey } from '../../model/tenants/access-key.js'
 import type { LinkRole } from '../security/index.js'

@@ -108,18 +108,18 @@ function marked(principal: Principal | undefined): object | undefined {
 export function principalOf(
   { role, node }: Pick<Identity, 'role' | 'node'>,
   remote: string,
-  said: Pick<ControlEnvelope, keyof typeof vouched>,
+  claimed: Pick<ControlEnvelope, keyof typeof vouched>,
   /** The access key of a link with the role `key`. */
   held?: KeyHolder,
 ): Principal {
   const from = parseHostPort(remote)?.host ?? remote
   if (held !== undefined) return { role, name: labelOfKey(held), from, key: held }
   if (role === 'manager') {
-    const { by, who = node, key } = said
-    return { role: said.role ?? role, node: by, name: who, from: said.from ?? from, ...(key && { key }) }
+    const { by, who = node, key } = claimed
+    return { role: claimed.role ?? role, node: by, name: who, from: claimed.from ?? from, ...(key && { key }) }
   }
   // A manager that was demoted while it forwarded a key's call must not lend that key a worker's rights.
-  if (said.key !== undefined) return { role: 'demoted', name: node, from }
+  if (claimed.key !== undefined) return { role: 'demoted', name: node, from }
   return role === 'worker' ? { role, node, name: node, from } : { role, name: `${role} at ${from}`, from }
 }
 

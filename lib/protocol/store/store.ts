@@ -339,8 +339,8 @@ export function refusalOf({ code, message, detail }: Extract<Outcome, { ok: fals
  * Builds the message for a repeated request that was refused. Stored outcomes have no message, because wording varies by release.
  */
 function rejectionMessage(code: string, detail: unknown): string {
-  const said = typeof detail === 'object' && detail !== null ? Object.entries(detail) : []
-  const facts = said.map(([key, value]) => `${key} ${typeof value === 'object' ? JSON.stringify(value) : String(value)}`)
+  const entries = typeof detail === 'object' && detail !== null ? Object.entries(detail) : []
+  const facts = entries.map(([key, value]) => `${key} ${typeof value === 'object' ? JSON.stringify(value) : String(value)}`)
   return `this request was refused already (${[code, ...facts].join(', ')}); check the current state and send a new request`
 }
 

@@ -11,7 +11,7 @@ export const clock = defineFault<{ readonly who: Who; readonly jump: ClockJump }
   async make({ who, jump }, deps) {
     const [victim] = await find(who, deps)
     if (victim === undefined) return false
-    deps.say(`${jump.clock} clock of ${victim.name} jumps by ${jump.byMs} ms`)
+    deps.print(`${jump.clock} clock of ${victim.name} jumps by ${jump.byMs} ms`)
     deps.machines.jumpClock(victim, jump)
     return true
   },

@@ -6,10 +6,10 @@ export const exchange = defineFault<{ readonly who: Who }>({
   restMs: Number.POSITIVE_INFINITY,
   plan: (random) => ({ who: planWho(random) }),
   async make({ who }, deps) {
-    const { machines, say, replace } = deps
+    const { machines, print, replace } = deps
     const [victim] = await find(who, deps)
     if (victim === undefined) return false
-    say(`${victim.name} is gone for good`)
+    print(`${victim.name} is gone for good`)
     victim.isAway = true
     await machines.kill(victim)
     replace(victim)

@@ -6,14 +6,14 @@ export const fullDisk = defineFault<{ readonly who: Who; readonly restBytes: num
   restMs: 10_000,
   plan: (random) => ({ who: planWho(random), restBytes: between(random, 0, 200_000), forMs: between(random, 2_000, 8_000) }),
   async make({ who, restBytes, forMs }, deps, signal) {
-    const { say } = deps
+    const { print } = deps
     const [victim] = await find(who, deps)
     if (victim?.disk === undefined) return false
-    say(`the disk of ${victim.name} is full but for ${restBytes} bytes`)
+    print(`the disk of ${victim.name} is full but for ${restBytes} bytes`)
     await victim.disk.fill(restBytes)
     await pause(forMs, signal)
     await victim.disk.free()
-    say(`the disk of ${victim.name} has room again`)
+    print(`the disk of ${victim.name} has room again`)
     return true
   },
 })

@@ -9,13 +9,13 @@ export const kill = defineFault<{ readonly who: Who; readonly forMs: number }>({
     return { who: planWho(random, count), forMs: between(random, 100, 2_500) }
   },
   async make({ who, forMs }, deps, signal) {
-    const { machines, say } = deps
+    const { machines, print } = deps
     const victims = await find(who, deps)
     if (victims.length === 0) return false
-    say(`kill ${names(victims)}`)
+    print(`kill ${names(victims)}`)
     await Promise.all(victims.map((victim) => machines.kill(victim)))
     await pause(forMs, signal)
-    say(`start ${names(victims)}`)
+    print(`start ${names(victims)}`)
     for (const victim of victims) void machines.start(victim)
     return true
   },

@@ -17,10 +17,10 @@ export const loss = defineFault<{
     forMs: between(random, 2_000, 10_000),
   }),
   async make({ who, lossRate, datagrams, forMs }, deps, signal) {
-    const { machines, say } = deps
+    const { machines, print } = deps
     const victims = await find(who, deps)
     if (victims.length === 0) return false
-    say(
+    print(
       `lose ${Math.round(lossRate * 100)} % of the packets to ${names(victims)}${datagrams === 'drop' ? ', and all datagrams' : ''}`,
     )
     const filter = async (what: Parameters<typeof filterPackets>[2]): Promise<void> => {
@@ -28,7 +28,7 @@ export const loss = defineFault<{
     }
     await filter({ lossRate, datagrams })
     await pause(forMs, signal)
-    say(`no packets are lost any more on the way to ${names(victims)}`)
+    print(`no packets are lost any more on the way to ${names(victims)}`)
     await filter({})
     return true
   },

@@ -22,15 +22,15 @@ export const partition = defineFault<Plan>({
     const forMs = random() < 0.6 ? between(random, 500, 5_000) : between(random, 5_000, 15_000)
     return { shape: pick(random, shapes) ?? 'alone', order, isLeader, forMs }
   },
-  async make({ shape, order, isLeader, forMs }, { machines, leader, say }, signal) {
+  async make({ shape, order, isLeader, forMs }, { machines, leader, print }, signal) {
     const { cut } = machines.network
     if (cut === undefined) return false
     const first = isLeader ? (await leader())?.number : undefined
     const ordered = first === undefined ? order : [first, ...order.filter((each) => each !== first)]
-    say(`cut for ${forMs} ms, ${shape}: ${ordered.map((number) => machines.all[number]?.name).join(', ')}`)
+    print(`cut for ${forMs} ms, ${shape}: ${ordered.map((number) => machines.all[number]?.name).join(', ')}`)
     await cut(cutsOf(shape, ordered))
     await pause(forMs, signal)
-    say('heal')
+    print('heal')
     await cut([])
     return true
   },

@@ -6,15 +6,15 @@ export const powerCut = defineFault<{ readonly who: Who; readonly forMs: number 
   restMs: 16_000,
   plan: (random) => ({ who: planWho(random, random() < 0.6 ? 1 : machinesCount), forMs: between(random, 0, 2_000) }),
   async make({ who, forMs }, deps, signal) {
-    const { machines, say } = deps
+    const { machines, print } = deps
     const victims = await find(who, deps)
     if (victims.length === 0) return false
-    say(`cut the power of ${names(victims)}`)
+    print(`cut the power of ${names(victims)}`)
     for (const victim of victims) victim.isAway = true
     await Promise.all(victims.map((victim) => machines.kill(victim)))
     await Promise.all(victims.map(async (victim) => await victim.disk?.loseUnsynced()))
     await pause(forMs, signal)
-    say(`power is back for ${names(victims)}`)
+    print(`power is back for ${names(victims)}`)
     for (const victim of victims) {
       victim.isAway = false
       void machines.start(victim)

@@ -5,13 +5,13 @@ export const stall = defineFault<{ readonly who: Who; readonly forMs: number }>(
   restMs: 7_000,
   plan: (random) => ({ who: planWho(random, random() < 0.8 ? 1 : 2), forMs: between(random, 200, 4_000) }),
   async make({ who, forMs }, deps, signal) {
-    const { machines, say } = deps
+    const { machines, print } = deps
     const victims = await find(who, deps)
     if (victims.length === 0) return false
-    say(`pause ${names(victims)}`)
+    print(`pause ${names(victims)}`)
     for (const victim of victims) machines.pause(victim)
     await pause(forMs, signal)
-    say(`go on ${names(victims)}`)
+    print(`go on ${names(victims)}`)
     for (const victim of victims) machines.resume(victim)
     return true
   },

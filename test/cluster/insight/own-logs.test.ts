@@ -57,14 +57,14 @@ t.test('an answer says what it leaves out, and a worker gives its own lines with
     for await (const { notice, text } of worker.services.logs('web', { follow: true, signal: stop.signal }))
       if (notice === undefined && !text.startsWith('[skein]')) followed.push(text)
   })()
-  const say = async (word: string): Promise<void> => {
+  const print = async (word: string): Promise<void> => {
     writers.get('web')?.(word)
     await eventually(word, async () => followed.includes(word))
   }
-  await say('four')
+  await print('four')
   await manager.start()
   await eventually('the manager answers', async () => (await texts(worker.services.logs('web'))).at(-1) === 'four')
-  await say('five')
+  await print('five')
   stop.abort()
   await following
   t.same(followed, ['one', 'two', 'three', 'four', 'five'])

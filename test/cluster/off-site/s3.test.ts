@@ -153,12 +153,15 @@ t.test('a full target fails the run, and keeps the earlier runs', async (t) => {
 
 t.test("a refusal has the provider's message, without the credentials and the location", async (t) => {
   const { server, target } = await start(t)
-  const say = (message: string): Promise<unknown> => {
+  const failWith = (message: string): Promise<unknown> => {
     server.fault = (_, response) => refuse(response, 403, 'AccessDenied', `<Message>${message}</Message>`)
     return target.get('a').catch((error: unknown) => inspect(error))
   }
-  t.match(await say('Cannot download file, download cap exceeded.'), /Caps & Alerts \(403 AccessDenied: Cannot download file/)
-  const shown = await say('the-key-id\n(the-secret-key, Signature=f00d) may not read vault/shop/a')
+  t.match(
+    await failWith('Cannot download file, download cap exceeded.'),
+    /Caps & Alerts \(403 AccessDenied: Cannot download file/,
+  )
+  const shown = await failWith('the-key-id\n(the-secret-key, Signature=f00d) may not read vault/shop/a')
   t.match(shown, '403 AccessDenied: *** (***, Signature=***')
   t.match(shown, 'may not read ***/***/a')
   t.notMatch(shown, /the-key-id|the-secret-key|f00d/)

@@ -176,15 +176,15 @@ t.test(
       )
     })
     // A worker cannot issue itself a certificate. It logs the problem, and needs a join string.
-    const said: string[] = []
-    const hear = (about: object, message: string): number => said.push(`${JSON.stringify(about)} ${message}`)
+    const messages: string[] = []
+    const hear = (about: object, message: string): number => messages.push(`${JSON.stringify(about)} ${message}`)
     const logger = { debug: hear, info: hear, warn: hear, error: hear }
     const over = new AbortController()
     const old = { name: 'w1', dir: workerDir, logger, signal: over.signal }
     const trying = createPeerOver({ clock: calendar }, old).then((peer) => peer.stop(), String)
     const isTold = (message: string): boolean =>
       /\(expired\).*a worker joins again on its directory with a join string/.test(message)
-    await eventually('the worker logs why it is refused', async () => said.some(isTold))
+    await eventually('the worker logs why it is refused', async () => messages.some(isTold))
     over.abort()
     await trying
     const options = { name: 'w2', dir: freshDir(t), join: await one.invite('worker') }
@@ -203,8 +203,8 @@ t.test(
     t.teardown(() => first.stop())
     const join = await first.invite('worker')
     const dir = freshDir(t)
-    const said: string[] = []
-    const hear = (about: object, message: string): number => said.push(`${JSON.stringify(about)} ${message}`)
+    const messages: string[] = []
+    const hear = (about: object, message: string): number => messages.push(`${JSON.stringify(about)} ${message}`)
     const logger = { debug: hear, info: hear, warn: hear, error: hear }
     const worker = await createPeerOver({ clock: others }, { name: 'w1', dir, join, logger })
     t.teardown(() => worker.stop())
@@ -218,7 +218,7 @@ t.test(
     await t.rejects(joining, { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: names })
 
     await first.nodes.promote('w1')
-    await eventually('the node logs why its promotion is stuck', async () => said.some((line) => names.test(line)))
+    await eventually('the node logs why its promotion is stuck', async () => messages.some((line) => names.test(line)))
     t.same(await certificate(), before, 'the node keeps its old certificate')
     t.equal(worker.role, 'worker')
 

@@ -105,18 +105,18 @@ t.test(
     const links = await Promise.all([leader, follower].map(({ address }) => pool.dial(address)))
     for (const [at, link] of links.entries()) {
       let asked = 0
-      const say = async (availability: string, more: object = {}): Promise<unknown> => {
+      const setAvailability = async (availability: string, more: object = {}): Promise<unknown> => {
         const requestId = `thief-${at}-${asked++}`
         const envelope = { params: { ref: thiefId, availability }, requestId, deadlineMs: 20_000, forwarded: false, ...more }
         return await link.call('control.nodes.availability', envelope, { deadlineMs: 20_000 })
       }
-      t.match(await say('drain'), { availability: 'drain' })
-      t.match(await say('active'), { availability: 'active' })
+      t.match(await setAvailability('drain'), { availability: 'drain' })
+      t.match(await setAvailability('active'), { availability: 'active' })
       await follower.nodes.drain(thiefId)
       const refused = { code: 'ERR_SKEIN_FORBIDDEN', message: /operator’s word/ }
       for (const availability of ['active', 'pause'])
-        await t.rejects(say(availability), refused, `${availability} at ${at === 0 ? 'the leader' : 'a follower'}`)
-      await t.rejects(say('active', { by: 'client' }), refused, 'the claimed caller is ignored')
+        await t.rejects(setAvailability(availability), refused, `${availability} at ${at === 0 ? 'the leader' : 'a follower'}`)
+      await t.rejects(setAvailability('active', { by: 'client' }), refused, 'the claimed caller is ignored')
       t.equal((await leader.nodes.get(thiefId)).availability, 'drain')
       await leader.nodes.activate(thiefId)
     }
@@ -157,8 +157,8 @@ t.test('a worker that restarts without managers still refuses removed nodes', as
   const alone = createPeer({ dir, signal: over.signal })
   const stopped = t.rejects(alone, 'it never finds a manager')
   const answer = async (): Promise<unknown> => {
-    const said = await pool.dial(worker.address).catch((error: unknown) => error)
-    return /refused the connection/.test(String(said)) ? said : undefined
+    const result = await pool.dial(worker.address).catch((error: unknown) => error)
+    return /refused the connection/.test(String(result)) ? result : undefined
   }
   t.match(await eventually('it listens', answer), { message: /was removed/ })
   over.abort()
@@ -170,8 +170,8 @@ t.test('a listener with a stolen worker key never receives a join token', async 
   const asManager = await manager.invite('manager')
   const credentials = new Credentials(await stolen(t, await manager.invite('worker')), Date.now)
   const heard: unknown[] = []
-  const ear = async (...said: readonly unknown[]) => {
-    heard.push(said[0])
+  const ear = async (...messages: readonly unknown[]) => {
+    heard.push(messages[0])
     throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'ask a manager', { leader: undefined, address: manager.address })
   }
   const handlers = new Map<string, () => Promise<unknown>>([...methods.keys()].map((method) => [method, ear]))

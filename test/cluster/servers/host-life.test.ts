@@ -32,8 +32,8 @@ function up(t: Test, line: string, env: NodeJS.ProcessEnv = {}, main = cliMain) 
     await ended
   }
   t.teardown(stop)
-  const says = (pattern: RegExp) => eventually(`the peer says ${pattern}`, async () => pattern.test(peer.text))
-  return Object.assign(peer, { ended, stop, says })
+  const prints = (pattern: RegExp) => eventually(`the peer says ${pattern}`, async () => pattern.test(peer.text))
+  return Object.assign(peer, { ended, stop, prints })
 }
 
 t.test('systemd is told of a start that has succeeded or waits for others, and not of one that fails', async (t) => {
@@ -47,7 +47,7 @@ t.test('systemd is told of a start that has succeeded or waits for others, and n
   const refused = up(t, '--dir refused --join skein://SKN-1-abc@127.0.0.1:1', under('refused'))
   t.equal(await told('founder'), '--ready\n')
   t.match(await skein('service create --name env --dir founder --detach -- env'), { code: 0 }, 'commands work by then')
-  await founder.says(/bootstrapped a new cluster/)
+  await founder.prints(/bootstrapped a new cluster/)
   const lines = await eventually(
     'the task has run',
     async () => /SKEIN_TASK.*/s.exec((await skein('service logs env --dir founder')).text)?.input,
@@ -64,7 +64,7 @@ t.test(
   async (t) => {
     const [env, dir, owner] = [{ SKEIN_PASSPHRASE: 'a long passphrase' }, join(top, 'owned'), 424]
     const source = up(t, '--dir source')
-    await source.says(/is a manager/)
+    await source.prints(/is a manager/)
     await skein('backup saved --dir source', env)
     await source.stop()
     fs.mkdirSync(dir)
@@ -102,7 +102,7 @@ t.test(
     fs.chownSync(join(top, 'mounted'), 1_000, 1_000)
     for (const start of ['first', 'second']) {
       const peer = up(t, '--dir mounted')
-      t.ok(await peer.says(/is a manager/), start)
+      t.ok(await peer.prints(/is a manager/), start)
       await peer.stop()
     }
   },
@@ -113,7 +113,7 @@ t.test('a worker whose files are replaced keeps its task, asks for a restart, an
   const main = install(join(top, 'package'))
   const start = async () => up(t, `--dir w --name w --join ${await manager.invite('worker')}`, {}, main)
   const worker = await start()
-  await worker.says(/is a worker/)
+  await worker.prints(/is a worker/)
   const common = { placement: { constraints: ['node.name==w'] } }
   await manager.services.create({ name: 'calm', ...common, task: { command: ['sleep', '600'] } })
   const calm = async () => (await manager.tasks.list({ service: 'calm' })).items.map(({ id, observed }) => `${id} ${observed}`)
@@ -134,7 +134,7 @@ t.test('a worker whose files are replaced keeps its task, asks for a restart, an
 
   await worker.stop()
   install(join(top, 'package'))
-  await (await start()).says(/is a worker/)
+  await (await start()).prints(/is a worker/)
   await eventually('the promotion is accepted', () => manager.nodes.promote('w'))
   await eventually('it is a manager', async () => (await manager.nodes.get('w')).role === 'manager')
   await eventually('the problem ends', async () => !(await titles()).includes('The peer of w needs a restart'))

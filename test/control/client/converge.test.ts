@@ -92,9 +92,9 @@ t.test('a stale answer does not count as convergence', async (t) => {
       await new Promise((resolve) => setImmediate(resolve))
       clock.advance(500)
     }
-    const said = await end
-    if (stale) t.match(said, { code: 'ERR_SKEIN_NOT_CONVERGED', message: /no majority confirms/ })
-    else t.equal(said, 'converged')
+    const result = await end
+    if (stale) t.match(result, { code: 'ERR_SKEIN_NOT_CONVERGED', message: /no majority confirms/ })
+    else t.equal(result, 'converged')
   }
 })
 

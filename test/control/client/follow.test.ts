@@ -6,9 +6,9 @@ import { FakeTables, serviceOf, taskOf } from './tables.js'
 
 const converged = (service: string): Goal => ({ type: 'converged', service })
 
-/** Follows goals in the background and appends results to `said`: `web reached`, `bad failed ERR_…`. */
+/** Follows goals in the background and appends results to `messages`: `web reached`, `bad failed ERR_…`. */
 function following(tables: FakeTables, goals: readonly Goal[], o?: FollowOptions) {
-  const said: string[] = []
+  const messages: string[] = []
   const all: Followed[] = []
   const ended = (async () => {
     for await (const followed of follow(tables, tables.clock, goals, o)) {
@@ -16,12 +16,12 @@ function following(tables: FakeTables, goals: readonly Goal[], o?: FollowOptions
       const { goal, state } = followed
       if (state === 'under way') continue
       const code = state === 'failed' ? ` ${String((followed.error as { code?: unknown }).code)}` : ''
-      said.push(`${goal.type === 'drained' ? goal.node : goal.service} ${state}${code}`)
+      messages.push(`${goal.type === 'drained' ? goal.node : goal.service} ${state}${code}`)
     }
-    said.push('end')
+    messages.push('end')
   })()
   ended.catch(() => undefined)
-  return { said, all, ended }
+  return { messages, all, ended }
 }
 
 t.test('several services are followed over one watch, and a failure hides none of the others', async (t) => {
@@ -32,13 +32,13 @@ t.test('several services are followed over one watch, and a failure hides none o
     taskOf('bad', 1, { observed: 'failed', exhausted: true }),
     taskOf('slow', 1, { observed: 'starting' }),
   ]
-  const { said } = following(tables, ['web', 'bad', 'slow', 'gone'].map(converged))
+  const { messages } = following(tables, ['web', 'bad', 'slow', 'gone'].map(converged))
   await tables.pass(0)
   t.equal(tables.watches, 1)
-  t.same(said, ['web reached', 'bad failed ERR_SKEIN_TASKS_EXHAUSTED', 'gone failed ERR_SKEIN_NOT_FOUND'])
+  t.same(messages, ['web reached', 'bad failed ERR_SKEIN_TASKS_EXHAUSTED', 'gone failed ERR_SKEIN_NOT_FOUND'])
   tables.tasks = tables.tasks.map((task) => (task.serviceName === 'slow' ? taskOf('slow', 1) : task))
   await tables.pass(0)
-  t.same(said.slice(3), ['slow reached', 'end'])
+  t.same(messages.slice(3), ['slow reached', 'end'])
   t.equal(tables.watches, 0)
   t.equal(tables.clock.pending, 0)
 })
@@ -49,16 +49,16 @@ t.test('a service counts as converged once its tasks have run for as long as a r
     tables.knowsPages = knowsPages
     tables.services = [serviceOf('web')]
     tables.tasks = [taskOf('web', 1, { updatedAt: new Date(tables.clock.wallMs()) })]
-    const { said } = following(tables, [converged('web')])
+    const { messages } = following(tables, [converged('web')])
     await tables.pass(2_000)
     tables.tasks = [taskOf('web', 1, { observed: 'failed' })]
     await tables.pass(1_000)
     tables.tasks = [taskOf('web', 1, { generation: 2, updatedAt: new Date(tables.clock.wallMs()) })]
     await tables.pass(4_900)
-    t.same(said, [], 'a version that dies after 2 s is no success')
+    t.same(messages, [], 'a version that dies after 2 s is no success')
     await tables.pass(100)
     await tables.pass(0)
-    t.same(said, ['web reached', 'end'])
+    t.same(messages, ['web reached', 'end'])
   }
 })
 
@@ -69,13 +69,13 @@ t.test('a removal is complete when the last process has ended, also with a 0.1.0
     // A new service has reused the name.
     tables.services = [serviceOf('web', { id: 'id-new' })]
     tables.tasks = [taskOf('web', 1, { desired: 'remove' }), taskOf('web', 1, { service: 'id-new' })]
-    const { said, all } = following(tables, [{ type: 'removed', service: 'id-web' }])
+    const { messages, all } = following(tables, [{ type: 'removed', service: 'id-web' }])
     await tables.pass(90_000)
-    t.same(said, [], 'a process that takes its time to stop is waited for')
+    t.same(messages, [], 'a process that takes its time to stop is waited for')
     t.match(all.at(-1), { progress: { ending: [{ name: 'web.1', node: 'w1', state: 'running' }] } })
     tables.tasks = tables.tasks.slice(1)
     await tables.pass(0)
-    t.same(said, ['id-web reached', 'end'])
+    t.same(messages, ['id-web reached', 'end'])
   }
 })
 
@@ -84,32 +84,32 @@ t.test('a node is drained when nothing runs on it; tasks of a node that is down 
   const w1 = { id: 'id-w1', name: 'w1', state: 'ready', availability: 'drain' } as const
   tables.nodes = [w1, { id: 'id-w2', name: 'w2', state: 'down', availability: 'drain' }]
   tables.tasks = [taskOf('web', 1), taskOf('web', 2, { node: 'id-w2', nodeName: 'w2' })]
-  const { said, all } = following(tables, [
+  const { messages, all } = following(tables, [
     { type: 'drained', node: 'w1' },
     { type: 'drained', node: 'w2' },
   ])
   await tables.pass(0)
-  t.same(said, ['w2 reached'])
+  t.same(messages, ['w2 reached'])
   t.match(all.at(-1), { progress: { away: [{ name: 'web.2', node: 'w2' }] } })
   tables.nodes = [{ ...w1, availability: 'active' }]
   await tables.pass(0)
-  t.same(said, ['w2 reached', 'w1 failed ERR_SKEIN_PRECONDITION', 'end'], 'the node was activated again')
+  t.same(messages, ['w2 reached', 'w1 failed ERR_SKEIN_PRECONDITION', 'end'], 'the node was activated again')
 })
 
 t.test('without a timeout, follow waits until a minute passes without progress', async (t) => {
   const tables = new FakeTables()
   tables.services = [serviceOf('web', { desired: 3 })]
-  const { said, all } = following(tables, [converged('web')])
+  const { messages, all } = following(tables, [converged('web')])
   for (let slot = 1; slot <= 2; slot++) {
     await tables.pass(50_000)
     tables.tasks = [...tables.tasks, taskOf('web', slot)]
     await tables.pass(0)
   }
   await tables.pass(59_000)
-  t.same(said, [])
+  t.same(messages, [])
   await tables.pass(1_000)
   await tables.pass(0)
-  t.same(said, ['web failed ERR_SKEIN_NOT_CONVERGED', 'end'])
+  t.same(messages, ['web failed ERR_SKEIN_NOT_CONVERGED', 'end'])
   t.match(all.at(-1), { error: { message: /^web: 2 of 3 tasks are running and up to date after 160000 ms/ } })
 })
 
@@ -131,23 +131,23 @@ t.test('the pause after a slow poll does not delay the timeout', async (t) => {
   tables.tasks = [taskOf('web', 1, { observed: 'starting' })]
   tables.listsForMs = 2_000
   const beganMs = tables.clock.now()
-  const { said } = following(tables, [converged('web')], { timeoutMs: 8_000 })
-  while (said.length < 2) await tables.pass(100)
-  t.same(said, ['web failed ERR_SKEIN_NOT_CONVERGED', 'end'])
+  const { messages } = following(tables, [converged('web')], { timeoutMs: 8_000 })
+  while (messages.length < 2) await tables.pass(100)
+  t.same(messages, ['web failed ERR_SKEIN_NOT_CONVERGED', 'end'])
   t.ok(tables.clock.now() - beganMs <= 10_000, `after ${tables.clock.now() - beganMs} ms`)
 })
 
 t.test('a pull extends the wait only while it advances', async (t) => {
   const tables = new FakeTables()
   tables.services = [serviceOf('web')]
-  const { said } = following(tables, [converged('web')])
+  const { messages } = following(tables, [converged('web')])
   for (const megabytes of [1, 2, 3]) {
     tables.tasks = [taskOf('web', 1, { observed: 'preparing', why: `pulling web: ${megabytes} MB` })]
     await tables.pass(40_000)
   }
-  t.same(said, [])
+  t.same(messages, [])
   await tables.pass(30_000)
-  t.same(said, ['web failed ERR_SKEIN_NOT_CONVERGED', 'end'])
+  t.same(messages, ['web failed ERR_SKEIN_NOT_CONVERGED', 'end'])
 })
 
 t.test('a rollout whose task waits for its data does not extend the wait, and the error gives the remedy', async (t) => {
@@ -155,12 +155,12 @@ t.test('a rollout whose task waits for its data does not extend the wait, and th
   const rollout = { phase: 'updating', specVersion: 1 } as NonNullable<Service['rollout']>
   tables.services = [{ ...serviceOf('db'), rollout }]
   tables.tasks = [taskOf('db', 1, { observed: 'preparing' })]
-  const { said, all } = following(tables, [converged('db')])
+  const { messages, all } = following(tables, [converged('db')])
   for (let second = 0; second < 90; second++) await tables.pass(1_000)
-  t.same(said, [])
+  t.same(messages, [])
   tables.tasks = [taskOf('db', 1, { observed: 'preparing', why: `waits for its data: run skein volume bind` })]
   for (let second = 0; second < 62; second++) await tables.pass(1_000)
-  t.same(said, ['db failed ERR_SKEIN_NOT_CONVERGED', 'end'])
+  t.same(messages, ['db failed ERR_SKEIN_NOT_CONVERGED', 'end'])
   t.match(all.at(-1), { error: { message: /waits for its data: run skein volume bind/ } })
 })
 
@@ -169,14 +169,14 @@ t.test('the pause after a slow poll of many tasks ends when the goal is reached'
     const [tables, desired] = [new FakeTables(), 5_000]
     tables.services = [serviceOf('web', { desired })]
     tables.listsForMs = 2_500
-    const { said } = following(tables, [converged('web')], { monitorMs })
+    const { messages } = following(tables, [converged('web')], { monitorMs })
     for (let step = 0; step < 20; step++) await tables.pass(100)
     t.equal(tables.asked.filter((method) => method !== 'services.get').length, 1, 'only the counts are polled meanwhile')
     const [runningMs, updatedAt] = [tables.clock.now(), new Date(tables.clock.wallMs())]
     tables.services = [serviceOf('web', { desired, running: desired })]
     tables.tasks = Array.from({ length: desired }, (_, at) => taskOf('web', at + 1, { updatedAt }))
-    while (said.length < 2) await tables.pass(100)
-    t.same(said, ['web reached', 'end'])
+    while (messages.length < 2) await tables.pass(100)
+    t.same(messages, ['web reached', 'end'])
     const lateMs = tables.clock.now() - runningMs - monitorMs - tables.listsForMs
     t.ok(lateMs < 1_000, `${lateMs} ms late`)
   }

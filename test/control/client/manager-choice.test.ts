@@ -3,10 +3,10 @@ import t from 'tap'
 import { ManagerChoice } from '../../../lib/control/client/connection/manager-choice.js'
 import type { Link } from '../../../lib/overlay/transport/index.js'
 
-type Says = { readonly leader: string | undefined; readonly reachable?: number } | 'nothing'
+type StatusResponse = { readonly leader: string | undefined; readonly reachable?: number } | 'nothing'
 
 /** Fake managers whose addresses equal their names. The first manager is the initial choice. */
-function choiceOf(says: Record<string, Says>, faster = '') {
+function choiceOf(responses: Record<string, StatusResponse>, faster = '') {
   const dials: string[] = []
   const closed: string[] = []
   const linkTo = (node: string): Link => {
@@ -17,9 +17,9 @@ function choiceOf(says: Record<string, Says>, faster = '') {
         return isUp
       },
       async call() {
-        const said = says[node] as Says
-        if (said === 'nothing') throw new Error('no answer')
-        return { node, leader: said.leader, quorum: { voters: 3, reachable: said.reachable ?? 2 } }
+        const response = responses[node] as StatusResponse
+        if (response === 'nothing') throw new Error('no answer')
+        return { node, leader: response.leader, quorum: { voters: 3, reachable: response.reachable ?? 2 } }
       },
       close() {
         isUp = false
@@ -28,7 +28,7 @@ function choiceOf(says: Record<string, Says>, faster = '') {
     }
     return link as unknown as Link
   }
-  const names = Object.keys(says)
+  const names = Object.keys(responses)
   const first = linkTo(names[0] as string)
   const shortcut = { isDueAfter: () => true, find: async () => linkTo(faster) }
   const choice = new ManagerChoice(
@@ -43,7 +43,7 @@ function choiceOf(says: Record<string, Says>, faster = '') {
     shortcut as never,
   )
   const chosen = async (): Promise<string> => (await choice.link(1_000, undefined)).identity.node
-  return { choice, first, says, chosen, dials, closed }
+  return { choice, first, responses, chosen, dials, closed }
 }
 
 t.test('a manager that knows a leader is kept, and no other manager is asked', async (t) => {
@@ -72,7 +72,7 @@ t.test('if no manager knows a leader, the choice stays and no link leaks', async
 })
 
 t.test('a link that was chosen before is used again: streams may run over it', async (t) => {
-  const { choice, first, says, chosen, dials, closed } = choiceOf({
+  const { choice, first, responses, chosen, dials, closed } = choiceOf({
     m1: { leader: undefined },
     m2: { leader: 'm2' },
     m3: 'nothing',
@@ -82,8 +82,8 @@ t.test('a link that was chosen before is used again: streams may run over it', a
     ['m2', 'm3'],
     ['m3', 'm2'],
   ] as const) {
-    says[loses] = 'nothing'
-    says[gets] = { leader: gets }
+    responses[loses] = 'nothing'
+    responses[gets] = { leader: gets }
     t.equal(await choice.better(await choice.link(1_000, undefined)), true)
     t.equal(await chosen(), gets)
   }
@@ -101,14 +101,14 @@ t.test('a process that has stopped its links finds no better manager', async (t)
 })
 
 t.test('after a move for speed, calls under way stay on the detour until its manager fails', async (t) => {
-  const { choice, first, says, chosen } = choiceOf({ m1: { leader: 'm2' }, m2: { leader: 'm2' } }, 'm2')
+  const { choice, first, responses, chosen } = choiceOf({ m1: { leader: 'm2' }, m2: { leader: 'm2' } }, 'm2')
   const reasons: string[] = []
   choice.onMove(({ reason }) => reasons.push(reason))
   choice.answered(first, 300)
   await setImmediate()
   t.equal(await chosen(), 'm2')
   t.equal(await choice.better(first), false)
-  says.m1 = 'nothing'
+  responses.m1 = 'nothing'
   t.same(await Promise.all([choice.better(first), choice.better(first)]), [true, true])
   t.same(reasons, ['speed', 'failure'])
 })

@@ -47,7 +47,7 @@ t.test('an unresolved name is looked up on every attempt and reports the reason'
   const table = new Map<string, readonly string[]>()
   const seeds = new Seeds(['soon:1'], names(table), new ManualClock())
   t.strictSame(await seeds.list(), [])
-  t.match(seeds.unknown, [{ said: 'soon:1', why: /ENOTFOUND soon/ }])
+  t.match(seeds.unknown, [{ messages: 'soon:1', why: /ENOTFOUND soon/ }])
   table.set('soon', ['10.0.0.1'])
   t.strictSame(await seeds.list(), ['10.0.0.1:1'])
 })
@@ -86,12 +86,12 @@ function ask(
       return await dial(address)
     },
   } as unknown as LinkPool
-  const said: string[] = []
-  const waits = (why: string): void => void said.push(why)
+  const messages: string[] = []
+  const waits = (why: string): void => void messages.push(why)
   const options = { pool, addresses, what: 'join', timeoutMs, clock, random: seededRandom(1), signal, waits }
   const answer = askManagers(options, async (link) => await link.call('join.join', {}))
   const turn = setInterval(() => clock.advance(500), 1)
-  return { dialled, said, answer: answer.finally(() => clearInterval(turn)) }
+  return { dialled, messages, answer: answer.finally(() => clearInterval(turn)) }
 }
 
 const link = (answer: () => Promise<unknown>): Link => ({ call: answer, close: () => undefined }) as unknown as Link
@@ -112,7 +112,7 @@ t.test('a dead address and a reassigned address do not prevent joining', async (
 
 t.test('a waiting caller is given the reason once', async (t) => {
   let tries = 0
-  const { answer, said } = ask(
+  const { answer, messages } = ask(
     async (address) => {
       if (++tries < 30) throw refused(address)
       return link(async () => 'taken in')
@@ -121,7 +121,7 @@ t.test('a waiting caller is given the reason once', async (t) => {
     60_000,
   )
   t.equal(await answer, 'taken in')
-  t.strictSame(said, ['a:1 refused'])
+  t.strictSame(messages, ['a:1 refused'])
 })
 
 t.test('the final error lists each reason once with its addresses, including unresolved names', async (t) => {
@@ -151,15 +151,15 @@ t.test('joining fails at once if all addresses are in another cluster or any man
   }, ['a:1', 'b:1'])
   await t.rejects(other.answer, { code: 'ERR_SKEIN_OTHER_CLUSTER' })
   t.equal(other.dialled.length, 2)
-  const said = ask(
+  const result = ask(
     async () =>
       link(async () => {
         throw new SkeinError('ERR_SKEIN_BAD_JOIN_SECRET', 'revoked', { part: 'revoked' })
       }),
     ['a:1', 'b:1'],
   )
-  await t.rejects(said.answer, { code: 'ERR_SKEIN_BAD_JOIN_SECRET' })
-  t.equal(said.dialled.length, 1)
+  await t.rejects(result.answer, { code: 'ERR_SKEIN_BAD_JOIN_SECRET' })
+  t.equal(result.dialled.length, 1)
 })
 
 t.test('two managers that name each other as the leader are not followed for ever', async (t) => {

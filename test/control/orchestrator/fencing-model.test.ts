@@ -131,7 +131,7 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
     const ledAgoMs = act === 'open' ? 0 : leader.confirmation.agoMs()
     if (passes === 'all' && ledAgoMs !== undefined) clock.after(backMs, () => fence.confirmContact(sent, ledAgoMs))
   }
-  const say = (act: 'open' | 'beat', phase: Phase): void => {
+  const send = (act: 'open' | 'beat', phase: Phase): void => {
     const sent = momentOf(workerClock)
     if (phase.passes !== 'nothing') clock.after(phase.thereMs, () => arrive(act, phase, sent))
   }
@@ -148,8 +148,8 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
   fence.check()
   let phaseMs = 0
   for (const phase of phases) {
-    clock.after(phaseMs, () => say('open', phase))
-    for (let at = 1_000; at < phase.forMs; at += 1_000) clock.after(phaseMs + at, () => say('beat', phase))
+    clock.after(phaseMs, () => send('open', phase))
+    for (let at = 1_000; at < phase.forMs; at += 1_000) clock.after(phaseMs + at, () => send('beat', phase))
     phaseMs += phase.forMs
   }
   const waitMs = fencedAfterMs({ ...plainTask, stopGraceMs: graceMs }, afterMs)

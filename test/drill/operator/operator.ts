@@ -133,8 +133,8 @@ export class Operator {
     const startMs = performance.now()
     this.story.tell(`  ${this.desk.name}$ skein ${args.join(' ')}`)
     const output = await this.desk.run(['skein', ...args], options)
-    const said = output.code === 0 ? '' : `\n${output.stderr.trim().split('\n').slice(-8).join('\n')}`
-    this.story.tell(`    exit ${output.code} after ${secondsOf(performance.now() - startMs)}${said}`)
+    const text = output.code === 0 ? '' : `\n${output.stderr.trim().split('\n').slice(-8).join('\n')}`
+    this.story.tell(`    exit ${output.code} after ${secondsOf(performance.now() - startMs)}${text}`)
     return output
   }
 

@@ -21,7 +21,7 @@ function recordOf(version: number, checkpoint: number, tailCommands: number) {
   return { version, tailCommands, checkpoint: { id: 'c', index: 1, pieces: 1, sizeBytes: 1, version: checkpoint } }
 }
 
-const said = (choice: Choice | undefined): string =>
+const describe = (choice: Choice | undefined): string =>
   Object.values(choice ?? {})
     .join(' ')
     .trim()
@@ -43,8 +43,8 @@ t.test('which copy serves a command', async (t) => {
     ['serve n1', undefined, 2, '1w 2w'],
   ] as const
   for (const [choice, record, needed, copies] of table)
-    t.equal(said(chooseForCommand(record, needed, copiesOf(copies))), choice, `${copies}, command of version ${needed}`)
-  const upgrades = ['2b 1w 1w', '2b 2b 1w', '2b 2b'].map((copies) => said(chooseUpgrade(recordOf(1, 1, 5), copiesOf(copies))))
+    t.equal(describe(chooseForCommand(record, needed, copiesOf(copies))), choice, `${copies}, command of version ${needed}`)
+  const upgrades = ['2b 1w 1w', '2b 2b 1w', '2b 2b'].map((copies) => describe(chooseUpgrade(recordOf(1, 1, 5), copiesOf(copies))))
   t.strictSame(upgrades, ['', 'switch 2 n2', ''])
 })
 

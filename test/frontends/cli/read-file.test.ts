@@ -19,7 +19,7 @@ function withPipe(t: { testdir(files: Readonly<Record<string, never>>): string }
 t.test('a pipe is read to its end, however late its writer comes', { skip: noPipes }, async (t) => {
   const deps = fakeDeps({ cwd: withPipe(t, 'late') })
   const code = run(deps, 'secret create key late')
-  await saysWaiting(deps, 'late')
+  await printsWaiting(deps, 'late')
   await writeFile(join(deps.cwd, 'late'), 'hunter2')
   t.equal(await code, exitCodes.done, deps.err())
   t.match(deps.state.calls, [{ method: 'secrets.create', args: ['key', 'hunter2', {}] }])
@@ -39,7 +39,7 @@ for (const line of [
     async (t) => {
       const deps = fakeDeps({ cwd: withPipe(t, 'none') })
       const code = run(deps, line)
-      await saysWaiting(deps, 'none')
+      await printsWaiting(deps, 'none')
       deps.signal('SIGINT')
       t.equal(await code, exitCodes.interrupted)
       t.match(deps.err(), /waiting for .*none: it is a pipe/)
@@ -57,7 +57,7 @@ t.test('a process that waits for a pipe ends by its time limit', { skip: noPipes
 })
 
 /** Lets the fake clock go on until the command has said that it waits for this file. */
-async function saysWaiting(deps: ReturnType<typeof fakeDeps>, name: string): Promise<void> {
+async function printsWaiting(deps: ReturnType<typeof fakeDeps>, name: string): Promise<void> {
   while (!deps.err().includes(`${name}: it is a pipe`)) {
     deps.clock.advance(500)
     await new Promise((resolve) => setImmediate(resolve))

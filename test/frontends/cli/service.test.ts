@@ -93,7 +93,7 @@ t.test(
 
 t.test('update SERVICE changes what its flags name, on either side of the service, and says what changes', async (t) => {
   const spec = { name: 'web', task: { command: ['node', 'server.mjs'], env: { A: '1' } }, mode: { replicas: 5 } }
-  const after = async (line: string): Promise<readonly [spec: unknown, said: string]> => {
+  const after = async (line: string): Promise<readonly [spec: unknown, output: string]> => {
     const deps = fakeDeps()
     deps.state.services = [fakeService('web', { spec })]
     t.equal(await run(deps, `service update --detach ${line}`), 0, `${line}: ${deps.err()}`)

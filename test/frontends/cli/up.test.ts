@@ -332,7 +332,7 @@ t.test('up tells its peer whether the host is shutting down, before anything els
 
 t.test('up says that it found no Docker, unless it found one or was told to use none', async (t) => {
   const socket = `${t.testdir()}/docker.sock`
-  for (const [flags, found, isSaid] of [
+  for (const [flags, found, isPrinted] of [
     ['', undefined, true],
     ['--no-docker', undefined, false],
     ['--format json', undefined, false],
@@ -343,6 +343,6 @@ t.test('up says that it found no Docker, unless it found one or was told to use 
     await ready
     deps.signal('SIGTERM')
     t.equal(await exitCode, 0)
-    t.equal(deps.out().includes('found no Docker'), isSaid, `${flags} ${found}`)
+    t.equal(deps.out().includes('found no Docker'), isPrinted, `${flags} ${found}`)
   }
 })

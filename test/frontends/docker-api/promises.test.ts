@@ -31,10 +31,10 @@ const bind = (source: string, more = {}): Mount => ({ type: 'bind', source, targ
 const copy: Mount = { type: 'files', source: './data', target: '/data', digest, copy: 'st/data' }
 
 /** Updates `was` with what Docker's client can express of `file`. */
-function deployed(was: ServiceSpec, file: ServiceSpec, stack = [was]): { spec: ServiceSpec; said: string } {
+function deployed(was: ServiceSpec, file: ServiceSpec, stack = [was]): { spec: ServiceSpec; output: string } {
   const { spec, warnings } = toSkein(toDocker({ spec: file, desired: 1 }), { spec: was, desired: 1 })
   refuseStaleRoutes(was, spec, stack)
-  return { spec, said: [...warnings, ...promiseWarnings(was, spec)].join('\n') }
+  return { spec, output: [...warnings, ...promiseWarnings(was, spec)].join('\n') }
 }
 
 t.test('the line of a relative path keeps what skein has made of it', async (t) => {
@@ -63,7 +63,7 @@ t.test('an update that may hide data by accident is refused, and another change 
   t.throws(() => change(copy, bind('/ci/data', { target: '/moved' })), /hide what/)
   t.throws(() => change(bind('/ci/1/data', { createSource: true }), bind('/ci/2/data')), /hide what/)
   t.strictSame(change(copy, bind('/ci/data', { readOnly: true })).spec.task.mounts, [{ ...copy, readOnly: true }])
-  t.match(change(bind('/a'), bind('/b')).said, "/data no longer shows the node's /a, but the node's /b")
+  t.match(change(bind('/a'), bind('/b')).output, "/data no longer shows the node's /a, but the node's /b")
   const dump = withMounts({ ...bare, name: 'st_dump' }, [bind('/ci/data')])
   t.match(splitFolderWarnings(dump, [withMounts(bare, [copy])]), [/other services have the copy/])
 })
@@ -79,7 +79,7 @@ t.test('a label that a route was made from cannot change, on whichever service i
   const stack = [...parseStack(JSON.stringify({ services }), { stack: 'st', dir: '/', env: {} }).services]
   const [admin, edge, own] = stack as [ServiceSpec, ServiceSpec, ServiceSpec]
   const relabel = (was: ServiceSpec, labels: object) =>
-    deployed(was, { ...was, labels: { ...was.labels, ...labels } }, stack).said
+    deployed(was, { ...was, labels: { ...was.labels, ...labels } }, stack).output
   t.throws(() => relabel(admin, { 'Traefik.enable': 'false' }), /routes of st_admin .* traefik.enable/)
   t.throws(() => relabel(edge, { [range]: '10.0.0.1' }), /routes of st_admin/)
   t.match(relabel(admin, { 'traefik.docker.network': 'n' }), 'keeps its routes as they are: a.test/ (allow)')
@@ -95,9 +95,9 @@ t.test("a service keeps the isolation that Docker's client drops from its file",
     parseStack(JSON.stringify({ services: { db: { image: 'a:1', ...keys } } }), { stack: 'st', dir: '/', env: {} })
       .services[0] as ServiceSpec
   for (const keys of [{ network_mode: 'none' }, { network_mode: 'host' }, { security_opt: ['no-new-privileges'] }]) {
-    const { spec, said } = deployed(specWith(keys), specWith({}))
+    const { spec, output } = deployed(specWith(keys), specWith({}))
     t.strictSame(spec.task, specWith(keys).task)
-    t.match(said, `keeps its ${Object.keys(keys)}`)
+    t.match(output, `keeps its ${Object.keys(keys)}`)
     t.strictSame(deployed(spec, specWith({})).spec, spec, 'a second deploy writes nothing')
   }
   const onHost = deployed(specWith({}), specWith({ network_mode: 'host' })).spec
@@ -175,14 +175,14 @@ function asDockerReads(spec: ServiceSpec, { paths = [] }: Stack, { checkout, edi
 function silencesOfSocket(was: ServiceSpec, file: ServiceSpec, { checkout, edit }: Situation): readonly unknown[] {
   const isSameFile = edit === 'none' && checkout === ''
   try {
-    const { spec, said } = deployed(was, file)
+    const { spec, output } = deployed(was, file)
     const [before, after] = [promisesOf(was), promisesOf(spec)]
     const has = (promises: readonly unknown[], promise: unknown) => promises.some((each) => isDeepStrictEqual(each, promise))
     return [
       ...before.mounts.filter(
-        (mount) => !has(after.mounts, mount) && ((isSameFile && mount.isCommon) || !said.includes(mount.target)),
+        (mount) => !has(after.mounts, mount) && ((isSameFile && mount.isCommon) || !output.includes(mount.target)),
       ),
-      ...before.routes.filter((route) => !has(after.routes, route) || !said.includes(route.key)),
+      ...before.routes.filter((route) => !has(after.routes, route) || !output.includes(route.key)),
     ]
   } catch (error) {
     return !isSameFile && messageOf(error).includes('skein stack deploy') ? [] : [messageOf(error)]
@@ -198,17 +198,17 @@ function silencesOfExport(services: readonly ServiceSpec[]): readonly unknown[] 
       .map(({ object }) => object)
       .filter(({ metadata }) => metadata.labels['app.kubernetes.io/name'] === name)
     const { replicas = 1, template } = objects.find((each) => each.spec?.template).spec
-    const says = (at: string, form: RegExp) =>
+    const mentions = (at: string, form: RegExp) =>
       notes.some(({ service, path, why }) => service === spec.name && path === at && form.test(why))
     const { mounts, routes } = promisesOf(spec)
     const ofMounts = mounts.filter(({ target, data, isCommon, isWritten }, index) => {
       const at = `task.mounts[${index}]`
       const mount = template.spec.containers[0].volumeMounts.find(({ mountPath }: Json) => relative(mountPath, target) === '')
       const volume = template.spec.volumes?.find((each: Json) => each.name === mount.name)
-      if (volume?.configMap) return !says(at, /read-only/)
+      if (volume?.configMap) return !mentions(at, /read-only/)
       if (isWritten === (mount.readOnly === true)) return true
       if (volume?.emptyDir) return isCommon
-      if (volume?.hostPath) return !says(at, /each node|Docker/)
+      if (volume?.hostPath) return !mentions(at, /each node|Docker/)
       const claim = `${volume?.persistentVolumeClaim.claimName ?? `${mount.name}-${name}-0`}/${mount.subPath}`
       if (!claims.has(data)) claims.set(data, claim)
       return claims.get(data) !== claim || (volume === undefined && isCommon && replicas > 1)
@@ -216,7 +216,7 @@ function silencesOfExport(services: readonly ServiceSpec[]): readonly unknown[] 
     const rules: Json[] = objects.find(({ kind }) => kind === 'Ingress')?.spec.rules ?? []
     const served = rules.flatMap(({ host, http }) => http.paths.map(({ path }: Json) => host + path))
     const ofRoutes = routes.filter(({ key, guards }, index) =>
-      served.includes(key) ? Object.keys(guards).length > 0 : !says(`routes[${index}]`, /left out/),
+      served.includes(key) ? Object.keys(guards).length > 0 : !mentions(`routes[${index}]`, /left out/),
     )
     return [...ofMounts, ...ofRoutes]
   })

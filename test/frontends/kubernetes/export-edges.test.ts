@@ -22,13 +22,13 @@ t.test("a secret's value is printed nowhere, whatever repeats it", async (t) => 
   const secrets = { short: { file: './short' }, token: { environment: 'TOKEN' }, envs: { file: './envs' } }
   const configs = { file: { file: './short' }, variable: { environment: 'TOKEN' }, text: { content: 'key = $TOKEN' } }
   const files = { '.env': 'TOKEN=hush-hush-hush', short: 'hush\n', copy: 'hush', envs: 'A=hush1\nB=hush2\n' }
-  const { yaml, said, get } = await exportIn(dirOf(t, { services: { a }, secrets, configs }, files), '--registry', 'r.test')
-  t.notMatch(yaml + said, 'hush')
+  const { yaml, output, get } = await exportIn(dirOf(t, { services: { a }, secrets, configs }, files), '--registry', 'r.test')
+  t.notMatch(yaml + output, 'hush')
   t.match(get('Deployment/a').spec.template.spec.containers[0].env, [
     { name: 'PLAIN', value: 'kept' },
     { valueFrom: { secretKeyRef: { name: 'a-env' } } },
   ])
-  t.match(said, 'kubectl create secret generic file --from-file=file=./short')
+  t.match(output, 'kubectl create secret generic file --from-file=file=./short')
 })
 
 t.test('a command that holds a secret is refused', async (t) => {
@@ -36,14 +36,14 @@ t.test('a command that holds a secret is refused', async (t) => {
     services: { a: { image, command: ['serve', '--pass=hush-hush-hush'] } },
     secrets: { s: { content: 'hush-hush-hush' } },
   }
-  t.match(await exportIn(dirOf(t, stack)), { code: 1, yaml: /^$/, said: /a command of s_a holds the value of a secret/ })
+  t.match(await exportIn(dirOf(t, stack)), { code: 1, yaml: /^$/, output: /a command of s_a holds the value of a secret/ })
 })
 
 t.test('the commands pass odd paths to kubectl, and no unset variable', async (t) => {
   const file = `a,b="c'`
   const secrets = { odd: { file }, token: { environment: 'TOKEN' } }
   const cwd = dirOf(t, { services: { a: { image, secrets: ['odd', 'token'] } }, secrets }, { [file]: 'value', '.env': 'TOKEN=x' })
-  const [odd, token] = (await exportIn(cwd)).said.match(/kubectl create.*/g) ?? []
+  const [odd, token] = (await exportIn(cwd)).output.match(/kubectl create.*/g) ?? []
   const run = (line = '') =>
     spawnSync('sh', ['-c', `unset TOKEN; kubectl() { cat "\${5##*=}"; }; ${line}`], { cwd, encoding: 'utf8' })
   t.equal(run(odd).stdout, 'value')
@@ -81,12 +81,12 @@ t.test('zones, large configs, guards, images and shared volumes', async (t) => {
     two: { build: '.', image: 'b:1' },
   }
   const stack = { services, volumes: { both: {} }, configs: { page: { file: './page' } } }
-  const { ids, get, said } = await exportIn(dirOf(t, stack, { page: '<p>'.repeat(25_000) }), '--registry', 'r.test/team')
+  const { ids, get, output } = await exportIn(dirOf(t, stack, { page: '<p>'.repeat(25_000) }), '--registry', 'r.test/team')
   t.match(get('CronJob/job').spec.timeZone, /^Asia\/(?:Kolkata|Calcutta)$/)
-  t.match(said, 'needs kubectl apply --server-side')
+  t.match(output, 'needs kubectl apply --server-side')
   t.notOk(ids.includes('Ingress/web'))
-  t.match(said, 'no longer shared with web')
-  t.same(said.match(/(?<=docker push ).*/g), ['r.test/team/b:1', 'r.test/team/b-2:1'])
+  t.match(output, 'no longer shared with web')
+  t.same(output.match(/(?<=docker push ).*/g), ['r.test/team/b:1', 'r.test/team/b-2:1'])
 })
 
 t.test('a running stack has the names of its file, and its sent files come from ConfigMaps', async (t) => {
@@ -98,15 +98,15 @@ t.test('a running stack has the names of its file, and its sent files come from 
   deps.state.services = [fakeService('s_web', { spec: { name: 's_web', labels: { [stackLabel]: 's' }, task } })]
   const labels = { 'skein.generation-of': 's_page' }
   deps.state.configs = [{ ...meta('page'), name: 's_page-2', labels, sizeBytes: 2, data: Buffer.from('hi') }]
-  const { ids, said } = await exportIn(deps, 's')
+  const { ids, output } = await exportIn(deps, 's')
   t.same(ids, ['ConfigMap/page', 'Deployment/web', 'Service/web'])
-  t.match(said, 'kubectl create configmap web-nginx-conf --from-file=nginx.conf=/s/nginx.conf')
+  t.match(output, 'kubectl create configmap web-nginx-conf --from-file=nginx.conf=/s/nginx.conf')
 })
 
 t.test('replicas keep sharing a volume, and a single replica keeps its own claim', async (t) => {
   const on = (volume: string, replicas: number) => ({ image, volumes: [`${volume}:/data`], deploy: { replicas } })
   const volumes = { a: {}, b: {}, c: { name: 'c-{{.Task.Slot}}' } }
-  const { ids, get, said } = await exportIn(
+  const { ids, get, output } = await exportIn(
     dirOf(t, { services: { one: on('a', 1), two: on('b', 2), each: on('c', 2) }, volumes }),
   )
   t.same(
@@ -114,7 +114,7 @@ t.test('replicas keep sharing a volume, and a single replica keeps its own claim
     ['StatefulSet/one', 'PersistentVolumeClaim/b', 'Deployment/two', 'StatefulSet/each'],
   )
   t.equal(get('StatefulSet/one').spec.volumeClaimTemplates[0].metadata.name, 'a')
-  t.match(said, /a claim b-two-N; to carry that data over/)
+  t.match(output, /a claim b-two-N; to carry that data over/)
 })
 
 t.test('a user without root can write its volumes', async (t) => {
@@ -148,10 +148,10 @@ t.test('a running stack hides the variables that repeat a secret, and promises n
   const task = { image, secrets: ['s_key'], env: { URL: 'db://u:hush-hush-hush@db', SAME: 'hush-hush-hush', PLAIN: 'kept' } }
   const labels = { [stackLabel]: 's', 'traefik.enable': 'true' }
   deps.state.services = [fakeService('s_web', { spec: { name: 's_web', labels, task, note: '{}' } })]
-  const { yaml, said } = await exportIn(deps, 's')
-  t.notMatch(yaml + said, 'hush')
+  const { yaml, output } = await exportIn(deps, 's')
+  t.notMatch(yaml + output, 'hush')
   t.match(yaml, 'kept')
-  t.match(said, /gets no Ingress.*with -c/)
+  t.match(output, /gets no Ingress.*with -c/)
 })
 
 t.test('folders and volumes with like names keep their data apart', async (t) => {
@@ -175,7 +175,7 @@ t.test('a pod gets what Docker gives a container unasked, or a note says that it
     pg: { image, network_mode: 'host', healthcheck: { test: 'psql -U pg db://pg:x@localhost' } },
     job: { image, restart: 'no', volumes: ['/modules', './conf:/conf:ro', './own:/conf/a:ro'] },
   }
-  const { get, said, objects } = await exportIn(dirOf(t, { services, volumes: { data: {} } }, { conf: { a: 'a' }, own: 'b' }))
+  const { get, output, objects } = await exportIn(dirOf(t, { services, volumes: { data: {} } }, { conf: { a: 'a' }, own: 'b' }))
   const namesWith = (has: (spec: Json) => unknown) =>
     objects.flatMap(({ metadata, spec = {} }) => (has(spec) ? metadata.name : [])).sort()
   t.strictSame(get('Service/database').spec.selector, get('Service/db').spec.selector)
@@ -183,21 +183,21 @@ t.test('a pod gets what Docker gives a container unasked, or a note says that it
     namesWith((spec) => spec.publishNotReadyAddresses),
     ['database', 'db'],
   )
-  t.strictSame(said.match(/check asks \w+/g), ['check asks web'])
+  t.strictSame(output.match(/check asks \w+/g), ['check asks web'])
   t.strictSame(
     namesWith((spec) => spec.template?.spec.securityContext.sysctls),
     ['db', 'web'],
     'ports below 1024',
   )
-  t.match(said, '/modules is an emptyDir')
-  t.match(said, '/conf/a inside the mount /conf')
+  t.match(output, '/modules is an emptyDir')
+  t.match(output, '/conf/a inside the mount /conf')
 })
 
 t.test("only a file inside a ConfigMap's folder gets the note on nested mounts", async (t) => {
   const files = ['/conf/file', '/conf-2/file', '/data/file'].map((target) => `./own:${target}:ro`)
   const a = { image, volumes: ['./conf:/conf:ro', './conf:/conf/folder:ro', './data:/data', ...files] }
-  const { said } = await exportIn(dirOf(t, { services: { a } }, { conf: { a: 'a' }, own: 'b' }))
-  t.strictSame(said.match(/\S+ inside the mount [^;]+/g), ['/conf/file inside the mount /conf'])
+  const { output } = await exportIn(dirOf(t, { services: { a } }, { conf: { a: 'a' }, own: 'b' }))
+  t.strictSame(output.match(/\S+ inside the mount [^;]+/g), ['/conf/file inside the mount /conf'])
 })
 
 t.test('a later export cannot start pods on another claim than the first', async (t) => {
@@ -232,7 +232,7 @@ t.test("a pod with a host's port stops before its successor starts", async (t) =
 
 t.test("Swarm's names that pods cannot resolve get a note", async (t) => {
   const db = { image, hostname: 'db-{{.Task.Slot}}', environment: { ID: '{{.Task.Slot}}', SEED: 'db.s_default:7000' } }
-  const { said } = await exportIn(dirOf(t, { services: { db } }))
-  t.match(said, 'cannot give it the name db.s_default')
-  t.match(said, 'other pods cannot resolve this name; ask for POD.db')
+  const { output } = await exportIn(dirOf(t, { services: { db } }))
+  t.match(output, 'cannot give it the name db.s_default')
+  t.match(output, 'other pods cannot resolve this name; ask for POD.db')
 })

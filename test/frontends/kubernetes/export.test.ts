@@ -20,7 +20,7 @@ const exportOf = (t: Test, services: object, more: object = {}, files: object = 
 
 t.test('the shop', async (t) => {
   const shop = join(root, 'examples/shop')
-  const { ids, get, said } = await exportIn(shop, ...registry)
+  const { ids, get, output } = await exportIn(shop, ...registry)
   t.same(
     ids.map((id) => id.replace(/-[\da-f]{8}$/, '')).join(' '),
     'ConfigMap/nginx ConfigMap/page Deployment/web Service/web Ingress/web Job/app-pre-deploy Deployment/app Service/app ' +
@@ -33,10 +33,10 @@ t.test('the shop', async (t) => {
     'also where it is not built',
   )
   t.same([get('Service/app').spec.clusterIP, get('Service/db').spec.clusterIP], [undefined, 'None'])
-  t.match(said, 'compose.yaml:10  services.web.depends_on: ')
-  t.match(said, '\n  kubectl create secret generic db-password --from-file=db_password=./secrets/db_password\n')
-  t.match(await exportIn(shop), { code: 2, yaml: /^$/, said: /shop_app runs shop, which no registry has.*--registry/ })
-  t.match(await exportIn(shop, '--registry', 'https://ghcr.io'), { code: 2, said: /expected a host/ })
+  t.match(output, 'compose.yaml:10  services.web.depends_on: ')
+  t.match(output, '\n  kubectl create secret generic db-password --from-file=db_password=./secrets/db_password\n')
+  t.match(await exportIn(shop), { code: 2, yaml: /^$/, output: /shop_app runs shop, which no registry has.*--registry/ })
+  t.match(await exportIn(shop, '--registry', 'https://ghcr.io'), { code: 2, output: /expected a host/ })
   t.match(JSON.parse((await exportIn(shop, ...registry, '--format', 'json')).yaml), {
     kind: 'List',
     items: { length: ids.length },
@@ -44,8 +44,8 @@ t.test('the shop', async (t) => {
 })
 
 t.test('a stack with every kind of object', async (t) => {
-  const { yaml, said, ids, get } = await exportIn(t.testdir(wideStack), ...registry)
-  t.notMatch(yaml + said, 'hush', 'no secret is printed')
+  const { yaml, output, ids, get } = await exportIn(t.testdir(wideStack), ...registry)
+  t.notMatch(yaml + output, 'hush', 'no secret is printed')
   t.equal(new Set(ids).size, ids.length, 'no two objects have one name')
   t.same(get('Service/front').spec.selector, get('Deployment/web').spec.selector.matchLabels, 'an alias')
   t.same(
@@ -81,7 +81,7 @@ t.test('a stack with every kind of object', async (t) => {
   )
   t.ok(writer.affinity.podAffinity)
   t.same(reader.affinity, writer.affinity, 'and its pods share a node')
-  t.match(said, /compose.yaml:\d+ {2}services.script: left out/)
+  t.match(output, /compose.yaml:\d+ {2}services.script: left out/)
 })
 
 t.test('a setting without a counterpart is named with its line', async (t) => {
@@ -114,10 +114,10 @@ t.test('a setting without a counterpart is named with its line', async (t) => {
     '    deploy:',
     ...deploy.map((each) => `      ${each}`),
   ]
-  const { said } = await exportIn(t.testdir({ 'compose.yaml': lines.join('\n') }), 's', '-c', 'compose.yaml')
+  const { output } = await exportIn(t.testdir({ 'compose.yaml': lines.join('\n') }), 's', '-c', 'compose.yaml')
   for (const setting of [...settings, ...deploy]) {
     const line = lines.findIndex((each) => each.trim() === setting) + 1
-    t.match(said, new RegExp(`^compose.yaml:${line} {2}\\S*${setting.split(':')[0]}`, 'm'), setting)
+    t.match(output, new RegExp(`^compose.yaml:${line} {2}\\S*${setting.split(':')[0]}`, 'm'), setting)
   }
 })
 
@@ -132,12 +132,12 @@ t.test('schedules', async (t) => {
     `j${at}`,
     { image: 'a:1', deploy: { mode: 'replicated-job', 'x-skein-schedule': cron } },
   ])
-  const { objects, said } = await exportOf(t, Object.fromEntries(jobs))
+  const { objects, output } = await exportOf(t, Object.fromEntries(jobs))
   t.same(
     objects.map(({ spec }) => (spec.suspend ? undefined : spec.schedule)),
     Object.values(cases),
   )
-  t.match(said, 'cannot express "0 0 L * *"')
+  t.match(output, 'cannot express "0 0 L * *"')
 })
 
 t.test('an awaited service becomes a Job that outlasts the start of its database', async (t) => {
@@ -175,12 +175,15 @@ t.test('a running stack', async (t) => {
     secrets: ['s_key'],
     stopSignal: 'SIGINT',
   }
-  const { get, said } = await exportIn(depsWith(task), 's', ...registry)
+  const { get, output } = await exportIn(depsWith(task), 's', ...registry)
   t.same(get('ConfigMap/page').data, { s_page: 'hi' })
-  t.match(said, /s_web {2}task.stopSignal: .*docker tag web:2 ghcr.io\/team\/web:2.*--from-file=key=path\/to\/key/s)
-  t.match(await exportIn(depsWith({ image: 'a:1', env: { A: hiddenValue } }), 's'), { code: 2, said: /may not read the values/ })
-  t.match(await exportIn(depsWith({ command: ['node'] }), 's'), { code: 1, said: /no service of s has an image/ })
-  t.match(await exportIn(depsWith(task), 'other'), { code: 1, said: /no stack "other"/ })
+  t.match(output, /s_web {2}task.stopSignal: .*docker tag web:2 ghcr.io\/team\/web:2.*--from-file=key=path\/to\/key/s)
+  t.match(await exportIn(depsWith({ image: 'a:1', env: { A: hiddenValue } }), 's'), {
+    code: 2,
+    output: /may not read the values/,
+  })
+  t.match(await exportIn(depsWith({ command: ['node'] }), 's'), { code: 1, output: /no service of s has an image/ })
+  t.match(await exportIn(depsWith(task), 'other'), { code: 1, output: /no stack "other"/ })
 })
 
 t.test('texts survive YAML, the expansion of variables, and the rules for names', async (t) => {

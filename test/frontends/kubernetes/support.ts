@@ -6,7 +6,7 @@ import { type FakeDeps, fakeDeps, run } from '../cli/fake-deps.js'
 export interface Exported {
   readonly code: number
   readonly yaml: string
-  readonly said: string
+  readonly output: string
   readonly objects: readonly Json[]
   /** Each object as `Kind/name`. */
   readonly ids: readonly string[]
@@ -18,7 +18,7 @@ export async function exportIn(place: string | FakeDeps, ...args: string[]): Pro
   const code = await run(deps, 'stack export --kubernetes', ...args)
   const objects: Json[] = parseAllDocuments(deps.out(), { version: '1.1' }).map((document) => document.toJS())
   const ids = objects.map(({ kind, metadata }) => `${kind}/${metadata?.name}`)
-  return { code, yaml: deps.out(), said: deps.err(), objects, ids, get: (id) => objects[ids.indexOf(id)] }
+  return { code, yaml: deps.out(), output: deps.err(), objects, ids, get: (id) => objects[ids.indexOf(id)] }
 }
 
 /** Texts that YAML 1.1, Go or Kubernetes might read as something else. */

@@ -135,10 +135,10 @@ for (const [kind, messageOf] of Object.entries(smallMessages)) {
     const [few, many] = [10, 100_000].map((rows) => {
       const space = holding(rows)
       let next = 0
-      const say = (): void => void space.receive('w1', messageOf(rows, ++next))
-      say() // the existing rows are moved only once
+      const send = (): void => void space.receive('w1', messageOf(rows, ++next))
+      send() // the existing rows are moved only once
       return leastMs(20, () => {
-        for (let message = 0; message < 20; message++) say()
+        for (let message = 0; message < 20; message++) send()
       })
     }) as [number, number]
     t.ok(many < 50 * few, `${many} ms beside ${few} ms`)
@@ -494,7 +494,7 @@ t.test('a holder survives 20,000 well-formed random messages and sends only vali
     for (const { message: answer } of space.receive(pick(random, ['w1', 'm2']) as string, readable))
       decodeGossip(encodeGossip(answer))
     nowMs += below(random, 60)
-    for (const { message: said } of space.tick(nowMs)) decodeGossip(encodeGossip(said))
+    for (const { message } of space.tick(nowMs)) decodeGossip(encodeGossip(message))
     space.takeChanges()
     if (random() < 0.01) space.retract(pick(random, ['w1', 'w2']) as string)
     if (random() < 0.01) space.write('t', `own${below(random, 5)}`, Uint8Array.of(1))
@@ -598,8 +598,8 @@ t.test('messages with lists of maximum size do not crash a manager', async (t) =
 
 t.test('a node that keeps requesting everything is rate limited without affecting other nodes', async (t) => {
   const clock = new ManualClock()
-  const said = new Map<string, number>()
-  const bytesTo = (node: string): number => said.get(node) ?? 0
+  const sent = new Map<string, number>()
+  const bytesTo = (node: string): number => sent.get(node) ?? 0
   await using gossip = new Gossip({
     self: 'm1',
     epoch: 1,
@@ -608,7 +608,7 @@ t.test('a node that keeps requesting everything is rate limited without affectin
     accepts: (_scope, from, owner) => from === owner || from.startsWith('m'),
     tells: () => true,
     send: (to, bytes) => {
-      said.set(to, (said.get(to) ?? 0) + bytes.length)
+      sent.set(to, (sent.get(to) ?? 0) + bytes.length)
       return true
     },
   })

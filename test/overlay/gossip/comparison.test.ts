@@ -35,15 +35,15 @@ function hear({ holdings }: Side, owner: string, rows: number, epoch = 1): void 
 
 /** All messages of a comparison that `a` starts. Neither side applies the deltas. */
 function compare(a: Side, b: Side): readonly GossipMessage['type'][] {
-  const said: GossipMessage['type'][] = []
+  const messages: GossipMessage['type'][] = []
   let toB: readonly GossipMessage[] = [a.comparison.opening(b.id)]
   while (toB.length > 0) {
-    said.push(...toB.map(({ type }) => type))
+    messages.push(...toB.map(({ type }) => type))
     const toA = toB.flatMap((message) => answer(b, a.id, message))
-    said.push(...toA.map(({ type }) => type))
+    messages.push(...toA.map(({ type }) => type))
     toB = toA.flatMap((message) => answer(a, b.id, message))
   }
-  return said
+  return messages
 }
 
 function answer({ comparison }: Side, from: string, message: GossipMessage): readonly GossipMessage[] {

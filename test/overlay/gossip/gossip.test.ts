@@ -228,9 +228,9 @@ t.test('while nothing changes a worker speaks every eight seconds and wakes no m
   const [manager, worker] = [w.nodes.get('m1'), w.nodes.get('worker000003')] as [Gossip, Gossip]
   const before = { worker: worker.counters, manager: manager.counters, wakes: w.ticks('worker000003') }
   w.clock.advance(60_000)
-  const said = worker.counters.sent - before.worker.sent
-  t.ok(said >= 6 && said <= 10, `${said} messages of a worker in a minute`)
-  t.equal(w.ticks('worker000003') - before.wakes, said, 'it wakes to speak, and for nothing else')
+  const sent = worker.counters.sent - before.worker.sent
+  t.ok(sent >= 6 && sent <= 10, `${sent} messages of a worker in a minute`)
+  t.equal(w.ticks('worker000003') - before.wakes, sent, 'it wakes to speak, and for nothing else')
   t.ok(worker.counters.sentBytes - before.worker.sentBytes < 60 * 15, 'less than 15 bytes a second')
   const managers = manager.counters.sent - before.manager.sent
   t.ok(managers >= 12 && managers <= 20, `${managers} messages of a manager in a minute`)

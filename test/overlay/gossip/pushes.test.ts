@@ -29,21 +29,21 @@ function relay() {
   const partners: Readonly<Record<string, readonly string[]>> = { w1: ['m1'], m1: ['m2'], m2: ['m1'], r1: ['m1'] }
   for (const [id, each] of spaces) each.partners(partners[id] ?? [])
   spaces.get('m1')?.readers(['w1', 'r1'])
-  const said: { readonly from: string; readonly to: string; readonly message: GossipMessage }[] = []
+  const messages: { readonly from: string; readonly to: string; readonly message: GossipMessage }[] = []
   let nowMs = 0
   return {
     writer: spaces.get('w1') as Space,
     reader: spaces.get('r1') as Space,
     /** All messages sent during the given flushes. Calls `write` before each flush. */
     run(flushes: number, write: (flush: number) => void = () => undefined) {
-      said.length = 0
+      messages.length = 0
       for (let flush = 0; flush < flushes; flush++) {
         write(flush)
         nowMs += flushMs
         for (const [from, each] of spaces) {
           const queue = each.tick(nowMs).map((send) => ({ from, ...send }))
           for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
-            said.push(next)
+            messages.push(next)
             const { to, message } = next
             queue.push(...(spaces.get(to)?.receive(next.from, message) ?? []).map((send) => ({ from: to, ...send })))
           }
@@ -52,13 +52,13 @@ function relay() {
     },
     /** The rows of w1 that m1 pushed, including repeats. */
     pushedTo: (node: string): readonly Row[] =>
-      said.flatMap(({ from, to, message }) =>
+      messages.flatMap(({ from, to, message }) =>
         from === 'm1' && to === node && message.type === 'deltas' && message.push
           ? message.deltas.flatMap(({ owner, rows }) => (owner === 'w1' ? rows : []))
           : [],
       ),
     bytesTo: (node: string): number =>
-      said.filter(({ to }) => to === node).reduce((sum, { message }) => sum + encodeGossip(message).length, 0),
+      messages.filter(({ to }) => to === node).reduce((sum, { message }) => sum + encodeGossip(message).length, 0),
   }
 }
 

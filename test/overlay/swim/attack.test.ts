@@ -66,12 +66,12 @@ function target() {
 }
 
 t.test('a member whose incarnation numbers are exhausted by a forgery starts a new epoch', async (t) => {
-  for (const said of [
+  for (const fields of [
     { incarnation: numberMax, state: 'suspect' },
     { incarnation: numberMax, profileVersion: numberMax },
   ] as const) {
     const { core, hear, run, sent } = target()
-    hear({ type: 'gossip' }, [record(victim, { ...said, profile: undefined })])
+    hear({ type: 'gossip' }, [record(victim, { ...fields, profile: undefined })])
     run(3_000)
     t.match(core.member(victim), { epoch: 2, incarnation: 1, state: 'alive', address: '10.0.0.1:7946' })
     t.ok(
@@ -152,8 +152,8 @@ t.test('out-of-range coordinates are refused, and our own coordinate stays in ra
       random,
     )
   }
-  const said = { type: 'ack', seq: 1, digest: 0, coordinate: own } as const
-  t.doesNotThrow(() => decodePacket(encodePacket(packet(victim, said))))
+  const fields = { type: 'ack', seq: 1, digest: 0, coordinate: own } as const
+  t.doesNotThrow(() => decodePacket(encodePacket(packet(victim, fields))))
 })
 
 t.test('a packet with an invalid address is refused', async (t) => {
@@ -268,13 +268,13 @@ function wild(random: Random): Packet {
     profileVersion: number(),
   })
   const whole = (): MemberRecord => {
-    const said = brief()
+    const fields = brief()
     const accusations = some(() => ({
       by: id(),
       saw: pick(random, ['silent', 'accepting', 'refused'] as const) as 'silent',
     })).slice(0, 5)
-    const profile = { version: said.profileVersion, address: '10.9.9.9:1', lanes: 'stream', meta: new Uint8Array(9) } as const
-    return { ...said, accusations, profile: random() < 0.5 ? profile : undefined }
+    const profile = { version: fields.profileVersion, address: '10.9.9.9:1', lanes: 'stream', meta: new Uint8Array(9) } as const
+    return { ...fields, accusations, profile: random() < 0.5 ? profile : undefined }
   }
   const edge = (): number => (random() - 0.5) * 2 * coordinateMaxMs
   const coordinate = { position: Array.from({ length: 8 }, edge), heightMs: Math.abs(edge()), error: random() * 3 }

@@ -156,20 +156,22 @@ for (const [title, dialler, acceptor, atDialler, atAcceptor] of wrong) {
 }
 
 t.test('only a manager’s refusal can be fatal, and other refusals fail only the dial', async (t) => {
-  const said = (identify: Self['identify'], refusal: SkeinError) =>
+  const errorFor = (identify: Self['identify'], refusal: SkeinError) =>
     shake(self({ identify }), acceptorSelf({ admit: () => refusal })).dialler
   const double = new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as this node', { kind: 'node', name: a })
   const worker = (): Identity => ({ ...manager(b), role: 'worker' })
   for (const refusal of [removed, double]) {
     t.match(
-      said(() => manager(b), refusal),
+      errorFor(() => manager(b), refusal),
       { type: 'failed', error: { code: refusal.code } },
     )
     for (const identify of [refuse, worker])
-      t.match(said(identify, refusal), { error: { code: 'ERR_SKEIN_UNREACHABLE', message: /not authenticated as a manager/ } })
+      t.match(errorFor(identify, refusal), {
+        error: { code: 'ERR_SKEIN_UNREACHABLE', message: /not authenticated as a manager/ },
+      })
   }
   const busy = new SkeinError('ERR_SKEIN_BUSY', 'full', { limit: 'links' })
-  t.match(said(worker, busy), { error: { code: 'ERR_SKEIN_BUSY' } })
+  t.match(errorFor(worker, busy), { error: { code: 'ERR_SKEIN_BUSY' } })
 })
 
 t.test('a holder of a node’s own key can report a duplicate but not a removal', async (t) => {

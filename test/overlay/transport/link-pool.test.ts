@@ -702,8 +702,8 @@ t.test('a newcomer with a token reaches join methods and nothing else, and check
   // A man in the middle, with the server name from the wire and a self-made certificate.
   const impostor = new Credentials({ own: stranger.credentials('manager', larger).state.own, trust: authority.trust }, Date.now)
   const trap = await pools.listen('trap', makeHost({ node: larger, credentials: impostor }))
-  const said = await failure(newcomer.dial(trap.address))
-  t.match(said, { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'unknown-root' } })
+  const result = await failure(newcomer.dial(trap.address))
+  t.match(result, { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'unknown-root' } })
 })
 
 t.test('a dial that nobody answers says after how many whole milliseconds', async (t) => {

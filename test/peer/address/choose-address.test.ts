@@ -66,8 +66,8 @@ t.test('an address that comes and goes moves the peer at most every half minute'
 
 t.test('a lost address is reported once for each outage', async (t) => {
   const core = new AddressCore('a:1')
-  const said = [undefined, undefined, undefined, undefined, 'a:1', undefined, undefined].map((each) => core.check(0, each)?.type)
-  t.same(said, [undefined, 'lost', undefined, undefined, undefined, undefined, 'lost'])
+  const types = [undefined, undefined, undefined, undefined, 'a:1', undefined, undefined].map((each) => core.check(0, each)?.type)
+  t.same(types, [undefined, 'lost', undefined, undefined, undefined, undefined, 'lost'])
   t.equal(core.told, 'a:1', 'the old one is kept')
 })
 

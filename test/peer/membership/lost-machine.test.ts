@@ -41,13 +41,13 @@ t.test(
     const others = [await rows.runTask(serviceA, 3, 'w2'), await rows.runTask(serviceA, 4, 'w3')]
     others.push(await rows.runTask(serviceA, 5, 'w4'))
     const resolvers = nodes.filter((name) => name !== 'w1' && name !== 'w5')
-    const says = (name: string): string => rows.shown(name, 'a-service').join()
-    await members.until(() => resolvers.every((name) => says(name) === [lost, ended, ...others].join()), 5_000)
+    const tasksSeenBy = (name: string): string => rows.shown(name, 'a-service').join()
+    await members.until(() => resolvers.every((name) => tasksSeenBy(name) === [lost, ended, ...others].join()), 5_000)
     // The message that deletes one row is lost together with the machine.
     rows.loses = ({ from }) => from === 'w1'
     await rows.report(ended, 'failed')
     await members.pass(100)
-    for (const name of resolvers) t.ok(says(name).includes(ended), `${name} has not heard that it ended`)
+    for (const name of resolvers) t.ok(tasksSeenBy(name).includes(ended), `${name} has not heard that it ended`)
 
     members.cutOff(residentOf('w1'))
     rows.cutOff('w1')
@@ -57,7 +57,7 @@ t.test(
       const nowMs = members.clock.now()
       const isKnown = residentOf(name).membership.member(residentOf('w1').node)?.state === 'failed'
       if (isKnown && !knownMs.has(name)) knownMs.set(name, nowMs)
-      if (says(name) === others.join() && !cleanMs.has(name)) cleanMs.set(name, nowMs)
+      if (tasksSeenBy(name) === others.join() && !cleanMs.has(name)) cleanMs.set(name, nowMs)
       return knownMs.has(name) && cleanMs.has(name)
     }
     // Check every resolver at every step, without stopping at the first that is not done.
@@ -69,6 +69,6 @@ t.test(
     const allMs = Math.max(...cleanMs.values()) - lostMs
     t.ok(allMs <= knownWithinMs + cleanWithinMs, `all are clean ${allMs} ms after the loss`)
     await members.pass(10_000)
-    for (const name of resolvers) t.equal(says(name), others.join(), `${name} does not get them back from another`)
+    for (const name of resolvers) t.equal(tasksSeenBy(name), others.join(), `${name} does not get them back from another`)
   },
 )

@@ -27,7 +27,7 @@ t.test(
     await using gossip = new PeerGossip({ ...options, managers: () => [manager] })
     gossip.start()
     const unfollow = gossip.followStore(store, () => true)
-    const say = (epoch: number, version: number, cpu: number): void => {
+    const publish = (epoch: number, version: number, cpu: number): void => {
       const load = {
         count: version,
         cpu,
@@ -41,18 +41,18 @@ t.test(
       const delta = { owner: worker, epoch, from: version - 1, to: version, gc: 0, max: version, reset: false, rows: [row] }
       hear({ node: worker, role: 'worker' }, encodeGossip({ type: 'deltas', scope: managersScope, deltas: [delta], push: true }))
     }
-    const sayTask = (epoch: number, version: number, state: string): void => {
+    const publishTask = (epoch: number, version: number, state: string): void => {
       const row = { table: 'tasks', key: 'service00001.1.1', version, value: encode({ state, message: '' }) }
       const delta = { owner: worker, epoch, from: version - 1, to: version, gc: 0, max: version, reset: false, rows: [row] }
       hear({ node: worker, role: 'worker' }, encodeGossip({ type: 'deltas', scope: managersScope, deltas: [delta], push: true }))
     }
     t.equal(gossip.loadOf(worker), undefined)
-    say(1, 1, 0.5)
+    publish(1, 1, 0.5)
     t.same(gossip.loadOf(worker), { cpu: 0.5, memoryFreeBytes: 5, lagMs: 2 })
     // The load meter has stopped: task rows keep changing, but the load row only repeats.
     for (let version = 2; version <= 9; version++) {
       clock.advance(loadPeriodMs / 2)
-      sayTask(1, version, version % 2 === 0 ? 'running' : 'starting')
+      publishTask(1, version, version % 2 === 0 ? 'running' : 'starting')
     }
     t.equal(gossip.loadOf(worker), undefined, 'stale')
     t.same(
@@ -60,14 +60,14 @@ t.test(
       [[worker, 'service00001.1.1']],
       'although other rows arrived',
     )
-    say(1, 10, 0.6)
+    publish(1, 10, 0.6)
     t.match(gossip.loadOf(worker), { cpu: 0.6 })
     await submit({ op: 'node.status', id: worker, state: 'down', message: 'silent' })
     t.equal(gossip.loadOf(worker), undefined, 'down')
     await submit({ op: 'node.status', id: worker, state: 'ready', message: '' })
     t.match(gossip.loadOf(worker), { cpu: 0.6 }, 'and back')
     await submit({ op: 'node.remove', id: worker })
-    say(9, 1, 0.7)
+    publish(9, 1, 0.7)
     t.equal(gossip.loadOf(worker), undefined, 'removed, whatever life it begins')
     t.equal(gossip.loadOf(manager), undefined)
     gossip.meterLoad({ reserved: () => ({ cpuNanos: 0, memoryBytes: 0, tasks: 0 }) }, () => ({

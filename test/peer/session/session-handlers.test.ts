@@ -90,17 +90,17 @@ function managers() {
         }) as never,
     })
   }
-  const say = (to: string, method: string, params: unknown, worker = 'worker000001'): ReturnType<RpcHandler> =>
+  const send = (to: string, method: string, params: unknown, worker = 'worker000001'): ReturnType<RpcHandler> =>
     handlerOf(to, method)(params, context(worker, 'worker'))
   return {
     deps,
     asked,
     /** Calls sent on the priority channel. */
     ahead,
-    say,
+    send,
     /** Advances the clock past the batching delay of forwarded heartbeats. */
     tell: async (to: string, method: string, params: unknown) => {
-      const answer = say(to, method, params) as Promise<unknown>
+      const answer = send(to, method, params) as Promise<unknown>
       answer.catch(() => undefined) // it is awaited a moment later
       clock.advance(100)
       return await answer
@@ -114,7 +114,7 @@ function managers() {
 }
 
 t.test('a follower forwards a session under the link’s authenticated id, and names the leader', async (t) => {
-  const { asked, ahead, say, tell } = managers()
+  const { asked, ahead, send, tell } = managers()
   t.match(await tell('mb', 'session.open', hello), { session: 's1', leader: 'ma' })
   await t.rejects(tell('mb', 'session.beat', { session: 's1', node: 'another00001' }), { code: 'ERR_SKEIN_BAD_MESSAGE' })
   t.same(await tell('mb', 'session.beat', { session: 's1' }), { heartbeatMs: 900, ledAgoMs: 70 })
@@ -122,7 +122,7 @@ t.test('a follower forwards a session under the link’s authenticated id, and n
     forget: ['x'],
   })
   t.equal(await tell('mb', 'session.leave', { session: 's1' }), null)
-  const stream = (say('mb', 'session.assignments', { session: 's1' }) as AsyncIterable<unknown>)[Symbol.asyncIterator]()
+  const stream = (send('mb', 'session.assignments', { session: 's1' }) as AsyncIterable<unknown>)[Symbol.asyncIterator]()
   t.same((await stream.next()).value, assignments)
   await t.rejects(stream.next(), { code: 'ERR_SKEIN_NOT_LEADER' })
   t.same(asked, [
@@ -149,7 +149,7 @@ t.test('two managers that take each other for the leader refuse instead of loopi
 })
 
 t.test('an unreachable leader is reported as gone, and other errors pass unchanged', async (t) => {
-  const { deps, say, tell } = managers()
+  const { deps, send, tell } = managers()
   for (const code of ['ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_TIMEOUT', 'ERR_SKEIN_STOPPED'] as const) {
     deps.fails = code
     await t.rejects(tell('mb', 'session.beat', { session: 's1' }), { code: 'ERR_SKEIN_NOT_LEADER' }, code)
@@ -161,13 +161,13 @@ t.test('an unreachable leader is reported as gone, and other errors pass unchang
     code: 'ERR_SKEIN_BAD_MESSAGE',
     detail: { path: 'address' },
   })
-  t.throws(() => say('ma', 'session.assignments', {}), { code: 'ERR_SKEIN_BAD_MESSAGE' })
+  t.throws(() => send('ma', 'session.assignments', {}), { code: 'ERR_SKEIN_BAD_MESSAGE' })
 })
 
 t.test('heartbeats within 100 ms are forwarded in one batch, each with its own age and answer', async (t) => {
-  const { asked, ahead, agesMs, clock, say } = managers()
+  const { asked, ahead, agesMs, clock, send } = managers()
   const beat = (worker: string, session = 's1'): Promise<unknown> => {
-    const answer = say('mb', 'session.beat', { session }, worker) as Promise<unknown>
+    const answer = send('mb', 'session.beat', { session }, worker) as Promise<unknown>
     answer.catch(() => undefined) // awaited below
     return answer
   }
@@ -191,10 +191,10 @@ t.test('heartbeats within 100 ms are forwarded in one batch, each with its own a
 })
 
 t.test('a full batch of 1,000 heartbeats is sent at once', async (t) => {
-  const { ahead, clock, say } = managers()
+  const { ahead, clock, send } = managers()
   const beats = Array.from(
     { length: 1_000 },
-    (_, at) => say('mb', 'session.beat', { session: 's1' }, `worker${at}`) as Promise<unknown>,
+    (_, at) => send('mb', 'session.beat', { session: 's1' }, `worker${at}`) as Promise<unknown>,
   )
   await Promise.all(beats)
   t.same(ahead, ['relay.beats'])
@@ -202,8 +202,8 @@ t.test('a full batch of 1,000 heartbeats is sent at once', async (t) => {
 })
 
 t.test('when the links end, a beat that waits is answered and leaves no timer behind', async (t) => {
-  const { deps, clock, say, end } = managers()
-  const beat = say('mb', 'session.beat', { session: 's1' }) as Promise<unknown>
+  const { deps, clock, send, end } = managers()
+  const beat = send('mb', 'session.beat', { session: 's1' }) as Promise<unknown>
   deps.fails = 'ERR_SKEIN_STOPPED'
   end()
   await t.rejects(beat, { code: 'ERR_SKEIN_NOT_LEADER' })

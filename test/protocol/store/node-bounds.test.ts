@@ -52,18 +52,18 @@ t.test('the total size of node records is limited, but a record may always shrin
   await t.rejects(submit({ op: 'node.update', id: 'aaaa00000000', labels: many('b', 16) }), refused, 'an operator')
 
   const left = Array.from({ length: 64 }, (_, at) => `${at}`.padStart(63, 'd'))
-  const says: Op = { op: 'node.status', id: 'aaaa00000000', state: 'ready', message: 'ready', description }
-  const boasts: Op = { ...says, description: { ...description, drivers: left } }
-  await submit(says)
+  const statusOp: Op = { op: 'node.status', id: 'aaaa00000000', state: 'ready', message: 'ready', description }
+  const boasts: Op = { ...statusOp, description: { ...description, drivers: left } }
+  await submit(statusOp)
   for (let at = 0; at < 16; at++) await submit({ ...boasts, id: idOf(at) })
-  await submit({ ...says, state: 'degraded' }, boasts)
+  await submit({ ...statusOp, state: 'degraded' }, boasts)
   const kept = store.view().node('aaaa00000000')
   t.match(
     kept,
     { state: 'ready', message: /no room/, description: { drivers: ['process'] } },
     'a report counts without its words',
   )
-  await submit(says)
+  await submit(statusOp)
   t.match(store.view().node('aaaa00000000'), { message: 'ready' }, 'the previous description still fits')
 
   await submit({

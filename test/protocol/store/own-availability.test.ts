@@ -9,14 +9,14 @@ const id = 'node00000001'
 async function setUp() {
   const { store, submit } = await openHarness()
   await submit(found, ...node(id))
-  const say = async (by: string, availability: Availability): Promise<string | undefined> => {
+  const setAvailability = async (by: string, availability: Availability): Promise<string | undefined> => {
     await store.submit([{ op: 'node.update', id, availability }], { by })
     return store.view().node(id)?.availability
   }
   return {
     store,
-    own: (availability: Availability) => say(id, availability),
-    operator: (availability: Availability) => say('client', availability),
+    own: (availability: Availability) => setAvailability(id, availability),
+    operator: (availability: Availability) => setAvailability('client', availability),
   }
 }
 

@@ -49,9 +49,10 @@ async function openAndCheck(files: FaultyDisk): Promise<Outcome> {
   } catch (error) {
     if (!isSkeinError(error, 'ERR_SKEIN_CORRUPT')) throw error
     const { file, offset } = error.detail
-    const saysWhere =
+    const namesLocation =
       file.startsWith(dir) && error.message.startsWith(offset === undefined ? file : `${file} at offset ${offset}`)
-    if (!saysWhere || !/join again as a new member/.test(error.message)) throw new Error(`an unhelpful refusal: ${error.message}`)
+    if (!namesLocation || !/join again as a new member/.test(error.message))
+      throw new Error(`an unhelpful refusal: ${error.message}`)
     return { kind: 'refused', error }
   }
   const { contents, repaired, disk } = opened

@@ -31,17 +31,17 @@ function holder(t: Test, dir: string) {
     }`
   const child = spawn(process.execPath, ['--input-type=module', '-e', code], { stdio: ['ignore', 'pipe', 'inherit'] })
   t.teardown(() => child.kill('SIGKILL'))
-  return { child, said: once(child.stdout, 'data').then(([data]) => String(data)) }
+  return { child, output: once(child.stdout, 'data').then(([data]) => String(data)) }
 }
 
 t.test('two processes on one raft directory: the second is refused, until the first is gone, even by SIGKILL', async (t) => {
   const dir = await tempDir(t)
   const first = holder(t, dir)
-  t.equal(await first.said, 'held')
+  t.equal(await first.output, 'held')
   const before = await readdir(join(dir, 'log'))
   await writeFile(join(dir, 'snapshots', 'being-written.tmp'), 'by the first')
   await t.rejects(RaftDisk.open({ dir, ...owner }), { code: 'ERR_SKEIN_DIR_IN_USE', message: /stop it first/, detail: { dir } })
-  t.equal(await holder(t, dir).said, 'ERR_SKEIN_DIR_IN_USE', 'also to a third process')
+  t.equal(await holder(t, dir).output, 'ERR_SKEIN_DIR_IN_USE', 'also to a third process')
   t.same(await readdir(join(dir, 'log')), before)
   t.ok((await readdir(join(dir, 'snapshots'))).includes('being-written.tmp'), 'nothing of the first was touched')
   first.child.kill('SIGKILL')

@@ -98,7 +98,7 @@ export class Project {
     this.#story.push(line)
     const outcomes = await Promise.all(this.#sides.map((side) => run(side, line)))
     const shown = outcomes.map(({ code, stdout }) => ({ code, ...(prints !== undefined && { stdout }) }))
-    const told = { story: this.#story, said: outcomes.map(({ stdout, stderr }) => stdout + stderr) }
+    const told = { story: this.#story, output: outcomes.map(({ stdout, stderr }) => stdout + stderr) }
     if (prints !== undefined) this.#t.equal(outcomes[1]?.stdout, prints, `Compose: ${line}`, told)
     let states: (string | { readonly seen: object; readonly ids: ReadonlyMap<string, string> })[] = []
     const seen = () => states.map((state) => (typeof state === 'string' ? state : state.seen))

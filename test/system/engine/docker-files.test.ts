@@ -40,11 +40,11 @@ const textOf = (mounts: readonly string[], more = '') => `services:
 
 /** Resolves with the deploy's remarks about files. */
 async function deploy(source: StackSource): Promise<string> {
-  const said: string[] = []
+  const messages: string[] = []
   await stacks.deploy(source, {
-    onProgress: (event: StackEvent) => 'about' in event && event.about === 'files' && said.push(event.text),
+    onProgress: (event: StackEvent) => 'about' in event && event.about === 'files' && messages.push(event.text),
   })
-  return said.join('\n')
+  return messages.join('\n')
 }
 const running = async (service: string) => (await tasks.list({ service })).items.filter(({ observed }) => observed === 'running')
 

@@ -26,7 +26,7 @@ t.teardown(async () => {
 const task = { image: 'busybox', command: ['sh', '-c', 'trap exit TERM; echo hello; sleep 1000 & wait'], secrets: ['key'] }
 const tasksOf = async (service: string): Promise<readonly Task[]> => (await manager.tasks.list({ service })).items
 const containers = async (): Promise<string[]> => (await engine.docker.listContainers({ all: true })).map(({ Id }) => Id)
-const nodeSays = (why: RegExp) => eventually(`the node says ${why}`, async () => why.test((await manager.nodes.get('w')).why))
+const nodeReports = (why: RegExp) => eventually(`the node says ${why}`, async () => why.test((await manager.nodes.get('w')).why))
 const runsOn = (node: string, service = 'web'): Promise<Task> =>
   eventually(`${service} runs on ${node}`, async () =>
     (await tasksOf(service)).find(
@@ -43,7 +43,7 @@ t.test('--keep-tasks leaves containers to the next start, and stops processes', 
   await manager.services.create({ name: 'process', task: { command: ['sleep', '1000'] } })
   const { id } = await runsOn('w', 'process')
   t.equal(await worker.end('SIGTERM'), 0)
-  await nodeSays(/containers keep running/)
+  await nodeReports(/containers keep running/)
   worker = await upInLab(engine, 'w', join)
   t.equal((await manager.tasks.get(id)).observed, 'shutdown')
   await manager.services.remove('process')
@@ -84,18 +84,18 @@ t.test('a dead engine is reported, its containers move without using an attempt,
   await eventually('the old container is gone', async () => (await spare.leftovers()).length === 0)
   await manager.nodes.activate('m')
   await engine.kill()
-  await nodeSays(/engine at .* is down/)
+  await nodeReports(/engine at .* is down/)
   await runsOn('m')
   t.match((await manager.tasks.get(id)).why, /engine stopped/)
   await engine.start()
-  await nodeSays(/^ready$/)
+  await nodeReports(/^ready$/)
   await eventually('the engine is empty', async () => (await engine.leftovers()).length === 0)
 })
 
 t.test('a full disk is reported on the node and on the waiting task, until there is room', async (t) => {
   const ballast = `${engine.dir}/data/ballast`
   spawnSync('cp', ['/dev/zero', ballast])
-  await nodeSays(/disk .* is full/)
+  await nodeReports(/disk .* is full/)
   await manager.services.create({ name: 'late', task, placement: { constraints: [`node.id == ${worker.id}`] } })
   await eventually('the task says why it waits', async () =>
     /\(w\) the disk .* is full/.test((await tasksOf('late'))[0]?.why ?? ''),

@@ -90,10 +90,10 @@ t.test('a run holds every bound volume, and those of a service from one moment',
   const { code, text } = await skein(['backup', '--to', target.url])
   t.equal(code, 0, text)
   t.match(text, /^these tasks are paused while their snapshots are taken: db\.1, team\/blog\.1\n/)
-  for (const { text: said } of [{ text }, await skein(['backups', 'verify', target.url])]) {
-    t.match(said, /left out: \/spool of agent, because a global service/)
-    t.match(said, /left out: \/host of files, because .* is a path of the host; mount a named volume/)
-    t.match(said, /✔ backup .*: the state and 5 volumes/)
+  for (const { text: output } of [{ text }, await skein(['backups', 'verify', target.url])]) {
+    t.match(output, /left out: \/spool of agent, because a global service/)
+    t.match(output, /left out: \/host of files, because .* is a path of the host; mount a named volume/)
+    t.match(output, /✔ backup .*: the state and 5 volumes/)
   }
   const [rows = 0, wal = 0] = [await fileIn('rows', 'n'), await fileIn('wal', 'n')].map((lines) => lines.split('\n').length)
   t.ok(wal > 1 && (rows === wal || rows === wal + 1), `${rows} rows, and ${wal} in the log`)

@@ -49,9 +49,9 @@ t.test('a built image runs on other hosts, and a rollback works after the buildi
   const deploy = async (version: string): Promise<string> => {
     writeFileSync(join(dir, 'version'), version)
     writeFileSync(join(dir, 'Dockerfile'), 'FROM busybox\nCOPY version /\nCMD ["sleep", "1000"]\n')
-    const { code, text: said } = await cliOf(join(a.dir, 'a'))(`stack deploy -c ${file} shop`)
-    t.equal(code, 0, code === 0 ? `deploys ${version}` : said)
-    return said
+    const { code, text: output } = await cliOf(join(a.dir, 'a'))(`stack deploy -c ${file} shop`)
+    t.equal(code, 0, code === 0 ? `deploys ${version}` : output)
+    return output
   }
   t.match(await deploy('one'), /image shop_web\S*: [\d.]+ MiB sent/)
   t.match(await deploy('two'), /image shop_web\S*: [\d.]+ KiB sent/, 'only the changed layer travels')

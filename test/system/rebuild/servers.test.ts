@@ -27,13 +27,13 @@ t.test('a laptop rebuilds a lost server on two, and goes on after a kill', { ski
   t.equal(await servers.on(1, 'ls /opt'), '', 'a wrong passphrase changes no server')
 
   const killed = servers.start(['sh', '-c', restore], env)
-  let said = ''
+  let output = ''
   killed.stderr.on('data', (data) => {
-    said += data
-    if (said.includes('orders: h1 → ')) process.kill(-(killed.pid as number), 'SIGKILL')
+    output += data
+    if (output.includes('orders: h1 → ')) process.kill(-(killed.pid as number), 'SIGKILL')
   })
   await once(killed, 'close')
-  t.match(said, /the old cluster must be stopped.*h2: has joined.*orders: h1 → h1/s)
+  t.match(output, /the old cluster must be stopped.*h2: has joined.*orders: h1 → h1/s)
 
   t.match(await sh(restore), { code: 0, stderr: /orders: restored on h1/ })
   t.match(await sh('skein volume export orders | tar -xO --wildcards "*f" | cmp - d/f; skein kv get colour'), {

@@ -106,13 +106,13 @@ t.test('one command brings the shop back on fewer hosts with other names', { ski
   t.notOk(existsSync(join(n1.dir, 'n1')) && readdirSync(join(n1.dir, 'n1')).length > 0, 'a wrong passphrase leaves nothing')
 
   const founder = startUp(t, n1, 'n1', flags, s3.env)
-  const [, invitation = ''] = await founder.says(/a worker: .* --join (\S+)/)
+  const [, invitation = ''] = await founder.prints(/a worker: .* --join (\S+)/)
   const skein = skeinAt(n1, 'n1', s3.env)
   t.match(founder.output(), 'the old cluster must be stopped')
   t.match((await skein('status')).text, 'Data has not been restored yet from the backup')
   t.strictSame(await n1.docker.listContainers({ all: true }), [], 'no task starts before its data')
   startUp(t, n2, 'n2', `--join ${invitation}`)
-  await founder.says(/restored all data from \S+/)
+  await founder.prints(/restored all data from \S+/)
   t.match(founder.output(), /shop_db: h\d → n\d/)
   t.match(founder.output(), /team\/notes: restored on n\d/)
 
@@ -145,6 +145,6 @@ t.test('one command brings the shop back on fewer hosts with other names', { ski
   t.equal(await read('/files/a'), 'spoiled\n', 'that can be undone')
 
   await founder.kill()
-  await startUp(t, n1, 'n1', flags, {}, '').says(/restored all data from \S+/)
+  await startUp(t, n1, 'n1', flags, {}, '').prints(/restored all data from \S+/)
   t.equal(await read('/files/a'), 'spoiled\n', 'the same command needs neither target nor passphrase, and overwrites nothing')
 })

@@ -49,7 +49,7 @@ export function startUp(
     exited,
     kill,
     output: () => output,
-    says: (pattern: RegExp, timeoutMs?: number) =>
+    prints: (pattern: RegExp, timeoutMs?: number) =>
       eventually(`${name} says ${pattern}`, () => pattern.exec(output), timeoutMs).catch((cause: unknown) => {
         throw new Error(`${name} has not said ${pattern}, but:\n${output}`, { cause })
       }),

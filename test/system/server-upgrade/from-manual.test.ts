@@ -102,11 +102,11 @@ t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutRelease }, a
     t.same([code, text.match(/: switching/g)?.length, await versions()], [1, 1, '0.5.0,0.5.0,0.5.0'])
   })
 
-  const switching = (said: string) => servers.on(Number(/h(\d): switching/.exec(said)?.[1]), untilSwitched)
+  const switching = (output: string) => servers.on(Number(/h(\d): switching/.exec(output)?.[1]), untilSwitched)
   await t.test('a run that was killed while a broken release started is undone by the next', async (t) => {
     useBuild(servers, 'process.exit(1)')
-    await killUpgradeAt(servers, /switching/, async (said) => {
-      const n = Number(/h(\d): switching/.exec(said)?.[1])
+    await killUpgradeAt(servers, /switching/, async (output) => {
+      const n = Number(/h(\d): switching/.exec(output)?.[1])
       await servers.on(n, 'while systemctl -q is-active skein-containers; do sleep 0.05; done')
     })
     useBuild(servers, '')

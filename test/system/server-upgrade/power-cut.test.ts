@@ -18,11 +18,11 @@ t.test('a version that was switched to survives a power cut, and the next run fi
   t.match(await skein('kv put colour blue'), { code: 0 })
   const old = await servers.on(1, 'readlink /opt/skein/current')
   useBuild(servers, '// the next build')
-  const said = await killUpgradeAt(servers, /switching/, async () => {
+  const output = await killUpgradeAt(servers, /switching/, async () => {
     await servers.on(1, `${untilSwitched}; while systemctl -q is-active skein; do sleep 0.2; done`)
     await servers.cut(1)
   })
-  t.match(said, /PAUSE: with one manager/)
+  t.match(output, /PAUSE: with one manager/)
   await servers.up(1)
   const current = await servers.on(1, 'systemctl start skein && readlink /opt/skein/current')
   t.not(current, old)

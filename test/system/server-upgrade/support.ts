@@ -15,23 +15,23 @@ export function useBuild({ home }: Servers, code: string): void {
 export async function killUpgradeAt(
   servers: Servers,
   pattern: RegExp,
-  meanwhile?: (said: string) => Promise<unknown>,
+  meanwhile?: (output: string) => Promise<unknown>,
 ): Promise<string> {
   const child = servers.start(['skein', 'server', 'upgrade', '--yes'])
   const ended = once(child, 'close')
-  let said = ''
-  child.stderr.on('data', (text) => (said += text))
-  const isSaid = new Promise<void>((resolve) => child.stderr.on('data', () => pattern.test(said) && resolve()))
+  let output = ''
+  child.stderr.on('data', (text) => (output += text))
+  const isPrinted = new Promise<void>((resolve) => child.stderr.on('data', () => pattern.test(output) && resolve()))
   child.stdout.resume()
-  await Promise.race([isSaid, ended])
-  if (!pattern.test(said)) throw new Error(`the upgrade has ended without saying ${pattern}:\n${said}`)
+  await Promise.race([isPrinted, ended])
+  if (!pattern.test(output)) throw new Error(`the upgrade has ended without saying ${pattern}:\n${output}`)
   try {
-    await meanwhile?.(said)
+    await meanwhile?.(output)
   } finally {
     if (child.exitCode === null && child.pid !== undefined) process.kill(-child.pid, 'SIGKILL')
     await ended
   }
-  return said
+  return output
 }
 
 /** Returns once the server's link leads to another version than before the switch. */

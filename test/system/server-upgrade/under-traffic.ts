@@ -57,8 +57,8 @@ async function upgrade(t: Test, earlier: EarlierRelease): Promise<void> {
   t.same(await containers(), before, 'neither the upgrade nor a deploy of the same files has replaced a container')
 
   const downgrade = 'setpriv --reuid skein --regid skein --clear-groups node /opt/earlier/dist/npm/cli.js up --dir /var/lib/skein'
-  const said = await servers.on(3, `systemctl stop skein; ${downgrade} 2>&1; echo "exit $?"; systemctl start skein`)
-  t.match(said, new RegExp(`a newer release has used it; this one is ${earlier}.*exit 1$`, 's'))
+  const output = await servers.on(3, `systemctl stop skein; ${downgrade} 2>&1; echo "exit $?"; systemctl start skein`)
+  t.match(output, new RegExp(`a newer release has used it; this one is ${earlier}.*exit 1$`, 's'))
   await eventually('h3 is back', async () => (await servers.skein(['doctor', '--health'])).code === 0)
 
   const ledger = await auditLedger(servers)

@@ -64,10 +64,10 @@ async function visit(until: AbortSignal): Promise<readonly string[]> {
   for (; !until.aborted; await sleep(10))
     for (const { machine } of [a, b])
       for (const port of [5432, 81]) {
-        const said = await open(machine.address, port)
+        const result = await open(machine.address, port)
           .then(({ ask, close }) => ask().finally(close))
           .catch(String)
-        if (said !== 'x') failures.push(`${machine.address}:${port} ${said}`)
+        if (result !== 'x') failures.push(`${machine.address}:${port} ${result}`)
       }
   return failures
 }

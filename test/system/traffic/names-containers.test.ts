@@ -78,7 +78,7 @@ function deploy(stack: string, file: object, flags = ''): Promise<string> {
 const on = (node: string) => ({ placement: { constraints: [`node.name == ${node}`] }, update_config: { monitor: '200ms' } })
 
 /** A service that answers HTTP with the word and its slot, on a port that it does not declare. */
-function saying(word: string, port: number, node: string, more: object = {}) {
+function echoService(word: string, port: number, node: string, more: object = {}) {
   const command = ['sh', '-c', `echo ${word}$$SKEIN_SLOT > /tmp/index.html; exec httpd -f -h /tmp -p ${port}`]
   return { image: 'busybox', command, stop_signal: 'SIGKILL', deploy: on(node), ...more }
 }
@@ -109,10 +109,10 @@ const rulesOf = ({ machine }: TestEngine) => text(machine.spawn('iptables-save',
 
 const shop = {
   services: {
-    client: saying('client', 80, 'a', { networks: ['default', 'back'] }),
-    web: saying('web', 80, 'b', { ports: ['80:80'], deploy: { ...on('b'), replicas: 2 } }),
-    api: saying('api', 80, 'c', { dns: [lab.here.address] }),
-    db: saying('db', 5432, 'c', { networks: { back: { aliases: ['postgres.internal'] } } }),
+    client: echoService('client', 80, 'a', { networks: ['default', 'back'] }),
+    web: echoService('web', 80, 'b', { ports: ['80:80'], deploy: { ...on('b'), replicas: 2 } }),
+    api: echoService('api', 80, 'c', { dns: [lab.here.address] }),
+    db: echoService('db', 5432, 'c', { networks: { back: { aliases: ['postgres.internal'] } } }),
   },
   networks: { back: { internal: true } },
 }
@@ -192,7 +192,7 @@ for (const seconds of (process.env.NAMES_CUTS ?? '0').split(',').map(Number))
     await Promise.all([
       sleep(seconds * 1000),
       deploy(name, {
-        services: { [name]: saying('late', 81, 'c') },
+        services: { [name]: echoService('late', 81, 'c') },
         networks: { default: { name: 'shop_default', external: true } },
       }),
     ])
@@ -239,10 +239,12 @@ t.test('the voting app works through each node, with every call crossing to anot
 t.test('a peer without the rights says so, and keeps names within its node', long, async (t) => {
   peerC.kill('SIGKILL')
   await up('c', c, ['--bounding-set', '-net_admin'])
-  const file = { services: { one: saying('one', 80, 'c'), two: saying('two', 80, 'c'), far: saying('far', 80, 'a') } }
-  const said = await deploy('plain', file)
-  t.match(said, /containers on c find each other by name only on that node: .*CAP_NET_ADMIN/)
-  t.match(said, 'plain_one on c will not find plain_far')
+  const file = {
+    services: { one: echoService('one', 80, 'c'), two: echoService('two', 80, 'c'), far: echoService('far', 80, 'a') },
+  }
+  const output = await deploy('plain', file)
+  t.match(output, /containers on c find each other by name only on that node: .*CAP_NET_ADMIN/)
+  t.match(output, 'plain_one on c will not find plain_far')
   t.equal(await inside(c, 'plain_one', wget('two')), 'two1')
   t.equal(await inside(a, 'plain_far', wget('one')), 'one1', 'other nodes still reach it')
 })

@@ -19,7 +19,7 @@ function setUp(t: Test) {
   t.capture(process, 'emitWarning', (warning: unknown) => void messages.push(String(warning)))
   const log = (o: object, message: string): void => void messages.push(logLine(o, message))
   return {
-    said: () => messages.join('\n'),
+    output: () => messages.join('\n'),
     logger: { ...silentLogger, warn: log, error: log },
     atEnd: (act: () => unknown) => t.teardown(act),
   }
@@ -102,7 +102,7 @@ t.test('a stop inside a handler waits for the other jobs, and a stop outside wai
 
 for (const kind of ['job', 'singleton', 'cron'] as const)
   t.test(`a peer has stopped when its stop resolves inside a ${kind}`, async (t) => {
-    const [{ said }, dir] = [setUp(t), freshDir(t)]
+    const [{ output }, dir] = [setUp(t), freshDir(t)]
     const peer = await startPeer(t, { dir })
     const [mail, admin] = [createQueue(peer, 'mail'), createQueue(peer, 'admin')]
     mail.work(() => pass(2_000))
@@ -118,7 +118,7 @@ for (const kind of ['job', 'singleton', 'cron'] as const)
     t.ok(clock.now() - beganMs < 4_000, 'it does not wait for a time limit')
     const reopened = await startPeer(t, { dir })
     const jobs = await Promise.all(['mail', 'admin'].map((name) => createQueue(reopened, name).get('a')))
-    t.match([jobs, said()], [[{ state: 'completed' }, { state: 'waiting' }], /awaits the stop/])
+    t.match([jobs, output()], [[{ state: 'completed' }, { state: 'waiting' }], /awaits the stop/])
   })
 
 t.test('a stop that hangs does not hide why the start failed', async (t) => {
@@ -137,11 +137,11 @@ t.test('a restore that forgets to await its reader is waited for', async (t) => 
     await raft.apply({})
     await raft.stop()
   }
-  t.match([results, fixture.said()], [[1, 3], /add the missing await/])
+  t.match([results, fixture.output()], [[1, 3], /add the missing await/])
 })
 
 t.test("a failed job's stack has only the app's frames", async (t) => {
-  const { said, logger } = setUp(t)
+  const { output, logger } = setUp(t)
   const queue = createQueue<boolean>(await startPeer(t, { logger }), 'mail')
   queue.work(async function render({ data: isLate }) {
     if (isLate) await pass(2_000)
@@ -151,8 +151,8 @@ t.test("a failed job's stack has only the app's frames", async (t) => {
     await queue.add(isLate, { id: `${isLate}`, attemptsMax: 1 })
     await t.rejects(queue.result(`${isLate}`), { cause: { stack: /^Error: bad page\n +at render .*$/ } })
   }
-  t.match(said(), /at render/)
-  t.notMatch(said(), /features.queues/)
+  t.match(output(), /at render/)
+  t.notMatch(output(), /features.queues/)
 })
 
 t.test('a generator is no handler', async (t) => {
@@ -194,10 +194,10 @@ t.test('a restore that reads nothing is reported, and the snapshot survives it',
       await raft.stop()
     }
     t.same(results, [1, 'taken', 1, 'refused', 3, 'taken'])
-    t.match(fixture.said(), /restore returned without reading/)
+    t.match(fixture.output(), /restore returned without reading/)
   })
   await t.test('replicate', async (t) => {
-    const [{ said, logger }, dir, results] = [setUp(t), freshDir(t), [] as unknown[]]
+    const [{ output, logger }, dir, results] = [setUp(t), freshDir(t), [] as unknown[]]
     for (const machine of [careless(), careless(), counter()]) {
       const peer = await startPeer(t, { dir, logger })
       const handle = await peer.replicate('count', { ...machine, apply: () => void machine.state.count++ })
@@ -206,14 +206,14 @@ t.test('a restore that reads nothing is reported, and the snapshot survives it',
       await peer.stop()
     }
     t.same(results, [1, 1, 3])
-    t.match(said(), /restore returned without reading/)
+    t.match(output(), /restore returned without reading/)
   })
 })
 
 t.test('a restore that hangs does not hold up the stop of its member', async (t) => {
   const fixture = setUp(t)
   const { follower } = await joinBySnapshot(fixture, { ofFollower: { stateMachine: { ...counter(), restore: never } } })
-  await eventually('it is reported', async () => fixture.said().includes('restore has not finished'))
+  await eventually('it is reported', async () => fixture.output().includes('restore has not finished'))
   await follower.stop()
   t.equal(await follower.ended, undefined)
 })
@@ -226,7 +226,7 @@ t.test('Raft shares neither frames nor its configuration with the app', async (t
   await leader.apply({})
   t.same([await follower.read(() => state.count), leader.status().conf.voters], [2, [1]])
   follower.receive('1' as never, Buffer.of(0))
-  t.match(fixture.said(), /raft\.receive .* the sender's id as a number/)
+  t.match(fixture.output(), /raft\.receive .* the sender's id as a number/)
 })
 
 t.test('Raft accepts an ArrayBuffer from encode, and refuses bytes that do not decode', async (t) => {

@@ -30,11 +30,11 @@ export class Seeds {
   readonly #lookup: Lookup
   readonly #entries: readonly Entry[]
 
-  /** @param said `host:port`, at least one. */
-  constructor(said: readonly string[], lookup: Lookup, clock: Clock) {
+  /** @param seeds `host:port`, at least one. */
+  constructor(seeds: readonly string[], lookup: Lookup, clock: Clock) {
     this.#lookup = lookup
     this.#clock = clock
-    this.#entries = said.map((each) => ({
+    this.#entries = seeds.map((each) => ({
       said: each,
       found: [],
       atMs: Number.NEGATIVE_INFINITY,

@@ -1,4 +1,4 @@
-/** Says what the audit trail holds of a call. It copies only the parameters that are named here, so no secret gets in. Pure. */
+/** Decides what the audit trail holds of a call. It copies only the parameters that are named here, so no secret gets in. Pure. */
 
 import { SkeinError } from '../../../base/errors.js'
 import { retryClassOf } from '../../../base/retry.js'

@@ -1,4 +1,4 @@
-/** Says why the leader cannot tell whether a task works. Pure. */
+/** Explains why the leader cannot tell whether a task works. Pure. */
 
 import { awaitsReport, gapOf, isOpen, type Reports, unobservedText } from '../../../model/tasks/reports.js'
 import type { Task } from '../../../model/tasks/task.js'

@@ -21,7 +21,7 @@ export interface DataMode {
   readonly mode: BackupMode
   /** Absent for the default. */
   readonly by?: ModeChoice
-  /** Says why a service does not get the mode that it asks for. */
+  /** Explains why a service does not get the mode that it asks for. */
   readonly conflict?: string
 }
 

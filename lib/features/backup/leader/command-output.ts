@@ -33,8 +33,8 @@ export async function* commandOutput(
   const answers = start(over.signal)[Symbol.asyncIterator]()
   let [leftMs, stderr, firstBytes] = [timeoutMs, '', Buffer.alloc(0)]
   const failure = (how: string): SkeinError => {
-    const said = stderr.replace(/[\s\p{Cc}]+/gu, ' ').trim()
-    return refusal(`its backup command ${how}${said && `: ${said}`}`)
+    const output = stderr.replace(/[\s\p{Cc}]+/gu, ' ').trim()
+    return refusal(`its backup command ${how}${output && `: ${output}`}`)
   }
   const next = async (): Promise<TaskAnswer> => {
     const [sinceMs, cancel] = [clock.now(), clock.after(Math.max(0, Math.min(leftMs, silenceMs)), () => over.abort())]

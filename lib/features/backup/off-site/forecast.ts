@@ -1,4 +1,4 @@
-/** Says what the schedule's retention will do with a manual backup, by playing the next scheduled ones. Pure. */
+/** Predicts what the schedule's retention will do with a manual backup, by playing the next scheduled ones. Pure. */
 import { nextCronMs } from '../../../model/apps/cron.js'
 import type { BackupRun, BackupSchedule } from '../../../protocol/contract/data/off-site.js'
 import { type ListedRun, runName } from './layout.js'

@@ -33,7 +33,7 @@ export function differencesOf(swarm: ParsedFiles, compose: ParsedFiles): readonl
   return all.filter((each) => isWholeService(each) || !lacking.has(each.setting.name))
 }
 
-/** Says which reading the running services came from. A setting that they lack, or that matches neither, is no evidence. */
+/** Detects which reading the running services came from. A setting that they lack, or that matches neither, is no evidence. */
 export function evidenceIn(
   running: readonly ServiceSpec[],
   differences: readonly Difference[],

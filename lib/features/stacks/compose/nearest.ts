@@ -1,4 +1,4 @@
-/** The candidate a mistyped word most likely meant, or undefined when none is near enough to be worth saying. */
+/** The candidate a mistyped word most likely meant, or undefined when none is near enough to be worth suggesting. */
 export function nearest(word: string, candidates: Iterable<string>): string | undefined {
   const typed = word.toLowerCase()
   let best: string | undefined

@@ -11,7 +11,7 @@ import { readEnvOption, warningsOf } from './source/env-option.js'
 import { type Environment, Refusal, valueIn } from './source/interpolate.js'
 import { Variables } from './source/variables.js'
 
-/** What the caller says about a project. */
+/** The caller's settings for a project. */
 export interface Request {
   /** Without them, `search` finds the files. */
   readonly files: readonly string[] | undefined

@@ -1,4 +1,4 @@
-/** Says when a service starts without the data that it had before. */
+/** Warns when a service starts without the data that it had before. */
 
 import { isOneOf } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'

@@ -43,7 +43,10 @@ export interface StackFiles {
 type Sent = Pick<FilesMount, 'source' | 'digest' | 'copy' | 'subpath'>
 
 /** A deploy that builds is prepared twice. It reads each folder once, and makes each remark once. */
-const memories = new WeakMap<object, { readonly uploads: Map<string, Promise<Upload | undefined>>; readonly said: Set<string> }>()
+const memories = new WeakMap<
+  object,
+  { readonly uploads: Map<string, Promise<Upload | undefined>>; readonly reported: Set<string> }
+>()
 
 /** A deploy in Compose mode on the stack's own node, where a relative path means that very directory. */
 export interface OnNode {
@@ -100,7 +103,7 @@ class FilesPlan {
     this.#stack = stack
     this.#running = running
     this.#specs = new Map(stack.services.map((spec) => [spec.name, spec]))
-    this.#memory = memories.get(flow) ?? { uploads: new Map(), said: new Set() }
+    this.#memory = memories.get(flow) ?? { uploads: new Map(), reported: new Set() }
     memories.set(flow, this.#memory)
   }
 
@@ -136,7 +139,7 @@ class FilesPlan {
     if (upload === undefined) throw this.#missing(service, path, 'x-skein-files')
     const isFirst = !this.#running.some((spec) => spec.name === service && spec.task.files !== undefined)
     if (isFirst && upload.folder.entries.some((entry) => /^[^/]*\/\.env$/.test(entry.path)))
-      this.#say('warn', `${service}: ${source} is uploaded with its .env file; to leave that out, add .env to .skeinignore`)
+      this.#report('warn', `${service}: ${source} is uploaded with its .env file; to leave that out, add .env to .skeinignore`)
     this.#change(service, (task) => withCode(task, path, upload))
     this.#read.push({ path: source, services: [service], upload })
   }
@@ -188,7 +191,7 @@ class FilesPlan {
     } catch (error) {
       const isUnfit = isSkeinError(error, 'ERR_SKEIN_TOO_LARGE') || isSkeinError(error, 'ERR_SKEIN_STORAGE')
       if (isUnfit && hasCopy) {
-        this.#say('warn', `${messageOf(error)}; it is not uploaded, and the tasks keep their copy`)
+        this.#report('warn', `${messageOf(error)}; it is not uploaded, and the tasks keep their copy`)
         return asItIs
       }
       if (isUnfit && send === undefined && before === undefined) return this.#stay(group, messageOf(error), 'warn')
@@ -207,11 +210,11 @@ class FilesPlan {
     this.#read.push({ path: source, services, upload })
     if (isWritten && !hasCopy) {
       const fate = `they write to a copy on their node, not to ${source}, and stay on that node once it holds data`
-      this.#say('note', `${source} is sent, and its tasks may write it: ${fate}; add :ro if they only read it`)
+      this.#report('note', `${source} is sent, and its tasks may write it: ${fate}; add :ro if they only read it`)
     }
     const inner = isWritten ? undefined : writablePaths(around.specs).find((other) => isInside(other, path))
     if (inner !== undefined)
-      this.#say('warn', `${source} is sent as it is now, and does not show what tasks write to ${inner}; mount that path too`)
+      this.#report('warn', `${source} is sent as it is now, and does not show what tasks write to ${inner}; mount that path too`)
     return { source, digest: upload.digest, ...(isWritten && { copy }) }
   }
 
@@ -219,12 +222,12 @@ class FilesPlan {
     const { source, path, copy } = group
     if (sentBefore(group, around.running)?.copy === copy && sent?.copy !== copy) {
       const where = `stays in the volume ${copyPathOf(copy)}, which they no longer mount (skein volume ls)`
-      this.#say('warn', `what tasks have written to ${source} ${where}`)
+      this.#report('warn', `what tasks have written to ${source} ${where}`)
     }
     if (sent === undefined || !group.isWritten || !isOnNode(group, around)) return
     const [earlier = path] = otherCheckoutsOf(group, around)
     const place = isInVolume(group, around) ? `the volume ${group.volume}` : `${earlier} on their nodes`
-    this.#say('warn', `what tasks have written to ${place} stays there; they now get a copy of this machine's ${source}`)
+    this.#report('warn', `what tasks have written to ${place} stays there; they now get a copy of this machine's ${source}`)
   }
 
   /** A relative path starts at the checkout. Tasks must not lose sight of their data because a deploy is typed in another one. */
@@ -234,14 +237,14 @@ class FilesPlan {
     const outer = [...this.#kept].findLast(([each]) => isInside(path, each))
     let kept = outer && resolve(outer[1], relative(outer[0], path))
     if (this.#onNode && earlier !== undefined && more.length === 0 && !holdsData(earlier) && (await this.#isHere(earlier))) {
-      this.#say('note', `${source} is now ${path}, because ${earlier} is gone or empty`)
+      this.#report('note', `${source} is now ${path}, because ${earlier} is gone or empty`)
     } else if (earlier !== undefined && (more.length > 0 || (await this.#hasMoved(earlier, path)))) {
       const left = [earlier, ...more].join(' or ')
-      this.#say('warn', `${source} is now ${path} on the nodes; the tasks do not see data that is still in ${left}`)
+      this.#report('warn', `${source} is now ${path} on the nodes; the tasks do not see data that is still in ${left}`)
     } else if (earlier !== undefined) {
       this.#refuseOtherProject(group, earlier)
       kept = earlier
-      this.#say(
+      this.#report(
         this.#onNode ? 'warn' : 'note',
         `${source} stays ${earlier} on the nodes, where its data is; for another place, write an absolute path`,
       )
@@ -280,7 +283,7 @@ class FilesPlan {
     const services = [...new Set(uses.map(({ service }) => service))]
     this.#staying.push({ path: source, services, action: 'stay', why })
     const remedy = remark === 'note' ? 'to send it, set `x-skein-send: true`' : 'to accept that, set `x-skein-send: false`'
-    if (remark !== undefined) this.#say(remark, `${source} is not sent: ${why}; each node mounts its own ${path}; ${remedy}`)
+    if (remark !== undefined) this.#report(remark, `${source} is not sent: ${why}; each node mounts its own ${path}; ${remedy}`)
     return undefined
   }
 
@@ -317,9 +320,9 @@ class FilesPlan {
     if (spec !== undefined) this.#specs.set(service, { ...spec, task: change(spec.task) })
   }
 
-  #say(kind: 'note' | 'warn', text: string): void {
-    if (!this.#memory.said.has(text)) this.#flow[kind]('files', text)
-    this.#memory.said.add(text)
+  #report(kind: 'note' | 'warn', text: string): void {
+    if (!this.#memory.reported.has(text)) this.#flow[kind]('files', text)
+    this.#memory.reported.add(text)
   }
 
   #missing(service: string, path: string, key: string): SkeinError {

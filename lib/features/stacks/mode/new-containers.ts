@@ -1,4 +1,4 @@
-/** Says when a deploy in Compose mode replaces a container that Compose would keep. */
+/** Warns when a deploy in Compose mode replaces a container that Compose would keep. */
 
 import type { Workflow } from '../../../control/client/workflow.js'
 import { nodeLevelOf } from '../../../model/level.js'

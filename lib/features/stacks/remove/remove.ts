@@ -142,7 +142,7 @@ async function existing(flow: Workflow, names: readonly string[]): Promise<reado
   return lists.flatMap(({ items }) => items)
 }
 
-/** Says what removing these services does to their data. */
+/** Describes what removing these services does to their data. */
 export async function dataLinesOfRemoval(flow: Workflow, services: readonly Service[]): Promise<readonly string[]> {
   const containers = services.flatMap(({ id, spec }) => (spec.task.image === undefined ? [] : id))
   return containers.length === 0 ? [] : await dataLinesOf(flow.cluster.volumes, 'remove', { ...flow.call, services: containers })

@@ -1,4 +1,4 @@
-/** Says why a task may not write on its node. Pure. */
+/** Explains why a task may not write on its node. Pure. */
 import { memory } from '../../../base/text/size-text.js'
 import type { WriteHold } from '../../../model/nodes/disk.js'
 import { isOneOff } from '../../../model/spec/one-off.js'

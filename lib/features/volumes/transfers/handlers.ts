@@ -349,7 +349,7 @@ function copyNamed(view: View, visibility: Visibility, name: string, id = 'newes
   )
 }
 
-/** Says why the newest copy was asked for, but an older one was found. */
+/** Explains why the newest copy was asked for, but an older one was found. */
 function passedOver(store: ControlDeps['store'], name: string, asked: string | undefined, found: Spare): string | undefined {
   const [newest = found] = (asked ?? 'newest') === 'newest' ? copiesOf(store.view(), name) : []
   if (newest.id === found.id) return undefined

@@ -1,4 +1,4 @@
-/** What `task why` says about a task's bound data. Pure. */
+/** What `task why` prints about a task's bound data. Pure. */
 
 import { isLost } from '../../../model/data/rebuild.js'
 import { ageText } from '../../../model/data/transfer.js'

@@ -1,4 +1,4 @@
-/** Says what retention means for a manual snapshot: when it goes, and which older ones go for it. Pure. */
+/** Explains what retention means for a manual snapshot: when it goes, and which older ones go for it. Pure. */
 
 import { dueAfter, schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
 import { wasScheduled } from '../../../control/orchestrator/volumes/snapshot-space.js'

@@ -49,10 +49,12 @@ async function create(
   const made = await access.create({ name, role: flags.role, expiresInMs: flags.expires }, session.call)
   const where = made.reach === 'cluster' ? 'the whole cluster' : `namespace ${namespaceOf(made)}`
   const until = made.expiresAt === undefined ? 'until it is revoked' : `until ${minuteOf(made.expiresAt)}`
-  session.output.say(`access key ${name} may ${rights[made.role]} in ${where}, ${until}. Save it now: it will not be shown again`)
-  if (made.warning !== undefined) session.output.say({ sign: '○', tone: 'waiting', text: made.warning })
+  session.output.print(
+    `access key ${name} may ${rights[made.role]} in ${where}, ${until}. Save it now: it will not be shown again`,
+  )
+  if (made.warning !== undefined) session.output.print({ sign: '○', tone: 'waiting', text: made.warning })
   const hint = privateAddressHint(made.key)
-  if (hint !== undefined) session.output.say(hint)
+  if (hint !== undefined) session.output.print(hint)
   session.output.value(made, made.key, made.key)
   return exitCodes.done
 }

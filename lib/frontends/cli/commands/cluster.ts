@@ -23,7 +23,7 @@ export function addClusterCommands(program: Command, act: Act): void {
 
 async function status(session: Session): Promise<ExitCode> {
   const answer = await (await session.cluster()).clusterStatus(session.call)
-  if (answer.stale) session.output.sayStale()
+  if (answer.stale) session.output.printStale()
   const isForPeople = session.output.options.format === 'table' && !session.output.options.quiet
   const [services, list, backups] = await Promise.all([
     isForPeople && !answer.stale && (answer.level ?? 1) >= 5 ? serviceLines(session) : [],
@@ -95,7 +95,7 @@ async function invite(session: Session, role: NodeRole): Promise<ExitCode> {
   const join = await (await session.cluster()).invite(role, session.call)
   session.output.value({ role, join }, join, join)
   if (!session.output.options.quiet && session.output.options.format === 'table') {
-    session.output.say('Anyone with this string can join the cluster. On the new machine, run: skein up --join THE-STRING')
+    session.output.print('Anyone with this string can join the cluster. On the new machine, run: skein up --join THE-STRING')
   }
   return exitCodes.done
 }

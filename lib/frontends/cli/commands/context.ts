@@ -66,7 +66,7 @@ async function add(session: Session, name: string, given: string | undefined, fl
     name,
   )
   if (readContexts(deps).current !== name)
-    output.say(`\`skein context use ${name}\` selects it, and --context ${name} does so for one command`)
+    output.print(`\`skein context use ${name}\` selects it, and --context ${name} does so for one command`)
   return exitCodes.done
 }
 
@@ -80,7 +80,7 @@ async function sshOf(cwd: string, { ssh: targets, sshConfig }: AddFlags): Promis
 }
 
 async function keyOfStdin({ deps, output }: Session): Promise<string> {
-  if (deps.isTyped) output.say('paste the access key or join string, and press Enter')
+  if (deps.isTyped) output.print('paste the access key or join string, and press Enter')
   return decodeText(await deps.readStdin({ line: true })).text
 }
 
@@ -98,7 +98,7 @@ async function use(
     current ?? [],
   )
   const winner = ['SKEIN_CONNECT', 'SKEIN_DIR', 'SKEIN_CONTEXT'].find((variable) => deps.env[variable])
-  if (winner !== undefined) output.say(`${winner} is set and overrides this context`)
+  if (winner !== undefined) output.print(`${winner} is set and overrides this context`)
   return exitCodes.done
 }
 

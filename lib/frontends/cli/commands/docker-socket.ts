@@ -42,7 +42,7 @@ async function serve(session: Session, path: string, flags: Flags): Promise<Exit
   const { serveDockerApi } = await import('../../docker-api/index.js')
   await using api = await serveDockerApi(cluster, { ...place, node, logger: stderrLogger((text) => deps.stderr.write(text)) })
   if (node === undefined)
-    output.say(
+    output.print(
       'warning: no node of the cluster was found on this host, so tasks are reported without addresses; for Traefik or Prometheus, run this on a node, if need be with --node',
     )
   // A client cannot dial the address that stands for all interfaces.

@@ -94,7 +94,7 @@ async function examineHosts(session: Session, ref: string | undefined): Promise<
 
 /** Runs a peer without a directory for the time of the check. */
 async function checkThisHost({ deps, output, call, signal }: Session): Promise<Diagnosis> {
-  output.say('no peer runs here, so this machine is checked with the rights of this command')
+  output.print('no peer runs here, so this machine is checked with the rights of this command')
   const { dockerDriver } = await import('../../../runtime/drivers/index.js')
   const peer = await deps.createPeer({ name: 'localhost', listen: '127.0.0.1:0', drivers: [dockerDriver()], signal })
   return await peer.doctor({ ...call, only: 'hosts' }).finally(() => peer.stop())

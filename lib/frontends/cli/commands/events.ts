@@ -53,7 +53,7 @@ async function showHistory<Item extends Pick<ClusterEvent, 'id' | 'stale'>>(
   const items: Item[] = []
   for await (const event of events) items.push(event)
   const stale = items.some((event) => event.stale)
-  if (stale) output.sayStale()
+  if (stale) output.printStale()
   if (output.options.format === 'json') output.value({ items, stale }, '', '')
   else for (const event of items) print(event)
   return exitCodes.done

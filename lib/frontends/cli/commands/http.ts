@@ -26,7 +26,7 @@ export function addHoldCommands(service: Command, act: Act): void {
 async function why(session: Session, url: string, { address }: { readonly address?: string }): Promise<ExitCode> {
   const answer = await (await session.cluster()).why(url, { ...session.call, ...(address !== undefined && { address }) })
   const { steps, broken } = answer
-  if (answer.stale === true) session.output.sayStale()
+  if (answer.stale === true) session.output.printStale()
   const lines = steps.map(
     ({ step, state, text, unknown }) => `${(unknown ? 'unknown' : state).padEnd(9)}${step.padEnd(16)}${text}`,
   )
@@ -51,6 +51,6 @@ async function release(session: Session, ref: string): Promise<ExitCode> {
 function show({ output }: Session, held: Hold, message: string): ExitCode {
   output.value(held, `${held.service} ${message}`, held.service)
   if (held.unconfirmed.length === 0) return exitCodes.done
-  output.say(`these nodes did not confirm: ${held.unconfirmed.join(', ')}`)
+  output.print(`these nodes did not confirm: ${held.unconfirmed.join(', ')}`)
   return exitCodes.failed
 }

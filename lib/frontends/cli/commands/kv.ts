@@ -136,8 +136,8 @@ async function watch(session: Session, prefix: string | undefined, { since }: { 
       const value = change.type === 'set' ? ` ${valueText(change.value, undefined)}` : ''
       output.value(change, printable(`${change.version} ${change.type} ${change.key}${value}`), printable(change.key))
     } else if (output.options.format !== 'table') output.line(change, '')
-    else if (change.type === 'resync') output.say('(changes were missed; skein kv ls shows the present keys)')
-    else if (change.type === 'stale') output.say('(no contact with a leader; still waiting)')
+    else if (change.type === 'resync') output.print('(changes were missed; skein kv ls shows the present keys)')
+    else if (change.type === 'stale') output.print('(no contact with a leader; still waiting)')
   })
 }
 

@@ -19,7 +19,7 @@ export function addLevelCommands(program: Command, act: Act): void {
 async function carryOut(session: Session, method: keyof Level): Promise<ExitCode> {
   const status = await (await session.cluster()).level[method](session.call)
   const { level, waitsFor, stale } = status
-  if (stale) session.output.sayStale()
+  if (stale) session.output.printStale()
   session.output.value(status, [`level ${level}`, ...waitsFor.map(obstacleText)], String(level))
   return exitCodes.done
 }

@@ -147,7 +147,7 @@ async function create(session: Session, name: string, flags: Flags): Promise<Exi
   session.output.value(made, `created namespace ${name}`, name)
   if (made.warning !== undefined) session.output.warn(made.warning)
   for (const { id, volumes, nodeNames } of made.earlier ?? [])
-    session.output.say([
+    session.output.print([
       `warning: an earlier namespace ${name} has left the volumes ${listOf(volumes)} on ${listOf(nodeNames)}; this one starts without them`,
       `To reuse them, run: skein namespace rm ${name}, then repeat this command with --adopt ${id}`,
     ])

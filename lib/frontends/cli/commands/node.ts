@@ -16,7 +16,7 @@ import { type Column, labelTexts, printable } from '../print/print.js'
 import { shownCall } from '../print/progress.js'
 import { TransferProgress } from '../print/transfer-progress.js'
 import type { Session } from '../session.js'
-import { sayKept } from './data/volume-transfers.js'
+import { printRetainedCopies } from './data/volume-transfers.js'
 import { removeEach } from './remove-each.js'
 import type { WaitOptions } from './services/service-wait.js'
 import { taskColumns } from './services/task.js'
@@ -138,7 +138,7 @@ async function drain(
   let node = await begin()
   if (moveVolumes) {
     const { items } = await volumes.copies(session.call)
-    sayKept(
+    printRetainedCopies(
       session,
       items.filter(({ nodeName }) => nodeName === node.name),
     )
@@ -147,7 +147,7 @@ async function drain(
     await (await session.cluster()).waitFor([{ name: node.name, goal: { type: 'drained', node: node.id } }], shownCall(session))
     node = await nodes.get(node.id, session.call)
     for (const task of node.drain?.stopped ?? [])
-      session.output.say(
+      session.output.print(
         `${task} was stopped without a replacement: see skein task why ${task.replace(/^(.+)\/(.+)$/, '$2 --namespace $1')}`,
       )
   }

@@ -90,7 +90,7 @@ async function jobs(
     { head: 'LAST ERROR', text: ({ errors }) => errors.at(-1)?.message ?? '-' },
   ]
   session.output.list({ items, version, stale: false }, columns, ({ id }) => id)
-  if (hasMore) session.output.say('there are more jobs; raise --limit, or choose a --state')
+  if (hasMore) session.output.print('there are more jobs; raise --limit, or choose a --state')
   return exitCodes.done
 }
 
@@ -110,7 +110,7 @@ async function schedules(session: Session, name: string, { limit = 100 }: { read
     { head: 'LAST JOB', text: ({ lastJob }) => lastJob ?? '-' },
   ]
   session.output.list({ items, version, stale: false }, columns, ({ id }) => id)
-  if (hasMore) session.output.say('there are more schedules; raise --limit')
+  if (hasMore) session.output.print('there are more schedules; raise --limit')
   return exitCodes.done
 }
 
@@ -211,7 +211,7 @@ function report(
   output.value({ name, [verb]: done }, `queue ${name}: ${verb} ${done} ${noun}${done === 1 ? '' : 's'}`, String(done))
   const missed = new Set(ids).size - done
   if (missed <= 0) return exitCodes.done
-  output.say(`${missed} of the named ${noun}s ${missed === 1 ? 'is' : 'are'} ${whyNot}`)
+  output.print(`${missed} of the named ${noun}s ${missed === 1 ? 'is' : 'are'} ${whyNot}`)
   return exitCodes.failed
 }
 

@@ -70,7 +70,7 @@ async function dump(session: Session, dir: string, range: DumpOptions): Promise<
   if (session.output.options.format === 'json') session.output.value(lines, '', '')
   else for (const line of lines) session.output.line(line, dumpText(line))
   const sealed = lines.filter(({ type }) => type === 'sealed')
-  if (sealed.length > 0) session.output.say(`${sealed.length} commands are encrypted; to decrypt them, ${sealed[0]?.remedy}`)
+  if (sealed.length > 0) session.output.print(`${sealed.length} commands are encrypted; to decrypt them, ${sealed[0]?.remedy}`)
   return exitCodes.done
 }
 

@@ -30,8 +30,8 @@ export async function removeEach(
     })
   }
   if (failures.length > 0) {
-    for (const ref of removed) session.output.say(`${ref} was removed`)
-    for (const failure of failures.slice(1)) session.output.say(`✖ ${messageOf(failure)}`)
+    for (const ref of removed) session.output.print(`${ref} was removed`)
+    for (const failure of failures.slice(1)) session.output.print(`✖ ${messageOf(failure)}`)
     throw failures[0]
   }
   session.output.value({ removed }, removed, removed)

@@ -54,21 +54,30 @@ async function rotateToken(session: Session, role: NodeRole): Promise<ExitCode> 
 async function showRoots(session: Session): Promise<ExitCode> {
   const cluster = await session.cluster()
   const authority = await cluster.ca.show(session.call)
-  if (authority.stale === true) session.output.sayStale()
-  return say(session, authority, authority.waitingFor.length === 0 ? [] : (await cluster.nodes.list(session.call)).items)
+  if (authority.stale === true) session.output.printStale()
+  return printAuthority(
+    session,
+    authority,
+    authority.waitingFor.length === 0 ? [] : (await cluster.nodes.list(session.call)).items,
+  )
 }
 
 async function rotateRoot(session: Session): Promise<ExitCode> {
   const cluster = await session.cluster()
   // List the nodes first: after the rotation, a client certified by the old root is refused.
   const { items } = await cluster.nodes.list(session.call)
-  return say(session, await cluster.ca.rotate(session.call), items, [
+  return printAuthority(session, await cluster.ca.rotate(session.call), items, [
     "the manager's join string is revoked, and clients that use it are rejected; to get the new one, run this on a manager: skein invite manager",
     "the worker's join string expires when the old root is retired (skein ca show); get the new one: skein invite worker",
   ])
 }
 
-function say(session: Session, authority: CertificateAuthority, nodes: readonly Node[], more: readonly string[] = []): ExitCode {
+function printAuthority(
+  session: Session,
+  authority: CertificateAuthority,
+  nodes: readonly Node[],
+  more: readonly string[] = [],
+): ExitCode {
   const [first] = authority.roots
   const lines = authority.roots.map(
     ({ digest, state, notAfter }, at) =>

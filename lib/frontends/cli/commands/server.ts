@@ -177,7 +177,7 @@ export function serverOptions(
       return { ...all, current, contexts: connect === '' ? others : [...others, after] }
     })
     if (before === undefined || connect === '')
-      output.say(`context ${name} is ${connect === '' ? 'removed' : 'stored, and in use'}`)
+      output.print(`context ${name} is ${connect === '' ? 'removed' : 'stored, and in use'}`)
   }
   const isCreated = isAdding && connect === undefined
   const where = isCreated ? `, and put the new context ${name} in use` : stored ? ` (context ${name})` : ''
@@ -187,7 +187,7 @@ export function serverOptions(
     mayPrompt: deps.isTyped,
     signal,
     confirm: (plan) => confirm(session, { ...plan, summary: plan.summary + where }, flags, isCreated),
-    onProgress: (text) => output.say(text),
+    onProgress: (text) => output.print(text),
     onContext: direct === undefined ? store : undefined,
   }
 }
@@ -200,7 +200,7 @@ async function confirm(
 ): Promise<boolean> {
   const isEmpty = plan.servers.length === 0 && !changesContext
   const steps = plan.servers.flatMap(({ target, steps }) => [`  ${target}`, ...steps.map((step) => `    ${step}`)])
-  output.say([isEmpty ? 'nothing changes' : `plan: ${plan.summary}`, ...steps, ...plan.notes.map((note) => `  note: ${note}`)])
+  output.print([isEmpty ? 'nothing changes' : `plan: ${plan.summary}`, ...steps, ...plan.notes.map((note) => `  note: ${note}`)])
   if (flags.plan || flags.yes || isEmpty) return !flags.plan
   if (!deps.isTyped) throw invalidOption('yes', 'there is no terminal to ask on; add --yes; nothing was changed', undefined)
   deps.stderr.write('Continue? [y/N] ')
@@ -214,7 +214,7 @@ export function report(
   flags: ServerFlags,
   done: string,
 ): ExitCode {
-  for (const text of warnings) output.say({ sign: '○', tone: 'waiting', text })
+  for (const text of warnings) output.print({ sign: '○', tone: 'waiting', text })
   const isChanged = isApplied && plan.servers.length > 0
   output.value(
     { plan, isApplied, isChanged, warnings },
@@ -246,8 +246,8 @@ async function restoreOf(session: Session, flags: RestoreFlags) {
   const { deps, output } = session
   const target = targetOf(deps, flags)
   if (target === undefined) return undefined
-  output.say(cautionOf(flags.rehearse === true))
-  const onProgress = rebuildPrinter(deps, (line) => output.say(line))
+  output.print(cautionOf(flags.rehearse === true))
+  const onProgress = rebuildPrinter(deps, (line) => output.print(line))
   const { run, rehearse, skipCompletedJobs } = flags
   return { ...target, passphrase: await passphraseOf(session), run, rehearse, skipCompletedJobs, onProgress }
 }
@@ -275,7 +275,7 @@ async function install(session: Session, flags: InstallFlags & { readonly joinSt
     join: flags.joinStdin ? new TextDecoder().decode(await deps.readStdin({ line: true })).trim() : deps.env.SKEIN_JOIN,
     signal,
     confirm: (plan) => confirm(session, plan, { ...flags, yes: true }),
-    onProgress: (text) => output.say(text),
+    onProgress: (text) => output.print(text),
   })
   return report(session, change, flags, 'the peer is running; check it with sudo skein status')
 }

@@ -10,9 +10,9 @@ import { whyNotAsRoot } from '../../../peer/directory/owner.js'
 import type { PeerOptions } from '../../../peer/options.js'
 import { allOptions } from '../command.js'
 import type { CliDeps, CliSignal, PeerHandle } from '../deps.js'
-import { addEngineFlags, type EngineFlags, engineOptions, rememberEngine, sayIfNoEngine } from '../engine-flags.js'
+import { addEngineFlags, type EngineFlags, engineOptions, rememberEngine, warnIfNoEngine } from '../engine-flags.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
-import { sayFailure } from '../failure.js'
+import { printFailure } from '../failure.js'
 import { count, duration, gathered, hostPort, listenAt, longDuration, memoryBytes, pair, pairOf } from '../flags.js'
 import { journalLine, leaderLine } from '../journal.js'
 import { addKubernetesFlags, type KubernetesFlags, kubernetesOptions } from '../kubernetes-flags.js'
@@ -160,9 +160,9 @@ async function up(deps: CliDeps, options: UpOptions): Promise<number> {
     const peer = await deps.createPeer({ ...all, logger: warningsTo(deps, notifyReady) })
     if (!options.kubernetes) await rememberEngine(deps, options, dir)
     notifyReady()
-    await sayReady(deps, peer, dir, format, options.invite ?? false)
+    await printReady(deps, peer, dir, format, options.invite ?? false)
     if (isFounding && format === 'text') deps.stdout.write('  bootstrapped a new cluster because no join string was given\n')
-    if (format === 'text' && !options.kubernetes) sayIfNoEngine(deps, options)
+    if (format === 'text' && !options.kubernetes) warnIfNoEngine(deps, options)
     if (peer.role === 'manager') void keepJournal(deps, peer, ended.signal)
     void restoreData?.(peer, ended.signal)
     isRunning = true
@@ -192,15 +192,16 @@ async function up(deps: CliDeps, options: UpOptions): Promise<number> {
  * every worker would cost too much.
  */
 async function keepJournal(deps: CliDeps, peer: PeerHandle, signal: AbortSignal): Promise<void> {
-  const say = (line: string | undefined): void => {
+  const print = (line: string | undefined): void => {
     if (line !== undefined && !signal.aborted)
       deps.stderr.write(`${new Date(deps.clock.wallMs()).toISOString()} ${visible(line)}\n`)
   }
-  peer.on('leader', ({ leader, term }) => say(leaderLine(leader && (peer.status().leaderName ?? leader), term)))
+  peer.on('leader', ({ leader, term }) => print(leaderLine(leader && (peer.status().leaderName ?? leader), term)))
   try {
-    for await (const change of peer.namespace(allNamespaces).watch({ kinds: ['node', 'task'], signal })) say(journalLine(change))
+    for await (const change of peer.namespace(allNamespaces).watch({ kinds: ['node', 'task'], signal }))
+      print(journalLine(change))
   } catch (error) {
-    if (!signal.aborted) say(`stopped logging cluster events: ${messageOf(error)}`)
+    if (!signal.aborted) print(`stopped logging cluster events: ${messageOf(error)}`)
   }
 }
 
@@ -295,7 +296,13 @@ function warningsTo(deps: CliDeps, onLongWait: () => void): Logger {
  * Prints how to reach this peer. A manager adds the join strings only on a terminal or with `--invite`. Otherwise they could end
  * up in a log file, and a thief of the disk could join as a manager and get the key that the passphrase protects.
  */
-async function sayReady(deps: CliDeps, peer: PeerHandle, dir: string, format: 'text' | 'json', isAsked: boolean): Promise<void> {
+async function printReady(
+  deps: CliDeps,
+  peer: PeerHandle,
+  dir: string,
+  format: 'text' | 'json',
+  isAsked: boolean,
+): Promise<void> {
   const { id, name, address, role } = peer
   const { cluster } = peer.status()
   const isManager = role === 'manager'
@@ -350,7 +357,7 @@ async function joinStrings(
 
 /** Exit code 2 means wrong flags and 78 a permanent failure, so a supervisor can stop retrying. Other failures exit 1. */
 function failed(deps: CliDeps, error: unknown, format: 'text' | 'json'): number {
-  sayFailure(deps, error, format)
+  printFailure(deps, error, format)
   if (exitCodeOf(error) === exitCodes.usage) return exitCodes.usage
   return deservesRestart(error) ? exitCodes.failed : noRestartHelps
 }

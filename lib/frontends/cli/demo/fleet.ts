@@ -201,9 +201,9 @@ async function firstLine(name: string, child: ChildProcess, output: readonly str
       throw new Error(`it exited with ${by ?? `code ${code}`}`)
     })
     exit.catch(() => undefined) // the loser of the race
-    const said = JSON.parse(await Promise.race([line, exit])) as Ready | { readonly error: { readonly message: string } }
-    if ('error' in said) throw new Error(said.error.message)
-    return said
+    const message = JSON.parse(await Promise.race([line, exit])) as Ready | { readonly error: { readonly message: string } }
+    if ('error' in message) throw new Error(message.error.message)
+    return message
   } catch (cause) {
     throw new Error(`${name} did not start: ${messageOf(cause)}\n${output.join('\n')}`, { cause })
   } finally {

@@ -27,7 +27,7 @@ interface Stage {
   readonly fleet: Fleet
   readonly scene: Scene
   readonly ending: AbortController
-  say(text: string): void
+  print(text: string): void
   draw(): void
 }
 
@@ -40,26 +40,26 @@ export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStr
   const fleet = await Fleet.open(keep)
   const interactive = out.isTTY === true && keyboard.isTTY === true
   const stage = setStage(out, fleet, ending, interactive)
-  const { say, draw, scene } = stage
-  fleet.onGossip = say
+  const { print, draw, scene } = stage
+  fleet.onGossip = print
   const redraw = setInterval(draw, refreshMs)
   try {
     if (interactive) {
       out.write('\u001b[2J')
       listenToKeys(keyboard, stage)
     }
-    say('starting five processes')
-    const founded = await beforeAbort(foundCluster(fleet, say), ending.signal)
+    print('starting five processes')
+    const founded = await beforeAbort(foundCluster(fleet, print), ending.signal)
     if (founded === undefined) return 130
     scene.cluster = founded.cluster
     scene.traffic = await Traffic.open(fleet)
     await deployWeb(founded.cluster, scene.traffic)
-    say(`web created, 5 replicas, on ${scene.traffic.url}`)
-    scene.traffic.start().catch((error: unknown) => say(messageOf(error)))
+    print(`web created, 5 replicas, on ${scene.traffic.url}`)
+    scene.traffic.start().catch((error: unknown) => print(messageOf(error)))
     await watchUntilEnded(founded.cluster, stage)
     return 0
   } catch (error) {
-    say(`the demo failed: ${messageOf(error)}`)
+    print(`the demo failed: ${messageOf(error)}`)
     return 1
   } finally {
     end()
@@ -90,7 +90,7 @@ function setStage(out: NodeJS.WriteStream, fleet: Fleet, ending: AbortController
     const size = { width: out.columns ?? 100, height: out.rows ?? 30 }
     out.write(paint(drawPicture({ status, places, nodes, tasks, events, requests, nowMs: Date.now(), ...size })))
   }
-  const say = (text: string): void => {
+  const print = (text: string): void => {
     // Stopping the peers fails the calls in progress, which is no news to someone who has quit.
     if (ending.signal.aborted || events.at(-1)?.text === text) return
     const atMs = performance.now() - startedMs
@@ -99,7 +99,7 @@ function setStage(out: NodeJS.WriteStream, fleet: Fleet, ending: AbortController
     if (interactive) draw()
     else out.write(`${(atMs / 1_000).toFixed(1).padStart(5)}s  ${text}\n`)
   }
-  return { fleet, scene, ending, say, draw }
+  return { fleet, scene, ending, print, draw }
 }
 
 function placeOf(fleet: Fleet, peer: DemoPeer): Place {
@@ -112,24 +112,24 @@ function placeOf(fleet: Fleet, peer: DemoPeer): Place {
   return { name, role, gossip, life: { state: ready === undefined ? 'starting' : 'dead' } }
 }
 
-function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, say, ending }: Stage): void {
+function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, print, ending }: Stage): void {
   const kill = async (peer: DemoPeer): Promise<void> => {
     const pid = peer.process?.pid
     await fleet.kill(peer)
-    say(`you killed ${peer.name} (SIGKILL ${pid})`)
+    print(`you killed ${peer.name} (SIGKILL ${pid})`)
   }
   // Scale requests run in sequence, because each builds on the previous replica count.
   let scaling: Promise<void> = Promise.resolve()
   const scaleBy = (cluster: DemoCluster, step: number): Promise<void> => {
     const managers = fleet.peers.filter(({ role }) => role === 'manager')
     if (managers.filter((peer) => fleet.alive(peer)).length * 2 <= managers.length)
-      say('scaling waits for a quorum: press r to revive a manager')
+      print('scaling waits for a quorum: press r to revive a manager')
     scaling = scaling.then(async () => {
       const { desired } = await cluster.services.get(service)
       const replicas = Math.max(0, desired + step)
       if (replicas === desired) return
       await cluster.services.scale(service, replicas)
-      say(`scaled web to ${replicas}`)
+      print(`scaled web to ${replicas}`)
     })
     const scaled = scaling
     scaling = scaling.catch(() => undefined) // the caller gets the error, and the next request still runs
@@ -138,11 +138,11 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, say, ending }
   // A good update that began during a bad one would inherit its command.
   let isRolling = false
   const roll = async (what: string, act: () => Promise<string>): Promise<void> => {
-    if (isRolling) return say('a rollout is in progress: wait for it to finish')
+    if (isRolling) return print('a rollout is in progress: wait for it to finish')
     isRolling = true
-    say(`rolling out ${what}`)
+    print(`rolling out ${what}`)
     try {
-      say(await act())
+      print(await act())
     } finally {
       isRolling = false
     }
@@ -151,19 +151,19 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, say, ending }
     k: async () => {
       const leader = scene.nodes.find((node) => node.leader)
       const peer = fleet.peers.find(({ name }) => name === leader?.name)
-      if (peer === undefined || !fleet.alive(peer)) say('there is no leader: wait for the election, or press r')
+      if (peer === undefined || !fleet.alive(peer)) print('there is no leader: wait for the election, or press r')
       else await kill(peer)
     },
     w: async () => {
       const worker = fleet.peers.find((peer) => peer.role === 'worker' && fleet.alive(peer))
-      if (worker === undefined) say('no worker is running: press r')
+      if (worker === undefined) print('no worker is running: press r')
       else await kill(worker)
     },
     r: async () => {
       const dead = fleet.peers.find((peer) => !fleet.alive(peer))
-      if (dead === undefined) return say('all five peers are running')
+      if (dead === undefined) return print('all five peers are running')
       await fleet.start(dead)
-      say(`${dead.name} is back, from its directory`)
+      print(`${dead.name} is back, from its directory`)
     },
     u: (cluster) => roll('a new release', async () => `web runs release ${await rollOutGood(cluster)}`),
     b: (cluster) => roll('a release that crashes', async () => `rolled back: ${(await rollOutBad(cluster)).reason}`),
@@ -178,14 +178,14 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, say, ending }
       if (key === 'q' || key === '\u0003') return ending.abort()
       const act = acts[key]
       if (act === undefined || ending.signal.aborted) continue
-      if (scene.cluster === undefined) say('please wait: the cluster is bootstrapping')
-      else act(scene.cluster).catch((error: unknown) => say(messageOf(error)))
+      if (scene.cluster === undefined) print('please wait: the cluster is bootstrapping')
+      else act(scene.cluster).catch((error: unknown) => print(messageOf(error)))
     }
   })
   keyboard.resume()
 }
 
-async function watchUntilEnded(cluster: DemoCluster, { scene, say, ending: { signal } }: Stage): Promise<void> {
+async function watchUntilEnded(cluster: DemoCluster, { scene, print, ending: { signal } }: Stage): Promise<void> {
   let leader = ''
   let whole = ''
   while (!signal.aborted) {
@@ -195,17 +195,17 @@ async function watchUntilEnded(cluster: DemoCluster, { scene, say, ending: { sig
       const status = await cluster.clusterStatus(call)
       scene.status = status
       const { leaderName = leader, term } = status
-      if (leaderName !== leader) say(`${leaderName} leads, term ${term}`)
+      if (leaderName !== leader) print(`${leaderName} leads, term ${term}`)
       leader = leaderName
       const [nodes, tasks] = await Promise.all([cluster.nodes.list(call), cluster.tasks.list({ service }, call)])
       scene.nodes = nodes.items
       scene.tasks = tasks.items
       const { desired, running } = await cluster.services.get(service, call)
       const extra = running > desired ? `, plus ${running - desired} about to stop` : ''
-      if (`${running}/${desired}` !== whole) say(`web ${Math.min(running, desired)} of ${desired} running${extra}`)
+      if (`${running}/${desired}` !== whole) print(`web ${Math.min(running, desired)} of ${desired} running${extra}`)
       whole = `${running}/${desired}`
     } catch (error) {
-      if (!signal.aborted) say(`waiting: ${messageOf(error)}`)
+      if (!signal.aborted) print(`waiting: ${messageOf(error)}`)
     }
     await beforeAbort(new Promise((resolve) => setTimeout(resolve, refreshMs)), signal)
   }

@@ -53,8 +53,8 @@ export async function allAnswer(cluster: Cluster): Promise<string | undefined> {
   const answers = await Promise.all(
     tasks.map(async (task) => {
       const url = await until(`${task.name} says where it listens`, () => addressOf(cluster, task))
-      const { task: said } = JSON.parse(await fetchText(url)) as { task: string }
-      return said === task.id ? undefined : `${task.id} answered as ${said}`
+      const { task: taskId } = JSON.parse(await fetchText(url)) as { task: string }
+      return taskId === task.id ? undefined : `${task.id} answered as ${taskId}`
     }),
   )
   return answers.find((answer) => answer !== undefined)

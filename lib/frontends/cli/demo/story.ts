@@ -33,14 +33,14 @@ export class CheckFailed extends Error {
 /** Starts 3 managers and 2 workers; resolves when all five nodes are ready and three of them vote. */
 export async function foundCluster(
   fleet: Fleet,
-  say: (text: string) => void,
+  print: (text: string) => void,
 ): Promise<{ cluster: DemoCluster; leaderMs: number }> {
   const first = fleet.add('m1', 'manager')
   const others = [fleet.add('m2', 'manager'), fleet.add('m3', 'manager'), fleet.add('w1', 'worker'), fleet.add('w2', 'worker')]
   const { invite } = await fleet.start(first)
   if (invite === undefined) throw new Error('m1 gave no join strings')
   const leaderMs = performance.now()
-  say('m1 bootstrapped the cluster and leads')
+  print('m1 bootstrapped the cluster and leads')
   await Promise.all(others.map((peer) => fleet.start(peer, invite[peer.role])))
   const cluster = await connect(clientUrl(fleet))
   await until('five nodes ready, three of them voters', async () => {
@@ -48,7 +48,7 @@ export async function foundCluster(
     const voters = items.filter(({ raft }) => raft === 'voter' || raft === 'leader')
     return items.length === 5 && items.every(({ state }) => state === 'ready') && voters.length === 3
   })
-  say('m2, m3 joined as voters, w1, w2 as workers')
+  print('m2, m3 joined as voters, w1, w2 as workers')
   return { cluster, leaderMs }
 }
 
@@ -59,7 +59,7 @@ export async function deployWeb(cluster: Cluster, { port }: Traffic): Promise<vo
 
 /** Plays the story once and checks every step. An abort fails the current step, and cleanup still runs. */
 export async function playStory(
-  say: (text: string) => void,
+  print: (text: string) => void,
   keep: 'keep' | 'remove',
   signal: AbortSignal = new AbortController().signal,
 ): Promise<StoryResult> {
@@ -83,7 +83,7 @@ export async function playStory(
     why ??= requests.fault
     const counts = requests.sent === 0 ? '' : ` (${describeCounts(requests)})`
     checks.push({ name, ok: why === undefined, why: why ?? '' })
-    say(why === undefined ? `✔ ${name}${counts}` : `✖ ${name}: ${why}`)
+    print(why === undefined ? `✔ ${name}${counts}` : `✖ ${name}: ${why}`)
     if (why !== undefined) throw new CheckFailed(name)
   }
   // Measure from the start of the process, because the user also waits for the code to load.
@@ -91,7 +91,7 @@ export async function playStory(
   let cluster: DemoCluster | undefined
   try {
     await check('a cluster of five is bootstrapped', async () => {
-      const founded = await foundCluster(fleet, say)
+      const founded = await foundCluster(fleet, print)
       cluster = founded.cluster
       ms.leader = Math.round(founded.leaderMs)
       return undefined

@@ -40,12 +40,12 @@ export class Output {
   }
 
   /** Prints a message for the user on stderr. */
-  say(text: Lines): void {
+  print(text: Lines): void {
     this.#deps.stderr.write(withNamespaceFlag(this.#shown(text), this.options.hintNamespace))
   }
 
   /** Prints a warning on stderr. It can be passed as `onWarning`. */
-  readonly warn = (text: string): void => this.say(`warning: ${text}`)
+  readonly warn = (text: string): void => this.print(`warning: ${text}`)
 
   /** Prints another program's line on stderr. */
   quote(text: string): void {
@@ -58,7 +58,7 @@ export class Output {
     idOf: (item: Item) => string,
   ): void {
     const { stale } = list
-    if (stale) this.sayStale()
+    if (stale) this.printStale()
     const { format, quiet, showsNamespaces } = this.options
     const items = showsNamespaces ? byNamespace(list.items) : list.items
     if (format === 'json') this.#json({ ...list, items })
@@ -109,8 +109,8 @@ export class Output {
     stdout.write(stdout.isTTY ? new TextDecoder().decode(bytes).split(/\r?\n/).map(visible).join('\n') : bytes)
   }
 
-  sayStale(): void {
-    this.say('(stale: this manager has no quorum)')
+  printStale(): void {
+    this.print('(stale: this manager has no quorum)')
   }
 
   #shown(text: Lines): string {

@@ -25,7 +25,7 @@ const namedAfterMs = 2_000
 const passing: ReadonlySet<string> = new Set(['new', 'assigned', 'accepted', 'preparing', 'ready', 'starting'])
 
 /** What has already been printed for one service or node. */
-interface Said {
+interface Printed {
   /** The printed states, by slot. */
   readonly slots: Map<number, Set<string>>
   /** Slots that have reported a problem. */
@@ -39,7 +39,7 @@ interface Said {
 /** Prints a line when a slot runs or reports a problem. A slot that keeps retrying prints each distinct line once. */
 export class Lines implements View {
   readonly #session: Session
-  readonly #said = new Map<string, Said>()
+  readonly #printed = new Map<string, Printed>()
   readonly #crashed = new Set<string>()
 
   constructor(session: Session) {
@@ -47,7 +47,7 @@ export class Lines implements View {
   }
 
   show(name: string, progress: Progress): void {
-    const said = this.#said.get(name) ?? {
+    const printed = this.#printed.get(name) ?? {
       slots: new Map(),
       troubled: new Set(),
       named: new Set(),
@@ -55,68 +55,70 @@ export class Lines implements View {
       cancelNaming: undefined,
     }
     const reason = reasonText(progress)
-    if (reason !== undefined && (!this.#said.has(name) || reason !== reasonText(said.last))) this.#say(`${name} ${reason}`)
-    this.#said.set(name, said)
-    said.last = progress
+    if (reason !== undefined && (!this.#printed.has(name) || reason !== reasonText(printed.last)))
+      this.#print(`${name} ${reason}`)
+    this.#printed.set(name, printed)
+    printed.last = progress
     for (const { failure, ...each } of progress.slots) {
-      if (failure !== undefined) this.#showSlot(name, { slot: each.slot, state: 'failed', node: undefined, why: failure }, said)
-      this.#showSlot(name, each, said)
+      if (failure !== undefined)
+        this.#showSlot(name, { slot: each.slot, state: 'failed', node: undefined, why: failure }, printed)
+      this.#showSlot(name, each, printed)
     }
     for (const line of newCrashLines(name, progress, this.#crashed)) this.#session.output.quote(line)
     const present = new Set(progress.slots.map(({ slot }) => slot))
     const ending = new Set(progress.ending?.map((task) => task.name))
-    for (const slot of said.slots.keys()) {
+    for (const slot of printed.slots.keys()) {
       if (present.has(slot) || ending.has(`${name}.${slot}`)) continue
-      said.slots.delete(slot)
-      this.#say(`${name}.${slot} removed`)
+      printed.slots.delete(slot)
+      this.#print(`${name}.${slot} removed`)
     }
-    this.#nameAway(said)
+    this.#nameAway(printed)
     if (progress.ending !== undefined)
-      said.cancelNaming ??= this.#session.deps.clock.after(namedAfterMs, () => this.#nameEnding(said))
+      printed.cancelNaming ??= this.#session.deps.clock.after(namedAfterMs, () => this.#nameEnding(printed))
   }
 
   end(): void {
-    for (const { cancelNaming } of this.#said.values()) cancelNaming?.()
+    for (const { cancelNaming } of this.#printed.values()) cancelNaming?.()
   }
 
-  #showSlot(name: string, each: Progress['slots'][number], { slots, troubled }: Said): void {
+  #showSlot(name: string, each: Progress['slots'][number], { slots, troubled }: Printed): void {
     const { slot, state, node, why } = each
-    const said = slots.get(slot) ?? new Set()
-    slots.set(slot, said)
+    const printedStates = slots.get(slot) ?? new Set()
+    slots.set(slot, printedStates)
     if ((passing.has(state) && !waitsForData(each)) || hasReason(each, 'waiting-for-node')) {
       // An update is replacing the running task, so print the next `running` again.
-      if (!troubled.has(slot)) said.clear()
+      if (!troubled.has(slot)) printedStates.clear()
       return
     }
     if (state !== 'running') troubled.add(slot)
     // Do not repeat a reason just because the node differs.
     const key = `${state} ${state === 'running' ? node : why}`
-    if (said.has(key)) return
-    said.add(key)
-    this.#say(`${name}.${slot} ${slotText(each)}`)
+    if (printedStates.has(key)) return
+    printedStates.add(key)
+    this.#print(`${name}.${slot} ${slotText(each)}`)
   }
 
-  #nameAway({ last: { away = [] }, named }: Said): void {
+  #nameAway({ last: { away = [] }, named }: Printed): void {
     for (const { task, name, node } of away) {
       // A task that was named as slow to stop is named again when its node goes down.
       if (named.has(`${task} away`)) continue
       named.add(`${task} away`)
-      this.#say(awayText(name, node))
+      this.#print(awayText(name, node))
     }
   }
 
-  #nameEnding(said: Said): void {
-    said.cancelNaming = undefined
-    for (const rest of said.last.ending ?? []) {
+  #nameEnding(printed: Printed): void {
+    printed.cancelNaming = undefined
+    for (const rest of printed.last.ending ?? []) {
       const key = `${rest.task} ${rest.obstacle}`
-      if (said.named.has(key)) continue
-      said.named.add(key)
-      this.#say(endingText(rest))
+      if (printed.named.has(key)) continue
+      printed.named.add(key)
+      this.#print(endingText(rest))
     }
   }
 
-  #say(text: string): void {
-    this.#session.output.say(printable(text))
+  #print(text: string): void {
+    this.#session.output.print(printable(text))
   }
 }
 

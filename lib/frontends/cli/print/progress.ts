@@ -19,9 +19,9 @@ export function shownCall(session: Session): LongCall<WaitEvent> & { readonly on
     else if (event.type === 'waited') {
       view?.end()
       const timedOut = event.outcomes.filter(({ error }) => exitCodeOf(error) === exitCodes.timedOut)
-      for (const each of signal.aborted ? event.open : timedOut) output.say(goesOn(each))
-    } else if (event.type === 'unmet') sayUnmet(session, event.outcomes, event.errors)
-    else sayRemark(session, event)
+      for (const each of signal.aborted ? event.open : timedOut) output.print(goesOn(each))
+    } else if (event.type === 'unmet') printUnmet(session, event.outcomes, event.errors)
+    else printNotice(session, event)
   }
   // The progress and the result show all other warnings.
   const onWarning: WarningListener = (text, { code }) => {
@@ -32,26 +32,26 @@ export function shownCall(session: Session): LongCall<WaitEvent> & { readonly on
 
 const imageWarnings = new WeakMap<Session, Set<string>>()
 
-export function sayRemark(session: Session, { type, about, text, details = [] }: Remark): void {
+export function printNotice(session: Session, { type, about, text, details = [] }: Remark): void {
   if (type === 'warning' && about === 'image') {
     // A command may learn the same fact when it resolves an image, and again when it waits.
-    const said = imageWarnings.get(session) ?? new Set()
-    if (said.has(text)) return
-    imageWarnings.set(session, said.add(text))
+    const printed = imageWarnings.get(session) ?? new Set()
+    if (printed.has(text)) return
+    imageWarnings.set(session, printed.add(text))
   }
   // The note about `prune` begins with the name of that option.
   const prefix = type === 'warning' ? 'warning: ' : about === 'prune' ? '--' : ''
-  if (about === 'stale') session.output.sayStale()
-  else session.output.say([`${prefix}${text}`, ...details.map((line) => `  ${line}`)])
+  if (about === 'stale') session.output.printStale()
+  else session.output.print([`${prefix}${text}`, ...details.map((line) => `  ${line}`)])
 }
 
 /** Prints what has worked, and all failures except the first, which is the command's own. */
-function sayUnmet({ output }: Session, outcomes: readonly GoalOutcome[], errors: readonly Error[]): void {
-  for (const each of outcomes) if (each.error === undefined && each.goal.type === 'converged') output.say(reachedText(each))
+function printUnmet({ output }: Session, outcomes: readonly GoalOutcome[], errors: readonly Error[]): void {
+  for (const each of outcomes) if (each.error === undefined && each.goal.type === 'converged') output.print(reachedText(each))
   for (const error of errors)
     if (isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') && error.detail.task !== undefined && !isRejected(error.detail.task))
-      output.say(`logs of the failing task: skein task logs ${taskRef(error.detail.task)}`)
-  for (const error of errors.slice(1)) output.say(visibleMessage(`✖ ${codeOf(error)}: ${error.message}`).split('\n'))
+      output.print(`logs of the failing task: skein task logs ${taskRef(error.detail.task)}`)
+  for (const error of errors.slice(1)) output.print(visibleMessage(`✖ ${codeOf(error)}: ${error.message}`).split('\n'))
 }
 
 /** The line for a service that has converged, or whose processes have ended. */

@@ -12,7 +12,7 @@ import type { Session } from '../session.js'
 export function reportRollback({ output }: Session, { name, spec, previous, rollout, updatedAt }: Service): void {
   if (rollout?.rollback === undefined || previous === undefined || rollout.startedAt < updatedAt) return
   if (!output.options.quiet)
-    for (const text of [`${name} returns to version ${rollout.rollback.to}`, ...changeLines(previous, spec)]) output.say(text)
+    for (const text of [`${name} returns to version ${rollout.rollback.to}`, ...changeLines(previous, spec)]) output.print(text)
   for (const text of [...dataSwitchWarnings(previous, spec), ...guardWarnings(previous, spec)]) output.warn(text)
 }
 

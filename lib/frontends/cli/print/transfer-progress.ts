@@ -17,9 +17,9 @@ const stageLabels = {
 export class TransferProgress implements Disposable {
   readonly #session: Session
   /** By subject, the last text without its numbers. */
-  readonly #said = new Map<string, string>()
+  readonly #printed = new Map<string, string>()
   readonly #warnings = new Set<string>()
-  #saidAtMs = Number.NEGATIVE_INFINITY
+  #printedAtMs = Number.NEGATIVE_INFINITY
   #isDrawn = false
   #open: VolumeTransfer | undefined
 
@@ -51,23 +51,23 @@ export class TransferProgress implements Disposable {
   #show(subject: string, text: string, amount: string): void {
     const { deps, output } = this.#session
     const { stderr, clock } = deps
-    const isNew = this.#said.get(subject) !== text
-    if (output.options.quiet || (!isNew && clock.now() - this.#saidAtMs < everyMs[stderr.isTTY ? 'terminal' : 'other'])) return
-    this.#said.set(subject, text)
-    this.#saidAtMs = clock.now()
+    const isNew = this.#printed.get(subject) !== text
+    if (output.options.quiet || (!isNew && clock.now() - this.#printedAtMs < everyMs[stderr.isTTY ? 'terminal' : 'other'])) return
+    this.#printed.set(subject, text)
+    this.#printedAtMs = clock.now()
     this.#isDrawn = stderr.isTTY
     if (stderr.isTTY) stderr.write(`\r\x1b[K${cut(printable(text + amount), (stderr.columns ?? 80) - 1)}`)
-    else output.say(text + amount)
+    else output.print(text + amount)
   }
 
   [Symbol.dispose](): void {
     const { deps, output, signal } = this.#session
     if (this.#isDrawn) deps.stderr.write('\r\x1b[K')
     if (signal.aborted && this.#open !== undefined)
-      output.say(
+      output.print(
         `the ${this.#open.kind} continues in the background; repeat the command to follow it, or cancel it with skein volume move ${this.#open.volumes[0]} --cancel`,
       )
-    if (signal.aborted && this.#open?.undo !== undefined) output.say(undoHint(this.#open.undo))
+    if (signal.aborted && this.#open?.undo !== undefined) output.print(undoHint(this.#open.undo))
   }
 }
 

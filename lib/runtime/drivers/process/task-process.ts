@@ -27,7 +27,7 @@ export interface Exit {
 
 export interface TaskProcess {
   readonly stdin: Writable | null
-  /** Says the path of the process's terminal, if it has one. */
+  /** Reports the path of the process's terminal, if it has one. */
   readonly terminal: Readable | undefined
   readonly stdout: Readable | null
   readonly stderr: Readable | null

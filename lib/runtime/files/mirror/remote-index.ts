@@ -26,7 +26,7 @@ export function digestOf(key: Buffer, block: Buffer): string | undefined {
 }
 
 export class RemoteIndex {
-  /** Of an upload, if the leader has said it. */
+  /** Of an upload, if the leader has sent it. */
   destination: Destination | undefined
   readonly #known = new Map<string, Known>()
   #key = randomBytes(16)

@@ -94,8 +94,8 @@ t.test('a manager’s process is an operator, unless it asks to act as its node'
 })
 
 t.test('a restricted method learns the role of a worker’s key, and keeps what an earlier peer named', async (t) => {
-  const restriction = async (role: Principal['role'], said?: string) => {
-    const params = { after: 0, sinceMs: 0, ...(said && { restrictedTo: said }) }
+  const restriction = async (role: Principal['role'], claimed?: string) => {
+    const params = { after: 0, sinceMs: 0, ...(claimed && { restrictedTo: claimed }) }
     return ((await pass(gateOf(), 'link', 'events.list', params, { role })).params as { restrictedTo?: string }).restrictedTo
   }
   t.same(
@@ -115,14 +115,18 @@ t.test('only a manager vouches for another caller', async (t) => {
     read(callEnvelopeSchema, callEnvelope({}, { ...head, principal }, 'forwarded')),
     read(streamEnvelopeSchema, streamEnvelope({}, { principal }, 'forwarded')),
   ]
-  for (const said of envelopes) {
-    t.same(principalOf({ role: 'manager', node: 'm2' }, '10.0.0.2:1', said), principal)
-    t.same(principalOf({ role: 'worker', node: 'w1' }, '10.0.0.3:1', said), {
+  for (const claimed of envelopes) {
+    t.same(principalOf({ role: 'manager', node: 'm2' }, '10.0.0.2:1', claimed), principal)
+    t.same(principalOf({ role: 'worker', node: 'w1' }, '10.0.0.3:1', claimed), {
       role: 'worker',
       node: 'w1',
       name: 'w1',
       from: '10.0.0.3',
     })
-    t.same(principalOf({ role: 'app', node: '' }, '10.0.0.4:1', said), { role: 'app', name: 'app at 10.0.0.4', from: '10.0.0.4' })
+    t.same(principalOf({ role: 'app', node: '' }, '10.0.0.4:1', claimed), {
+      role: 'app',
+      name: 'app at 10.0.0.4',
+      from: '10.0.0.4',
+    })
   }
 })

@@ -82,14 +82,17 @@ t.test('a blob store is corrected, but nothing is collected while a restore lack
 })
 
 t.test('doctor names what is lost, and what has one copy where two could be', async (t) => {
-  const said = async (...given: Parameters<typeof tablesOf>) =>
+  const describe = async (...given: Parameters<typeof tablesOf>) =>
     (await findCopies({ checkBlobs: async () => reportBlobs(tablesOf(...given)) }, {})).map(({ text }) => text)
   const blobs = { x: { holders: ['c'] }, y: { holders: ['a', 'c'] }, z: { holders: ['a', 'b'] }, loose: {} }
-  t.strictSame(await said({ a: {}, b: {}, c: down }, blobs), ['no node that is up holds image x', 'only one node holds image y'])
+  t.strictSame(await describe({ a: {}, b: {}, c: down }, blobs), [
+    'no node that is up holds image x',
+    'only one node holds image y',
+  ])
   const [, single] = await findCopies({ checkBlobs: async () => reportBlobs(tablesOf({ a: {}, b: {}, c: down }, blobs)) }, {})
   t.strictSame(single?.reasons, [{ code: 'single-replica', names: ['image y'], more: 0 }], '`server rm` waits on this code')
-  t.strictSame(await said({ a: {}, b: older }, { x: { holders: ['a'] } }), [])
-  t.match(await said({}, Object.fromEntries([...'abcdefg'].map((name) => [name, {}]))), [/image e and 2 more$/])
+  t.strictSame(await describe({ a: {}, b: older }, { x: { holders: ['a'] } }), [])
+  t.match(await describe({}, Object.fromEntries([...'abcdefg'].map((name) => [name, {}]))), [/image e and 2 more$/])
 })
 
 t.test('doctor names the scheduled copies that have failed', async (t) => {

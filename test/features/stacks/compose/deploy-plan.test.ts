@@ -55,8 +55,8 @@ t.test('a file that omits replicas keeps the current count, also in an update', 
   t.match(deployPlan(scaled, { name: 'shop', services: [changed] }).update, [
     { spec: { mode: { replicas: 4 }, task: changed.task } },
   ])
-  const said = spec('shop_a', { mode: { replicas: 1 } })
-  t.match(deployPlan(scaled, { name: 'shop', services: [said] }).update, [{ spec: { mode: { replicas: 1 } } }])
+  const explicit = spec('shop_a', { mode: { replicas: 1 } })
+  t.match(deployPlan(scaled, { name: 'shop', services: [explicit] }).update, [{ spec: { mode: { replicas: 1 } } }])
   t.end()
 })
 

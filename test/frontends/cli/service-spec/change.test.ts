@@ -33,7 +33,11 @@ const web: ServiceSpec = {
 }
 
 /** Each case has the flags, the expected spec of `web`, and the expected output. */
-const cases: readonly (readonly [flags: readonly string[], after: (spec: ServiceSpec) => unknown, said: readonly string[]])[] = [
+const cases: readonly (readonly [
+  flags: readonly string[],
+  after: (spec: ServiceSpec) => unknown,
+  expected: readonly string[],
+])[] = [
   [[], (spec) => spec, []],
   [['--replicas', '5'], (spec) => ({ ...spec, mode: { replicas: 5 } }), ['~ replicas 3 → 5']],
   [['--replicas', '3'], (spec) => spec, []],
@@ -114,13 +118,13 @@ function withoutUndefined(object: object): object {
 }
 
 t.test('an update changes what its flags name and nothing else, and says so', (t) => {
-  for (const [flags, after, said] of cases) {
+  for (const [flags, after, expected] of cases) {
     const name = flags.join(' ') || 'no flags'
     const changed = changeSpec(web, changesOf(flags))
     t.strictSame(changed, after(web), name)
     t.strictSame(
       differences(web, changed).map(({ text }) => text),
-      said,
+      expected,
       `said of ${name}`,
     )
     t.doesNotThrow(() => resolveServiceSpec(changed), `${name} makes a valid spec`)

@@ -29,8 +29,8 @@ t.test('the pool returns an equal record, and the same object for a copy', async
         return records.every((given) => {
           const shared = pool.share(given)
           const copy = { ...given, accusations: given.accusations.map((each) => ({ ...each })) }
-          const saysTheSame = JSON.stringify(shared) === JSON.stringify(copy) && shared.profile === given.profile
-          return saysTheSame && pool.share(copy) === shared
+          const isEqual = JSON.stringify(shared) === JSON.stringify(copy) && shared.profile === given.profile
+          return isEqual && pool.share(copy) === shared
         })
       }),
     ),

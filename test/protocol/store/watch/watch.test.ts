@@ -12,12 +12,12 @@ async function take(iterator: Iterator, count: number): Promise<string[]> {
   while (taken.length < count) {
     const { value, done } = await iterator.next()
     if (done === true) return [...taken, 'end']
-    taken.push(said(value))
+    taken.push(describe(value))
   }
   return taken
 }
 
-function said(change: StoreChange): string {
+function describe(change: StoreChange): string {
   if (change.type === 'mark' || change.type === 'resync') return `${change.type} ${change.version}`
   const key = change.kind === 'kv' ? ` ${(change.type === 'set' ? change.object : change.was).key}` : ''
   return `${change.type} ${change.kind}${key} ${change.version}`

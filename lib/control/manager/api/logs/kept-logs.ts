@@ -129,13 +129,13 @@ export async function gatherLogs(sources: Sources, scope: LogScope, request: Log
   const [ofAll, ofListed] = [together.result(), apart.result()]
   const tails = tailOfEach(ofListed.lines, request.tail)
   const lines = [...ofAll.lines, ...tails].sort(byTime)
-  const saysAll = request.coverage || searches || request.sinceMs !== undefined || request.streams !== undefined
-  const notices = [...nodeNotices(answers, saysAll ? 'name-nodes' : 'cuts-only')]
+  const reportsCoverage = request.coverage || searches || request.sinceMs !== undefined || request.streams !== undefined
+  const notices = [...nodeNotices(answers, reportsCoverage ? 'name-nodes' : 'cuts-only')]
   const isCut = ofAll.isCut || ofListed.isCut || answers.some(({ cut }) => cut === 'full')
   // Deleted lines do not matter to an answer that has no room for them.
   const isFull = request.head === undefined && (isCut || lines.length >= (request.tail ?? Infinity))
   const fromMs = isFull ? (lines[0]?.at.getTime() ?? Infinity) : Math.max(request.sinceMs ?? 1, scope.createdAtMs ?? 1)
-  if (saysAll) notices.push(...deletedNotice(answers, fromMs))
+  if (reportsCoverage) notices.push(...deletedNotice(answers, fromMs))
   if (request.coverage && (ofAll.isTailed || tails.length < ofListed.lines.length)) notices.push(tailedLine(request))
   if (isCut) notices.push(cutLine(request))
   return { lines, notices, answers }

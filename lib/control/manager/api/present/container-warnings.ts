@@ -1,4 +1,4 @@
-/** Says when a restart or a rollback in Compose mode replaces a service's containers. Pure. */
+/** Warns when a restart or a rollback in Compose mode replaces a service's containers. Pure. */
 
 import type { Service } from '../../../../model/spec/service.js'
 import { containerKeyOf, newContainerText, shareContainers, startFirstText } from '../../../../model/stacks/container-reuse.js'

@@ -42,7 +42,7 @@ async function down(session: Session, refs: readonly string[], flags: DownFlags)
   const { stack, files, services, named, orphans } = await readDeployed(session, refs)
   const leaving = [...named, ...(flags.removeOrphans ? orphans : [])]
   if (!flags.removeOrphans && orphans.length > 0)
-    session.output.say(`${orphans.join(', ')}: not in the Compose files; --remove-orphans removes such services`)
+    session.output.print(`${orphans.join(', ')}: not in the Compose files; --remove-orphans removes such services`)
   const isWhole = refs.length === 0 && services.every(({ name }) => leaving.includes(name))
   const declared =
     files &&
@@ -81,7 +81,7 @@ async function remove(session: Session, stack: string, o: RemoveStackOptions): P
 }
 
 function nothing({ output }: Session, why: string): ExitCode {
-  output.say(why)
+  output.print(why)
   if (output.options.format !== 'table') output.value({ removed: [], configsRemoved: [], networksRemoved: [] }, [], [])
   return exitCodes.done
 }

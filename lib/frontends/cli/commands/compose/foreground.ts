@@ -30,7 +30,9 @@ export async function inForeground(
   try {
     const code = await deploy()
     if (code !== exitCodes.done || selected.length === 0) return code
-    output.say(stops ? 'following the logs; Ctrl-C stops the services' : 'following the logs; Ctrl-C leaves the services running')
+    output.print(
+      stops ? 'following the logs; Ctrl-C stops the services' : 'following the logs; Ctrl-C leaves the services running',
+    )
     const following = followStackLogs(session, stack, selected, { since })
     following.catch(() => undefined) // it fails once the connection is closed
     return await Promise.race([following, untilEnded(session, stack, selected)])
@@ -54,7 +56,7 @@ async function untilEnded(session: Session, stack: string, names: readonly strin
 
 async function stop({ deps, options }: Session, stack: string, names: readonly string[]): Promise<void> {
   await using session = new Session(deps, options)
-  session.output.say('stopping the services; press Ctrl-C again to stop waiting')
+  session.output.print('stopping the services; press Ctrl-C again to stop waiting')
   const deployed = (await present(session, stack, names)).map(({ name }) => name)
   if (deployed.length > 0) await changeServices(session, 'stop', stack, deployed)
 }

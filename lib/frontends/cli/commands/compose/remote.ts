@@ -22,7 +22,7 @@ export async function confirmRemote(session: Session, action: string, { yes }: {
   const { deps, output } = session
   const context = unnamedContext(session)
   if (context === undefined) return
-  output.say(`this will ${action} on the cluster of context ${context}`)
+  output.print(`this will ${action} on the cluster of context ${context}`)
   if (yes || (deps.isTyped && (await isConfirmed(session, 'Continue?')))) return
   const why = deps.isTyped ? 'not confirmed' : `there is no terminal to ask on; add --yes or --context ${context}`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${why}; nothing was changed`, { option: 'yes' })

@@ -69,16 +69,16 @@ export async function backUpTo(session: Session, url: string, flags: { readonly 
     onProgress(event) {
       if (event.type === 'saved') {
         const pause = event.pausedMs ? `; its tasks were paused for ${pauseText(event.pausedMs)}` : ''
-        return output.say(`saved ${event.volume ?? "the cluster's state"}: ${memory(event.sizeBytes)}${pause}`)
+        return output.print(`saved ${event.volume ?? "the cluster's state"}: ${memory(event.sizeBytes)}${pause}`)
       }
       named = planLines(event)
-      output.say(named)
+      output.print(named)
     },
   })
-  for (const line of lackLines(run)) if (!named.includes(line)) output.say(line)
-  await sayOfContainerFiles(session)
+  for (const line of lackLines(run)) if (!named.includes(line)) output.print(line)
+  await warnOfContainerFiles(session)
   output.value(run, `✔ ${runText(run)}. Store the passphrase separately: you cannot restore the backup without it`, run.name)
-  if (!output.options.quiet) for (const line of retentionLines(run, session.deps.clock.wallMs())) output.say(line)
+  if (!output.options.quiet) for (const line of retentionLines(run, session.deps.clock.wallMs())) output.print(line)
   return exitCodes.done
 }
 
@@ -122,7 +122,7 @@ async function schedule(session: Session, url: string | undefined, flags: Schedu
   for (const text of now.warnings) session.output.warn(text)
   const beginsPruning = now.prune !== false && (earlier === undefined || earlier.prune === false || earlier.url !== now.url)
   if (beginsPruning && lastGood !== undefined)
-    session.output.say('retention also deletes earlier backups in this location; to keep one, run skein backups pin NAME')
+    session.output.print('retention also deletes earlier backups in this location; to keep one, run skein backups pin NAME')
   return await show(session)
 }
 
@@ -134,8 +134,8 @@ async function resume(session: Session): Promise<ExitCode> {
 async function show(session: Session): Promise<ExitCode> {
   const { backups } = await session.cluster()
   const status = await backups.status(session.call)
-  if (status.stale) session.output.sayStale()
-  else if (status.schedule?.url !== undefined) session.output.say(planLines(await backups.plan(session.call)))
+  if (status.stale) session.output.printStale()
+  else if (status.schedule?.url !== undefined) session.output.print(planLines(await backups.plan(session.call)))
   const { url, cron, timezone, keep, prune, failure, verifiedAt } = status.schedule ?? {}
   const kept = prune === false ? 'every backup' : keep && `${keep.last} last, ${keep.daily} daily, ${keep.weekly} weekly`
   const rows = [
@@ -160,7 +160,7 @@ async function list(session: Session, url: string | undefined): Promise<ExitCode
   const { output, signal, call } = session
   const nowMs = session.deps.clock.wallMs()
   const backups = url === undefined ? (await session.cluster()).backups : undefined
-  if (backups !== undefined) for (const line of backupLines(await backups.status(call), nowMs)) output.say(line)
+  if (backups !== undefined) for (const line of backupLines(await backups.status(call), nowMs)) output.print(line)
   const items = await (backups?.list(call) ?? listBackups({ ...targetAt(session.deps, url ?? ''), signal }))
   const columns: readonly Column<StoredRun>[] = [
     { head: 'RUN', text: ({ name }) => name },
@@ -185,7 +185,7 @@ async function verify(session: Session, url: string, flags: { readonly run?: str
     run: flags.run,
     signal,
   })
-  for (const line of lackLines(run)) output.say(line)
+  for (const line of lackLines(run)) output.print(line)
   output.value(run, `✔ ${runText(run)}; all data verified`, run.name)
   return exitCodes.done
 }
@@ -195,10 +195,10 @@ export function targetAt({ env }: Session['deps'], url: string): BackupTarget {
 }
 
 /** The backup is stored by now, so a failed look-up must not fail the command. */
-async function sayOfContainerFiles(session: Session): Promise<void> {
+async function warnOfContainerFiles(session: Session): Promise<void> {
   const { services } = await session.cluster()
   const found = await services.list({ labels: { [modeLabels.mode]: 'compose' } }, session.call).catch(() => undefined)
-  if (found?.items.length) session.output.say("a backup omits the containers' files outside volumes and mounted folders")
+  if (found?.items.length) session.output.print("a backup omits the containers' files outside volumes and mounted folders")
 }
 
 function planLines({ pauses, leftOut, skipped = [] }: BackupPlan): readonly string[] {

@@ -31,7 +31,7 @@ export async function prepareRebuild(
 ): Promise<(peer: PeerHandle, ended: AbortSignal) => Promise<void>> {
   if (join !== undefined)
     throw invalidOption('restore', 'it bootstraps a new cluster, so omit it on a node that joins one', target.url)
-  const say = (line: string): void => deps.stderr.write(`${visible(line)}\n`)
+  const print = (line: string): void => deps.stderr.write(`${visible(line)}\n`)
   // A unit that keeps the flag must start without the passphrase once the data is back.
   let asked: Promise<string> | undefined
   const passphrase = async (): Promise<string> => {
@@ -41,21 +41,27 @@ export async function prepareRebuild(
   const sourceOf = async () => ({ ...target, passphrase: passphraseIn(deps) ?? (await passphrase()) })
   const isRehearsal = rehearse === true
   if (!(await isFounded(dir, { url: target.url, run, isRehearsal, skipCompletedJobs }))) {
-    say(cautionOf(isRehearsal))
-    const onWarning = (text: string): void => say(`warning: ${text}`)
+    print(cautionOf(isRehearsal))
+    const onWarning = (text: string): void => print(`warning: ${text}`)
     const restored = await restoreRun({ ...(await sourceOf()), run, dir, name, rehearse, skipCompletedJobs, onWarning, signal })
-    for (const line of restored === undefined ? [] : foundedLines(restored)) say(line)
-    if (passphraseIn(deps) !== undefined) say("SKEIN_PASSPHRASE also encrypts this peer's keys, so each later start needs it")
+    for (const line of restored === undefined ? [] : foundedLines(restored)) print(line)
+    if (passphraseIn(deps) !== undefined) print("SKEIN_PASSPHRASE also encrypts this peer's keys, so each later start needs it")
   }
   return async (peer, ended) => {
-    for (let said = ''; !ended.aborted; await pause(deps.clock, againMs, ended)) {
+    for (let lastPrinted = ''; !ended.aborted; await pause(deps.clock, againMs, ended)) {
       try {
         const source = (await peer.rebuild.status({ signal: ended }))?.waiting ? await sourceOf() : { ...target, passphrase: '' }
-        await peer.rebuild.restoreVolumes({ ...source, nodes, wait: true, signal: ended, onProgress: rebuildPrinter(deps, say) })
-        return say(`✔ restored all data from ${target.url}`)
+        await peer.rebuild.restoreVolumes({
+          ...source,
+          nodes,
+          wait: true,
+          signal: ended,
+          onProgress: rebuildPrinter(deps, print),
+        })
+        return print(`✔ restored all data from ${target.url}`)
       } catch (error) {
-        if (!ended.aborted && messageOf(error) !== said) say(`the data is not restored yet: ${messageOf(error)}`)
-        said = messageOf(error)
+        if (!ended.aborted && messageOf(error) !== lastPrinted) print(`the data is not restored yet: ${messageOf(error)}`)
+        lastPrinted = messageOf(error)
         if (isSkeinError(error, 'ERR_SKEIN_LOCKED') || isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return
       }
     }

@@ -53,31 +53,31 @@ export function cautionOf(isRehearsal: boolean): string {
 }
 
 /** Turns the steps of a rebuild into lines. */
-export function rebuildPrinter({ clock }: CliDeps, say: (line: string) => void): (event: RebuildEvent) => void {
+export function rebuildPrinter({ clock }: CliDeps, print: (line: string) => void): (event: RebuildEvent) => void {
   const nameOf = (volume: VolumePlacement): string => qualifiedName(volume, volume.name)
-  let saidAtMs = clock.now()
+  let printedAtMs = clock.now()
   return (event) => {
-    if (event.type === 'bytes' && clock.now() - saidAtMs < progressEveryMs) return
-    saidAtMs = clock.now()
-    if (event.type === 'bytes') say(`${nameOf(event.volume)}:${amountText(event.doneBytes, event.totalBytes)}`)
-    if (event.type === 'restored') say(`✔ ${nameOf(event.volume)}: restored on ${event.volume.to}`)
-    if (event.type === 'failed') say(`✘ ${nameOf(event.volume)} is not restored, and its tasks wait: ${event.error.message}`)
+    if (event.type === 'bytes' && clock.now() - printedAtMs < progressEveryMs) return
+    printedAtMs = clock.now()
+    if (event.type === 'bytes') print(`${nameOf(event.volume)}:${amountText(event.doneBytes, event.totalBytes)}`)
+    if (event.type === 'restored') print(`✔ ${nameOf(event.volume)}: restored on ${event.volume.to}`)
+    if (event.type === 'failed') print(`✘ ${nameOf(event.volume)} is not restored, and its tasks wait: ${event.error.message}`)
     if (event.type === 'failed' && isSkeinError(event.error, 'ERR_SKEIN_CORRUPT')) {
       // The directory is founded, so `--restore` with another run would be refused.
       const command = `skein volume restore ${shellName(event.volume.name)} --from URL --run RUN`
-      say(`  restore it from another backup with ${withNamespaceFlag(command, event.volume.namespace)}`)
+      print(`  restore it from another backup with ${withNamespaceFlag(command, event.volume.namespace)}`)
     }
     if (event.type !== 'plan') return
     const stacks = (event.stacks ?? []).map((each) => ({ ...each, name: `stack ${each.name}` }))
     for (const each of [...stacks, ...event.volumes])
-      say(`${nameOf(each)}: ${each.from} → ${each.to ?? `waits: ${withNamespaceFlag(each.why ?? '', each.namespace)}`}`)
+      print(`${nameOf(each)}: ${each.from} → ${each.to ?? `waits: ${withNamespaceFlag(each.why ?? '', each.namespace)}`}`)
     for (const each of event.unmet) {
       // The tasks cannot start yet, so a command that waited for them would fail.
       const remedy = withNamespaceFlag(
         commandText(['skein', 'service', 'update', each.service, '--detach', '--constraint-rm', each.constraint]),
         each.namespace,
       )
-      say(`${qualifiedName(each, each.service)}: no node meets ${each.constraint}; add or label such a node, or run ${remedy}`)
+      print(`${qualifiedName(each, each.service)}: no node meets ${each.constraint}; add or label such a node, or run ${remedy}`)
     }
   }
 }
@@ -96,10 +96,10 @@ export function addRehearsalCommands(program: Command, act: Act): void {
 
 async function start(session: Session, services: readonly string[]): Promise<ExitCode> {
   const { rebuild } = await session.cluster()
-  let said = ''
+  let lastPrinted = ''
   const onWarning = (text: string): void => {
-    if (text !== said) session.output.warn(text)
-    said = text
+    if (text !== lastPrinted) session.output.warn(text)
+    lastPrinted = text
   }
   for (const service of services) await rebuild.start(service, { ...session.call, onWarning })
   session.output.value({ services }, `✔ may run now: ${services.join(', ')}`, services)

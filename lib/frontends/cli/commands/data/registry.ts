@@ -33,7 +33,7 @@ async function login(
   const { registries } = await session.cluster()
   const done = await registries.login({ registry, username: flags.username, password }, session.call)
   if (done.unchecked !== undefined)
-    session.output.say(`the credentials are stored, but the leader could not verify them: ${printable(done.unchecked)}`)
+    session.output.print(`the credentials are stored, but the leader could not verify them: ${printable(done.unchecked)}`)
   if (done.warning !== undefined) session.output.warn(done.warning)
   session.output.value(
     done,

@@ -136,47 +136,48 @@ async function follow(
     id,
   )
   if (transfer.pausedMs && !session.output.options.quiet)
-    session.output.say(`its tasks were paused for ${pauseText(transfer.pausedMs)}`)
-  if (kind === 'restore') sayOfRestore(session, transfer)
-  if (kind === 'copy' && !session.output.options.quiet) sayOfRetention(session, transfer)
+    session.output.print(`its tasks were paused for ${pauseText(transfer.pausedMs)}`)
+  if (kind === 'restore') printRestoreResult(session, transfer)
+  if (kind === 'copy' && !session.output.options.quiet) printRetention(session, transfer)
   if (kind !== 'copy' && phase === 'done') {
     const { items } = await volumes.copies(session.call)
     const kept = items.filter((each) => each.kind === 'replaced' && each.volumes.some((name) => transfer.volumes.includes(name)))
-    sayKept(session, kept)
+    printRetainedCopies(session, kept)
     // A volume's source is deleted, so a restored cluster would wait for it. An old directory would be used.
     if (kind === 'move' && transfer.volumes.some((name) => name.startsWith('/')))
-      session.output.say(
+      session.output.print(
         `if you use skein backup FILE, repeat it: an earlier file restores the outdated directory on ${transfer.from}`,
       )
     const left = kind === 'restore' ? kept.find((each) => each.id === id) : undefined
     const binds = left?.volumes.map((name) => `\`${bindCommand(name, left.nodeName)}\``)
-    if (binds !== undefined) session.output.say(`to undo this, stop its services and run ${binds.join(' and ')}`)
+    if (binds !== undefined) session.output.print(`to undo this, stop its services and run ${binds.join(' and ')}`)
   }
   return exitCodes.done
 }
 
-function sayOfRestore({ output }: Session, { leg, reason, undo, untouched }: VolumeTransfer): void {
-  if (reason !== '') output.say(reason)
-  if (leg === 'revert') output.say('the earlier data will be put back; to abandon that and restore on another node, cancel again')
-  else if (undo !== undefined) output.say(undoHint(undo))
-  if (untouched !== undefined) output.say(`not changed: ${untouched.join(', ')}; --all restores every volume in the snapshot`)
+function printRestoreResult({ output }: Session, { leg, reason, undo, untouched }: VolumeTransfer): void {
+  if (reason !== '') output.print(reason)
+  if (leg === 'revert')
+    output.print('the earlier data will be put back; to abandon that and restore on another node, cancel again')
+  else if (undo !== undefined) output.print(undoHint(undo))
+  if (untouched !== undefined) output.print(`not changed: ${untouched.join(', ')}; --all restores every volume in the snapshot`)
 }
 
-function sayOfRetention({ output, deps }: Session, { id, namespace, phase, retention }: VolumeTransfer): void {
+function printRetention({ output, deps }: Session, { id, namespace, phase, retention }: VolumeTransfer): void {
   if (retention === undefined) return
   const { keep, expiresAt, displaces } = retention
   const when = expiresAt ? `, in about ${ageText(expiresAt.getTime() - deps.clock.wallMs())}` : ''
   const command = withNamespaceFlag(`skein volume snapshot pin ${id}`, namespace)
-  output.say(`retention deletes it after ${keep} newer snapshot${keep === 1 ? '' : 's'}${when}; to keep it, run ${command}`)
+  output.print(`retention deletes it after ${keep} newer snapshot${keep === 1 ? '' : 's'}${when}; to keep it, run ${command}`)
   if (displaces.length > 0)
-    output.say(`retention ${phase === 'done' ? 'has deleted' : 'will delete'} the older snapshot ${displaces.join(', ')}`)
+    output.print(`retention ${phase === 'done' ? 'has deleted' : 'will delete'} the older snapshot ${displaces.join(', ')}`)
 }
 
 /** Names the spare copies that stay until an operator deletes them. */
-export function sayKept({ output }: Session, spares: readonly SpareCopy[]): void {
+export function printRetainedCopies({ output }: Session, spares: readonly SpareCopy[]): void {
   for (const { id, namespace, kind, nodeName, volumes } of spares) {
     const what = `${kind === 'copy' ? 'a snapshot' : 'the old data'} of ${volumes.join(', ')}`
-    output.say(
+    output.print(
       `${nodeName} keeps ${what}; delete it with skein volume snapshot rm ${id}${namespace ? ` --namespace ${namespace}` : ''}`,
     )
   }

@@ -25,7 +25,7 @@ export function addJobCommands(program: Command, act: Act): void {
   )
 }
 
-/** What `service ps` and `job runs` say about a schedule. Empty for other services. */
+/** What `service ps` and `job runs` print about a schedule. Empty for other services. */
 export function scheduleLines(service: Service): readonly string[] {
   const { name, job, spec } = service
   if (job === undefined || spec.mode?.schedule === undefined) return []
@@ -80,7 +80,7 @@ async function list(session: Session): Promise<ExitCode> {
 async function listRuns(session: Session, ref: string): Promise<ExitCode> {
   const service = await jobOf(session, ref)
   const { job, version, stale = false } = service
-  for (const line of scheduleLines(service)) session.output.say(line)
+  for (const line of scheduleLines(service)) session.output.print(line)
   session.output.list({ items: job?.runs ?? [], version, stale }, runColumns, ({ specVersion }) => String(specVersion))
   return exitCodes.done
 }
@@ -96,7 +96,7 @@ async function runNow(session: Session, ref: string, options: WaitOptions & { re
     const startedAt = job.runs?.[0]?.startedAt
     const run = `the run of ${name} that ${startedAt ? `started at ${timeText(startedAt)}` : 'is in progress'}`
     if (options.ifIdle) {
-      session.output.say(`${run} continues; no new run was started`)
+      session.output.print(`${run} continues; no new run was started`)
       return waitFor(session, [service], options, 'restart')
     }
     session.output.warn(`${run} is stopped, and the job starts over; --if-idle lets a run finish`)

@@ -41,7 +41,7 @@ async function autoscale(session: Session, ref: string, options: OptionValues & 
     return changeSpec(spec.mode?.replicas === undefined ? spec : unsized, changes)
   }
   const service = await services.update(ref, change, session.call)
-  if (!session.output.options.quiet) session.output.say(settingsText(service))
+  if (!session.output.options.quiet) session.output.print(settingsText(service))
   return waitFor(session, [service], options, 'scale')
 }
 

@@ -12,7 +12,7 @@ import { ignoredReplicasText } from '../../../../model/spec/autoscale.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
 import type { ExitCode } from '../../exit-codes.js'
 import { packageFile } from '../../package-files.js'
-import { sayRemark } from '../../print/progress.js'
+import { printNotice } from '../../print/progress.js'
 import { transferView } from '../../print/transfer-view.js'
 import { fileReader } from '../../read-file.js'
 import { changeSpec } from '../../service-spec/change.js'
@@ -50,7 +50,7 @@ async function warnOfNoDocker(session: Session, { name, task }: ServiceSpec): Pr
   const listed = await nodes.list(session.call).catch(() => undefined)
   if (listed === undefined || !lacksDocker(driver, listed.items)) return
   const text = `no node has Docker, so ${name} waits until one does`
-  sayRemark(session, { type: 'warning', about: 'placement', text, details: [noDockerAdvice(packageFile(processTutorial))] })
+  printNotice(session, { type: 'warning', about: 'placement', text, details: [noDockerAdvice(packageFile(processTutorial))] })
 }
 
 /** Uploads the folders that the spec names, and shows the progress. */
@@ -63,9 +63,9 @@ export async function withFilesSent(session: Session, spec: ServiceSpec): Promis
   })
 }
 
-/** Resolves the spec's tag, and says so if the registry did not deliver. */
+/** Resolves the spec's tag, and warns if the registry did not deliver. */
 export async function withImagePinned(session: Session, spec: ServiceSpec): Promise<ServiceSpec> {
-  const onWarning = (text: string): void => sayRemark(session, { type: 'warning', about: 'image', text })
+  const onWarning = (text: string): void => printNotice(session, { type: 'warning', about: 'image', text })
   return await (await session.cluster()).images.pin(spec, { ...session.call, onWarning })
 }
 
@@ -113,7 +113,7 @@ export async function readEnvFiles(session: Session, files: readonly string[] = 
   let all: Readonly<Record<string, string>> = {}
   for (const file of files) {
     const { vars, warnings } = await loadEnvFile(file, { env: { ...all, ...env }, read })
-    for (const { line, why } of warnings) session.output.say(`${file}:${line}  ${why}`)
+    for (const { line, why } of warnings) session.output.print(`${file}:${line}  ${why}`)
     all = { ...all, ...vars }
   }
   return all

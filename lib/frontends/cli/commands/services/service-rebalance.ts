@@ -25,7 +25,7 @@ export async function rebalanceServices(session: Session, refs: readonly string[
       plans.push(planned)
       continue
     }
-    if (planned.count > 0 && !flags.detach) session.output.say(`${planned.name}: moving ${tasksText(planned.count)}`)
+    if (planned.count > 0 && !flags.detach) session.output.print(`${planned.name}: moving ${tasksText(planned.count)}`)
     const { signal, remainingMs } = session
     const wait = { wait: true, signal, ...(remainingMs !== undefined && { deadlineMs: remainingMs }) }
     plans.push(await services.rebalance(ref, flags.detach ? session.call : wait))

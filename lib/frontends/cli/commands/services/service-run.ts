@@ -35,7 +35,7 @@ async function runOnce(session: Session, ref: string, command: readonly string[]
   const hasInput = interactive || (hasTerminal && deps.isTyped)
   const { services } = await session.cluster()
   const service = await services.get(ref, session.call)
-  if (!hasInput && deps.isRedirected?.()) output.say('warning: stdin is not passed to the command; add -i to pass it')
+  if (!hasInput && deps.isRedirected?.()) output.print('warning: stdin is not passed to the command; add -i to pass it')
   const onWarning = output.warn
   if (hasInput || hasTerminal) {
     const attend = async (streams: JobStreams) =>
@@ -44,7 +44,7 @@ async function runOnce(session: Session, ref: string, command: readonly string[]
   }
   const run = await services.run(service, command, { ...session.call, env, onWarning }).catch((error: unknown) => {
     if (session.signal.aborted || exitCodeOf(error) === exitCodes.timedOut)
-      output.say(
+      output.print(
         'the command may have started, in which case it keeps running: skein job ls lists it, and skein service rm stops it',
       )
     throw error
@@ -57,8 +57,8 @@ export async function printRun(session: Session, run: JobRun): Promise<ExitCode>
   const { output, deps, signal } = session
   // The explanation is optional. The loop below reports a lost cluster.
   const cancel = deps.clock.after(explainAfterMs, () => void explainWait(session, run).catch(() => {}))
-  const sayStopped = (): void => output.say(`${run.name} is being stopped and removed`)
-  signal.addEventListener('abort', sayStopped)
+  const printStopped = (): void => output.print(`${run.name} is being stopped and removed`)
+  signal.addEventListener('abort', printStopped)
   const printer = new LogPrinter(deps)
   try {
     for await (const event of run) {
@@ -67,20 +67,20 @@ export async function printRun(session: Session, run: JobRun): Promise<ExitCode>
       await abortable(output.ready(), signal, 'run')
     }
   } finally {
-    signal.removeEventListener('abort', sayStopped)
+    signal.removeEventListener('abort', printStopped)
     cancel()
     printer.end()
   }
   const { exitCode, why } = await run.wait()
-  if (exitCode !== 0) output.say(`✖ ${run.name}: ${why}`)
+  if (exitCode !== 0) output.print(`✖ ${run.name}: ${why}`)
   return exitCode as ExitCode // the command's own code, as with `docker run`
 }
 
 async function explainWait(session: Session, { id }: JobRun): Promise<void> {
   const { services, tasks } = await session.cluster()
   const { name, gate, why } = await services.get(id, session.call)
-  if (gate !== undefined) session.output.say(`${name} ${why}`)
+  if (gate !== undefined) session.output.print(`${name} ${why}`)
   const { items } = await tasks.list({ service: id }, session.call)
   const task = items.find(({ observed }) => observed === 'pending' || observed === 'preparing')
-  if (task !== undefined) session.output.say(`${task.name} is ${task.observed}: ${task.why}`)
+  if (task !== undefined) session.output.print(`${task.name} is ${task.observed}: ${task.why}`)
 }

@@ -168,7 +168,7 @@ async function write(session: Session, ref: string, options: UpdateFlags, { chan
   if (before !== undefined && !output.options.quiet) {
     const found = differences(before, service.spec)
     const texts = found.length === 0 ? [`${service.name}: no setting changes`] : found.map(({ text }) => text)
-    for (const text of [...texts, ...remarks(before, found)]) output.say(text)
+    for (const text of [...texts, ...remarks(before, found)]) output.print(text)
   }
   // A changed task template already replaces all tasks.
   if (options.force === true && isDeepStrictEqual(before?.task, service.spec.task))

@@ -143,11 +143,11 @@ async function ps(session: Session, ref: string): Promise<ExitCode> {
   const cluster = await session.cluster()
   const service = await cluster.services.get(ref, session.call)
   const { id, name, why } = service
-  if (why !== undefined) session.output.say(`${name}: ${why}`)
-  if (service.stopped) session.output.say(`${name} is stopped; start it with skein service start ${name}`)
-  if (service.asleep) session.output.say(`${name} is asleep; the next request or connection wakes it`)
-  if (service.scaling?.obstacle) session.output.say(`${name}: ${service.scaling.obstacle.text}`)
-  for (const line of scheduleLines(service)) session.output.say(line)
+  if (why !== undefined) session.output.print(`${name}: ${why}`)
+  if (service.stopped) session.output.print(`${name} is stopped; start it with skein service start ${name}`)
+  if (service.asleep) session.output.print(`${name} is asleep; the next request or connection wakes it`)
+  if (service.scaling?.obstacle) session.output.print(`${name}: ${service.scaling.obstacle.text}`)
+  for (const line of scheduleLines(service)) session.output.print(line)
   // A static import would put it in the CLI's chunk, which an app's bundler would then reach through `doctor`.
   const { problemsIfKnown, problemsOfService } = await import('../../../../features/problems/service-health.js')
   const [tasks, problems] = await Promise.all([
@@ -156,7 +156,7 @@ async function ps(session: Session, ref: string): Promise<ExitCode> {
   ])
   for (const { severity, title, detail, unknown } of problemsOfService(problems, id)) {
     const mark = severity === 'critical' ? marks.bad : marks.waiting
-    session.output.say(`${mark} ${unknown === undefined ? '' : 'last known: '}${title}${detail && `: ${detail}`}`)
+    session.output.print(`${mark} ${unknown === undefined ? '' : 'last known: '}${title}${detail && `: ${detail}`}`)
   }
   session.output.list(
     { ...tasks, items: inSlotOrder(tasks.items) },
@@ -247,7 +247,7 @@ async function remove(session: Session, refs: readonly string[], { detach = fals
     const { id, name, spec } = await services.get(ref, session.call)
     const lines = spec.task.image === undefined ? [] : await dataLinesOf(volumes, 'remove', { ...session.call, services: [id] })
     await services.remove(id, session.call)
-    for (const line of session.output.options.quiet ? [] : lines) session.output.say(line)
+    for (const line of session.output.options.quiet ? [] : lines) session.output.print(line)
     removed.push({ name, goal: { type: 'removed', service: id } })
   }
   return removeEach(session, refs, removal, async () => {

@@ -53,7 +53,7 @@ async function exec(session: Session, ref: string, command: readonly string[], f
   const hasTerminal = flags.tty ?? (deps.isTyped && deps.stdout.isTTY && (await runsContainers(session, cluster, ref)))
   const hasInput = flags.interactive || (hasTerminal && deps.isTyped)
   // Passing it unasked would consume the input of a script that runs this command in a loop.
-  if (!hasInput && deps.isRedirected?.()) session.output.say('warning: stdin is not passed to the command; add -i to pass it')
+  if (!hasInput && deps.isRedirected?.()) session.output.print('warning: stdin is not passed to the command; add -i to pass it')
   const { user, env, workdir: workingDir } = flags
   return (await withStreams(session, { hasInput, hasTerminal }, (streams) =>
     cluster.tasks.exec(ref, command, { ...streams, user, env, workingDir, signal }),
@@ -110,7 +110,7 @@ export async function printStats(
       // A list of everything leaves out tasks that cannot be measured, and tasks that have just ended.
       if (skipsEnded && isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what !== 'stats') return []
       if (chosen.length === 1 || session.signal.aborted) throw error
-      session.output.say(`✖ ${name}: ${printable(messageOf(error))}`)
+      session.output.print(`✖ ${name}: ${printable(messageOf(error))}`)
       code = exitCodes.failed
       return []
     }

@@ -94,7 +94,7 @@ async function list(session: Session, options: { readonly service?: string; read
 
 async function why(session: Session, ref: string): Promise<ExitCode> {
   const answer = await (await session.cluster()).tasks.why(ref, session.call)
-  if (answer.stale === true) session.output.sayStale()
+  if (answer.stale === true) session.output.printStale()
   session.output.value(answer, whyText(answer, session.deps.clock.wallMs()), answer.text)
   return exitCodes.done
 }

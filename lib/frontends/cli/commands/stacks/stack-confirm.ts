@@ -16,7 +16,7 @@ export async function confirm(
 ): Promise<boolean> {
   const name = diff.stack
   const lines = changeLines(diff)
-  output.say(
+  output.print(
     lines.length === 0 ? `stack ${name}: nothing changes` : [`stack ${name} will change:`, ...lines.map((line) => `  ${line}`)],
   )
   if (yes || lines.length === 0) return true

@@ -76,10 +76,10 @@ export async function showDeploy(
     return exitCodes.done
   } catch (error) {
     if (partial?.release !== undefined)
-      session.output.say(`this is release ${partial.release}; see skein stack history ${partial.stack}`)
+      session.output.print(`this is release ${partial.release}; see skein stack history ${partial.stack}`)
     if (partial !== undefined) throw failureWith(session, error, partial.services, factsOf(partial))
     if (!isDeclined(error)) throw error
-    session.output.say('nothing was changed')
+    session.output.print('nothing was changed')
     return exitCodes.failed
   }
 }

@@ -13,7 +13,7 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { readLocalFiles } from '../../local-files.js'
 import { finderOf, repeatedSecrets } from '../../repeated-secrets.js'
 import type { Session } from '../../session.js'
-import { type FileFlags, sayNotes, supplyOf, wishesOf } from './stack-files.js'
+import { type FileFlags, printDiagnostics, supplyOf, wishesOf } from './stack-files.js'
 import { servicesOf } from './stack-services.js'
 
 interface ExportFlags extends FileFlags {
@@ -22,7 +22,7 @@ interface ExportFlags extends FileFlags {
 
 interface Source {
   readonly input: ExportInput
-  say(notes: readonly ExportNote[]): void
+  print(notes: readonly ExportNote[]): void
 }
 
 export async function printExport(session: Session, name: string | undefined, flags: ExportFlags): Promise<ExitCode> {
@@ -35,8 +35,8 @@ export async function printExport(session: Session, name: string | undefined, fl
   const ids = items.map(({ kind, metadata }) => `${kind.toLowerCase()}/${metadata.name}`)
   if (output.options.format === 'table' && !output.options.quiet) output.bytes(Buffer.from(printManifests(exported)))
   else output.value({ apiVersion: 'v1', kind: 'List', items }, [], ids)
-  source.say(exported.notes)
-  if (exported.commands.length > 0) output.say('Before kubectl apply, run:')
+  source.print(exported.notes)
+  if (exported.commands.length > 0) output.print('Before kubectl apply, run:')
   for (const command of exported.commands) output.quote(`  ${command}`)
   return exitCodes.done
 }
@@ -71,10 +71,10 @@ async function fromFiles(session: Session, name: string | undefined, flags: File
       builds,
       internalNetworks: internalOf(stack.networks),
     },
-    say(notes) {
+    print(notes) {
       const inactive = stack.leftOut.map((service) => ({ service, path: '', why: 'left out, because no --profile names it' }))
       const placed = [...notes, ...inactive].map(({ service, path, why }) => ({ ...survey.placeOf(service, path), why }))
-      sayNotes(session, { ...stack, warnings: [...stack.warnings, ...placed] })
+      printDiagnostics(session, { ...stack, warnings: [...stack.warnings, ...placed] })
     },
   }
 }
@@ -112,8 +112,8 @@ async function fromCluster(session: Session, stack: string): Promise<Source> {
       holdsSecret,
       internalNetworks: internalOf((await cluster.networks.list({}, session.call)).items),
     },
-    say(notes) {
-      for (const { service, path, why } of notes) session.output.say(`${service}${path === '' ? '' : `  ${path}`}: ${why}`)
+    print(notes) {
+      for (const { service, path, why } of notes) session.output.print(`${service}${path === '' ? '' : `  ${path}`}: ${why}`)
     },
   }
 }

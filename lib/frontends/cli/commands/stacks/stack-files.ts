@@ -52,7 +52,7 @@ export async function readStackFiles(
   const { loadProject } = await import('../../../../features/stacks/compose/load-project.js')
   const supply = { ...supplyOf(session, name, flags), ...clusterSupply(session), enable }
   const stack = await loadProject(supply, wishesOf(flags), findDeployed(session))
-  sayNotes(session, stack)
+  printDiagnostics(session, stack)
   return stack
 }
 
@@ -60,9 +60,9 @@ export async function readStackFiles(
 export async function readInMode(session: Session, loaded: Stack, mode: StackMode | undefined): Promise<Stack> {
   const { settled } = await import('../../../../features/stacks/compose/load-project.js')
   const stack = await settled(loaded, mode, findDeployed(session))
-  const said = new Set([...loaded.warnings, ...loaded.notHonoured].map(({ path, why }) => path + why))
-  const unsaid = (notes: Stack['warnings']) => notes.filter(({ path, why }) => !said.has(path + why))
-  sayNotes(session, { ...stack, warnings: unsaid(stack.warnings), notHonoured: unsaid(stack.notHonoured) })
+  const printed = new Set([...loaded.warnings, ...loaded.notHonoured].map(({ path, why }) => path + why))
+  const unsaid = (notes: Stack['warnings']) => notes.filter(({ path, why }) => !printed.has(path + why))
+  printDiagnostics(session, { ...stack, warnings: unsaid(stack.warnings), notHonoured: unsaid(stack.notHonoured) })
   return stack
 }
 
@@ -86,7 +86,7 @@ export async function printConfig(session: Session, name: string | undefined, fl
 export async function outlineFiles(session: Session, name: string | undefined, flags: FileFlags) {
   const { outlineProject } = await import('../../../../features/stacks/compose/load.js')
   const chosen = await outlineProject(supplyOf(session, name, flags), wishesOf(flags))
-  sayNotes(session, chosen.outline)
+  printDiagnostics(session, chosen.outline)
   return chosen
 }
 
@@ -131,12 +131,12 @@ function filesIn(flag: string, cwd: string): readonly string[] {
 }
 
 /** Prints the notes, sorted by file and line. */
-export function sayNotes({ output, deps }: Session, { file: first, notHonoured, warnings }: StackOutline): void {
+export function printDiagnostics({ output, deps }: Session, { file: first, notHonoured, warnings }: StackOutline): void {
   const notes = [...notHonoured, ...warnings].map((note) => ({ ...note, file: note.file ?? first }))
   const files = [first, ...new Set(notes.map(({ file }) => file))]
   notes.sort((a, b) => files.indexOf(a.file) - files.indexOf(b.file) || a.line - b.line)
   for (const { file, line, path, why } of notes) {
     const shown = file === '-' ? 'stdin' : relative(deps.cwd, file) || file
-    output.say(`${shown}:${line}  ${path === '' ? '' : `${path}: `}${why}`)
+    output.print(`${shown}:${line}  ${path === '' ? '' : `${path}: `}${why}`)
   }
 }

@@ -36,7 +36,7 @@ export async function history(session: Session, stack: string): Promise<ExitCode
     },
     { head: 'CHANGES', text: changesText },
   ]
-  if (releases.items.length === 0) session.output.say(`${stack} has no history yet; its next deploy begins one`)
+  if (releases.items.length === 0) session.output.print(`${stack} has no history yet; its next deploy begins one`)
   session.output.list(releases, columns, ({ number }) => String(number))
   return exitCodes.done
 }
@@ -78,7 +78,7 @@ export async function rollBackStack(session: Session, stack: string, flags: Roll
   const report = (result: DeployResult): DeployResult => {
     for (const { service } of session.output.options.quiet ? [] : result.services) {
       const was = items.find(({ id }) => id === service.id) ?? service
-      for (const text of changeLines(was.spec, service.spec)) session.output.say(`${service.name}: ${text}`)
+      for (const text of changeLines(was.spec, service.spec)) session.output.print(`${service.name}: ${text}`)
     }
     return result
   }

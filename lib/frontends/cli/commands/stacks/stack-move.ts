@@ -4,7 +4,7 @@ import type { StackMove } from '../../../../protocol/contract/data/stack-moves.j
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { TransferProgress } from '../../print/transfer-progress.js'
 import type { Session } from '../../session.js'
-import { sayKept } from '../data/volume-transfers.js'
+import { printRetainedCopies } from '../data/volume-transfers.js'
 
 interface Flags {
   readonly to: string
@@ -20,7 +20,7 @@ export async function moveStack(session: Session, name: string, { to, force = fa
     return await stacks.move(name, to, { ...session.call, force, wait: !detach, onProgress, onWarning })
   }
   const move = await run()
-  if (move.from !== move.to) session.output.say(`${name} gets new containers on ${move.to}; files outside volumes do not move`)
+  if (move.from !== move.to) session.output.print(`${name} gets new containers on ${move.to}; files outside volumes do not move`)
   const moved = [...(move.transfer?.volumes ?? []), ...move.files]
   const way = `from ${move.from} to ${move.to}${moved.length > 0 ? `, with ${moved.join(', ')}` : ''}`
   const text =
@@ -28,7 +28,7 @@ export async function moveStack(session: Session, name: string, { to, force = fa
   session.output.value(move, text, name)
   if (move.transfer?.phase === 'done') {
     const { items } = await volumes.copies(session.call)
-    sayKept(
+    printRetainedCopies(
       session,
       items.filter(({ kind, volumes: names }) => kind === 'replaced' && names.some((each) => moved.includes(each))),
     )

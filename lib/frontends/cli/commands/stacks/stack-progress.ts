@@ -51,7 +51,7 @@ export function shownStackCall(session: Session, onFailed?: (result: DeployResul
         const sofar = doneLines({ ...event.result, unchanged: [] }).join(', ') || 'nothing'
         const { rollbackTo } = event.result
         const [what, more] = rollbackTo === undefined ? ['deploy', ''] : ['rollback', ` with --to ${rollbackTo}`]
-        output.say(`the ${what} stopped half way; confirmed so far: ${sofar}; the same command${more} resumes from here`)
+        output.print(`the ${what} stopped half way; confirmed so far: ${sofar}; the same command${more} resumes from here`)
         break
       }
       case 'restoring':

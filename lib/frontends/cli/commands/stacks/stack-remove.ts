@@ -38,7 +38,7 @@ async function nameVolumes(session: Session, volumes: readonly string[]): Promis
     cluster.volumes.list(session.call),
   ])
   const nodeOf = (name: string) => items.find((each) => each.name === name)?.nodeName ?? 'each node'
-  session.output.say([
+  session.output.print([
     `these volumes of cluster ${id} will be deleted:`,
     ...volumes.map((name) => `  ${name} on ${nodeOf(name)}`),
   ])

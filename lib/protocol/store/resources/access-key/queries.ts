@@ -1,4 +1,4 @@
-/** Says whether an access key still counts. Pure. */
+/** Checks whether an access key still counts. Pure. */
 import { SkeinError } from '../../../../base/errors.js'
 import { type AccessKey, holderOf, type KeyHolder, labelOfKey } from '../../../../model/tenants/access-key.js'
 import type { View } from '../../view.js'

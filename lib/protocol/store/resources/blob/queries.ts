@@ -1,4 +1,4 @@
-/** Says which blobs the cluster needs, and for what. Pure. */
+/** Finds which blobs the cluster needs, and for what. Pure. */
 import { blobsOfTask, type StoredBlob, shortDigest } from '../../../../model/data/blob.js'
 import type { TaskTemplate } from '../../../../model/spec/service.js'
 import type { InNamespace } from '../../../../model/tenants/namespace.js'

@@ -1,4 +1,4 @@
-/** Says which versions of a service are canaries, and so get only a share of the requests, or none. Pure. */
+/** Determines which versions of a service are canaries, and so get only a share of the requests, or none. Pure. */
 
 import type { Service } from '../../../../model/spec/service.js'
 import { haveSameProgram } from '../../../../model/spec/spec-change.js'

@@ -35,8 +35,8 @@ export async function askHelper(
   const { code, killed } = error as { readonly code?: unknown; readonly killed?: boolean }
   if (code === 'ENOENT') throw failed("is not on the peer's PATH")
   if (killed) throw failed(`did not respond within ${helperMs / 1000} s`)
-  const said = (stderr.trim() || (stdout.includes('Secret') ? '' : stdout.trim())).split('\n')[0]?.slice(0, 200)
-  throw failed(`failed (${said || String(code)})`)
+  const output = (stderr.trim() || (stdout.includes('Secret') ? '' : stdout.trim())).split('\n')[0]?.slice(0, 200)
+  throw failed(`failed (${output || String(code)})`)
 }
 
 function credentialsIn(text: string): Credentials | undefined {
