@@ -8,7 +8,7 @@ import { PeerProcess } from './peer-process.js'
 import { withScratch } from './scratch.js'
 
 const workersTotal = 100
-/** A machine with two processors has no room for a hundred processes that do a handshake at once. */
+/** A machine with two processors has no capacity for a hundred processes that do a handshake at once. */
 const workersPerProcess = 10
 const measureMs = 30_000
 /** Time for the activity from founding and joining to die down. */

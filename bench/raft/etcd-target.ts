@@ -40,8 +40,10 @@ export class EtcdTarget implements Target {
     socket.on('close', () => this.#failAll())
     // Header table size 0, so that nothing that arrives needs a decoder's state; windows so large that they never close.
     const settings = Buffer.from([0, 1, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 4, 0x7f, 0xff, 0xff, 0xff])
-    const room = Buffer.from([0x7f, 0, 0, 0])
-    socket.write(Buffer.concat([preface, frame(frames.settings, 0, 0, settings), frame(frames.windowUpdate, 0, 0, room)]))
+    const windowIncrement = Buffer.from([0x7f, 0, 0, 0])
+    socket.write(
+      Buffer.concat([preface, frame(frames.settings, 0, 0, settings), frame(frames.windowUpdate, 0, 0, windowIncrement)]),
+    )
   }
 
   static async connect(host: string, port: number): Promise<EtcdTarget> {

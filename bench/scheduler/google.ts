@@ -22,13 +22,13 @@ const productionPriority = 9
 
 export function measureGoogle(): readonly Row[] {
   if (!existsSync(dir)) return [skipped('Google trace', '≥ 91 %', `no ${dir}; set SKEIN_TRACES`)]
-  const [full, roomy] = [place(1), place(1.5)]
+  const [full, ample] = [place(1), place(1.5)]
   return [
     atLeast('Google trace: CPU allocated', full.cpuPercent, 91, '%'),
     atMost(`Google trace: unplaced tasks of priority ${productionPriority} or more`, full.unplacedProduction, 0, 'tasks'),
     toTell(`Google trace: tasks placed, of ${full.tasks}`, full.tasks - full.unplaced, null, 'more'),
     toTell('Google trace: seconds of processor to place and apply', full.seconds, null, 'less'),
-    atMost('Google trace on 1.5× the capacity: unplaced tasks', roomy.unplaced, 0, 'tasks'),
+    atMost('Google trace on 1.5× the capacity: unplaced tasks', ample.unplaced, 0, 'tasks'),
   ]
 }
 

@@ -19,11 +19,11 @@ const lopsided = 64
  */
 export function packer({ cpuNanos, memoryBytes }: Resources) {
   return (table: NodeTable, rows: Int32Array, count: number): void => {
-    const { room, given, total, freeCpuNanos, freeMemoryBytes, capacity } = table
+    const { headroom, given, total, freeCpuNanos, freeMemoryBytes, capacity } = table
     // As parts of the cluster's capacity, processors and memory are comparable, and large nodes are kept for large tasks.
     const [cpuPart, memoryPart] = [cpuNanos / (capacity.cpuNanos || 1), memoryBytes / (capacity.memoryBytes || 1)]
     const left = (row: number): number => {
-      const tasks = Math.min(count, room[row]!)
+      const tasks = Math.min(count, headroom[row]!)
       const cpu = cpuPart * lopsided <= memoryPart ? 0 : (freeCpuNanos[row]! - cpuNanos * tasks) / capacity.cpuNanos
       const memory = memoryPart * lopsided <= cpuPart ? 0 : (freeMemoryBytes[row]! - memoryBytes * tasks) / capacity.memoryBytes
       return Math.max(cpu, memory) - balanceWeight * Math.min(cpu, memory) + (total[row]! > 0 ? 0 : 2)
@@ -33,16 +33,16 @@ export function packer({ cpuNanos, memoryBytes }: Resources) {
     const open: number[] = []
     let best = -1
     for (let at = 0; at < rows.length; at++) {
-      if (room[rows[at]!]! <= 0) continue
+      if (headroom[rows[at]!]! <= 0) continue
       scores[at] = left(rows[at]!)
       open.push(at)
       if (best === -1 || fullestFirst(at, best) < 0) best = at
     }
     let rest = count
     // Most groups are small, and need no sort.
-    for (const at of best !== -1 && room[rows[best]!]! >= count ? [best] : open.sort(fullestFirst)) {
+    for (const at of best !== -1 && headroom[rows[best]!]! >= count ? [best] : open.sort(fullestFirst)) {
       const row = rows[at]!
-      given[row] = Math.min(room[row]!, rest)
+      given[row] = Math.min(headroom[row]!, rest)
       rest -= given[row]
       if (rest === 0) return
     }

@@ -22,7 +22,7 @@ export interface Move {
 }
 
 export interface MoveOptions {
-  /** The most moves to list. Their room is taken, so that later services cannot plan with it. */
+  /** The most moves to list. Their capacity is taken, so that later services cannot plan with it. */
   readonly most: number
   /** Ids of nodes that get no task. */
   readonly closed?: ReadonlySet<string>
@@ -52,10 +52,10 @@ export class Mover {
     countService(table, taskCounts)
     const tasks = new Array<number>(taskCounts.steadyCount)
     const group = { key: groupKeyOf({ service: id, specVersion }), service: id, specVersion, spec, tasks }
-    new Filters(table, group).fillRoom()
+    new Filters(table, group).fillHeadroom()
     fillPenalty(table, group, taskCounts.failures, this.#nowMs)
     penaliseStalled(table)
-    for (const row of table.rows) if (table.penalty[row]! > 0 || closed?.has(table.nodes[row]!.id)) table.room[row] = 0
+    for (const row of table.rows) if (table.penalty[row]! > 0 || closed?.has(table.nodes[row]!.id)) table.headroom[row] = 0
     const movable = new Int32Array(table.rows.length)
     for (const { node, steady } of sharesOf(taskCounts)) {
       const row = table.row(node)
@@ -91,7 +91,7 @@ export class Mover {
 }
 
 interface Layout {
-  /** `ofService` has the service's tasks, and `room` how many more each node may take. */
+  /** `ofService` has the service's tasks, and `headroom` how many more each node may take. */
   readonly table: NodeTable
   readonly movable: Int32Array
   readonly isPacked: boolean
@@ -100,11 +100,11 @@ interface Layout {
 }
 
 /** The usual case, which needs no sort. */
-function isEven({ rows, ofService, room }: NodeTable, movable: Int32Array): boolean {
+function isEven({ rows, ofService, headroom }: NodeTable, movable: Int32Array): boolean {
   let [fullest, emptiest] = [0, Number.POSITIVE_INFINITY]
   for (const row of rows) {
     if (movable[row]! > 0) fullest = Math.max(fullest, ofService[row]!)
-    if (room[row]! > 0) emptiest = Math.min(emptiest, ofService[row]!)
+    if (headroom[row]! > 0) emptiest = Math.min(emptiest, ofService[row]!)
   }
   return fullest - emptiest < 2
 }
@@ -119,11 +119,13 @@ function pour(layout: Layout, rows: Int32Array, [values, ...deeper]: readonly In
       total: sumOver(part, table.total),
     }))
     .sort((a, b) => b.present - a.present || a.total - b.total)
-  const room = Int32Array.from(parts, ({ part, own }) => Math.min(count, own + sumOver(part, table.room)))
+  const headroom = Int32Array.from(parts, ({ part, own }) => Math.min(count, own + sumOver(part, table.headroom)))
   const level = Int32Array.from(parts, ({ present, own }) => present - own)
   // With the level as tie-breaker, the order of the parts decides at the water line.
   const given =
-    values === undefined && layout.isPacked ? keepPacked(parts, room, count) : waterFill({ level, room, tie: level }, count)
+    values === undefined && layout.isPacked
+      ? keepPacked(parts, headroom, count)
+      : waterFill({ level, headroom, tie: level }, count)
   for (const [at, { part }] of parts.entries()) {
     if (values === undefined) target[part[0]!] = given[at]!
     else pour(layout, part, deeper, given[at]!)
@@ -131,10 +133,10 @@ function pour(layout: Layout, rows: Int32Array, [values, ...deeper]: readonly In
 }
 
 /** Packed tasks move only between the values of a spread preference. The nodes with the most tasks keep theirs, and take more. */
-function keepPacked(nodes: readonly { readonly own: number }[], room: Int32Array, count: number): Int32Array {
+function keepPacked(nodes: readonly { readonly own: number }[], headroom: Int32Array, count: number): Int32Array {
   const given = new Int32Array(nodes.length)
   let left = count
-  for (const bounds of [nodes.map(({ own }) => own), room]) {
+  for (const bounds of [nodes.map(({ own }) => own), headroom]) {
     for (const [at, bound] of bounds.entries()) {
       const more = Math.min(left, bound - given[at]!)
       given[at]! += more

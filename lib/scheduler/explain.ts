@@ -46,13 +46,13 @@ export interface PlacementReport {
   readonly need: Resources
   /** The leader's time of the pass. */
   readonly atMs: number
-  /** Set if the group lacks room in a cluster with namespaces or priorities. It names other namespaces. */
+  /** Set if the group lacks capacity in a cluster with namespaces or priorities. It names other namespaces. */
   readonly turn?: Turn
 }
 
 const namesMax = 3
 
-/** Collects each node's reason for refusing the group. Call this only when no node, or none of `rows`, has room left. */
+/** Collects each node's reason for refusing the group. Call this only when no node, or none of `rows`, has capacity left. */
 export function explain(
   table: NodeTable,
   filters: Filters,

@@ -1,6 +1,6 @@
 /**
- * The order in which pending tasks get room: by priority, then by weighted dominant-resource fairness, then by age. Pure.
- * A task that fits nowhere is passed over, and holds no room back.
+ * The order in which pending tasks get capacity: by priority, then by weighted dominant-resource fairness, then by age. Pure.
+ * A task that fits nowhere is passed over, and holds no capacity back.
  * Source: Ghodsi et al., "Dominant Resource Fairness", NSDI 2011, algorithm 1 and §4.3.
  */
 
@@ -116,7 +116,7 @@ export class FairQueue {
     return !spec.mode.isGlobal && !mayStay && !followsData(this.#view, service, spec)
   }
 
-  /** Reports on what is left, in the order in which it would get the next room. */
+  /** Reports on what is left, in the order in which it would get the next capacity. */
   *#explain(groups: readonly Group[]): Generator<PlacementStep, void> {
     if (groups.length === 0) return
     const waiting = groups.map((group) => ({ group, waiter: this.#waiterOf(group) }))
@@ -125,13 +125,13 @@ export class FairQueue {
     const ahead: Waiter[] = []
     for (const { group, waiter } of waiting) {
       const turn: Turn = { own: waiter, ahead: ahead.slice(0, aheadNamedMax), aheadCount: ahead.length, largest }
-      let lacksRoom = false
+      let lacksCapacity = false
       for (const { ops, report } of this.#place({ ...group, tasks: this.#left.get(group) ?? [] })) {
         const waits = report?.reasons.some(({ kind }) => kind === 'cpu' || kind === 'memory' || kind === 'generic') === true
-        lacksRoom ||= waits
+        lacksCapacity ||= waits
         yield { ops, report: report && waits ? { ...report, turn } : report }
       }
-      if (lacksRoom) ahead.push(waiter)
+      if (lacksCapacity) ahead.push(waiter)
     }
   }
 

@@ -8,7 +8,7 @@ import { breaks, type Rule } from './affinity.js'
 import type { Group } from './groups.js'
 import { type HeldPort, type NodeTable, status } from './node-table.js'
 
-/** Codes for why a node takes no more tasks of a group. `none` means that the node has room. */
+/** Codes for why a node takes no more tasks of a group. `none` means that the node has capacity. */
 export const refusal = {
   none: status.open,
   down: status.down,
@@ -61,15 +61,15 @@ export class Filters {
     this.#generic = Object.entries(group.spec.task.reserve.generic ?? {})
   }
 
-  /** Sets `table.room` to the number of tasks that each node can take, at most the group's size. Returns the sum. */
-  fillRoom(): number {
-    const { status: statuses, freeCpuNanos, freeMemoryBytes, ofService, room } = this.#table
+  /** Sets `table.headroom` to the number of tasks that each node can take, at most the group's size. Returns the sum. */
+  fillHeadroom(): number {
+    const { status: statuses, freeCpuNanos, freeMemoryBytes, ofService, headroom } = this.#table
     const { reserve } = this.#group.spec.task
     const { maxPerNode } = this.#group.spec.placement
     const size = this.#group.tasks.length
     let sum = 0
-    for (let row = 0; row < room.length; row++) {
-      room[row] = 0
+    for (let row = 0; row < headroom.length; row++) {
+      headroom[row] = 0
       if (statuses[row] !== status.open || this.#drivers[row] === 0 || this.#constraints[row] !== 0) continue
       if (this.#releases[row] === 0) continue
       if (this.runtimeObstacle(row) !== undefined) continue
@@ -82,7 +82,7 @@ export class Filters {
       if (maxPerNode > 0) most = Math.min(most, maxPerNode - ofService[row]!)
       if (this.#ports.length > 0) most = Math.min(most, this.heldPort(row) === undefined ? 1 : 0)
       if (most <= 0) continue
-      room[row] = most
+      headroom[row] = most
       sum += most
     }
     return sum

@@ -40,8 +40,8 @@ export function countsForSpread(task: Task): boolean {
 }
 
 /**
- * True if a slot never had a node, or its last node is down, drained, removed or no longer suitable. When room is scarce these
- * slots wait, and slots that have just freed their own room go first.
+ * True if a slot never had a node, or its last node is down, drained, removed or no longer suitable. When capacity is scarce these
+ * slots wait, and slots that have just freed their own capacity go first.
  */
 export function isHomeless(view: View, tasks: Iterable<Task>): boolean {
   const last = lastPlaced(tasks)
@@ -51,8 +51,8 @@ export function isHomeless(view: View, tasks: Iterable<Task>): boolean {
   return node?.availability === 'active' && !maySuit(view, node, last, (task) => view.spec(task.service, task.specVersion))
 }
 
-/** True if a slot had already lost its room when the rollout that is under way began. */
-export function lostRoomEarlier(view: View, tasks: Iterable<Task>): boolean {
+/** True if a slot had already lost its capacity when the rollout that is under way began. */
+export function lostCapacityEarlier(view: View, tasks: Iterable<Task>): boolean {
   const last = lastPlaced(tasks)
   if (last === undefined || !isTerminal(last.observed)) return false
   const rollout = view.service(last.service)?.rollout

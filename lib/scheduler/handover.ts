@@ -1,25 +1,25 @@
-/** Keeps the room of a renamed service while it has no task, for its successor or for its own return. Pure. */
+/** Keeps the capacity of a renamed service while it has no task, for its successor or for its own return. Pure. */
 
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
 import type { Amounts } from '../model/stacks/release.js'
 import { qualifiedName } from '../model/tenants/namespace.js'
-import { withTasks } from '../protocol/store/resources/release/handover-room.js'
+import { withTasks } from '../protocol/store/resources/release/handover-capacity.js'
 import type { View } from '../protocol/store/view.js'
 import type { NodeTable } from './node-table.js'
 import type { PlacementStep } from './step.js'
 
-/** The kept room that no task holds, by node. */
+/** The kept capacity that no task holds, by node. */
 type Unused = Map<string, Amounts>
 
 export class Handovers {
-  /** When the first room is given up. */
+  /** When the first reservation is given up. */
   readonly endsAtMs: number | undefined
   /** By the qualified names of the services that may use it. */
-  readonly #rooms = new Map<string, Unused>()
+  readonly #reservations = new Map<string, Unused>()
   readonly #view: View
   readonly #table: NodeTable
 
-  /** Takes the kept room from the table's free room. */
+  /** Takes the kept capacity from the table's free capacity. */
   constructor(view: View, table: NodeTable, nowMs: number) {
     this.#view = view
     this.#table = table
@@ -27,20 +27,20 @@ export class Handovers {
       const { room } = fence
       if (room === undefined || room.untilMs <= nowMs) continue
       const unused = new Map(Object.entries(room.nodes))
-      for (const name of room.services) this.#rooms.set(qualifiedName(fence, name), unused)
+      for (const name of room.services) this.#reservations.set(qualifiedName(fence, name), unused)
       for (const node of unused.keys())
         for (const { service, specVersion, holding } of view.sharesOfNode(node)) {
           const spec = view.spec(service, specVersion)
-          if (spec !== undefined && this.#roomOf(spec) === unused) this.#use(unused, node, spec, holding)
+          if (spec !== undefined && this.#reservationOf(spec) === unused) this.#use(unused, node, spec, holding)
         }
       this.#withhold(unused, 1)
       this.endsAtMs = Math.min(this.endsAtMs ?? room.untilMs, room.untilMs)
     }
   }
 
-  /** Runs `place` with the room that is kept for this spec's service. */
+  /** Runs `place` with the capacity that is kept for this spec's service. */
   lend(spec: ResolvedServiceSpec, place: () => PlacementStep): PlacementStep {
-    const unused = this.#rooms.size === 0 ? undefined : this.#roomOf(spec)
+    const unused = this.#reservations.size === 0 ? undefined : this.#reservationOf(spec)
     if (unused === undefined) return place()
     this.#withhold(unused, -1)
     const step = place()
@@ -49,8 +49,8 @@ export class Handovers {
     return step
   }
 
-  #roomOf({ task, name }: ResolvedServiceSpec): Unused | undefined {
-    return this.#rooms.get(qualifiedName(task, name))
+  #reservationOf({ task, name }: ResolvedServiceSpec): Unused | undefined {
+    return this.#reservations.get(qualifiedName(task, name))
   }
 
   #use(unused: Unused, node: string, spec: ResolvedServiceSpec, count: number): void {

@@ -20,7 +20,7 @@ export {
   isHomeless,
   isInService,
   lastPlaced,
-  lostRoomEarlier,
+  lostCapacityEarlier,
   maySuit,
   nodeIsLost,
   type SpecReader,
@@ -28,8 +28,8 @@ export {
 } from './groups.js'
 export { bindingsOfPath, tiedTo } from './neighbours.js'
 export { speaksAgainstNode } from './rank.js'
-export { obstacleFor, placementSteps, roomFor } from './scheduler.js'
+export { capacityFor, obstacleFor, placementSteps } from './scheduler.js'
 export { awaitsBoot, awaitsNode, isDrawnToNode, isUnresponsive, volumeGiverOf } from './staying.js'
-export { couldRun, hasRoomFor, hasRoomInPlaceOf } from './suitable.js'
+export { couldRun, hasCapacityFor, hasCapacityToReplace } from './suitable.js'
 export { describeTurn, type Turn } from './turn.js'
 export { homesFor, reportKeyOf } from './volumes.js'

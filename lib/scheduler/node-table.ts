@@ -38,7 +38,7 @@ export class NodeTable {
   /** Scratch for the group being placed: a penalty for its recent failures on each node. */
   readonly penalty: Int32Array
   /** Scratch for the group being placed: how many of its tasks still fit. */
-  readonly room: Int32Array
+  readonly headroom: Int32Array
   /** Scratch of the kernel: how many of the group's tasks each node gets. */
   readonly given: Int32Array
 
@@ -75,7 +75,7 @@ export class NodeTable {
     this.total = new Int32Array(rows)
     this.ofService = new Int32Array(rows)
     this.penalty = new Int32Array(rows)
-    this.room = new Int32Array(rows)
+    this.headroom = new Int32Array(rows)
     this.given = new Int32Array(rows)
     for (const [row, node] of this.nodes.entries()) {
       this.#rows.set(node.id, row)
@@ -121,7 +121,7 @@ export class NodeTable {
     if (this.#affinities.has(key)) this.#planned.set(key, (this.#planned.get(key) ?? new Set<string>()).add(this.nodes[row]!.id))
   }
 
-  /** Takes room from a node without a task, or with -1 gives it back. */
+  /** Takes capacity from a node without a task, or with -1 gives it back. */
   withhold(node: string, { cpuNanos = 0, memoryBytes = 0, ...kinds }: Amounts, sign: 1 | -1): void {
     const row = this.row(node)
     if (row === undefined) return

@@ -7,7 +7,7 @@ import type { NodeTable } from './node-table.js'
 import type { PlacementStep } from './step.js'
 
 export function placePinned(table: NodeTable, filters: Filters, group: Group, view: View, nowMs: number): PlacementStep {
-  filters.fillRoom()
+  filters.fillHeadroom()
   const tasks: number[] = []
   const nodes: string[] = []
   const refusing = new Set<number>()
@@ -15,11 +15,11 @@ export function placePinned(table: NodeTable, filters: Filters, group: Group, vi
     const node = view.task(handle)?.pinnedNode ?? ''
     const row = table.row(node)
     if (row === undefined) continue // the node was removed, and the next plan removes the task
-    if (table.room[row] === 0) {
+    if (table.headroom[row] === 0) {
       refusing.add(row)
       continue
     }
-    table.room[row]! -= 1
+    table.headroom[row]! -= 1
     table.give(row, group.spec, 1)
     tasks.push(handle)
     nodes.push(node)

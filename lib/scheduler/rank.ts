@@ -79,7 +79,7 @@ export function speaksAgainstNode(task: Task): boolean {
 export interface Candidates {
   /** The number of the service's tasks that the candidate already has. */
   readonly level: Int32Array
-  readonly room: Int32Array
+  readonly headroom: Int32Array
   /** Breaks ties between equal levels: the lower value wins, then the lower position. */
   readonly tie: Int32Array
 }

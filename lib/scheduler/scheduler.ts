@@ -12,13 +12,21 @@ import { packer } from './binpack.js'
 import { explain, type PlacementReport } from './explain.js'
 import { FairQueue, priorityOf } from './fair-queue.js'
 import { Filters } from './filters.js'
-import { awaitsPlacement, countsForSpread, type Group, groupKeyOf, isHomeless, lostRoomEarlier, specReader } from './groups.js'
+import {
+  awaitsPlacement,
+  countsForSpread,
+  type Group,
+  groupKeyOf,
+  isHomeless,
+  lostCapacityEarlier,
+  specReader,
+} from './groups.js'
 import { Handovers } from './handover.js'
-import { KeptRoom, unreplacedTasks } from './kept-room.js'
 import { NodeTable, status } from './node-table.js'
 import { pendingGroups } from './pending.js'
 import { placePinned } from './pinned.js'
 import { fillPenalty, penaliseStalled } from './rank.js'
+import { ReservedCapacity, unreplacedTasks } from './reserved-capacity.js'
 import { spread } from './spread.js'
 import { placeStaying } from './staying.js'
 import { nothing, type PlacementStep, rowsPerStep } from './step.js'
@@ -26,7 +34,7 @@ import { VolumePlacer } from './volumes.js'
 
 /**
  * Yields some read-only steps, then one step per group. Nodes and free resources are read once and then updated only with this
- * plan's assignments. The store catches nodes that were lost meanwhile, and the next plan finds room that was freed.
+ * plan's assignments. The store catches nodes that were lost meanwhile, and the next plan finds capacity that was freed.
  */
 export function* placementSteps(view: View, nowMs: number): Generator<PlacementStep, void> {
   const groups = yield* pendingGroups(view)
@@ -34,7 +42,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
 
   const table = new NodeTable(view)
   const specOf = specReader(view)
-  const kept = new KeptRoom(view, groups, yield* unreplacedTasks(view, nowMs))
+  const kept = new ReservedCapacity(view, groups, yield* unreplacedTasks(view, nowMs))
   let rows = 0
   for (const { id } of table.nodes) {
     // Count a node's tasks within one step, so that its free resources are consistent.
@@ -48,7 +56,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
       yield nothing
     }
   }
-  // Place replacements first. On a full cluster, another service must not take the room that an update or crash briefly frees.
+  // Place replacements first. On a full cluster, another service must not take the capacity that an update or crash briefly frees.
   const [foremost, first, then]: [Group[], Group[], Group[]] = [[], [], []]
   // A follower comes after the service that it runs with.
   const follows = ({ service }: Group): number => Number(view.service(service)?.spec.placement?.with !== undefined)
@@ -63,8 +71,8 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
       const isNew = task === undefined || task.generation === 1 || isHomeless(view, view.tasksOfSlot(group.service, task.slot))
       if (kept.released.has(handle)) released.push(handle)
       else if (isNew) homeless.push(handle)
-      // It must not take the room that the rollout frees for another slot, or the rollout would fail for lack of room.
-      else if (lostRoomEarlier(view, view.tasksOfSlot(group.service, task.slot))) waiting.push(handle)
+      // It must not take the capacity that the rollout frees for another slot, or the rollout would fail for lack of capacity.
+      else if (lostCapacityEarlier(view, view.tasksOfSlot(group.service, task.slot))) waiting.push(handle)
       else replacing.push(handle)
       if (++rows > rowsPerStep) {
         rows = 0
@@ -108,11 +116,11 @@ export function obstacleFor(view: View, { id, specVersion }: Service, nowMs = 0)
   const table = tableFor(view, id)
   const group: Group = { key: groupKeyOf({ service: id, specVersion }), service: id, specVersion, spec, tasks: [0] }
   const filters = new Filters(table, group)
-  return filters.fillRoom() > 0 ? undefined : explain(table, filters, group, 0, nowMs)
+  return filters.fillHeadroom() > 0 ? undefined : explain(table, filters, group, 0, nowMs)
 }
 
 /** How many more tasks of this spec would fit, at most `count` per node, if one node took tasks again or took none. */
-export function roomFor(
+export function capacityFor(
   view: View,
   service: string,
   spec: ResolvedServiceSpec,
@@ -124,7 +132,7 @@ export function roomFor(
     if (id === opened) table.status[row] = status.open
     if (id === closed) table.status[row] = status.drained
   }
-  return new Filters(table, { key: '', service, specVersion: 0, spec, tasks: new Array<number>(count) }).fillRoom()
+  return new Filters(table, { key: '', service, specVersion: 0, spec, tasks: new Array<number>(count) }).fillHeadroom()
 }
 
 export function tableFor(view: View, service: string): NodeTable {
@@ -167,7 +175,7 @@ function place(table: NodeTable, group: Group, view: View, nowMs: number): Place
 
 function placeAnywhere(table: NodeTable, group: Group, view: View, nowMs: number): PlacementStep {
   const filters = new Filters(table, group)
-  const placeable = Math.min(group.tasks.length, filters.fillRoom())
+  const placeable = Math.min(group.tasks.length, filters.fillHeadroom())
   if (placeable > 0) {
     fillPenalty(table, group, group.homes === undefined ? view.taskCounts(group.service).failures : [], nowMs)
     penaliseStalled(table)

@@ -6,55 +6,55 @@ import type { NodeTable } from './node-table.js'
 import { type Candidates, firstInLine } from './rank.js'
 
 /**
- * How many of `count` tasks each candidate gets when each task goes to the candidate with room that is least by
- * (level, tie, position), and raises its level and tie by one. Hands out min(count, sum of room).
+ * How many of `count` tasks each candidate gets when each task goes to the candidate with headroom that is least by
+ * (level, tie, position), and raises its level and tie by one. Hands out min(count, sum of headroom).
  */
 export function waterFill(candidates: Candidates, count: number): Int32Array {
-  const { level, room } = candidates
+  const { level, headroom } = candidates
   const given = new Int32Array(level.length)
   const line = waterLine(candidates, count)
   let left = count
   for (let position = 0; position < given.length; position++) {
-    given[position] = Math.min(room[position]!, Math.max(0, line - level[position]!))
+    given[position] = Math.min(headroom[position]!, Math.max(0, line - level[position]!))
     left -= given[position]!
   }
   if (left === 0) return given
   // The remainder is too small to raise every candidate at the line, so the best-ranked candidates get it.
   const atLine: number[] = []
   for (let position = 0; position < given.length; position++) {
-    if (level[position]! + given[position]! === line && given[position]! < room[position]!) atLine.push(position)
+    if (level[position]! + given[position]! === line && given[position]! < headroom[position]!) atLine.push(position)
   }
   for (const position of firstInLine(atLine, candidates, given, left)) given[position]! += 1
   return given
 }
 
-/** The highest level to which `count` tasks can raise all candidates, each within its room. */
-function waterLine({ level, room }: Candidates, count: number): number {
+/** The highest level to which `count` tasks can raise all candidates, each within its headroom. */
+function waterLine({ level, headroom }: Candidates, count: number): number {
   let low = Number.POSITIVE_INFINITY
   let high = 0
   for (let position = 0; position < level.length; position++) {
-    if (room[position]! <= 0) continue
+    if (headroom[position]! <= 0) continue
     low = Math.min(low, level[position]!)
-    high = Math.max(high, level[position]! + room[position]!)
+    high = Math.max(high, level[position]! + headroom[position]!)
   }
   if (low === Number.POSITIVE_INFINITY) return 0
   while (low < high) {
     const middle = low + Math.ceil((high - low) / 2)
-    if (needed({ level, room }, middle) <= count) low = middle
+    if (needed({ level, headroom }, middle) <= count) low = middle
     else high = middle - 1
   }
   return low
 }
 
-function needed({ level, room }: Pick<Candidates, 'level' | 'room'>, line: number): number {
+function needed({ level, headroom }: Pick<Candidates, 'level' | 'headroom'>, line: number): number {
   let sum = 0
   for (let position = 0; position < level.length; position++)
-    sum += Math.min(room[position]!, Math.max(0, line - level[position]!))
+    sum += Math.min(headroom[position]!, Math.max(0, line - level[position]!))
   return sum
 }
 
 /**
- * Fills `table.given` for `count` tasks, from `table.room`, `ofService`, `total` and `penalty`. Penalised nodes get tasks only
+ * Fills `table.given` for `count` tasks, from `table.headroom`, `ofService`, `total` and `penalty`. Penalised nodes get tasks only
  * when the others are full, regardless of preferences. Otherwise a rack whose only node rejects the task would be chosen every
  * time.
  * @param preferences Per spread preference the column of value ranks, outermost first.
@@ -62,26 +62,26 @@ function needed({ level, room }: Pick<Candidates, 'level' | 'room'>, line: numbe
  */
 export function spread(table: NodeTable, preferences: readonly Int32Array[], count: number, leaf = fillLeaf): void {
   table.given.fill(0)
-  const penalties = penaltiesWithRoom(table)
+  const penalties = penaltiesWithHeadroom(table)
   if (penalties.length <= 1) {
     fillBranch(table, table.rows, preferences, count, leaf)
     return
   }
-  const room = table.room.slice()
+  const headroom = table.headroom.slice()
   let left = count
   for (const penalty of penalties) {
     if (left === 0) break
-    for (let row = 0; row < room.length; row++) table.room[row] = table.penalty[row] === penalty ? room[row]! : 0
+    for (let row = 0; row < headroom.length; row++) table.headroom[row] = table.penalty[row] === penalty ? headroom[row]! : 0
     fillBranch(table, table.rows, preferences, left, leaf)
     left = count - sumOver(table.rows, table.given)
   }
-  table.room.set(room)
+  table.headroom.set(headroom)
 }
 
-/** The distinct penalties of nodes with room, ascending. There is usually only one. */
-function penaltiesWithRoom({ room, penalty }: NodeTable): readonly number[] {
+/** The distinct penalties of nodes with headroom, ascending. There is usually only one. */
+function penaltiesWithHeadroom({ headroom, penalty }: NodeTable): readonly number[] {
   const found = new Set<number>()
-  for (let row = 0; row < room.length; row++) if (room[row]! > 0) found.add(penalty[row]!)
+  for (let row = 0; row < headroom.length; row++) if (headroom[row]! > 0) found.add(penalty[row]!)
   return [...found].sort((a, b) => a - b)
 }
 
@@ -100,9 +100,9 @@ function fillBranch(
   // As in Swarm, a branch's level includes tasks on nodes that are full or ineligible.
   // It also includes the tasks just given to nodes with a lower penalty.
   const level = Int32Array.from(branches, (branch) => sumOver(branch, table.ofService) + sumOver(branch, table.given))
-  const room = Int32Array.from(branches, (branch) => Math.min(count, sumOver(branch, table.room)))
+  const headroom = Int32Array.from(branches, (branch) => Math.min(count, sumOver(branch, table.headroom)))
   // Using the level as tie-breaker makes all branches at the water line equal, so the first label value wins.
-  const given = waterFill({ level, room, tie: level }, count)
+  const given = waterFill({ level, headroom, tie: level }, count)
   for (const [index, branch] of branches.entries()) {
     if (given[index]! > 0) fillBranch(table, branch, deeper, given[index]!, leaf)
   }
@@ -126,9 +126,9 @@ export function sumOver(rows: Int32Array, column: Int32Array): number {
 }
 
 function fillLeaf(table: NodeTable, rows: Int32Array, count: number): void {
-  const open = rows.filter((row) => table.room[row]! > 0)
+  const open = rows.filter((row) => table.headroom[row]! > 0)
   const shares = waterFill(
-    { level: pick(table.ofService, open), room: pick(table.room, open), tie: pick(table.total, open) },
+    { level: pick(table.ofService, open), headroom: pick(table.headroom, open), tie: pick(table.total, open) },
     count,
   )
   for (let position = 0; position < open.length; position++) table.given[open[position]!] = shares[position]!

@@ -1,4 +1,4 @@
-/** Returns tasks to the nodes that have their slot's unbound data, or their service's followers, if those nodes have room. Pure. */
+/** Returns tasks to the nodes that have their slot's unbound data, or their service's followers, if those nodes have capacity. Pure. */
 
 import { fits, noResources } from '../model/spec/resources.js'
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
@@ -12,12 +12,12 @@ import { Filters } from './filters.js'
 import { type Group, isInService, lastPlaced } from './groups.js'
 import { type NodeTable, status } from './node-table.js'
 import { fillPenalty, isLightPenalty } from './rank.js'
-import { hasRoomInPlaceOf } from './suitable.js'
+import { hasCapacityToReplace } from './suitable.js'
 
 export interface Staying {
   readonly tasks: readonly number[]
   readonly nodes: readonly string[]
-  /** The tasks that may go anywhere. A task in neither list waits for room on the node with its data. */
+  /** The tasks that may go anywhere. A task in neither list waits for capacity on the node with its data. */
   readonly others: readonly number[]
 }
 
@@ -36,14 +36,14 @@ export function volumeGiverOf(view: View, task: Task): Task | undefined {
 
 /**
  * True if the task of a parked slot waits for this node, which has its data. A slot that had kept running would not have left
- * because the node is slow to register, or because others want its room.
+ * because the node is slow to register, or because others want its capacity.
  */
 export function awaitsNode(view: View, task: Task, id: string): boolean {
   const [node, service, spec] = [view.node(id), view.service(task.service), view.spec(task.service, task.specVersion)]
   if (node?.availability !== 'active' || node.state === 'down' || service === undefined || spec === undefined) return false
   if (!fits(spec.task.reserve, node.description?.resources ?? noResources)) return false
   const fitsThere = (each: ResolvedServiceSpec): boolean =>
-    hasRoomInPlaceOf(view, service, each, { ...task, node: id, observed: 'shutdown' }, () => true)
+    hasCapacityToReplace(view, service, each, { ...task, node: id, observed: 'shutdown' }, () => true)
   return node.state !== 'ready' || (!fitsThere(spec) && fitsThere({ ...spec, task: { ...spec.task, reserve: noResources } }))
 }
 
@@ -73,14 +73,14 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
   if (group.homes !== undefined) return { tasks: [], nodes: [], others: group.tasks }
   if (service === undefined || !returnsToItsNode(service, group.spec)) return placeBesideFollowers(table, group, view, nowMs)
   const [tasks, nodes, others]: [number[], string[], number[]] = [[], [], []]
-  new Filters(table, group).fillRoom()
+  new Filters(table, group).fillHeadroom()
   // An engine that is away rejects tasks. That must not separate the other slots from their data once it is back.
   const failures = [...view.taskCounts(service.id).failures].filter((task) => !endedWithNode(task))
   fillPenalty(table, group, failures, nowMs)
-  const freesRoom = (giver: Task, row: number): boolean =>
+  const freesCapacity = (giver: Task, row: number): boolean =>
     !isTerminal(giver.observed) &&
     table.status[row] === status.open &&
-    hasRoomInPlaceOf(view, service, group.spec, giver, () => true)
+    hasCapacityToReplace(view, service, group.spec, giver, () => true)
   const parkedOn = new Map(service.parked?.map(({ slot, nodeName }) => [slot, view.nodeByName(nodeName)?.id]))
   for (const handle of group.tasks) {
     const task = view.task(handle)
@@ -90,13 +90,13 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
     const row = table.row(node ?? '')
     const isShunned = row === undefined || !isLightPenalty(table.penalty[row]!) || (task && metOutage(view, task, node))
     if (node === undefined || isShunned) others.push(handle)
-    else if (table.room[row]! > 0) {
-      table.room[row]! -= 1
+    else if (table.headroom[row]! > 0) {
+      table.headroom[row]! -= 1
       table.give(row, group.spec, 1)
       tasks.push(handle)
       nodes.push(node)
     } else if (
-      giver === undefined ? !awaitsNode(view, task as Task, node) : !(freesRoom(giver, row) || isUnresponsive(view, node))
+      giver === undefined ? !awaitsNode(view, task as Task, node) : !(freesCapacity(giver, row) || isUnresponsive(view, node))
     )
       others.push(handle)
   }
@@ -114,13 +114,13 @@ function metOutage(view: View, { service, slot }: Task, node: string | undefined
 function placeBesideFollowers(table: NodeTable, group: Group, view: View, nowMs: number): Staying {
   const hosts = table.hasAffinities ? [...nodesOfFollowers(view, group.spec)].sort() : []
   if (hosts.length === 0) return { tasks: [], nodes: [], others: group.tasks }
-  new Filters(table, group).fillRoom()
+  new Filters(table, group).fillHeadroom()
   fillPenalty(table, group, view.taskCounts(group.service).failures, nowMs)
   const nodes: string[] = []
   for (const node of hosts) {
     const row = table.row(node)
     if (row === undefined || nodes.length === group.tasks.length) continue
-    if (table.ofService[row]! > 0 || table.room[row] === 0 || !isLightPenalty(table.penalty[row]!)) continue
+    if (table.ofService[row]! > 0 || table.headroom[row] === 0 || !isLightPenalty(table.penalty[row]!)) continue
     table.give(row, group.spec, 1)
     nodes.push(node)
   }

@@ -6,7 +6,7 @@ import type { PlacementReport } from './explain.js'
 export interface PlacementStep {
   readonly ops: readonly Op[]
   readonly report: PlacementReport | undefined
-  /** Room becomes free at this time, without a change of the tables. */
+  /** Capacity becomes free at this time, without a change of the tables. */
   readonly wakeAtMs?: number
 }
 

@@ -31,25 +31,31 @@ export function rejectedByNode(task: Task): boolean {
 /** Returns true for a task that will not be replaced or removed. Only such tasks count against `maxPerNode`. */
 export type Stays = (task: Task) => boolean
 
-/** True if some node has room for one more task of this spec. */
-export function hasRoomFor(view: View, service: Service, spec: ResolvedServiceSpec, stays: Stays): boolean {
+/** True if some node has capacity for one more task of this spec. */
+export function hasCapacityFor(view: View, service: Service, spec: ResolvedServiceSpec, stays: Stays): boolean {
   const rules = rulesForPlacing(view, spec)
   for (const node of view.nodes())
-    if (!node.isStalled && obeys(node, rules) && hasRoom(view, node, service, spec, stays)) return true
+    if (!node.isStalled && obeys(node, rules) && hasCapacity(view, node, service, spec, stays)) return true
   return false
 }
 
-/** True when the task's own node has room for another of the service once the task is stopped. */
-export function hasRoomInPlaceOf(view: View, service: Service, spec: ResolvedServiceSpec, replaced: Task, stays: Stays): boolean {
+/** True when the task's own node has capacity for another of the service once the task is stopped. */
+export function hasCapacityToReplace(
+  view: View,
+  service: Service,
+  spec: ResolvedServiceSpec,
+  replaced: Task,
+  stays: Stays,
+): boolean {
   const node = replaced.node === undefined ? undefined : view.node(replaced.node)
-  return node !== undefined && obeys(node, rulesForPlacing(view, spec)) && hasRoom(view, node, service, spec, stays, replaced)
+  return node !== undefined && obeys(node, rulesForPlacing(view, spec)) && hasCapacity(view, node, service, spec, stays, replaced)
 }
 
 function obeys({ id }: Node, rules: readonly Rule[]): boolean {
   return !rules.some((rule) => breaks(rule, id))
 }
 
-function hasRoom(view: View, node: Node, { id }: Service, spec: ResolvedServiceSpec, stays: Stays, without?: Task): boolean {
+function hasCapacity(view: View, node: Node, { id }: Service, spec: ResolvedServiceSpec, stays: Stays, without?: Task): boolean {
   if (!couldRun(view, node, spec) || hasPortTaken(view, node, spec, without)) return false
   if (RoutedPlacement.of(view, spec.task)?.obstacle(node, without?.addresses) !== undefined) return false
   const { maxPerNode } = spec.placement

@@ -1,6 +1,6 @@
 /** A pending task's place among those that wait for processors or memory, and how `task why` describes it. Pure. */
 
-/** A service whose tasks wait for room. */
+/** A service whose tasks wait for capacity. */
 export interface Waiter {
   readonly namespace: string
   readonly service: string
@@ -12,7 +12,7 @@ export interface Waiter {
 
 export interface Turn {
   readonly own: Waiter
-  /** The first `aheadNamedMax` of the `aheadCount` services that get room earlier. */
+  /** The first `aheadNamedMax` of the `aheadCount` services that get capacity earlier. */
   readonly ahead: readonly Waiter[]
   readonly aheadCount: number
   /** The namespace that holds the largest share. */

@@ -106,7 +106,7 @@ t.test('a removal takes what an earlier deploy has just written, and nothing of 
   }),
 )
 
-t.test('a renamed service keeps its room, also for its return, but not for ever', (t) =>
+t.test('a renamed service keeps its capacity, also for its return, but not for ever', (t) =>
   onSite(4, async (site) => {
     const { stacks } = site.client()
     const large = (versions: Record<string, string>) => fileOf(versions, { resources: { reservations: { memory: '3G' } } })

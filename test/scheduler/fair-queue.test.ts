@@ -23,7 +23,7 @@ function contest(demands: readonly Demand[], cpus: number, gibibytes: number, re
   return { cluster, ids, counts: ids.map((id) => placed(cluster, id)) }
 }
 
-t.test('room goes by priority, then by weighted dominant share', async (t) => {
+t.test('capacity goes by priority, then by weighted dominant share', async (t) => {
   const [a, b] = [
     { cpus: 1, gibibytes: 4 },
     { cpus: 3, gibibytes: 1 },
@@ -97,7 +97,7 @@ t.test('very many tasks are shared out in few turns, and spread evenly', async (
   t.ok(Math.max(...perNode) - Math.min(...perNode) <= 2, perNode.join())
 })
 
-t.test('nothing is preempted, freed room goes to the smallest share, and a replacement keeps its room', async (t) => {
+t.test('nothing is preempted, freed capacity goes to the smallest share, and a replacement keeps its capacity', async (t) => {
   const { cluster, ids } = contest([{ cpus: 1 }], 4, 4, 6)
   const [old] = ids as [string]
   cluster.settle()

@@ -77,7 +77,7 @@ t.test('a follower waits for its service, stays through its crash and its update
   t.same([sim.where('cache'), sim.where('web')], ['a', 'a a'])
 })
 
-t.test('a follower without room keeps running, and says why', async (t) => {
+t.test('a follower without capacity keeps running, and says why', async (t) => {
   const sim = new PlacementSimulation('a', ['b', { cpus: 1 }])
   sim.put('cache', { placement: on('a') })
   const web = sim.put('web', { ...reserving({ cpus: 2 }), placement: { with: ['cache'] } })

@@ -204,7 +204,7 @@ t.test('two groups of one service share maxPerNode', async (t) => {
   t.same(perNode(cluster.tasks(web)), { n00000000000: 1, n10000000000: 1 })
 })
 
-t.test('older services come first when room is short', async (t) => {
+t.test('older services come first when capacity is short', async (t) => {
   const cluster = new BenchCluster()
   cluster.node('n', { cpus: 1 })
   const task = { command: ['x'], resources: { reserve: { cpus: 1 } } }

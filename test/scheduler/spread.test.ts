@@ -7,7 +7,7 @@ import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 
 interface Row {
   readonly level: number
-  readonly room: number
+  readonly headroom: number
   readonly total: number
   readonly penalty: number
   readonly zone: number
@@ -16,7 +16,7 @@ interface Row {
 
 const row = fc.record({
   level: fc.nat(6),
-  room: fc.nat(5),
+  headroom: fc.nat(5),
   total: fc.nat(9),
   penalty: fc.constantFrom(0, 0, 0, 5, 7),
   zone: fc.nat(2),
@@ -26,17 +26,17 @@ const row = fc.record({
 /** The reference implementation: places one task at a time on the best candidate. */
 function greedy(rows: readonly Row[], count: number, preferences: readonly ('zone' | 'rack')[]): number[] {
   const given = rows.map(() => 0)
-  const isOpen = (index: number): boolean => (rows[index] as Row).room > (given[index] as number)
+  const isOpen = (index: number): boolean => (rows[index] as Row).headroom > (given[index] as number)
   const leastPenalty = (): number => Math.min(...rows.filter((_, index) => isOpen(index)).map(({ penalty }) => penalty))
   const ofService = (index: number): number => (rows[index] as Row).level + (given[index] as number)
   for (let left = count; left > 0; left--) {
     const penalty = leastPenalty()
-    const hasRoom = (index: number): boolean => isOpen(index) && (rows[index] as Row).penalty === penalty
+    const hasCapacity = (index: number): boolean => isOpen(index) && (rows[index] as Row).penalty === penalty
     let branch = rows.map((_, index) => index)
     for (const preference of preferences) {
       const values = [...new Set(branch.map((index) => (rows[index] as Row)[preference]))].sort((a, b) => a - b)
       const options = values.map((value) => branch.filter((index) => (rows[index] as Row)[preference] === value))
-      const usable = options.filter((option) => option.some(hasRoom))
+      const usable = options.filter((option) => option.some(hasCapacity))
       const load = (option: readonly number[]): number => option.reduce((sum, index) => sum + ofService(index), 0)
       branch = usable.reduce((best, option) => (load(option) < load(best) ? option : best), usable[0] ?? [])
     }
@@ -44,7 +44,7 @@ function greedy(rows: readonly Row[], count: number, preferences: readonly ('zon
       ofService(a) - ofService(b) ||
       (rows[a] as Row).total + (given[a] as number) - (rows[b] as Row).total - (given[b] as number) ||
       a - b
-    const [best] = branch.filter(hasRoom).sort(better)
+    const [best] = branch.filter(hasCapacity).sort(better)
     if (best === undefined) return given
     given[best] = (given[best] as number) + 1
   }
@@ -58,7 +58,7 @@ function tableOf(rows: readonly Row[]): NodeTable {
   }
   const table = new NodeTable(cluster.tables)
   table.ofService.set(rows.map(({ level }) => level))
-  table.room.set(rows.map(({ room }) => room))
+  table.headroom.set(rows.map(({ headroom }) => headroom))
   table.total.set(rows.map(({ total }) => total))
   table.penalty.set(rows.map(({ penalty }) => penalty))
   return table
@@ -71,12 +71,12 @@ t.test('water-filling gives every candidate what picking the least one by one wo
       const given = waterFill(
         {
           level: Int32Array.from(plain, ({ level }) => level),
-          room: Int32Array.from(plain, ({ room }) => room),
+          headroom: Int32Array.from(plain, ({ headroom }) => headroom),
           tie: Int32Array.from(plain, ({ total }) => total),
         },
         Math.min(
           count,
-          plain.reduce((sum, { room }) => sum + room, 0),
+          plain.reduce((sum, { headroom }) => sum + headroom, 0),
         ),
       )
       assert.deepEqual([...given], greedy(plain, count, []))
@@ -93,7 +93,7 @@ for (const preferences of [[], ['zone'], ['zone', 'rack']] as const) {
         const columns = preferences.map((label) => table.valueColumn({ name: 'label', label }))
         const placeable = Math.min(
           count,
-          rows.reduce((sum, { room }) => sum + room, 0),
+          rows.reduce((sum, { headroom }) => sum + headroom, 0),
         )
         spread(table, columns, placeable)
         assert.deepEqual([...table.given], greedy(rows, count, preferences))

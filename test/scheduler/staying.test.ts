@@ -68,7 +68,7 @@ t.test('a rejection by an engine that is away moves no other slot from its data'
   )
 })
 
-t.test('an update stays, also if the successor needs the room of its predecessor', async (t) => {
+t.test('an update stays, also if the successor needs the capacity of its predecessor', async (t) => {
   for (const task of [{}, { resources: { reserve: { cpus: 6 } } }]) {
     const { cluster, db, home } = database({ task })
     cluster.update(db, shapeOf('db:2', task))

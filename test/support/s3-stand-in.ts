@@ -24,7 +24,7 @@ export class S3StandIn {
   sessionToken: string | undefined
   aheadMs = 0
   pageSize = 1_000
-  roomBytes = Number.POSITIVE_INFINITY
+  availableBytes = Number.POSITIVE_INFINITY
   hasObjectLock = false
   #gate: ((seen: Seen) => Promise<void> | undefined) | undefined
   readonly #server = createServer((request, response) => void this.#serve(request, response).catch(() => response.destroy()))
@@ -82,7 +82,7 @@ export class S3StandIn {
     if (headers['content-length'] === undefined) return refuse(response, 411, 'MissingContentLength')
     if (this.hasObjectLock && headers['content-md5'] !== createHash('md5').update(body).digest('base64'))
       return refuse(response, 400, 'InvalidRequest', '<Message>Content-MD5 HTTP header is required</Message>')
-    if ([...this.objects.values()].reduce((sum, each) => sum + each.body.length, body.length) > this.roomBytes)
+    if ([...this.objects.values()].reduce((sum, each) => sum + each.body.length, body.length) > this.availableBytes)
       return refuse(response, 507, 'XMinioStorageFull')
     this.objects.set(key, { body, at: now })
     return response.end()

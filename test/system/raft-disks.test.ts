@@ -40,7 +40,7 @@ function batch(index: number, sizeBytes: number) {
   return { entries: [entry], hardState: { term: 1, vote: 2, commit: index - 1 } }
 }
 
-t.test('a full disk: the write is refused, and with room again all that was acknowledged is there', async (t) => {
+t.test('a full disk: the write is refused, and with space again all that was acknowledged is there', async (t) => {
   const dir = await mountTmpfs(t, 400)
   if (dir === undefined) return skip(t, 'needs root and the right to mount a tmpfs')
   const raft = join(dir, 'raft')
@@ -78,7 +78,7 @@ t.test('a full disk: the write is refused, and with room again all that was ackn
   }
 })
 
-t.test('a disk without room for the very first file is refused and leaves nothing that would count', async (t) => {
+t.test('a disk without space for the very first file is refused and leaves nothing that would count', async (t) => {
   const dir = await mountTmpfs(t, 64)
   if (dir === undefined) return skip(t, 'needs root and the right to mount a tmpfs')
   const opened = await RaftDisk.open({ dir: join(dir, 'raft'), ...owner }).catch((error: unknown) => error)

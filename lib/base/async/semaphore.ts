@@ -11,7 +11,7 @@ export class Semaphore {
     this.#free = atOnce
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.#free > 0
   }
 
@@ -34,7 +34,7 @@ export class Semaphore {
     this.#startWaiting()
   }
 
-  /** Calls `act` synchronously if there is room. */
+  /** Calls `act` synchronously if there is capacity. */
   async pass<T>(act: () => Promise<T>): Promise<T> {
     if (this.#free > 0) this.#free--
     else await new Promise<void>((resolve) => this.#waiting.push(resolve))

@@ -174,8 +174,8 @@ export class AssignmentFeed {
     const dropSecrets = this.#secrets.dropped(needed.secret)
     const dropConfigs = this.#configs.dropped(needed.config)
     const secrets = this.#secrets.next(needed.secret, payloadsPerMessageBytes, this.#open)
-    const roomBytes = payloadsPerMessageBytes - sizeOf(secrets)
-    const configs = this.#configs.next(needed.config, roomBytes, (id) => view.config(id)?.data).map(copied)
+    const availableBytes = payloadsPerMessageBytes - sizeOf(secrets)
+    const configs = this.#configs.next(needed.config, availableBytes, (id) => view.config(id)?.data).map(copied)
     return {
       ...(secrets.length > 0 && { secrets }),
       ...(dropSecrets.length > 0 && { dropSecrets }),

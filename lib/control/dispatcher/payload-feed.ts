@@ -19,10 +19,14 @@ export class PayloadFeed {
     return ids
   }
 
-  /** Returns the next pieces, at most `roomBytes` in total. Call again until the result is empty. */
-  next(needed: ReadonlySet<string>, roomBytes: number, find: (id: string) => Uint8Array | undefined): readonly AssignedPayload[] {
+  /** Returns the next pieces, at most `availableBytes` in total. Call again until the result is empty. */
+  next(
+    needed: ReadonlySet<string>,
+    availableBytes: number,
+    find: (id: string) => Uint8Array | undefined,
+  ): readonly AssignedPayload[] {
     const pieces: AssignedPayload[] = []
-    let leftBytes = roomBytes
+    let leftBytes = availableBytes
     for (const id of needed) {
       if (leftBytes <= 0) break
       const sentBytes = this.#sentBytes.get(id) ?? 0

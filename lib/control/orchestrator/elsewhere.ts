@@ -8,7 +8,7 @@ import { ViewCache } from './view-cache.js'
 
 /**
  * Decides when to try a rejected task on another node. Returns `later` if `last` went to a node already known to reject it,
- * because the untried nodes had no room. Returns undefined if every suitable node has been tried.
+ * because the untried nodes had no capacity. Returns undefined if every suitable node has been tried.
  */
 export function nextNode(view: View, service: Service, spec: ResolvedServiceSpec, last: Task): 'now' | 'later' | undefined {
   if (last.observed !== 'rejected' || last.node === undefined || last.pinnedNode !== undefined) return undefined

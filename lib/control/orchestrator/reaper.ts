@@ -86,9 +86,9 @@ function forgettable(view: View, { tasks }: Slot, { restart }: ResolvedServiceSp
   const last = kept.at(-1)
   const past = kept.filter((task) => task !== last && !isMeantToRun(task) && isOver(task)).reverse()
   const ended = past.filter((task) => isTerminal(task.observed))
-  let room = history - (last !== undefined && isTerminal(last.observed) ? 1 : 0)
+  let remaining = history - (last !== undefined && isTerminal(last.observed) ? 1 : 0)
   // While the slot waits for a node, keep one earlier task. It shows a rolling update that the slot is down rather than new.
-  if (last !== undefined && last.node === undefined) room = history < 0 ? history : Math.max(room, 1)
+  if (last !== undefined && last.node === undefined) remaining = history < 0 ? history : Math.max(remaining, 1)
   let attempts = restart.attemptsMax
   const endedMs = kept.filter((task) => isTerminal(task.observed)).map((task) => task.observedAtMs)
   const newestMs = endedMs.reduce((newest, atMs) => Math.max(newest, atMs), 0)
@@ -99,7 +99,7 @@ function forgettable(view: View, { tasks }: Slot, { restart }: ResolvedServiceSp
     const isRecent = restart.windowMs === 0 || newestMs - task.observedAtMs <= restart.windowMs
     const counts = isRecent && task.specVersion === last?.specVersion && countsAsAttempt(tasks, task)
     const needed = counts && attempts-- > 0
-    const remembered = history < 0 || room-- > 0
+    const remembered = history < 0 || remaining-- > 0
     if (!needed && !remembered && task !== reader && !runs.includes(task)) gone.push(task)
   }
   // Tasks that were never placed are not kept as history.

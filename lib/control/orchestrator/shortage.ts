@@ -11,7 +11,7 @@ import type { View } from '../../protocol/store/view.js'
 import { homesFor } from '../../scheduler/index.js'
 import { isMeantToRun } from './task-facts.js'
 
-/** A task counts once it has waited this long. A shorter time reports room that a stopping task is about to free. */
+/** A task counts once it has waited this long. A shorter time reports capacity that a stopping task is about to free. */
 const patienceMs = 3_000
 /** Further pending tasks of a service are counted without being examined, which would block the leader. */
 const slotsReadMax = 5_000
@@ -57,7 +57,7 @@ function waitingOf(view: View, { id, specVersion, spec }: Service, nowMs: number
   const waiting: { count: number; sample?: Task; hasYoung: boolean } = { count: 0, hasYoung: false }
   if (view.spec(id, specVersion)?.mode.isGlobal || spec.placement?.with?.length) return waiting
   const { pendingCount, pending } = view.taskCounts(id)
-  const freesRoom = ({ node = '', observed }: Task): boolean =>
+  const freesCapacity = ({ node = '', observed }: Task): boolean =>
     !isTerminal(observed) && view.node(node)?.availability === 'active' && view.node(node)?.state !== 'down'
   let read = 0
   for (const slot of pending.unordered) {
@@ -66,7 +66,7 @@ function waitingOf(view: View, { id, specVersion, spec }: Service, nowMs: number
     const task = tasks.findLast((each) => each.observed === 'pending' && isMeantToRun(each))
     if (task === undefined) continue
     read++
-    if (tasks.some(freesRoom) || homesFor(view, task).length > 0) continue
+    if (tasks.some(freesCapacity) || homesFor(view, task).length > 0) continue
     if (nowMs < task.createdAtMs + patienceMs) waiting.hasYoung = true
     else {
       waiting.count++

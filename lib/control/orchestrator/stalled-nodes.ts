@@ -4,21 +4,21 @@ import type { Node } from '../../model/nodes/node.js'
 import { rank, type Task } from '../../model/tasks/task.js'
 import { homesOfTask } from '../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
-import { hasRoomFor, isDrawnToNode } from '../../scheduler/index.js'
+import { hasCapacityFor, isDrawnToNode } from '../../scheduler/index.js'
 import { isMeantToRun } from './task-facts.js'
 
 /** The tasks that have not started on the stalled node, and that another node can take. */
 export function movableFromStalled(view: View, node: Node): readonly Task[] {
   if (!node.isStalled) return []
-  const roomByVersion = new Map<string, boolean>()
+  const hasCapacityByVersion = new Map<string, boolean>()
   const canMove = (task: Task): boolean => {
     const [service, spec] = [view.service(task.service), view.spec(task.service, task.specVersion)]
     if (service === undefined || spec === undefined || spec.mode.isGlobal) return false
     if (task.pinnedNode !== undefined || homesOfTask(view, task).length > 0 || isDrawnToNode(view, task, spec)) return false
     const key = `${task.service} ${task.specVersion}`
-    const hasRoom = roomByVersion.get(key) ?? hasRoomFor(view, service, spec, () => true)
-    roomByVersion.set(key, hasRoom)
-    return hasRoom
+    const hasCapacity = hasCapacityByVersion.get(key) ?? hasCapacityFor(view, service, spec, () => true)
+    hasCapacityByVersion.set(key, hasCapacity)
+    return hasCapacity
   }
   return [...view.tasksOfNode(node.id)].filter((task) => isMeantToRun(task) && waitsForDisk(view, task) && canMove(task))
 }

@@ -13,8 +13,8 @@ import { isTerminal, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import {
   breaks,
-  hasRoomFor,
-  hasRoomInPlaceOf,
+  hasCapacityFor,
+  hasCapacityToReplace,
   isHomeless,
   isInService,
   type Rule,
@@ -52,7 +52,7 @@ export class Freshness {
   readonly #sameTemplate = new Map<number, boolean>()
   readonly #replaceable = new Map<string, boolean>()
   readonly #rules: readonly Rule[]
-  #hasRoom: boolean | undefined
+  #hasCapacity: boolean | undefined
   #full: boolean | undefined
 
   readonly #kept: ReadonlySet<Task> | undefined
@@ -77,7 +77,7 @@ export class Freshness {
 
   /**
    * True if the task has the current spec version, or has the same template and a node that the current placement allows.
-   * A task that breaks a rule of affinity is outdated too, so that it moves as in an update: within the budget, and only if there is room.
+   * A task that breaks a rule of affinity is outdated too, so that it moves as in an update: within the budget, and only if it fits.
    * Changing only the restart policy replaces no task, because that policy is always read from the current spec.
    */
   isCurrent(task: Placed & Partial<Pick<Task, 'observed'>>): boolean {
@@ -108,9 +108,10 @@ export class Freshness {
     let can = this.#replaceable.get(key)
     if (can === undefined) {
       const stays = (other: Task): boolean => this.isCurrent(other) && (this.#kept?.has(other) ?? true)
-      this.#hasRoom ??= hasRoomFor(this.#view, this.#service, this.#spec, stays)
+      this.#hasCapacity ??= hasCapacityFor(this.#view, this.#service, this.#spec, stays)
       can =
-        (this.#hasRoom && task.pinnedNode === undefined) || hasRoomInPlaceOf(this.#view, this.#service, this.#spec, task, stays)
+        (this.#hasCapacity && task.pinnedNode === undefined) ||
+        hasCapacityToReplace(this.#view, this.#service, this.#spec, task, stays)
       this.#replaceable.set(key, can)
     }
     return can

@@ -59,7 +59,7 @@ export class BlobStore {
     const path = join(await this.scratchDir(), randomBytes(8).toString('hex'))
     const remove = () => rm(path, { force: true })
     try {
-      await checkRoom(await this.#dir(), sizeBytes)
+      await checkFreeSpace(await this.#dir(), sizeBytes)
       await withFile(path, async (handle) => {
         for await (const chunk of chunks) await handle.writeFile(chunk)
       })
@@ -104,7 +104,10 @@ export class BlobStore {
   async #carryOut(request: Exclude<BlobStoreRequest, { type: 'list' }>, dir: string, signal: AbortSignal): Promise<void> {
     switch (request.type) {
       case 'room':
-        return await checkRoom(dir, request.sizeBytes - (request.part === undefined ? 0 : await sizeOf(join(dir, request.part))))
+        return await checkFreeSpace(
+          dir,
+          request.sizeBytes - (request.part === undefined ? 0 : await sizeOf(join(dir, request.part))),
+        )
       case 'append':
         return await append(dir, request)
       case 'finish':
@@ -137,7 +140,7 @@ export class BlobStore {
     if ((await sizeOf(join(dir, file))) === sizeBytes) return
     const [part, path] = [`${file}.part`, join(dir, `${file}.part`)]
     let offset = await sizeOf(path)
-    await checkRoom(dir, sizeBytes - offset)
+    await checkFreeSpace(dir, sizeBytes - offset)
     const hash = await hashOf(path, signal)
     let failure: unknown
     await withFile(path, async (handle) => {
@@ -179,8 +182,8 @@ async function writeAt(dir: string, handle: FileHandle, offset: number, data: Ui
   for (let at = 0; at < data.length; ) at += (await handle.write(data, at, data.length - at, offset + at)).bytesWritten
   if (Math.floor((offset + data.length) / syncEveryBytes) === Math.floor(offset / syncEveryBytes)) return
   await handle.datasync()
-  // Other writers may have taken the room that there was at the start.
-  await checkRoom(dir, 0)
+  // Other writers may have taken the space that there was at the start.
+  await checkFreeSpace(dir, 0)
 }
 
 async function finish(dir: string, part: string, file: string): Promise<void> {
@@ -213,7 +216,7 @@ function sizeOf(path: string): Promise<number> {
   return stat(path).then(({ size }) => size, ifMissing(0))
 }
 
-async function checkRoom(dir: string, sizeBytes: number): Promise<void> {
+async function checkFreeSpace(dir: string, sizeBytes: number): Promise<void> {
   const { bavail, blocks, bsize } = await statfs(dir)
   const [freeBytes, keptBytes] = [bavail * bsize, Math.min(spareBytes, (blocks * bsize) / 20)]
   // Some file systems report no size.
@@ -222,7 +225,7 @@ async function checkRoom(dir: string, sizeBytes: number): Promise<void> {
   throw new SkeinError('ERR_SKEIN_STORAGE', message, { file: dir })
 }
 
-/** The node needs the room more than the next attempt needs the part. */
+/** The node needs the space more than the next attempt needs the part. */
 async function dropIfFull(path: string, error: unknown): Promise<never> {
   if (isFull(error)) await rm(path, { force: true })
   throw error

@@ -61,7 +61,7 @@ export class HeldLease {
 
   /** True if a request for a claim would wait behind others of this process. */
   get isCrowded(): boolean {
-    return !this.#shared.asks.hasRoom
+    return !this.#shared.asks.hasCapacity
   }
 
   get signal(): AbortSignal {

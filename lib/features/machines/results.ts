@@ -80,11 +80,11 @@ export class Results {
   /** Encodes the newest results for a checkpoint. */
   save(): Uint8Array {
     const saved: unknown[] = []
-    let roomBytes = savedBytesMax
+    let availableBytes = savedBytesMax
     for (const [index, result] of [...this.#byIndex].reverse()) {
       if (result.sizeBytes > savedBytesMax) continue
-      roomBytes -= result.sizeBytes + entryBytes
-      if (roomBytes < 0) break
+      availableBytes -= result.sizeBytes + entryBytes
+      if (availableBytes < 0) break
       saved.push([index, { ...result, own: undefined }])
     }
     return encodeKeepingMarks(saved.reverse())

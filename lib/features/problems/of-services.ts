@@ -17,7 +17,7 @@ import { endOfTasks, ofTasks } from './of-tasks.js'
 import { ofErrors } from './of-traffic.js'
 import { slotsForEach } from './slot-troubles.js'
 
-/** A rollout may lack room for a moment, while a stopped task ends. */
+/** A rollout may lack capacity for a moment, while a stopped task ends. */
 const stuckMs = 10_000
 /** An ordinary wait for a dependency is over by then. A dependency also counts as stuck while its new task has no node yet. */
 const gateMs = 5_000

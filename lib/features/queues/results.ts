@@ -28,7 +28,7 @@ interface Stream {
   readonly over: AbortController
 }
 
-/** Beyond this many streams, the smaller half is merged. A link has room for about a thousand calls and streams. */
+/** Beyond this many streams, the smaller half is merged. A link has capacity for about a thousand calls and streams. */
 const streamsMax = 32
 
 export class Results {

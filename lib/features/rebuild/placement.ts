@@ -33,7 +33,7 @@ export interface Archive {
 export interface Machine {
   /** The sources of lost bindings under which the node has a volume, or a directory with content. */
   readonly found: readonly string[]
-  /** The room for volumes. Undefined if it is not known. */
+  /** The space for volumes. Undefined if it is not known. */
   readonly freeBytes?: number | undefined
 }
 
@@ -67,7 +67,7 @@ export function planRebuild(view: View, archives: readonly Archive[], machines: 
   const stacks = placeStacks(view, lost, newSites())
   const fitting = (group: Group) => sites.filter((site) => obstacleOf(view, group, site) === undefined)
   const [mounted, leftOver] = [mountedData(view), leftOverData(view)]
-  // What a removed slot or service has left must not take the path or the room of data that a task waits for.
+  // What a removed slot or service has left must not take the path or the space of data that a task waits for.
   const turnOf = (group: Group) => (ownNamesOf(group).length === 0 ? 2 : group.names.some((name) => mounted.has(name)) ? 0 : 1)
   const rankOf = (group: Group) => (turnOf(group) === 1 ? Math.min(...group.names.map((name) => returnRank(view, name))) : 0)
   // Data that has a node of its own name goes first, then the data with the fewest choices, then the largest. Unchanged files come last.
@@ -220,7 +220,7 @@ function obstacleOf(view: View, group: Group, { node, machine, planned, sources 
   const twin = ownNamesOf(group).find((name) => sources.some((source) => overlaps(source, sourceOf(name))))
   if (twin !== undefined)
     return `${node.name} has other data at that path (add a node, or give it up with \`skein volume rm --force ${shellName(twin)}\`)`
-  // A directory may lie on any disk, and an interrupted import has taken an unknown part of its room. The import checks those.
+  // A directory may lie on any disk, and an interrupted import has taken an unknown part of its space. The import checks those.
   const isCounted = ({ binding }: Archive) => !isPath(sourceOf(binding)) && !occupantOf(view, node.id, sourceOf(binding))
   const lackingBytes = bytesOf([...planned, group], isCounted) - (machine?.freeBytes ?? Number.POSITIVE_INFINITY)
   if (lackingBytes > 0) return `${node.name} needs ${memory(lackingBytes)} more disk space`

@@ -35,7 +35,7 @@ export class Sender {
   }
 
   async send(topic: string, data: Uint8Array, { deadlineMs, signal, requestId }: CallHead): Promise<void> {
-    if (!this.#unsent.hasRoomFor({ data })) {
+    if (!this.#unsent.hasCapacityFor({ data })) {
       const message = `broadcast to ${topic}: ${backlogMax.messages} messages or ${backlogMax.bytes} bytes are still unsent; await earlier broadcasts first`
       throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'unsent messages' })
     }

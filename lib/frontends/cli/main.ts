@@ -5,7 +5,7 @@ import { exitWith, systemCliDeps } from './system.js'
 // Most commands have ended by then. The import fails if an upgrade has just replaced the files.
 setTimeout(
   () =>
-    import('./heap-room.js').then(
+    import('./heap-growth.js').then(
       ({ watchCollections }) => watchCollections(),
       () => undefined,
     ),

@@ -27,7 +27,7 @@ export class Story {
   #effects: string[] = []
   #printed: string[] = []
   /** Steps that may still be told, and steps that have been left out. */
-  #room = Number.POSITIVE_INFINITY
+  #remaining = Number.POSITIVE_INFINITY
   #omitted = 0
 
   constructor(length: 'whole' | 'short') {
@@ -41,13 +41,13 @@ export class Story {
 
   /** Tells only the first `stepsMax` steps of `run`. */
   abridged(stepsMax: number, run: () => void): void {
-    if (!this.#isWhole) this.#room = stepsMax
+    if (!this.#isWhole) this.#remaining = stepsMax
     try {
       run()
     } finally {
       if (this.#omitted > 0) this.remark(`… ${this.#omitted} more steps`)
       this.#omitted = 0
-      this.#room = Number.POSITIVE_INFINITY
+      this.#remaining = Number.POSITIVE_INFINITY
     }
   }
 
@@ -93,7 +93,7 @@ export class Story {
     const command = printed.length === 0 && mistake === undefined ? this.#command : undefined
     this.#command = undefined
     if (event === '' && effects.length === 0 && mistake === undefined) return
-    if (this.#room-- <= 0) {
+    if (this.#remaining-- <= 0) {
       this.#omitted++
       this.#count++
       return

@@ -48,13 +48,13 @@ export class Backlog<Item extends Sized> {
     while (this.heldBytes > bytesMax) this.shift()
   }
 
-  hasRoomFor({ data }: Sized): boolean {
+  hasCapacityFor({ data }: Sized): boolean {
     return this.#items.size < backlogMax.messages && this.#bytes + data.length <= backlogMax.bytes
   }
 
   /** Drops the oldest messages if there is no room. */
   push(item: Item): void {
-    while (this.#items.size > 0 && !this.hasRoomFor(item)) this.shift()
+    while (this.#items.size > 0 && !this.hasCapacityFor(item)) this.shift()
     this.#items.set(++this.#newest, item)
     this.#bytes += item.data.length
   }

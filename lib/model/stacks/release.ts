@@ -103,7 +103,7 @@ export function specsHeldBy({ services, staged }: Release): readonly HeldSpec[] 
   return staged === undefined ? services : [...services, ...staged]
 }
 
-/** What a deploy will give back, by quota. Its own writes may use that room in advance. */
+/** What a deploy will give back, by quota. Its own writes may use that capacity in advance. */
 export interface Overlap {
   /** The namespace's use when the deploy began. */
   readonly before: Readonly<Record<string, number>>
@@ -138,7 +138,7 @@ export interface DeployFence {
   readonly place: number
   /** The id of the deploy's release. A write without it changes no spec, and overtakes nobody. */
   readonly release?: string | undefined
-  /** The names of a service that this write stops, and of its successors. They keep the room that they have. */
+  /** The names of a service that this write stops, and of its successors. They keep the capacity that they have. */
   readonly handover?: readonly string[] | undefined
 }
 
@@ -165,7 +165,7 @@ export interface StackFence extends InNamespace {
   /** The place of the last deploy that wrote, and the version of that write. Both are 0 before the first write. */
   readonly writer: number
   readonly version: number
-  readonly room?: HandoverRoom
+  readonly room?: HandoverCapacity
   /** From level 7: a first deploy of the stack has begun, and has written nothing yet. */
   readonly isAnnounced?: true
   /** From level 8: the removal keeps the specs of the stack's services, and may keep its history. */
@@ -175,8 +175,8 @@ export interface StackFence extends InNamespace {
 /** What the tasks on one node reserve: `cpuNanos`, `memoryBytes`, and `generic KIND`. */
 export type Amounts = Readonly<Record<string, number>>
 
-/** The room of services that a deploy has stopped for their successors. No other service gets it until a deploy succeeds. */
-export interface HandoverRoom {
+/** The capacity of services that a deploy has stopped for their successors. No other service gets it until a deploy succeeds. */
+export interface HandoverCapacity {
   /** The names of the stopped services and of their successors. */
   readonly services: readonly string[]
   /** By the id of the node. */

@@ -110,9 +110,9 @@ export class TraceFinder {
    * A message of several lines looks like other output, so it joins its error only when the first frame follows.
    */
   reach(text: string, atMs: number): number {
-    const hasRoom = atMs - this.#lastMs <= traceMax.pauseMs && this.reachMax < traceMax.lines && this.#chars < traceMax.chars
+    const fits = atMs - this.#lastMs <= traceMax.pauseMs && this.reachMax < traceMax.lines && this.#chars < traceMax.chars
     const start = text.slice(0, 500)
-    const isPart = hasRoom && this.#isPart(start)
+    const isPart = fits && this.#isPart(start)
     const isCall = isPart && /^\s+at /.test(start)
     if (ofPython.test(start)) this.#state = 'python'
     else if (/^(?:panic: |fatal error: |goroutine \d+ )/.test(start)) this.#state = 'go'
@@ -121,7 +121,7 @@ export class TraceFinder {
     else if (this.#state === 'python' && /^\S/.test(start)) this.#state = 'raised'
     this.#lastMs = atMs
     this.#lines = 1 + (isCall ? this.reachMax : isPart ? this.#lines : 0)
-    const error = hasRoom && !isCall && this.#error?.left ? this.#error : undefined
+    const error = fits && !isCall && this.#error?.left ? this.#error : undefined
     const isNewError = !isCall && !(isPart && error) && errorName.test(start)
     this.#chars = (isPart || (error && !isNewError) ? this.#chars : 0) + text.length
     if (isNewError) this.#error = { lines: this.#lines, left: traceMax.messageLines }

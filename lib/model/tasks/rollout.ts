@@ -179,6 +179,6 @@ export interface Drain {
   /** A task that no other node can take keeps running until `untilMs`. */
   readonly isHolding: boolean
   readonly isExpired: boolean
-  /** The names of tasks that were stopped for lack of room or time, at most `stoppedNamesMax`. */
+  /** The names of tasks that were stopped for lack of capacity or time, at most `stoppedNamesMax`. */
   readonly stopped: readonly string[]
 }

@@ -90,7 +90,7 @@ export interface QuotaUse {
   readonly used?: number
   /** The quota that the admin set, or else the default. Absent: no bound. */
   readonly limit?: number
-  /** The history that gives way when new work needs the room. Absent: nothing does. */
+  /** The history that gives way when new work needs the capacity. Absent: nothing does. */
   readonly reclaims?: string
 }
 

@@ -57,11 +57,11 @@ export class Comparison {
     if (wrong.length === 0) return []
     // Choose as many buckets as fit one digest, and at least one. Shuffle them so that no bucket starves.
     const sizes = holdings.bucketSizes()
-    let room = 2 * ownersPerDigest
+    let remaining = 2 * ownersPerDigest
     const chosen = shuffle(random, wrong).filter((bucket, index) => {
       const size = sizes[bucket] ?? 0
-      if (index > 0 && size > room) return false
-      room -= size
+      if (index > 0 && size > remaining) return false
+      remaining -= size
       return true
     })
     return [this.#digest(from, { of: 'buckets', buckets: chosen }, 'wants-answer')]

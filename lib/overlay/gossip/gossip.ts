@@ -20,7 +20,7 @@ export interface GossipOptions {
   readonly epoch: number
   readonly clock: Clock
   readonly random: Random
-  /** Sends if a link exists and has room. The next comparison repairs any loss. */
+  /** Sends if a link exists and has capacity. The next comparison repairs any loss. */
   readonly send: (to: string, bytes: Uint8Array) => boolean
   /** Whether `from` may send rows of this owner in this scope. */
   readonly accepts: (scope: string, from: string, owner: string) => boolean

@@ -65,10 +65,10 @@ export type GossipMessage =
 
 /** How many of these owners, from the first, one digest holds. */
 export function fittingCount(owners: readonly OwnerSummary[]): number {
-  let roomBytes = gossipMessageMaxBytes - headBytes
+  let availableBytes = gossipMessageMaxBytes - headBytes
   const cut = owners.findIndex(({ owner }) => {
-    roomBytes -= owner.length + summaryHeadBytes
-    return roomBytes < 0
+    availableBytes -= owner.length + summaryHeadBytes
+    return availableBytes < 0
   })
   return cut === -1 ? owners.length : cut
 }

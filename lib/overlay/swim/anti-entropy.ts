@@ -280,33 +280,33 @@ export class Sync {
   }
 
   #sendBriefs(to: NodeId, count: number, shelves: ReadonlyMap<number, readonly MemberRecord[]>): void {
-    const roomMax = this.#local.options.packetBytesMax - headerBytes - 6
-    let [buckets, briefs, room]: [number[], MemberRecord[], number] = [[], [], roomMax]
+    const payloadBytesMax = this.#local.options.packetBytesMax - headerBytes - 6
+    let [buckets, briefs, remaining]: [number[], MemberRecord[], number] = [[], [], payloadBytesMax]
     // A newcomer knows only itself and the requester, and attaches its own record as an introduction.
     const records = this.#local.table.size === 2 ? [this.#local.self] : []
     const flush = (): void => {
       if (buckets.length > 0) this.#local.send(to, { type: 'briefs', count, buckets, briefs }, { lane: this.#lane(to), records })
-      ;[buckets, briefs, room] = [[], [], roomMax]
+      ;[buckets, briefs, remaining] = [[], [], payloadBytesMax]
     }
     const tooLong = new Map<number, readonly MemberRecord[]>()
     for (const [bucket, held] of shelves) {
       // Never split a bucket across packets: the receiver infers missing records from a complete bucket.
       const sizeBytes = 2 + held.length * briefBytes
-      if (sizeBytes > roomMax && count < finestCount) {
+      if (sizeBytes > payloadBytesMax && count < finestCount) {
         tooLong.set(bucket, held)
         continue
       }
       this.#answers.spend(to, sizeBytes)
-      if (sizeBytes > room) flush()
+      if (sizeBytes > remaining) flush()
       buckets.push(bucket)
       briefs.push(...held)
-      room -= sizeBytes
+      remaining -= sizeBytes
     }
     flush()
     if (tooLong.size === 0) return
     // Subdivide the buckets that exceed a packet. The recursion handles parts that are still too large.
     const longest = 2 + Math.max(...[...tooLong.values()].map(({ length }) => length)) * briefBytes
-    const finer = Math.min(finestCount, count * 2 ** Math.ceil(Math.log2((2 * longest) / roomMax)))
+    const finer = Math.min(finestCount, count * 2 ** Math.ceil(Math.log2((2 * longest) / payloadBytesMax)))
     const parts = new Map<number, MemberRecord[]>()
     for (const [bucket, held] of tooLong) {
       for (let part = bucket; part < finer; part += count) parts.set(part, [])

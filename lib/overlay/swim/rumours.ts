@@ -128,9 +128,9 @@ export class Rumours {
     this.#shelves.length = 0
   }
 
-  /** Returns the rumours that fit `roomBytes` and counts them as sent. A rumour finishes after `transmissions` sends. */
-  take(nowMs: number, roomBytes: number, transmissions: number): MemberRecord[] {
-    const taken = this.#choose(roomBytes)
+  /** Returns the rumours that fit `availableBytes` and counts them as sent. A rumour finishes after `transmissions` sends. */
+  take(nowMs: number, availableBytes: number, transmissions: number): MemberRecord[] {
+    const taken = this.#choose(availableBytes)
     for (const rumour of taken) {
       this.#shelf(rumour).delete(rumour)
       rumour.sent++
@@ -168,16 +168,16 @@ export class Rumours {
     }
   }
 
-  #choose(roomBytes: number): Rumour[] {
+  #choose(availableBytes: number): Rumour[] {
     const chosen: Rumour[] = []
-    let [room, misses] = [roomBytes, 0]
+    let [remaining, misses] = [availableBytes, 0]
     for (const { first } of this.#shelves) {
       for (let rumour = first; rumour !== undefined; rumour = rumour.after) {
-        if (rumour.sizeBytes <= room) {
-          room -= rumour.sizeBytes
+        if (rumour.sizeBytes <= remaining) {
+          remaining -= rumour.sizeBytes
           chosen.push(rumour)
         } else if (++misses >= missesMax) return chosen
-        if (room < briefBytes) return chosen
+        if (remaining < briefBytes) return chosen
       }
     }
     return chosen

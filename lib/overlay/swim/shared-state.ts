@@ -13,7 +13,7 @@ import { type Timer, Timers } from './timers.js'
 
 export interface Sending {
   readonly lane?: Lane
-  /** Records this packet is about; rumours fill what room is left. */
+  /** Records this packet is about; rumours fill what space is left. */
   readonly records?: readonly MemberRecord[]
 }
 
@@ -112,15 +112,15 @@ export class Local {
     const isInVain = records.length > 0 && member !== undefined && member.state !== 'alive' && message.type !== 'ack'
     const carries = this.rumours.size > 0 && !isInVain && bearers.has(message.type)
     if (best === 'datagram' || carries) {
-      let roomBytes = this.options.packetBytesMax - packetBytes(packet)
-      if (best === 'datagram' && roomBytes < 0) {
+      let availableBytes = this.options.packetBytesMax - packetBytes(packet)
+      if (best === 'datagram' && availableBytes < 0) {
         // Drop the records, which the recipient can pull later. A message that is still too large needs a link.
         packet.records = []
-        roomBytes = this.options.packetBytesMax - packetBytes(packet)
-        if (roomBytes < 0) return
+        availableBytes = this.options.packetBytesMax - packetBytes(packet)
+        if (availableBytes < 0) return
       }
-      if (carries && roomBytes > 0)
-        packet.records = [...records, ...this.rumours.take(this.nowMs, roomBytes, this.#transmissions)]
+      if (carries && availableBytes > 0)
+        packet.records = [...records, ...this.rumours.take(this.nowMs, availableBytes, this.#transmissions)]
     }
     this.emit({ type: 'send', lane: best, address: member?.profile?.address ?? '', packet })
   }
@@ -130,18 +130,18 @@ export class Local {
     const lane: Lane = this.links.has(to) ? 'link' : 'datagram'
     const { packetBytesMax } = this.options
     const bytesMax = lane === 'link' ? Math.max(packetBytesMax, linkPacketBytesMax) : packetBytesMax
-    const roomMax = bytesMax - packetBytes({ message, records: [] })
-    let [batch, room]: [MemberRecord[], number] = [[], roomMax]
+    const payloadBytesMax = bytesMax - packetBytes({ message, records: [] })
+    let [batch, remaining]: [MemberRecord[], number] = [[], payloadBytesMax]
     let totalBytes = 0
     for (const record of records) {
       const sizeBytes = recordBytes(record)
       totalBytes += sizeBytes
-      if (sizeBytes > room && batch.length > 0) {
+      if (sizeBytes > remaining && batch.length > 0) {
         this.send(to, message, { lane, records: batch })
-        ;[batch, room] = [[], roomMax]
+        ;[batch, remaining] = [[], payloadBytesMax]
       }
       batch.push(record)
-      room -= sizeBytes
+      remaining -= sizeBytes
     }
     if (batch.length > 0) this.send(to, message, { lane, records: batch })
     return totalBytes

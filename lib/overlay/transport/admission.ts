@@ -21,7 +21,7 @@ export interface AdmissionDeps {
  */
 const alwaysIn: ReadonlySet<LinkRole> = new Set(['manager', 'operator', 'newcomer'])
 
-/** Decides whether an authenticated peer gets a link. There must be room, and no other process may hold its node id. */
+/** Decides whether an authenticated peer gets a link. There must be capacity, and no other process may hold its node id. */
 export class Admission {
   readonly rivals = new Rivals()
   readonly #deps: AdmissionDeps

@@ -15,7 +15,7 @@ export class CallBudget {
 
   /** @param role The role of the link's other end. */
   isFull(lane: CallLane, role: LinkRole): boolean {
-    // Each relayed session keeps one stream open, so the calls of sessions need room beyond the largest number of nodes.
+    // Each relayed session keeps one stream open, so the calls of sessions need capacity beyond the largest number of nodes.
     const limit = role !== 'manager' ? callsMax : lane === 'upkeep' ? relayedMax + callsMax : relayedMax
     return this.#counts[lane] >= limit
   }

@@ -492,7 +492,7 @@ export class LinkPool implements AsyncDisposable {
   /** Registers a new link. Returns the link to use for that peer, which may be the existing link. */
   #adopt(link: Link): Link {
     const { node, role } = link.identity
-    if (role === 'newcomer') this.#makeRoomFor(link)
+    if (role === 'newcomer') this.#evictFor(link)
     // The node was promoted, so its worker links use an outdated key.
     if (role === 'manager') this.dismiss(new Set([node]), 'it is a manager', 'worker')
     // The peer can present its renewed certificate only on a new link.
@@ -522,7 +522,7 @@ export class LinkPool implements AsyncDisposable {
   }
 
   /** Evicts the oldest newcomer at the limit. A real join takes milliseconds, so idle strangers cannot lock it out. */
-  #makeRoomFor(newcomer: Link): void {
+  #evictFor(newcomer: Link): void {
     const [oldest] = this.#newcomers
     if (oldest !== undefined && this.#newcomers.size >= this.#options.newcomersMax) {
       this.#newcomers.delete(oldest)

@@ -136,8 +136,8 @@ export class Link implements RpcLink {
           this.#outbox.sendAhead(channels.session, message, bound)
         else this.#outbox.sendOrdered(channels.rpc, message, bound)
       },
-      hasRoom: () => this.#outbox.hasRoom,
-      room: () => this.#outbox.room(),
+      hasCapacity: () => this.#outbox.hasCapacity,
+      awaitCapacity: () => this.#outbox.awaitCapacity(),
       fault: (error) => this.#fault(error),
     })
   }

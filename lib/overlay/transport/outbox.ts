@@ -18,7 +18,7 @@ const overrunBytes = 2 * orderedMaxBytes
 /** On a slow line ordered messages use small frames, because a heartbeat waits for at least one frame. */
 const orderedFrameBytes = framePieceMinBytes
 /** Streams pause while this much is queued. A larger queue would delay their next item on a slow line. */
-const roomBytes = 32 * 1024
+const highWaterBytes = 32 * 1024
 
 /** A FIFO queue of frames. Callers enforce the size limit. */
 class Queue {
@@ -54,7 +54,7 @@ export interface OutboxDeps {
 
 /**
  * A link's send queue. Lossy, control and session frames go out at once. Raft appends and then ordered messages follow as the
- * connection has room.
+ * connection has capacity.
  */
 export class Outbox {
   readonly #connection: Connection
@@ -64,7 +64,7 @@ export class Outbox {
   readonly #pace = new Pace()
   readonly #appends = new Queue()
   readonly #ordered = new Queue()
-  #room: Deferred<void> | undefined
+  #capacityFreed: Deferred<void> | undefined
   /** Total bytes handed to the connection. */
   #givenBytes = 0
   /** The end offsets, in `#givenBytes`, of control replies that may still be buffered. */
@@ -157,15 +157,15 @@ export class Outbox {
   }
 
   /** Little is queued, or the link is down. */
-  get hasRoom(): boolean {
-    return this.#closed || this.#ordered.bytes < roomBytes
+  get hasCapacity(): boolean {
+    return this.#closed || this.#ordered.bytes < highWaterBytes
   }
 
-  /** Resolves when there is room. All waiters wake together, so each must check `hasRoom` again. */
-  room(): Promise<void> {
-    if (this.hasRoom) return Promise.resolve()
-    this.#room ??= deferred<void>()
-    return this.#room.promise
+  /** Resolves when there is capacity. All waiters wake together, so each must check `hasCapacity` again. */
+  awaitCapacity(): Promise<void> {
+    if (this.hasCapacity) return Promise.resolve()
+    this.#capacityFreed ??= deferred<void>()
+    return this.#capacityFreed.promise
   }
 
   /** Hands over what the connection has room for; called whenever bytes have left. */
@@ -176,13 +176,13 @@ export class Outbox {
     }
     while (this.#connection.bufferedBytes < connectionLowBytes) {
       const append = this.#appends.shift()
-      const frame = append ?? (this.#pace.hasRoom ? this.#ordered.shift() : undefined)
+      const frame = append ?? (this.#pace.hasCapacity ? this.#ordered.shift() : undefined)
       if (frame === undefined) break
       this.#give(frame)
       const mark = append === undefined ? this.#pace.sent(frame.length, this.#nowMs()) : undefined
       if (mark !== undefined) this.#sendMark(mark)
     }
-    if (this.#ordered.bytes < roomBytes) this.#release()
+    if (this.#ordered.bytes < highWaterBytes) this.#release()
   }
 
   /** The other end has read everything before this mark. */
@@ -204,8 +204,8 @@ export class Outbox {
   }
 
   #release(): void {
-    this.#room?.resolve()
-    this.#room = undefined
+    this.#capacityFreed?.resolve()
+    this.#capacityFreed = undefined
   }
 }
 

@@ -41,7 +41,7 @@ export class Pace {
   #leastMs = 0
   #probedMs = Number.NEGATIVE_INFINITY
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.#sentBytes - this.#readBytes < this.#windowBytes
   }
 

@@ -79,10 +79,10 @@ export interface RpcDeps {
   readonly clock: Clock
   /** Must copy the message at once. @throws {SkeinError} ERR_SKEIN_BUSY (only for `bounded`), ERR_SKEIN_TOO_LARGE */
   send(message: Uint8Array, bound: 'bounded' | 'always', channel: CallChannel): void
-  /** Whether the link has room now, or is down. */
-  hasRoom(): boolean
-  /** Resolves when the link has room again, possibly for only one waiter. */
-  room(): Promise<void>
+  /** Whether the link has capacity now, or is down. */
+  hasCapacity(): boolean
+  /** Resolves when the link has capacity again, possibly for only one waiter. */
+  awaitCapacity(): Promise<void>
   /** A handler threw a `SkeinBug`. */
   fault(error: SkeinBug): void
 }
@@ -155,7 +155,7 @@ const valueBytes = 64
 
 /** Total parameter size of the calls being served. A thousand large calls would otherwise exhaust memory. */
 const callsMaxBytes = 64 * 1024 * 1024
-/** Room beyond `callsMaxBytes` that an app's calls cannot take, so that renewals and heartbeats still pass. */
+/** Headroom beyond `callsMaxBytes` that an app's calls cannot take, so that renewals and heartbeats still pass. */
 const reserveBytes = 8 * 1024 * 1024
 const deadlineDefaultMs = 30_000
 const chunkMaxBytes = 64 * 1024
@@ -352,7 +352,7 @@ export class Rpc {
     for await (const chunk of chunks) {
       for (let start = 0; start < chunk.length; start += chunkMaxBytes) {
         await outlet.ready()
-        while (!this.#deps.hasRoom()) await this.#deps.room()
+        while (!this.#deps.hasCapacity()) await this.#deps.awaitCapacity()
         if (!this.#outgoing.has(id)) return
         this.#sendItem(id, outlet, chunk.subarray(start, start + chunkMaxBytes))
       }
@@ -453,13 +453,13 @@ export class Rpc {
       for (;;) {
         // Pull an item only when it can be sent, so that a source of snapshots yields its latest state.
         await outlet.ready()
-        await this.#deps.room()
+        await this.#deps.awaitCapacity()
         if (signal.aborted) return
         const item = await nextOf(iterator, () => {
           over = true
         })
-        // Check again, because one change may wake a thousand sources that all saw room earlier.
-        while (!this.#deps.hasRoom()) await this.#deps.room()
+        // Check again, because one change may wake a thousand sources that all saw capacity earlier.
+        while (!this.#deps.hasCapacity()) await this.#deps.awaitCapacity()
         if (signal.aborted || item.done) return
         this.#sendItem(id, outlet, item.value)
       }

@@ -151,7 +151,7 @@ export class TaskAccess {
   }
 }
 
-/** Resolves when the stream has room for more, or when the command is over. */
+/** Resolves when the stream has capacity for more, or when the command is over. */
 async function write(stream: PassThrough, item: object, over: AbortSignal): Promise<void> {
   await abortable(new Promise((resolve) => stream.write(item, resolve)), over, 'exec').catch(() => {})
 }

@@ -22,7 +22,7 @@ export async function inTurns<T>(items: readonly T[], work: (some: readonly T[])
   }
 }
 
-/** Undefined if the present turn has room. */
+/** Undefined if the present turn has capacity. */
 function takeTurn(items: number): Promise<void> | undefined {
   if (turn === undefined || turn.items + items > itemsPerTurnOfAll) {
     const begun = turn?.over

@@ -1,4 +1,4 @@
-/** What the leader may ask of a node about the room that data takes, and about the copies that it keeps. */
+/** What the leader may ask of a node about the space that data takes, and about the copies that it keeps. */
 
 /** The measured size of one volume or path, and the services that write to it. */
 export interface MeasuredData {

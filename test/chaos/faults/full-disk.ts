@@ -1,6 +1,6 @@
 import { between, defineFault, find, pause, planWho, type Who } from '../fault.js'
 
-/** One machine's disk has no room for a while. Its process ends, is started again and again, and comes back when there is room. */
+/** One machine's disk has no space for a while. Its process ends, is started again and again, and comes back when there is space. */
 export const fullDisk = defineFault<{ readonly who: Who; readonly restBytes: number; readonly forMs: number }>({
   needs: 'disk',
   restMs: 10_000,

@@ -141,7 +141,7 @@ t.test('a full target fails the run, and keeps the earlier runs', async (t) => {
   const { server, open } = await start(t)
   const target = open({ prefix: `${'p'.repeat(899)}/` })
   const { run } = (await write(target)).manifest
-  server.roomBytes = 50_000
+  server.availableBytes = 50_000
   const failed = await write(target, { volumes: { rows: Buffer.concat(body) } }).catch((error: unknown) => error)
   t.match(failed, { message: /the target is full.*\(507 XMinioStorageFull\)/ })
   t.same(

@@ -11,21 +11,25 @@ const find = (id: string): Uint8Array | undefined => {
 }
 
 t.test('a worker that follows the feed holds exactly the needed payloads, and receives none twice', async (t) => {
-  const step = fc.record({ needed: fc.subarray(ids), beginsAnew: fc.boolean(), roomBytes: fc.integer({ min: 1, max: 50 }) })
+  const step = fc.record({ needed: fc.subarray(ids), beginsAnew: fc.boolean(), availableBytes: fc.integer({ min: 1, max: 50 }) })
   const run = (): void =>
     fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
         const feed = new PayloadFeed()
         const held = new Map<string, number>()
-        for (const { needed, beginsAnew, roomBytes } of steps) {
+        for (const { needed, beginsAnew, availableBytes } of steps) {
           const wanted = new Set(needed)
           if (beginsAnew) {
             feed.beginAnew()
             held.clear()
           }
           for (const id of feed.dropped(wanted)) if (!held.delete(id)) return false
-          for (let told = feed.next(wanted, roomBytes, find); told.length > 0; told = feed.next(wanted, roomBytes, find)) {
-            if (told.reduce((sum, { data }) => sum + (data?.length ?? 0), 0) > roomBytes) return false
+          for (
+            let told = feed.next(wanted, availableBytes, find);
+            told.length > 0;
+            told = feed.next(wanted, availableBytes, find)
+          ) {
+            if (told.reduce((sum, { data }) => sum + (data?.length ?? 0), 0) > availableBytes) return false
             for (const { id, data, hasMore = false } of told) {
               const heldBytes = (held.get(id) ?? 0) + (data?.length ?? 0)
               if (hasMore !== heldBytes < (sizes[id] ?? 0) || heldBytes > (sizes[id] ?? 0)) return false
@@ -58,7 +62,7 @@ t.test('a large payload is sent in pieces, and can be dropped and restarted midw
   )
 })
 
-t.test('without room nothing is sent, and nothing is lost', async (t) => {
+t.test('without capacity nothing is sent, and nothing is lost', async (t) => {
   const feed = new PayloadFeed()
   const needed = new Set(['a', 'd'])
   t.same(feed.next(needed, 0, find), [])

@@ -166,7 +166,7 @@ t.test('a node receives its tasks’ configs once, and drops them when the last 
   t.equal(feed.difference(view, []), undefined)
 })
 
-t.test('secrets and configs share the room of a message', async (t) => {
+t.test('secrets and configs share the space of a message', async (t) => {
   const { view, submit } = await setUpConfigs()
   await submit({
     op: 'service.update',

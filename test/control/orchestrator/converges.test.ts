@@ -332,14 +332,14 @@ class Story {
     }
   }
 
-  /** Nodes that have room for the present version in place of this task. */
+  /** Nodes that have capacity for the present version in place of this task. */
   #nodesFor(replaced: Task): readonly string[] {
     const { tables } = this.cluster
     const { zone, cpus, maxPerNode } = this.#wishOf(replaced.service)
     const open = [...tables.nodes()].filter(({ state, availability, labels }) => {
       return state === 'ready' && availability === 'active' && (zone === undefined || labels.zone === zone)
     })
-    const hasRoom = open.filter(({ id, description }) => {
+    const hasCapacity = open.filter(({ id, description }) => {
       const others = [...tables.tasksOfNode(id)].filter((task) => task !== replaced && !isTerminal(task.observed))
       const used = others.reduce(
         (sum, each) => sum + (tables.spec(each.service, each.specVersion)?.task.reserve.cpuNanos ?? 0),
@@ -348,7 +348,7 @@ class Story {
       const same = others.filter((each) => each.service === replaced.service && isCurrent(tables, each)).length
       return used + cpus * 1e9 <= (description?.resources.cpuNanos ?? 0) && (maxPerNode === 0 || same < maxPerNode)
     })
-    return hasRoom.map(({ id }) => id)
+    return hasCapacity.map(({ id }) => id)
   }
 
   #onDownNode({ node }: Task): boolean {

@@ -148,13 +148,13 @@ t.test('a node keeps the last task that a follower needs', async (t) => {
 })
 
 /** The least number of moves to any layout in which no task could go to a node with two fewer. Tries all layouts. */
-function fewestMoves(counts: readonly number[], rooms: readonly number[]): number {
+function fewestMoves(counts: readonly number[], capacities: readonly number[]): number {
   const search = (layout: readonly number[], left: number): number => {
     if (layout.length < counts.length) {
-      const choices = Array.from({ length: Math.min(left, rooms[layout.length]!) + 1 }, (_, count) => count)
+      const choices = Array.from({ length: Math.min(left, capacities[layout.length]!) + 1 }, (_, count) => count)
       return Math.min(...choices.map((count) => search([...layout, count], left - count)))
     }
-    const isEven = layout.every((count, at) => count === rooms[at] || Math.max(...layout) - count < 2)
+    const isEven = layout.every((count, at) => count === capacities[at] || Math.max(...layout) - count < 2)
     return left === 0 && isEven
       ? layout.reduce((sum, count, at) => sum + Math.max(0, counts[at]! - count), 0)
       : Number.POSITIVE_INFINITY

@@ -339,7 +339,7 @@ t.test('setting the wall clock back does not block an update', async (t) => {
   t.same(versions(cluster, web), [2, 2, 2])
 })
 
-t.test('on a full cluster, room freed by an update does not go to other services', async (t) => {
+t.test('on a full cluster, capacity freed by an update does not go to other services', async (t) => {
   const task = (command: string) => ({ command: [command], resources: { reserve: { cpus: 1 } } })
   const cluster = new BenchCluster()
   cluster.node('a', { cpus: 4 })
@@ -354,7 +354,7 @@ t.test('on a full cluster, room freed by an update does not go to other services
   t.equal(cluster.running(jobs).length, 0)
 })
 
-t.test('a slot for which maxPerNode leaves no room does not hold later updates up', async (t) => {
+t.test('a slot for which maxPerNode leaves no capacity does not hold later updates up', async (t) => {
   const cluster = new BenchCluster()
   cluster.nodes(3)
   const web = cluster.service('web', { replicas: 4 })
@@ -412,7 +412,7 @@ t.test('an update waits for places that nodes will free, however long their task
   t.equal(cluster.running(web).length, 3)
 })
 
-t.test('tasks kept through a placement change keep their room during an update on a full cluster', async (t) => {
+t.test('tasks kept through a placement change keep their capacity during an update on a full cluster', async (t) => {
   const shape = (label: string, command: string): ServiceShape => ({
     replicas: 4,
     placement: { constraints: [`node.labels.${label} == eu`] },

@@ -54,7 +54,7 @@ async function damageAndRepair(operator: Operator, kind: Loss, host: Host, outag
     case 'fill-disk':
       host.disk.fill()
       await outage()
-      return host.disk.makeRoom()
+      return host.disk.freeUpSpace()
     case 'reinstall':
       return await reinstall(operator, host)
   }

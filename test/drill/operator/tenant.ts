@@ -48,7 +48,7 @@ async function fillDisk(operator: Operator, name: string, key: string): Promise<
     [...shell, 'while head -c 10000000 /dev/zero >> /tmp/uploads; do sleep 0.5; done'],
     options,
   )
-  for (const { disk } of operator.site.hosts) disk.makeRoom()
+  for (const { disk } of operator.site.hosts) disk.freeUpSpace()
   if (code === 0) throw new BrokenPromise('wall', "the team's task has filled its node's disk")
   await operator.waitUntil('the killed task gives its reason', async () => {
     const tasks = JSON.stringify((await operator.read('service', 'ps', 'shop_cache', '--namespace', name)) ?? '')

@@ -26,17 +26,17 @@ export class Disk {
   /** The disk shrinks first, so that the file that fills it is small. */
   fill(): void {
     this.leave(64 * 1024 ** 2)
-    // dd ends with an error when no room is left.
+    // dd ends with an error when no space is left.
     spawnSync('dd', ['if=/dev/zero', `of=${this.dir}/filler`, 'bs=1M', 'oflag=append', 'conv=notrunc'])
   }
 
-  /** Shrinks the disk until `makeRoom`. */
+  /** Shrinks the disk until `freeUpSpace`. */
   leave(freeBytes: number): void {
     const { blocks, bfree, bsize } = statfsSync(this.dir)
     this.#resize((blocks - bfree) * bsize + freeBytes)
   }
 
-  makeRoom(): void {
+  freeUpSpace(): void {
     this.#resize(sizeBytes)
     rmSync(join(this.dir, 'filler'), { force: true })
   }

@@ -137,7 +137,7 @@ t.test('a time that no process was there for within a minute is listed, once', a
   t.match((await cluster.settle(c.app.duties.list())).items[0]?.runs, { length: 1, 0: { outcome: 'skipped', nodeName: /b/ } })
 })
 
-t.test('refused schedules of one process try again one at a time, and start when there is room', async (t) => {
+t.test('refused schedules of one process try again one at a time, and start when there is capacity', async (t) => {
   const cluster = await SimCluster.open()
   const [a, b] = [cluster.start('a'), cluster.start('b')]
   const names = Array.from({ length: 50 }, (_, at) => `s${at}`)

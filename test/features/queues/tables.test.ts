@@ -284,7 +284,7 @@ t.test('after a restore, nothing waits for the handler of a cancelled or replace
   t.same([index.count('active'), ...[...'abc'].map((id) => index.get(id)?.state)], [0, 'cancelled', 'waiting', 'waiting'])
 })
 
-t.test('a repeated stack is stored once, and none beyond half of the room', async (t) => {
+t.test('a repeated stack is stored once, and none beyond half of the space', async (t) => {
   const replica = new Replica()
   const [lease, { queues }] = [replica.lease(), replica.tables]
   replica.run({ op: 'queue.add', queue, jobs: [['a', Uint8Array.of(), 0, 0, '', [9, 0, 0, 0]]] })

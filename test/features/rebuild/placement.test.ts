@@ -191,7 +191,7 @@ t.test('a task whose directory is back does not wait for the outer directory of 
   t.strictSame([cluster.running('outer0000000').length, cluster.running('inner0000000').length], [0, 1])
 })
 
-t.test('a plan respects room and paths, and every task runs once all its data is back', async (t) => {
+t.test('a plan respects space and paths, and every task runs once all its data is back', async (t) => {
   const service = fc.record({
     sources: fc.subarray(['va', 'vb', 'vc{{.Task.Slot}}', '/p', '/p/q', '/r'], { minLength: 1, maxLength: 3 }),
     replicas: fc.integer({ min: 1, max: 3 }),

@@ -248,7 +248,7 @@ t.test('an update wakes an idle worker at once and triggers a comparison within 
   t.ok(worker.counters.sent - pushed >= 3, 'the second push to two managers, and a comparison')
 })
 
-t.test('an update dropped by a congested link is sent as soon as there is room, even after idling', async (t) => {
+t.test('an update dropped by a congested link is sent as soon as there is capacity, even after idling', async (t) => {
   const w = settled(3)
   const worker = w.nodes.get('worker000000') as Gossip
   w.cut.add('worker000000')

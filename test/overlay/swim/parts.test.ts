@@ -105,7 +105,7 @@ t.test('rumours: our own first, then the least told, the living before the dead;
   rumours.add(record(5, { state: 'dead', profile: undefined }))
   rumours.add(record(4, { profile: undefined }))
   rumours.add(record(1, { profile: undefined }))
-  const told = (roomBytes: number): number[] => rumours.take(0, roomBytes, 2).map(({ id }) => Number.parseInt(id, 36))
+  const told = (availableBytes: number): number[] => rumours.take(0, availableBytes, 2).map(({ id }) => Number.parseInt(id, 36))
   t.strictSame(told(42), [1, 4])
   t.strictSame(told(42), [5, 1], 'unsent rumours go first')
   t.strictSame(told(1000), [4, 5])

@@ -120,12 +120,12 @@ t.test('a peer that sends requests and never reads is detected', async (t) => {
   t.equal(overruns(), 1)
 })
 
-t.test('room comes back when the queue has drained, or the link is closed, and not before', async (t) => {
+t.test('capacity comes back when the queue has drained, or the link is closed, and not before', async (t) => {
   const { outbox, connection, drain } = stuck()
-  await outbox.room()
+  await outbox.awaitCapacity()
   outbox.sendOrdered(channels.rpc, new Uint8Array(2 * MiB), 'bounded')
   let had = 0
-  const drained = outbox.room().then(() => had++)
+  const drained = outbox.awaitCapacity().then(() => had++)
   await new Promise((resolve) => setImmediate(resolve))
   t.equal(had, 0, 'the queue is full')
   while (connection.bufferedBytes > 0) {
@@ -133,7 +133,7 @@ t.test('room comes back when the queue has drained, or the link is closed, and n
   }
   await drained
   outbox.sendOrdered(channels.rpc, new Uint8Array(2 * MiB), 'bounded')
-  const closed = outbox.room().then(() => had++)
+  const closed = outbox.awaitCapacity().then(() => had++)
   await new Promise((resolve) => setImmediate(resolve))
   t.equal(had, 1, 'full again')
   outbox.close()

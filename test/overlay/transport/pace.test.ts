@@ -12,7 +12,7 @@ function transfer(bytesPerSecond: number, frames: number, latencyMs = 1, aheadBy
   const probe = pace.begins(0)
   if (probe !== undefined) answers.push({ mark: probe, atMs: lineFreeMs + 2 * latencyMs })
   for (let left = frames; left > 0; ) {
-    if (pace.hasRoom) {
+    if (pace.hasCapacity) {
       const mark = pace.sent(frameBytes, nowMs)
       lineFreeMs = Math.max(lineFreeMs, nowMs) + (1000 * frameBytes) / bytesPerSecond
       if (mark !== undefined) answers.push({ mark, atMs: lineFreeMs + 2 * latencyMs })

@@ -1,4 +1,4 @@
-/** A service that has a good version, and room for it, keeps serving: its visitors, and the jobs that it has begun. */
+/** A service that has a good version, and capacity for it, keeps serving: its visitors, and the jobs that it has begun. */
 import type { Container } from '../../drill/simulated/engine.js'
 import type { Answer } from '../simulation/proxy.js'
 import { names } from '../simulation/shapes.js'

@@ -39,7 +39,7 @@ async function blocked(t: Test) {
   return { own, clock, onDisk, clear: () => rmdirSync(inTheWay), timesShown: () => shown }
 }
 
-t.test('keys that could not be saved are saved as soon as there is room', async (t) => {
+t.test('keys that could not be saved are saved as soon as there is space', async (t) => {
   const { own, clock, onDisk, clear, timesShown } = await blocked(t)
   t.notOk(await onDisk())
   t.ok(own.isHeldBack)

@@ -64,8 +64,8 @@ t.test("a blob that is missing since a restore pauses only its own namespace's c
 
 t.test("completed jobs give way: a namespace's own at its quota, and the largest history at the shared limit", async (t) => {
   const mebibyte = 2 ** 20
-  const roomy = { quota: { queueBytes: 200 * mebibyte } }
-  const cluster = new TenantCluster({ large: roomy, small: roomy, tight: { quota: { queues: 1, queueJobs: 1 } }, late: {} }, 6)
+  const ample = { quota: { queueBytes: 200 * mebibyte } }
+  const cluster = new TenantCluster({ large: ample, small: ample, tight: { quota: { queues: 1, queueJobs: 1 } }, late: {} }, 6)
   const { tables } = cluster
   const add = (namespace: string, id: string, queue = 'q', sizeBytes = 0) =>
     cluster.apply({ op: 'queue.add', namespace, queue, jobs: [[id, new Uint8Array(sizeBytes), 0, 0, '', [1, 0, 0, 0]]] })

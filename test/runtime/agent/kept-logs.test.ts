@@ -161,8 +161,8 @@ t.test('files stay within the size, outlive a torn write and a restart, and go a
   t.same(readdirSync(dir), [])
 })
 
-t.test('when the node runs out of room, the largest service gives way', async (t) => {
-  const { write, texts } = nodeOn({ ...segmentsInMemory(), roomBytes: async (usedBytes) => 2 * mib - usedBytes })
+t.test('when the node runs out of space, the largest service gives way', async (t) => {
+  const { write, texts } = nodeOn({ ...segmentsInMemory(), availableBytes: async (usedBytes) => 2 * mib - usedBytes })
   await write(`${api}.1.1`, [lineOf('quiet')])
   await write(`${web}.1.1`, flood(4_000))
   t.same(await texts({}, api), ['quiet'])

@@ -2,7 +2,7 @@ import t from 'tap'
 import { BodyCopy } from '../../../lib/runtime/ingress/proxy/http/body-copy.js'
 import { httpLimits } from '../../../lib/runtime/ingress/proxy/http/limits.js'
 
-t.test('a copy is whole or dropped, returns its room, and a small copy always fits', async (t) => {
+t.test('a copy is whole or dropped, returns its space, and a small copy always fits', async (t) => {
   const { copyBytes, allCopiesBytes } = httpLimits
   for (const [usedBytes, sizes, fits] of [
     [0, [0, 1, 2, 70_000, 3], true],

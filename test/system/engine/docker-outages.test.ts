@@ -92,7 +92,7 @@ t.test('a dead engine is reported, its containers move without using an attempt,
   await eventually('the engine is empty', async () => (await engine.leftovers()).length === 0)
 })
 
-t.test('a full disk is reported on the node and on the waiting task, until there is room', async (t) => {
+t.test('a full disk is reported on the node and on the waiting task, until there is space', async (t) => {
   const ballast = `${engine.dir}/data/ballast`
   spawnSync('cp', ['/dev/zero', ballast])
   await nodeReports(/disk .* is full/)

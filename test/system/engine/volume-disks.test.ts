@@ -81,7 +81,7 @@ t.test('over the quota only the writer stops, and it returns after a clean-up', 
   await peer.namespaces.update('team', { quota: { volumeBytes: null } })
 })
 
-t.test('a task that fills the disk is killed, and its successor waits for room', async (t) => {
+t.test('a task that fills the disk is killed, and its successor waits for space', async (t) => {
   await team.services.create(
     { ...service('filler'), name: 'reader', task: { ...service('filler').task, command: ['sleep', '9999'] } },
     wait,

@@ -43,7 +43,7 @@ export class CallQueue implements ControlCaller {
   call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
     if (!traitsOf(method).isQueued) return this.#caller.call(method, params, head)
     if (this.isIdle) this.#semaphore.atOnce = atOnceMin
-    if (this.#semaphore.hasRoom) return this.#semaphore.pass(() => this.#caller.call(method, params, head))
+    if (this.#semaphore.hasCapacity) return this.#semaphore.pass(() => this.#caller.call(method, params, head))
     if (this.#semaphore.waiting < waitingMax) return this.#callLater(method, withOwnBytes(params), head)
     return pause(this.#clock, busyPauseMs).then(() => Promise.reject(busy(method, `${waitingMax} calls of this process wait`)))
   }

@@ -83,7 +83,7 @@ async function failedRolloutError(
   { name, rollout }: Service,
   tasks: readonly Task[],
 ): Promise<SkeinError> {
-  // A pre-deploy task belongs to another service. A rollout that found no room has no failed task at all.
+  // A pre-deploy task belongs to another service. A rollout that found no capacity has no failed task at all.
   const ref = rollout?.failedTask
   const head = { requestId: nanoid(), deadlineMs: linesWaitMs }
   const task = ref === undefined ? tasks[0] : await caller.call('tasks.get', { ref }, head).catch(() => tasks[0])

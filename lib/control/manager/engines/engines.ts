@@ -38,7 +38,7 @@ const sentence = v.pipe(
   textSchema,
   v.transform((text) => text.slice(0, 1_000)),
 )
-const room = v.object({ sizeBytes: v.number(), freeBytes: v.number() })
+const diskSpace = v.object({ sizeBytes: v.number(), freeBytes: v.number() })
 
 /** Workers are not trusted, and parts of their answers end up in specs. */
 const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCalls[M][1]> } = {
@@ -151,8 +151,8 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
   ),
   fetchImage: v.nullable(v.array(textSchema)),
   surveyData: v.object({
-    places: v.array(v.nullable(v.object({ usedBytes: size, disk: room }))),
-    engineDisk: room,
+    places: v.array(v.nullable(v.object({ usedBytes: size, disk: diskSpace }))),
+    engineDisk: diskSpace,
     startBytes: v.exactOptional(v.number()),
     stranger: v.exactOptional(v.pipe(textSchema, v.maxLength(256))),
   }),

@@ -26,7 +26,7 @@ export interface Scalable {
   readonly isOnTrial: boolean
   /** Why a node could not wake the service. */
   readonly whySleepless: string | undefined
-  /** Undefined if the namespace has room for that many replicas. */
+  /** Undefined if the namespace has capacity for that many replicas. */
   overQuota(replicas: number): string | undefined
 }
 
@@ -128,7 +128,7 @@ function decideAsleep({ isOnTrial, whySleepless, autoscale, backlog }: Scalable,
   return { replicas: reason === '' ? 0 : 1, reason, obstacle: undefined, maySleep: false, history }
 }
 
-/** The most replicas up to `wanted` that the namespace has room for. */
+/** The most replicas up to `wanted` that the namespace has capacity for. */
 function withinQuota({ name, count, overQuota }: Scalable, wanted: number): { most: number; quota?: ScalingObstacle } {
   if (wanted <= count.replicas || overQuota(wanted) === undefined) return { most: wanted }
   let [fits, exceeds] = [count.replicas, wanted]

@@ -30,7 +30,7 @@ interface Pass {
   unsettled(): ReadonlyMap<string, number>
 }
 
-/** Must follow the placement of pending tasks, which have the first claim to free room. */
+/** Must follow the placement of pending tasks, which have the first claim to free capacity. */
 export function* planRebalances(view: View, nowMs: number): Generator<PlanStep, void> {
   let unsettled: ReadonlyMap<string, number> | undefined
   const pass: Pass = { view, nowMs, mover: new Mover(view, nowMs), unsettled: () => (unsettled ??= unsettledNodes(view, nowMs)) }

@@ -11,7 +11,7 @@ import { invalid } from '../../../model/validate.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { roomFor } from '../../../scheduler/index.js'
+import { capacityFor } from '../../../scheduler/index.js'
 import type { PlanStep } from '../plan.js'
 import { isLingering, isMigrating, isNodeAway, isOfGlobalService, isServing } from '../task-facts.js'
 import { policyOf, policyOfSpec } from './policy.js'
@@ -77,7 +77,7 @@ export function refuseDrainOverBudget(view: View, node: Node): void {
   }
 }
 
-/** The fewest tasks that run during the gentlest possible drain. Tasks on other drained nodes need room too. */
+/** The fewest tasks that run during the gentlest possible drain. Tasks on other drained nodes need capacity too. */
 function leastRunningInDrain(view: View, service: Service, drained: Node): number {
   const spec = view.spec(service.id, service.specVersion)
   let [running, leaving] = [0, 0]
@@ -92,8 +92,8 @@ function leastRunningInDrain(view: View, service: Service, drained: Node): numbe
   )
   // The services that it runs with leave the node too.
   const anywhere = { ...spec, placement: { ...spec.placement, with: [] } }
-  const room = roomFor(view, service.id, anywhere, leaving, { closed: drained.id })
-  const stranded = leaving - Math.min(leaving - bound.length, room)
+  const capacity = capacityFor(view, service.id, anywhere, leaving, { closed: drained.id })
+  const stranded = leaving - Math.min(leaving - bound.length, capacity)
   const { replicas } = spec.mode
   // Slots that are down for a moment only delay a stop-first move, so judge that by the replicas.
   if (stranded === 0) return policyOf(view, service, spec).order === 'stop-first' ? replicas - 1 : replicas

@@ -3,7 +3,7 @@
 import { hasEnded, isUnderWay, lastGood } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, isTerminal, rank, type Task } from '../../../model/tasks/task.js'
 import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
-import { hasRoomFor, nodeIsLost } from '../../../scheduler/index.js'
+import { hasCapacityFor, nodeIsLost } from '../../../scheduler/index.js'
 import { isSameProgram } from '../program.js'
 import { ableTasks, holderOf, type Slot } from '../slots.js'
 import { isMeantToRun, lostItsNode } from '../task-facts.js'
@@ -80,7 +80,7 @@ function lastCutOff(context: RolloutContext, tasks: readonly Task[], good: numbe
   )
 }
 
-const rooms = new WeakMap<RolloutContext, boolean>()
+const hasCapacityCache = new WeakMap<RolloutContext, boolean>()
 
 /** False if no other node can take the good version. The new version may be the fix for that, and must not wait. */
 function runsElsewhere(context: RolloutContext, tasks: readonly Task[], good: number): boolean {
@@ -88,9 +88,9 @@ function runsElsewhere(context: RolloutContext, tasks: readonly Task[], good: nu
   if (ableTasks(view, tasks).some(({ node }) => node !== undefined)) return true
   if (tasks.some((task) => task.pinnedNode !== undefined || homesOfTask(view, task).length > 0)) return false
   const spec = view.spec(service.id, good)
-  const hasRoom = rooms.get(context) ?? (spec !== undefined && hasRoomFor(view, service, spec, () => true))
-  rooms.set(context, hasRoom)
-  return hasRoom
+  const hasCapacity = hasCapacityCache.get(context) ?? (spec !== undefined && hasCapacityFor(view, service, spec, () => true))
+  hasCapacityCache.set(context, hasCapacity)
+  return hasCapacity
 }
 
 /** False if an operator adds the slots. One who scales to zero around a deploy does not want the old version to run again. */

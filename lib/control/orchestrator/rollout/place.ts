@@ -1,7 +1,7 @@
 // Reads a slot that may hold two live tasks. Pure.
 
 import type { Task } from '../../../model/tasks/task.js'
-import { hasRoomFor } from '../../../scheduler/index.js'
+import { hasCapacityFor } from '../../../scheduler/index.js'
 import { ableTasks, occupancyOf, type Slot } from '../slots.js'
 import { standing } from '../stops/standing.js'
 import { isServing, mustLeave } from '../task-facts.js'
@@ -46,7 +46,7 @@ function movesBeforeUpdate(context: RolloutContext, incumbent: Task, successor: 
   if (service.rollout?.done !== 0 || !mustLeave(view, incumbent)) return false
   if (successor.specVersion === versionForMove(context, incumbent) || standings.of(successor) >= standing.onTrial) return false
   const own = view.spec(service.id, incumbent.specVersion)
-  return own !== undefined && standings.of(incumbent) === standing.good && hasRoomFor(view, service, own, () => true)
+  return own !== undefined && standings.of(incumbent) === standing.good && hasCapacityFor(view, service, own, () => true)
 }
 
 function isSuccessorWanted(context: RolloutContext, incumbent: Task, successor: Task): boolean {

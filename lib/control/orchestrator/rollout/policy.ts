@@ -25,7 +25,7 @@ const defaultProgressDeadlineMs = 60_000
 /** The part of the slots that may be interrupted at once by default. More is quicker, but takes more capacity away. */
 const defaultInterruptedPart = 0.1
 
-/** A task that is pending for this long has found no room. The scheduler runs right after the plan that creates a task. */
+/** A task that is pending for this long has found no capacity. The scheduler runs right after the plan that creates a task. */
 export const placementMs = 200
 
 export function policyOf(view: View, service: Service, spec: ResolvedServiceSpec): Policy {

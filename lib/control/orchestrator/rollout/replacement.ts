@@ -1,14 +1,14 @@
 /**
  * Chooses the replacements that begin and end now. Updates and drains replace a running task in the same way: its successor is
  * created first. With start-first the task stops once the successor runs. With stop-first it stops once the successor is
- * prepared, so a failed pull costs nothing. Only if the successor finds no room does the task stop before that. Pure.
+ * prepared, so a failed pull costs nothing. Only if the successor finds no capacity does the task stop before that. Pure.
  */
 
 import { isFailing } from '../../../model/spec/health.js'
 import { trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
-import { hasRoomFor, hasRoomInPlaceOf, volumeGiverOf } from '../../../scheduler/index.js'
+import { hasCapacityFor, hasCapacityToReplace, volumeGiverOf } from '../../../scheduler/index.js'
 import { waitsForDisk } from '../stalled-nodes.js'
 import { inOrderOfGoing, judgeStops } from '../stops/judge.js'
 import { isServing, leavesAtShutdown, mustLeave } from '../task-facts.js'
@@ -39,8 +39,8 @@ export const noMoves: Moves = { begun: [], stopped: [], stranded: [], replaced: 
 /** Updates the tally's counts with each choice, so that later choices see what is left of the budget. */
 export function nextMoves(context: RolloutContext, tally: Tally, resting: Resting): Moves {
   const { view, service, spec, freshness } = context
-  const needsRoom = tally.leaving.length > 0 || tally.replacements.some(({ isUnplaced }) => isUnplaced)
-  const isFull = needsRoom && !hasRoomFor(view, service, spec, () => true)
+  const needsCapacity = tally.leaving.length > 0 || tally.replacements.some(({ isUnplaced }) => isUnplaced)
+  const isFull = needsCapacity && !hasCapacityFor(view, service, spec, () => true)
   const relieved = tally.replacements.filter((replacement) => isRelieved(context, tally, replacement)).map(({ task }) => task)
   const stranded = strandedTasks(context, tally)
   // The judge reads the tables, which do not have this plan's stops yet.
@@ -74,15 +74,15 @@ function strandedTasks({ view, policy, standings }: RolloutContext, tally: Tally
   return [...going]
 }
 
-/** Tasks that stop before their successor runs, because it is prepared or needs their room. */
+/** Tasks that stop before their successor runs, because it is prepared or needs their capacity. */
 function interruptedTasks(context: RolloutContext, tally: Tally, { isFull }: { readonly isFull: boolean }): readonly Task[] {
   const { view, service, spec, policy, freshness } = context
   const cramped = tally.replacements.filter(({ task, isUnplaced }) => isUnplaced && !mustLeave(view, task))
-  // Another replacement or a draining task will free its room, so start-first can wait for that instead of interrupting a slot.
+  // Another replacement or a draining task will free its capacity, so start-first can wait for that instead of interrupting a slot.
   const canWait =
     policy.order === 'start-first' &&
     (tally.doubled > cramped.length || (cramped.length > 0 && tally.waitsUntil(tally.drainedAtMs)))
-  const needsItsRoom = ({ task, successor }: Replacement): boolean => {
+  const needsItsCapacity = ({ task, successor }: Replacement): boolean => {
     if (view.node(task.node ?? '')?.isStalled) return false
     const homes = [
       ...homesOfTask(view, successor).map(({ node }) => node),
@@ -90,12 +90,12 @@ function interruptedTasks(context: RolloutContext, tally: Tally, { isFull }: { r
     ]
     if (homes.length === 0 && isFull) return freshness.canReplace(task)
     if (homes.length === 0 && volumeGiverOf(view, successor)?.handle !== task.handle) return false
-    return homes.every((node) => node === task.node) && hasRoomInPlaceOf(view, service, spec, task, () => true)
+    return homes.every((node) => node === task.node) && hasCapacityToReplace(view, service, spec, task, () => true)
   }
   const prepared = tally.replacements.filter(
     ({ successor }) => successor.desired === 'ready' && successor.observed === 'ready' && !waitsForDisk(view, successor),
   )
-  const due = [...prepared, ...(canWait ? [] : cramped.filter(needsItsRoom))]
+  const due = [...prepared, ...(canWait ? [] : cramped.filter(needsItsCapacity))]
     .filter((each) => !awaitsTrial(context, tally, each))
     .map(({ task }) => task)
   const paced = inOrderOfGoing(context.standings, due).slice(0, stopsAllowed(policy, tally))
@@ -126,7 +126,7 @@ function beginMoves(context: RolloutContext, tally: Tally, { isFull }: { readonl
       return { place, specVersion, startsFirst: mayOverlap && leavesAtShutdown(context.view, task) }
     })
     .filter(({ place, specVersion }) => !tally.waitsUntil(retryAtMs(context, place, specVersion)))
-    // Without room no successor starts, so there is nothing to pace. A shutdown has no time for pacing.
+    // Without capacity no successor starts, so there is nothing to pace. A shutdown has no time for pacing.
     .filter(({ startsFirst }, index) => isFull || startsFirst || index < allowed)
   tally.doubled += begun.length
   return begun
@@ -157,7 +157,7 @@ function beginUpdates(context: RolloutContext, tally: Tally, resting: Resting): 
     return [...bySlot.values()].sort((a, b) => worthIn(a) - worthIn(b) || a.slot.number - b.slot.number).slice(0, count)
   }
   const untried = lowest(tally.failed)
-  const hasRoom = untried.length < count && tally.failed.size > 0
-  const retried = hasRoom ? lowest(new Set([...tally.failedAgain, ...untried.map(({ slot }) => slot.number)])) : []
+  const hasCapacity = untried.length < count && tally.failed.size > 0
+  const retried = hasCapacity ? lowest(new Set([...tally.failedAgain, ...untried.map(({ slot }) => slot.number)])) : []
   return [...untried, ...retried].slice(0, count).map((place) => ({ place, specVersion }))
 }

@@ -37,7 +37,7 @@ export function restoredSpec(view: View, service: Service, cause: RollbackCause)
   return restoredWith(view, service, cause, others)
 }
 
-/** A port of the node may be why the tasks found no room, and would then fail the rescue too. */
+/** A port of the node may be why the tasks found no capacity, and would then fail the rescue too. */
 function bindsUntriedPort(good: ResolvedServiceSpec | undefined, { spec, refusal }: Restored): boolean {
   if (good === undefined || refusal !== undefined) return false
   const tried = claimsOfTask(good.task)

@@ -8,7 +8,7 @@ import type { Unplaced } from '../../../model/tasks/service-plan.js'
 import { followedStackOf, stacksMayMove } from '../../../protocol/store/resources/stack/queries.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import type { View } from '../../../protocol/store/view.js'
-import { obstacleFor, type PlacementReason, type PlacementReport, roomFor, summaryOf } from '../../../scheduler/index.js'
+import { capacityFor, obstacleFor, type PlacementReason, type PlacementReport, summaryOf } from '../../../scheduler/index.js'
 import { desiredOf } from '../global.js'
 import { freshnessOf } from '../update.js'
 
@@ -55,13 +55,13 @@ function remedyFor(
   const volume = reasons.find((reason) => reason.kind === 'volume')
   if (volume !== undefined)
     return `let the task run on ${volume.home.nodeName}, which has the ${describeData(volume.home.volume)}, or move the data (skein volume move)`
-  let best = { room: 0, hint: '' }
+  let best = { capacity: 0, hint: '' }
   for (const candidate of reasons.flatMap((reason) => candidatesFor(spec, reason, count))) {
-    const room = roomFor(view, id, candidate.spec ?? spec, count, { opened: view.nodeByName(candidate.opened ?? '')?.id })
-    if (room >= count) return candidate.hint
-    if (room > best.room) best = { room, hint: candidate.hint }
+    const capacity = capacityFor(view, id, candidate.spec ?? spec, count, { opened: view.nodeByName(candidate.opened ?? '')?.id })
+    if (capacity >= count) return candidate.hint
+    if (capacity > best.capacity) best = { capacity, hint: candidate.hint }
   }
-  if (best.room > 0) return `${best.hint} (enough for ${best.room} of ${count})`
+  if (best.capacity > 0) return `${best.hint} (enough for ${best.capacity} of ${count})`
   return reasons.map(hintFor).find((hint) => hint !== undefined)
 }
 
@@ -111,7 +111,7 @@ function candidatesFor(spec: ResolvedServiceSpec, reason: PlacementReason, count
 
 /**
  * Smaller reservations, as multiples of `unit`. If some replicas were placed, dividing their reservations makes room for all.
- * Otherwise the free room must be divided. `alone` is the part that has to fit beside the present tasks.
+ * Otherwise the free capacity must be divided. `alone` is the part that has to fit beside the present tasks.
  */
 function lowered(
   { need, mostFree, nodes }: Extract<PlacementReason, { readonly need: number }>,

@@ -74,7 +74,7 @@ function failureOf(view: View, transfer: Transfer): string | undefined {
   const left = kind === 'move' ? (leftBehindBy(view, transfer) ?? leftBehindWithStack(view, transfer)) : undefined
   if (left !== undefined) return `the tasks have come to use the ${describeData(left)} too; repeat the command`
   const target = view.node(to.node)
-  // A rollout may take room for a moment, so the room counts only when the tasks are about to leave.
+  // A rollout may take capacity for a moment, so the capacity counts only when the tasks are about to leave.
   const isDue = kind === 'move' && (phase === 'stopping' || isCaughtUp || target?.availability !== 'active')
   return isDue && target !== undefined ? unsuitabilityOf(view, names, target, transfer.stack) : undefined
 }

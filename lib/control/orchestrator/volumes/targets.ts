@@ -24,7 +24,7 @@ import { slotsWithData, tasksWithData, usesData } from '../../../protocol/store/
 import type { SlotRef } from '../../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { hasRoomInPlaceOf } from '../../../scheduler/index.js'
+import { hasCapacityToReplace } from '../../../scheduler/index.js'
 import { judgeStops, type StopVerdict } from '../stops/judge.js'
 import { Standings } from '../stops/standing.js'
 import { isMeantToRun, isServing } from '../task-facts.js'
@@ -70,7 +70,7 @@ export function unsuitabilityOf(view: View, names: readonly string[], node: Node
     const obstacle = driverObstacle(ready, spec.task) ?? RoutedPlacement.of(view, spec.task)?.obstacle(ready)
     if (obstacle !== undefined) return `${spec.name} cannot run on ${node.name}: ${obstacle}`
     const ended = { ...slot, node: node.id, observed: 'shutdown' } as Task
-    if (!hasRoomInPlaceOf(view, service, spec, ended, () => true))
+    if (!hasCapacityToReplace(view, service, spec, ended, () => true))
       return `${node.name} has no capacity for ${spec.name}, or lacks its driver`
     need = addResources(need, spec.task.reserve)
   }

@@ -78,7 +78,7 @@ class Turn {
     const [{ clock, logger, control }, { salt, key }, target, signal] = [this.#deps, this.#stored, this.#target, this.#signal]
     const { running: cut, ended } = this.#history
     const begin = async (running: string): Promise<void> => {
-      // An earlier leader's run may take the room that this run needs.
+      // An earlier leader's run may take the space that this run needs.
       const isLeft = cut && (await listRuns(target, signal)).some(({ name, state }) => name === cut && state === 'unfinished')
       if (isLeft) await removeRun(target, cut, signal).catch(() => undefined) // it is cleared later, as an abandoned run
       await this.#record({ running })

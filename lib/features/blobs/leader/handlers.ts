@@ -31,7 +31,7 @@ export interface BlobHandlerDeps extends ControlDeps, Pick<BlobDeps, 'askBlobSto
 
 /** How long `blobs.await` waits. This is well below the deadline of its call. */
 const awaitMs = 2_000
-/** The most nodes that are asked for room. */
+/** The most nodes that are asked for space. */
 const askedMax = 8
 
 export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handlers<keyof typeof blobMethods> {
@@ -120,7 +120,7 @@ async function receiversOf(
       refusals.push(error)
     }
   }
-  throw noRoom('no node can take it', refusals) ?? refusals.find((each) => !isSkeinError(each, 'ERR_SKEIN_STORAGE'))
+  throw noSpaceError('no node can take it', refusals) ?? refusals.find((each) => !isSkeinError(each, 'ERR_SKEIN_STORAGE'))
 }
 
 /** @throws {SkeinError} ERR_SKEIN_STORAGE if every node that could take a second copy has a full disk */
@@ -133,7 +133,7 @@ function copiesOf(deps: BlobHandlerDeps, digests: readonly string[], namespace: 
     const takers = takersOf(view, blob, blobStores)
     if (takers[0] === undefined) continue
     const failures = takers.map(({ id }) => controller.failureOf(blob, id))
-    const full = noRoom('no second node can store a replica', failures)
+    const full = noSpaceError('no second node can store a replica', failures)
     if (full !== undefined) throw full
     why = failures[0] === undefined ? `node ${takers[0].name} is ${takers[0].state}` : messageOf(failures[0])
   }
@@ -141,7 +141,7 @@ function copiesOf(deps: BlobHandlerDeps, digests: readonly string[], namespace: 
 }
 
 /** Undefined unless all refusals are about disks. */
-function noRoom(what: string, refusals: readonly unknown[]): SkeinError | undefined {
+function noSpaceError(what: string, refusals: readonly unknown[]): SkeinError | undefined {
   if (!refusals.every((each) => isSkeinError(each, 'ERR_SKEIN_STORAGE'))) return undefined
   const message = `${what} (${refusals.slice(0, 3).map(messageOf).join('; ')}); the cluster's admin can free disk space there`
   return new SkeinError('ERR_SKEIN_STORAGE', message, { file: 'blobs' })

@@ -9,7 +9,7 @@ import { countdown, invalidOption } from '../../../protocol/contract/call-option
 import { unknownOutcome } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import { type Accepted, refusalOf } from '../../../protocol/store/index.js'
-import { checkRoomForCommand, refuseFullTail } from '../../../protocol/store/resources/machine/ops.js'
+import { checkCapacityForCommand, refuseFullTail } from '../../../protocol/store/resources/machine/ops.js'
 import {
   answerOf,
   briefRestoreMs,
@@ -233,7 +233,7 @@ async function prepare(deps: MachineDeps, checkpoints: Checkpoints, proposal: Pr
   if (tenantOf(name) !== undefined) await checkQuota(deps, checkpoints, copy, data, left)
 }
 
-/** A checkpoint may free room, because it replaces the tail. It must free enough, or a full machine would write one for each command. */
+/** A checkpoint may free space, because it replaces the tail. It must free enough, or a full machine would write one for each command. */
 async function checkQuota(
   { store, clock }: MachineDeps,
   checkpoints: Checkpoints,
@@ -242,12 +242,12 @@ async function checkQuota(
   left: () => CallHead,
 ): Promise<void> {
   try {
-    checkRoomForCommand(store.view(), copy.name, data)
+    checkCapacityForCommand(store.view(), copy.name, data)
   } catch (error) {
     const { checkpoint, tailBytes = 0 } = store.view().machines.get(copy.name) ?? {}
     if (tailBytes <= (checkpoint?.sizeBytes ?? 0) * worthwhileTailPart) throw error
     await settlesWithin(checkpoints.flush(copy), clock, left().deadlineMs / 2)
-    checkRoomForCommand(store.view(), copy.name, data)
+    checkCapacityForCommand(store.view(), copy.name, data)
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * The import of data that a rebuild has lost. Nothing can be overwritten and no task can start, so the upload is written straight
- * into the volume or the directory. That takes half the room and time, and needs none of the namespace's quota for copies.
+ * into the volume or the directory. That takes half the space and time, and needs none of the namespace's quota for copies.
  */
 
 import { isWithin, type Spare } from '../../../model/data/transfer.js'

@@ -1,8 +1,8 @@
-/** Checks a restore's copy and its target's room before anything stops, and chooses the safeguards. It changes nothing. */
+/** Checks a restore's copy and its target's space before anything stops, and chooses the safeguards. It changes nothing. */
 
 import { timerMaxMs } from '../../../base/clock.js'
 import { memory } from '../../../base/text/size-text.js'
-import { type RestoreRoom, roomForRestore } from '../../../control/orchestrator/volumes/restore-room.js'
+import { type RestoreSpace, spaceForRestore } from '../../../control/orchestrator/volumes/restore-space.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import { noUndoWarning, safeguardsLevel } from '../../../model/data/restore.js'
 import type { Spare, Transfer, TransferPlan } from '../../../model/data/transfer.js'
@@ -33,7 +33,7 @@ export async function safeguarded(deps: TransferDeps, plan: TransferPlan, presen
   if (copy?.places.includes(null)) throw copyIsGone(plan)
   if (target?.stranger !== undefined)
     throw refusal(`the container ${target.stranger} on ${to.nodeName} uses the ${describeData(name)}; stop it first`)
-  const { fits = 'everything', lackingBytes = 0 } = roomOf(deps, plan, present, [copy, target]) ?? {}
+  const { fits = 'everything', lackingBytes = 0 } = restoreSpaceOf(deps, plan, present, [copy, target]) ?? {}
   const lack = `${to.nodeName} needs ${memory(lackingBytes)} more disk space`
   if (fits === 'nothing')
     throw refusal(
@@ -49,7 +49,7 @@ export async function safeguarded(deps: TransferDeps, plan: TransferPlan, presen
 }
 
 /**
- * Why the new data would not fit even without the undo copy, for which `save` has found no room. The first survey may have taken
+ * Why the new data would not fit even without the undo copy, for which `save` has found no space. The first survey may have taken
  * too long, and the disk may have filled since.
  */
 export async function lackWithoutUndo(deps: TransferDeps, transfer: Transfer, signal: AbortSignal): Promise<string | undefined> {
@@ -62,7 +62,7 @@ export async function lackWithoutUndo(deps: TransferDeps, transfer: Transfer, si
     walk(to.node, save.sent),
     walk(to.node, save.received),
   ])
-  const { fits, lackingBytes = 0 } = roomOf(deps, transfer, saved, [copy, target]) ?? {}
+  const { fits, lackingBytes = 0 } = restoreSpaceOf(deps, transfer, saved, [copy, target]) ?? {}
   const moreBytes = (undo?.places ?? []).reduce((left, place) => left - (place?.usedBytes ?? 0), lackingBytes)
   if (fits !== 'nothing' || moreBytes <= 0) return undefined
   return `${to.nodeName} needs ${memory(moreBytes)} more disk space for the new data; free some space there`
@@ -112,12 +112,12 @@ export async function survey(
 }
 
 /** Undefined if a size is unknown. A copy that could not be surveyed counts with its recorded size, if it has one part. */
-function roomOf(
+function restoreSpaceOf(
   { store }: TransferDeps,
   plan: TransferPlan,
   present: readonly string[],
   [copy, target]: readonly (DataSurvey | undefined)[],
-): RestoreRoom | undefined {
+): RestoreSpace | undefined {
   const { kind, sources = [], sizeBytes = 0 } = store.view().spare(plan.spare ?? '') ?? {}
   if (target === undefined || (copy === undefined && sources.length !== 1)) return undefined
   const { places, engineDisk, startBytes = 0 } = target
@@ -126,7 +126,7 @@ function roomOf(
     return { oldBytes, newBytes: copy?.places[index]?.usedBytes ?? sizeBytes, disk }
   })
   const freedBytes = kind === 'upload' ? sizeBytes : 0
-  return roomForRestore({ parts, engineDisk, isRemote: plan.from.node !== plan.to.node, startBytes: startBytes - freedBytes })
+  return spaceForRestore({ parts, engineDisk, isRemote: plan.from.node !== plan.to.node, startBytes: startBytes - freedBytes })
 }
 
 function copyIsGone({ spare, from, names: [name = ''] }: TransferPlan): Error {

@@ -49,13 +49,13 @@ export function drawPicture(picture: Picture): readonly string[] {
   const { width, height } = picture
   const nodes = nodeLines(picture)
   // The headline, the requests, the keys and two blank lines always show. The task table shrinks first, down to the node table's height.
-  const room = Math.max(0, height - 5)
-  const tasks = clip(taskLines(picture), Math.max(nodes.length, room - eventsLeast))
+  const rowsMax = Math.max(0, height - 5)
+  const tasks = clip(taskLines(picture), Math.max(nodes.length, rowsMax - eventsLeast))
   const left = Math.max(...nodes.map((line) => line.length)) + 4
   const both = Array.from({ length: Math.max(nodes.length, tasks.length) }, (_, at) =>
     `${(nodes[at] ?? '').padEnd(left)}${tasks[at] ?? ''}`.trimEnd(),
   )
-  const shown = Math.min(eventsMax, Math.max(0, room - both.length))
+  const shown = Math.min(eventsMax, Math.max(0, rowsMax - both.length))
   const events = picture.events
     .slice(picture.events.length - Math.min(shown, picture.events.length))
     .map(({ atMs, text }) => ` ${(atMs / 1_000).toFixed(1).padStart(5)}s  ${text}`)

@@ -59,12 +59,12 @@ export class TableRows<Item> {
     const { width, paint } = this.#options
     const last = this.#widths.length - 1
     const before = this.#widths.slice(0, last).reduce((sum, each) => sum + each + 2, 0)
-    const room = width === undefined ? undefined : Math.max(lastColumnMin, width - before)
+    const columnsMax = width === undefined ? undefined : Math.max(lastColumnMin, width - before)
     const lines = this.#waiting.map(({ cells, tones }) => {
       let line = ''
       for (const [index, cell] of cells.entries()) {
         const tone = tones[index] ?? 'plain'
-        if (index === last) line += paint(tone, room === undefined ? cell : cut(cell, room))
+        if (index === last) line += paint(tone, columnsMax === undefined ? cell : cut(cell, columnsMax))
         else line += `${paint(tone, cell)}${' '.repeat((this.#widths[index] as number) - widthOf(cell) + 2)}`
       }
       return `${line.trimEnd()}\n`
@@ -106,17 +106,17 @@ export function printable(text: string): string {
   return visible(text.replace(/\p{Cc}+/gu, ' '))
 }
 
-/** The text in at most `room` columns, ending in … when something is missing. */
-export function cut(text: string, room: number): string {
+/** The text in at most `columnsMax` columns, ending in … when something is missing. */
+export function cut(text: string, columnsMax: number): string {
   let used = 0
   let at = 0
   /** The length of the longest prefix that leaves room for the ellipsis. */
   let end = 0
   for (const character of text) {
     used += widthOf(character)
-    if (used > room) return `${text.slice(0, end)}…`
+    if (used > columnsMax) return `${text.slice(0, end)}…`
     at += character.length
-    if (used < room) end = at
+    if (used < columnsMax) end = at
   }
   return text
 }

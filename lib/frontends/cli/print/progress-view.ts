@@ -138,13 +138,13 @@ export class Block implements View {
   show(name: string, progress: Progress): void {
     this.#shown.set(name, progress)
     const { stderr } = this.#session.deps
-    const room = Math.max(1, (stderr.rows ?? 24) - rowsAround)
+    const rowsMax = Math.max(1, (stderr.rows ?? 24) - rowsAround)
     const columns = stderr.columns ?? 80
     // Show unfinished items first, in case the screen is too small for all.
     const all = [...this.#shown].sort(([, a], [, b]) => Number(a.phase === 'converged') - Number(b.phase === 'converged'))
-    const slotsEach = Math.max(0, Math.floor((room + 2) / all.length) - 2)
-    const lines = all.slice(0, room).flatMap(([each, at]) => this.#drawOne(each, at, columns, slotsEach))
-    if (all.length > room) lines.push(`and ${all.length - room} more`)
+    const slotsEach = Math.max(0, Math.floor((rowsMax + 2) / all.length) - 2)
+    const lines = all.slice(0, rowsMax).flatMap(([each, at]) => this.#drawOne(each, at, columns, slotsEach))
+    if (all.length > rowsMax) lines.push(`and ${all.length - rowsMax} more`)
     const up = this.#height === 0 ? '' : `\u001b[${this.#height}A\u001b[J`
     // A crash's output goes above the block, where it stays.
     stderr.write(`${up}${[...newCrashLines(name, progress, this.#crashed), ...lines].join('\n')}\n`)
@@ -153,7 +153,7 @@ export class Block implements View {
 
   end(): void {}
 
-  #drawOne(name: string, progress: Progress, columns: number, room: number): readonly string[] {
+  #drawOne(name: string, progress: Progress, columns: number, rowsMax: number): readonly string[] {
     const { running, desired, phase, slots, ending = [], away = [] } = progress
     const before = `${printable(name)}  ${running}/${desired}  `
     const barWidth = Math.max(barWidthMin, Math.min(barWidthMax, columns - widthOf(before) - phase.length - 3))
@@ -170,8 +170,8 @@ export class Block implements View {
         text: `${name}.${slot.slot}  ${slotText(slot)}`,
       })),
     ]
-    const lines = texts.slice(0, room).map(({ tone, text }) => this.#paint(tone, cut(`  ${printable(text)}`, columns - 1)))
-    if (room > 0 && texts.length > room) lines.push(`  and ${texts.length - room} more`)
+    const lines = texts.slice(0, rowsMax).map(({ tone, text }) => this.#paint(tone, cut(`  ${printable(text)}`, columns - 1)))
+    if (rowsMax > 0 && texts.length > rowsMax) lines.push(`  and ${texts.length - rowsMax} more`)
     return [head, ...lines]
   }
 }

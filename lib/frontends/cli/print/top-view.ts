@@ -93,8 +93,8 @@ export function topLines(frame: Frame, { showsNamespaces, width, height = Number
   ].filter((lines) => lines !== undefined)
   let left = height - (notes.length > 0 ? notes.length + 1 : 0) - (tables.length - 1)
   for (const [index, lines] of tables.toSorted((a, b) => a.length - b.length).entries()) {
-    const room = Math.max(2, Math.floor(left / (tables.length - index)))
-    if (lines.length > room) lines.splice(room - 1, lines.length, `… and ${lines.length - room + 1} more`)
+    const rowsMax = Math.max(2, Math.floor(left / (tables.length - index)))
+    if (lines.length > rowsMax) lines.splice(rowsMax - 1, lines.length, `… and ${lines.length - rowsMax + 1} more`)
     left -= lines.length
   }
   return [notes, ...tables]

@@ -42,11 +42,11 @@ export class Bodies {
         const taken = Math.min(chunk.length, wantedBytes - size)
         if (size + taken > bodyBytesMax) throw tooLarge()
         if (size + taken > body.length) {
-          const room = Math.min(bodyBytesMax, Math.max(size + taken, 2 * body.length))
-          if (this.#arrivingBytes + room - body.length > arrivingBytesMax)
+          const capacity = Math.min(bodyBytesMax, Math.max(size + taken, 2 * body.length))
+          if (this.#arrivingBytes + capacity - body.length > arrivingBytesMax)
             throw new DockerError(503, 'too many large requests are arriving at once; try again')
-          this.#arrivingBytes += room - body.length
-          body = Buffer.concat([body], room)
+          this.#arrivingBytes += capacity - body.length
+          body = Buffer.concat([body], capacity)
         }
         size += chunk.copy(body, size, 0, taken)
         if (taken < chunk.length) source.unshift(chunk.subarray(taken))

@@ -53,10 +53,10 @@ export function Notes({ player }: Props) {
 export function Requests({ player }: Props) {
   const { cluster, link } = player.timeline
   const { requests } = cluster.client
-  const room = requestsShown[link.isPresenting ? 'presenting' : 'working']
+  const capacity = requestsShown[link.isPresenting ? 'presenting' : 'working']
   const waitingBefore = (count: number) => requests.slice(0, -count).filter(({ state }) => state === 'waiting').length
   // The count of earlier waiting requests takes one of the places.
-  const shown = requests.slice(waitingBefore(room) > 0 ? 1 - room : -room)
+  const shown = requests.slice(waitingBefore(capacity) > 0 ? 1 - capacity : -capacity)
   const earlier = waitingBefore(shown.length)
   return (
     <section class="panel client" aria-label="Client">

@@ -196,12 +196,12 @@ export class LogArchive {
     const growing = last && this.#growing.get(last)
     if (last !== undefined && growing !== undefined) {
       // A quarter more holds a trace, and still bounds a segment whose every line is indented.
-      const room = isIndented ? 1.25 : 1
-      const hasRoom = last.sizeBytes < room * fullBytes && firstMs - last.firstMs < (room * this.options.keepMs) / segmentsMin
-      if (hasRoom || (growing.isInLine && last.sizeBytes < fullBytes + piecesMax * lineBytesMax)) return last
+      const slack = isIndented ? 1.25 : 1
+      const fits = last.sizeBytes < slack * fullBytes && firstMs - last.firstMs < (slack * this.options.keepMs) / segmentsMin
+      if (fits || (growing.isInLine && last.sizeBytes < fullBytes + piecesMax * lineBytesMax)) return last
     }
     if (last?.sizeBytes === 0) await this.#drop(last) // its first write failed
-    if (!(await this.#makeRoom(fullBytes))) throw new Error('the disk is nearly full')
+    if (!(await this.#reclaimSpace(fullBytes))) throw new Error('the disk is nearly full')
     const segment = {
       service,
       task,
@@ -216,11 +216,11 @@ export class LogArchive {
   }
 
   /**
-   * The largest service gives way when the node runs out of room, so a chatty service cannot push a quiet one out. If something else
+   * The largest service gives way when the node runs out of space, so a chatty service cannot push a quiet one out. If something else
    * has filled the disk and deleting all logs would not help, they stay.
    */
-  async #makeRoom(wantedBytes: number): Promise<boolean> {
-    const targetBytes = this.#usedBytes + (await this.options.store.roomBytes(this.#usedBytes)) - wantedBytes
+  async #reclaimSpace(wantedBytes: number): Promise<boolean> {
+    const targetBytes = this.#usedBytes + (await this.options.store.availableBytes(this.#usedBytes)) - wantedBytes
     if (targetBytes < 0) return false
     while (this.#usedBytes > targetBytes)
       await this.#dropOldest([...this.#shares.values()].reduce((a, b) => (b.usedBytes > a.usedBytes ? b : a)))
@@ -235,7 +235,7 @@ export class LogArchive {
       while (share.usedBytes > bytesMax) await this.#dropOldest(share)
       if (share.segments.size === 0 && share.waiting.size === 0 && share.deletedMs < oldMs) this.#shares.delete(service)
     }
-    if (this.#usedBytes > 0) await this.#makeRoom(0)
+    if (this.#usedBytes > 0) await this.#reclaimSpace(0)
   }
 
   async #dropOldest({ segments }: Share): Promise<void> {
@@ -301,9 +301,9 @@ function deletedEarlierMs({ segments, lastNumber }: Share): number {
   return left.length < lastNumber ? left.reduce((ms, { lastMs }) => Math.min(ms, lastMs), Infinity) : 0
 }
 
-/** The end of the first whole line that reaches `roomBytes`, with the indented lines of its stack trace. */
-function cutOf(records: Buffer, roomBytes: number): number {
-  let end = records.indexOf(newline, Math.max(0, Math.floor(roomBytes) - 1)) + 1 || records.length
+/** The end of the first whole line that reaches `availableBytes`, with the indented lines of its stack trace. */
+function cutOf(records: Buffer, availableBytes: number): number {
+  let end = records.indexOf(newline, Math.max(0, Math.floor(availableBytes) - 1)) + 1 || records.length
   for (let pieces = 1; pieces < piecesMax && end < records.length; pieces++) {
     if (!recordAt(records, end).isIndented && !recordAt(records, records.lastIndexOf(newline, end - 2) + 1).continues) break
     end = records.indexOf(newline, end) + 1

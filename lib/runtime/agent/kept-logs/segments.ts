@@ -27,7 +27,7 @@ export interface SegmentStore {
   /** Never rejects. */
   remove(segment: Segment): Promise<void>
   /** How many more bytes all logs together may take. Negative if they must shrink. Never rejects. */
-  roomBytes(usedBytes: number): Promise<number>
+  availableBytes(usedBytes: number): Promise<number>
 }
 
 const memoryBytesMax = 64 * 1024 * 1024
@@ -47,7 +47,7 @@ export function segmentsInMemory(): SegmentStore {
     },
     read: async (segment) => held.get(segment)?.read(0) ?? new Uint8Array(0),
     remove: async (segment) => void held.delete(segment),
-    roomBytes: async (usedBytes) => memoryBytesMax - usedBytes,
+    availableBytes: async (usedBytes) => memoryBytesMax - usedBytes,
   }
 }
 
@@ -96,7 +96,7 @@ export function segmentsOnDisk(dir: string): SegmentStore {
         .then(() => rm(ownerFileOf(segment), { force: true }))
         .catch(() => {}) // not empty
     },
-    async roomBytes() {
+    async availableBytes() {
       const disk = await statfs(dir)
         .catch(() => statfs(join(dir, '..')))
         .catch(() => undefined)

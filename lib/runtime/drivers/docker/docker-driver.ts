@@ -317,7 +317,7 @@ export class DockerDriver {
 
   /** Creates all that the container needs, and the container unless the slot has one. Resolves with the image's health check. */
   async #assemble(task: Assigned, made: Made, signal: AbortSignal): Promise<HealthCheck | undefined> {
-    await this.disk.awaitRoom(task, signal)
+    await this.disk.awaitFreeSpace(task, signal)
     const info = await this.#ready()
     admit(task, info, this.#settings)
     const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
@@ -454,7 +454,7 @@ export class DockerDriver {
       entered: (phase) => this.#names.entered(task.id, phase),
       adviceOn: (run) => this.retained.adviceOn(task.id, run),
       beforeStart: async (signal) => {
-        await this.disk.awaitRoom(task, signal)
+        await this.disk.awaitFreeSpace(task, signal)
         await this.#claim(task, made, signal)
         if (watched !== id()) await this.disk.watch(task, id(), 'new', unit)
         watched = undefined

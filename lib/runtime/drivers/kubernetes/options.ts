@@ -19,7 +19,7 @@ export interface KubernetesDriverOptions {
   readonly accountDir?: string | undefined
   /** Whether this node runs pods with `container.privileged`. Default false. */
   readonly allowPrivileged?: boolean | undefined
-  /** A task fails if its pod waits longer than this, for example for a node with room. Default 600,000. */
+  /** A task fails if its pod waits longer than this, for example for a node with capacity. Default 600,000. */
   readonly startTimeoutMs?: number | undefined
   /** Bytes of each of a task's two log files, from 32 KiB. Default 1 MiB. */
   readonly logBytesMax?: number | undefined

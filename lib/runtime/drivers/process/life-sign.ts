@@ -18,7 +18,7 @@ export class LifeSign {
   /** Creates the socket synchronously. Best effort: a directory without a socket is never treated as abandoned. */
   show(dir: string): void {
     this.hide()
-    if (!hasRoom(dir)) return
+    if (!fits(dir)) return
     const unready = join(dir, '.soon')
     const server = createServer((asker) => asker.destroy())
     server.on('error', () => {}) // no socket can be made here
@@ -58,13 +58,13 @@ export function seesProcessesOf(dir: string): boolean {
   }
 }
 
-function hasRoom(dir: string): boolean {
+function fits(dir: string): boolean {
   return Buffer.byteLength(join(dir, signName)) <= pathMaxBytes
 }
 
 /** True only if the directory has a liveness socket and its owner has exited. */
 export async function isForsaken(dir: string): Promise<boolean> {
-  if (!hasRoom(dir)) return false
+  if (!fits(dir)) return false
   return new Promise((resolve) => {
     const socket = connect(join(dir, signName))
     socket.once('connect', () => {

@@ -77,7 +77,9 @@ export class TaskFiles {
         )
     } catch (error) {
       rmSync(this.#dirOf(task), { recursive: true, force: true })
-      throw isFull(error) ? new Error(noRoom(this.root, [...secrets.values(), ...configs.values()]), { cause: error }) : error
+      throw isFull(error)
+        ? new Error(noSpaceMessage(this.root, [...secrets.values(), ...configs.values()]), { cause: error })
+        : error
     }
   }
 
@@ -109,7 +111,7 @@ function isFull(error: unknown): boolean {
   return isError(error) && 'code' in error && (error.code === 'ENOSPC' || error.code === 'EDQUOT')
 }
 
-function noRoom(root: string, files: readonly Uint8Array[]): string {
+function noSpaceMessage(root: string, files: readonly Uint8Array[]): string {
   const place = dirname(root)
   const { bavail, bsize } = statfsSync(place)
   const inMiB = (bytes: number): string => `${(bytes / 1024 ** 2).toFixed(1)} MiB`

@@ -10,7 +10,7 @@ export type MoverCommand =
   | { readonly type: 'look' }
   /** Answers with JSON: a `Peek` for each root. */
   | { readonly type: 'peek'; readonly markers: readonly string[] }
-  /** Answers with JSON: the space that each root takes, and the room on the disks. */
+  /** Answers with JSON: the space that each root takes, and the space on the disks. */
   | { readonly type: 'survey' }
   /** Writes the checksums of a finished copy, or compares the copy with them. */
   | { readonly type: 'seal' | 'check' }

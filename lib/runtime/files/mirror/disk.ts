@@ -30,7 +30,7 @@ export class Disk {
 
   /** @throws {Refusal} */
   demand(bytes: number, paths = this.#roots.map(nearestOf)): void {
-    const free = paths.map((path) => Math.max(0, roomAt(path).freeBytes))
+    const free = paths.map((path) => Math.max(0, diskSpaceAt(path).freeBytes))
     if (bytes <= Math.max(...free)) return
     const [needed, left] = [Math.ceil(bytes / mebibyte), Math.floor(Math.max(...free) / mebibyte)]
     // Managers recognise "the disk is full"; see `model/legacy-text/transfer`, which the mover cannot import.
@@ -76,15 +76,15 @@ export class Disk {
 
 /** The mover's own root lies on the engine's disk. */
 export function survey(roots: readonly string[], grafts: ReadonlyMap<string, string>) {
-  const places = roots.map((root) => (nearestOf(root) === root ? { usedBytes: 0, disk: roomAt(root) } : null))
+  const places = roots.map((root) => (nearestOf(root) === root ? { usedBytes: 0, disk: diskSpaceAt(root) } : null))
   for (const { entry, stats } of walk(roots, grafts)) {
     const place = places[Number.parseInt(entry.path, 10)]
     if (place && entry.type !== 'hard-link') place.usedBytes += Number(stats.blocks) * 512
   }
-  return { places, engineDisk: roomAt('/') }
+  return { places, engineDisk: diskSpaceAt('/') }
 }
 
-function roomAt(path: string | Buffer) {
+function diskSpaceAt(path: string | Buffer) {
   const { bavail, blocks, bsize } = statfsSync(path)
   return { sizeBytes: blocks * bsize, freeBytes: bavail * bsize - reserveOf(blocks * bsize) }
 }

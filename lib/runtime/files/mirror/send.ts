@@ -56,7 +56,7 @@ export function* send(roots: readonly string[], remote: RemoteIndex, options: Se
     reportAtMs = performance.now() + progressEveryMs
     return [{ type: 'progress', doneBytes: Math.round(doneBytes + moreBytes), totalBytes }]
   }
-  // The receiver checks its room at the first progress. Removals and cuts follow, so old and new files need not fit together.
+  // The receiver checks its space at the first progress. Removals and cuts follow, so old and new files need not fit together.
   yield* progress(0)
   for (const path of obsolete) yield remote.remove(path)
   yield* cuts

@@ -128,7 +128,7 @@ t.test('a sleeping service satisfies dependsOn', async (t) => {
   t.equal(gateOf(cluster.tables, cluster.tables.service(id)!, cluster.resolved(id)).state, 'open')
 })
 
-t.test('a sleeping service keeps the room for its replica in the quota', async (t) => {
+t.test('a sleeping service keeps the capacity for its replica in the quota', async (t) => {
   const cluster = new ScalingCluster({ min: 0, max: 1 }, {}, 1)
   cluster.sleep()
   t.throws(() => cluster.write('team/other'), /ERR_SKEIN_OVER_QUOTA/)

@@ -20,7 +20,7 @@ t.test('a task that no other node can take runs until the time is over, and is n
   t.strictSame([on(unheld, 'n1'), unheld.named('n1').drain?.stopped], [0, ['web.1', 'web.2']], 'at once, unless it is held')
 })
 
-t.test('a held task moves when room appears, and stays when the drain is called off', async (t) => {
+t.test('a held task moves when capacity appears, and stays when the drain is called off', async (t) => {
   const sim = new RolloutSimulation({}, { nodes: 1 }).drain('n1', 60_000).run(1_000)
   sim.node('n2')
   t.strictSame([on(sim.run(1_000), 'n2'), sim.run().named('n1').drain?.stopped], [1, []])

@@ -85,7 +85,7 @@ t.test('a plan names what cannot be placed, and one change that makes room', asy
     t.match(plan(sim, 'v2', shape).unplaced, { count, why: /no suitable node/, remedy }, String(remedy))
 })
 
-t.test('the services of a stack compete for room, and may need what does not exist yet', async (t) => {
+t.test('the services of a stack compete for capacity, and may need what does not exist yet', async (t) => {
   const task = { command: ['x'], secrets: ['key'], networks: ['back'], resources: { reserve: { cpus: 8 } } }
   const specs = ['a', 'b'].map((name) => ({ name, task, mode: { replicas: 2 } }))
   t.match(plans(new RolloutSimulation({}), specs, 'assume'), [

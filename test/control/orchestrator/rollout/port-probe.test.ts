@@ -85,7 +85,7 @@ t.test('a version is monitored from its first connection', async (t) => {
   t.same(verdicts(sim.deploy('v3')), ['good', 'unproven'])
 })
 
-t.test('an automatic rollback leaves out an added host port for which no node has room', async (t) => {
+t.test('an automatic rollback leaves out an added host port for which no node has capacity', async (t) => {
   const ports = [{ name: 'http' }, { name: 'admin', published: 9_000, mode: 'host' }] as const
   const sim = simWith({ ports: ports.slice(0, 1) }, { nodes: 2 })
   sim.deploy('v1', { ports }).run(1_000).deploy('v2', { ports }).run()

@@ -117,7 +117,7 @@ t.test('a prepared task misses no deadline while its predecessor takes long to s
   t.strictSame([sim.rollout.phase, sim.serving], ['completed', ['v2']])
 })
 
-t.test('slots that never had room hold no rollout up', async (t) => {
+t.test('slots that never had capacity hold no rollout up', async (t) => {
   const sim = new RolloutSimulation({ ...five, placement: { maxPerNode: 1 } }).deploy('v2').run()
   t.strictSame([sim.rollout.phase, sim.serving], ['completed', all('v2', 3)])
 })
@@ -265,7 +265,7 @@ t.test('a slot whose node is lost, and which fits nowhere else, holds no update 
       }
 })
 
-t.test('a waiting slot does not take the room that an update frees for another', async (t) => {
+t.test('a waiting slot does not take the capacity that an update frees for another', async (t) => {
   const sim = new RolloutSimulation({ replicas: 3, placement: { maxPerNode: 1 } }, { level: 8 })
   sim.apply(...stopOps(sim.tables, sim.named('n1').id))
   sim.run(1_000).deploy('crashes').run()
@@ -273,7 +273,7 @@ t.test('a waiting slot does not take the room that an update frees for another',
   t.strictSame([sim.deploy('v3').run().rollout.phase, sim.serving], ['completed', ['v3', 'v3']])
 })
 
-t.test('on a full cluster, a failed version leaves its room to the rollback and not to a waiting service', async (t) => {
+t.test('on a full cluster, a failed version leaves its capacity to the rollback and not to a waiting service', async (t) => {
   const task = { resources: { reserve: { cpus: 1 } } }
   for (const command of ['crashes', 'missing', 'exits', 'hangs']) {
     const sim = new RolloutSimulation({ replicas: 1, task }, { nodes: 1, cpus: 1, level: 8 })
@@ -283,7 +283,7 @@ t.test('on a full cluster, a failed version leaves its room to the rollback and 
   }
 })
 
-t.test('on a full cluster, a task that is rejected again and again keeps its room for the fix', async (t) => {
+t.test('on a full cluster, a task that is rejected again and again keeps its capacity for the fix', async (t) => {
   const task = { resources: { reserve: { cpus: 1 } } }
   const sim = new RolloutSimulation({ replicas: 1, task, update: { onFailure: 'pause' } }, { nodes: 1, cpus: 1, level: 8 })
   const other = sim.service('other', running('v1', { task }))

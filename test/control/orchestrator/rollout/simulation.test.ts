@@ -368,7 +368,7 @@ class Simulation {
       )
       return started.length - new Set(started.map(({ slot }) => slot)).size
     }
-    // A successor that a drain cannot place takes no room.
+    // A successor that a drain cannot place takes no capacity.
     const isDraining = [...this.managers.tables.nodes()].some(({ drain }) => drain !== undefined)
     const counted = (tasks: readonly Task[]) => tasks.filter(({ node }) => node !== undefined || !isDraining)
     const most = Math.max(surgeOf(counted(before)), order === 'stop-first' ? 0 : parallelism)

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { refOf } from '../../../../lib/control/orchestrator/volumes/plan-copies.js'
 import { planTransfers } from '../../../../lib/control/orchestrator/volumes/plan-transfers.js'
-import { roomForRestore } from '../../../../lib/control/orchestrator/volumes/restore-room.js'
+import { spaceForRestore } from '../../../../lib/control/orchestrator/volumes/restore-space.js'
 import { opsAfterSetback, workOf } from '../../../../lib/control/orchestrator/volumes/work.js'
 import type { TransferDeps } from '../../../../lib/features/volumes/transfers/begin.js'
 import { routeOf } from '../../../../lib/features/volumes/transfers/places.js'
@@ -131,7 +131,7 @@ t.test('a copy that is gone and a disk that is too small are refused', async (t)
 })
 
 for (const moment of ['preparing fetch', 'copying fetch', 'copying save', 'stopping save', 'syncing save', 'syncing write']) {
-  t.test(`a restore that ends in "${moment}" leaves the task its data and its room`, async (t) => {
+  t.test(`a restore that ends in "${moment}" leaves the task its data and its capacity`, async (t) => {
     for (const phase of ['cancelled', 'failed']) {
       const { cluster, tables, reserve, data, now, begin, playTo, work, cancel, fail, settle, runs } = shop()
       cluster.service('neighbour', { replicas: 3, task: { image: 'db', resources: { reserve } } })
@@ -245,7 +245,7 @@ t.test('a restore is done when its task waits only for other data', async (t) =>
   t.match(now(), { phase: 'done', reason: 'db.1 still waits for its volume bb' })
 })
 
-t.test('as room shrinks, a restore keeps each safeguard that still fits', async (t) => {
+t.test('as space shrinks, a restore keeps each safeguard that still fits', async (t) => {
   const fits = (
     freeMiB: number,
     oldMiB: number,
@@ -255,7 +255,7 @@ t.test('as room shrinks, a restore keeps each safeguard that still fits', async 
   ) => {
     const engineDisk = { sizeBytes: 1, freeBytes: freeMiB * mebibyte }
     const parts = [{ oldBytes: oldMiB * mebibyte, newBytes: newMiB * mebibyte, disk: disk ?? engineDisk }]
-    return roomForRestore({ parts, engineDisk, isRemote }).fits
+    return spaceForRestore({ parts, engineDisk, isRemote }).fits
   }
   t.same(
     [410, 310, 210, 110, 100].map((free) => fits(free, 100, 200)),
@@ -265,11 +265,11 @@ t.test('as room shrinks, a restore keeps each safeguard that still fits', async 
   t.equal(fits(1_000, 100, 200, true, { sizeBytes: 2, freeBytes: 0 }), 'nothing', 'a directory may have a disk of its own')
 })
 
-t.test('a restore leaves the room without which the node starts no task', async (t) => {
+t.test('a restore leaves the space without which the node starts no task', async (t) => {
   const fits = (freeMiB: number) => {
     const disk = { sizeBytes: 1, freeBytes: freeMiB * mebibyte }
     const parts = [{ oldBytes: 20 * mebibyte, newBytes: 30 * mebibyte, disk }]
-    return roomForRestore({ parts, engineDisk: disk, isRemote: false, startBytes: 30 * mebibyte }).fits
+    return spaceForRestore({ parts, engineDisk: disk, isRemote: false, startBytes: 30 * mebibyte }).fits
   }
   t.same([70, 50, 40].map(fits), ['everything', 'no-undo', 'nothing'])
 })

@@ -72,9 +72,9 @@ t.test('width counts columns, not code units', (t) => {
 
 t.test('a cut text fits, and is cut only when it must be', (t) => {
   fc.assert(
-    fc.property(fc.string({ unit: 'grapheme' }), fc.integer({ min: 1, max: 20 }), (text, room) => {
-      const short = cut(text, room)
-      return widthOf(short) <= room && (widthOf(text) > room || short === text)
+    fc.property(fc.string({ unit: 'grapheme' }), fc.integer({ min: 1, max: 20 }), (text, columnsMax) => {
+      const short = cut(text, columnsMax)
+      return widthOf(short) <= columnsMax && (widthOf(text) > columnsMax || short === text)
     }),
   )
   t.end()

@@ -18,7 +18,7 @@ export async function rebalanceServices(session: Session, refs: readonly string[
   // Look up all services before changing any, so that a typo changes nothing.
   if (refs.length > 1) for (const ref of refs) await services.get(ref, session.call)
   const plans: RebalancePlan[] = []
-  // One service after the other, so that each is planned with the room that the earlier ones have left.
+  // One service after the other, so that each is planned with the capacity that the earlier ones have left.
   for (const ref of names) {
     const planned = await services.planRebalance(ref, session.call)
     if (flags.plan || (refs.length === 0 && planned.count === 0 && !isAlreadyRebalancing(planned))) {

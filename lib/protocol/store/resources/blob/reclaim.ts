@@ -22,10 +22,10 @@ type Groups = readonly (readonly StoredBlob[])[]
 const droppers = { blobs: dropBlobs, names: dropNames }
 
 /** Drops the namespace's history, the oldest first, until there is room. A refusal of the command brings all of it back. */
-export function reclaimOwn(draft: Draft, sort: Sort, namespace: string | undefined, hasRoom: () => boolean): void {
+export function reclaimOwn(draft: Draft, sort: Sort, namespace: string | undefined, hasCapacity: () => boolean): void {
   if (namespace === undefined || !reclaims(draft.tables)) return
   for (const reservedMs of [blobReservedMs, abandonedMs])
-    if (!hasRoom()) droppers[sort](draft, namespace, dispensableIn(draft, namespace, reservedMs), hasRoom)
+    if (!hasCapacity()) droppers[sort](draft, namespace, dispensableIn(draft, namespace, reservedMs), hasCapacity)
 }
 
 /** Makes room for one more at a limit of the whole cluster. The namespace with the most history gives way first. */
@@ -67,9 +67,9 @@ function dispensableIn({ tables, atMs }: Draft, namespace: string, reservedMs: n
   return [...groups].sort(([a], [b]) => a - b).map(([, group]) => group)
 }
 
-function dropBlobs(draft: Draft, namespace: string, groups: Groups, hasRoom: () => boolean): void {
+function dropBlobs(draft: Draft, namespace: string, groups: Groups, hasCapacity: () => boolean): void {
   for (const group of groups) {
-    if (hasRoom()) return
+    if (hasCapacity()) return
     const digests = new Set(group.map(({ digest }) => digest))
     dropHistoryOf(draft, namespace, digests)
     for (const digest of digests) draft.write({ kind: 'blob', key: blobKey(namespace, digest), record: undefined })
@@ -77,9 +77,9 @@ function dropBlobs(draft: Draft, namespace: string, groups: Groups, hasRoom: () 
   }
 }
 
-function dropNames(draft: Draft, namespace: string, groups: Groups, hasRoom: () => boolean): void {
+function dropNames(draft: Draft, namespace: string, groups: Groups, hasCapacity: () => boolean): void {
   for (const name of namesOf(draft, namespace, groups)) {
-    if (hasRoom()) return
+    if (hasCapacity()) return
     draft.write({ kind: 'imageTag', key: blobKey(namespace, name), record: undefined })
   }
 }

@@ -7,8 +7,8 @@ import type { InNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { type FieldsOf, operation } from '../../operation.js'
 import { leaseOf } from '../lease/ops.js'
+import { checkTenantCapacity } from '../namespace/capacity.js'
 import { operationInNamespace } from '../namespace/operation.js'
-import { checkRoom } from '../namespace/room.js'
 import { keyRow } from './rows.js'
 
 /** Longest key, in bytes of UTF-8. */
@@ -96,8 +96,8 @@ function putKey(draft: Draft, op: FieldsOf<typeof put> & InNamespace): void {
   const grownBytes = value.byteLength - (was?.value.byteLength ?? -Buffer.byteLength(key))
   if (namespace !== undefined) {
     const subject = `key ${key}`
-    if (was === undefined) checkRoom(tables, namespace, 'keys', tables.keyUse.keys, { subject, more: 1 })
-    checkRoom(tables, namespace, 'keyBytes', tables.keyUse.keyBytes, { subject, more: grownBytes })
+    if (was === undefined) checkTenantCapacity(tables, namespace, 'keys', tables.keyUse.keys, { subject, more: 1 })
+    checkTenantCapacity(tables, namespace, 'keyBytes', tables.keyUse.keyBytes, { subject, more: grownBytes })
   } else if (grownBytes > 0) refuseOver('all keys together', tables.keysBytes + grownBytes, allKeysBytesMax)
   draft.write(keyRow(op, namespace === undefined ? { key, value, version } : { namespace, key, value, version }))
 }

@@ -18,8 +18,8 @@ import type { Draft } from '../../draft.js'
 import { fenceOf, raisedFenceBase } from '../../fences.js'
 import type { OpsOf } from '../../operation.js'
 import { keyRow } from '../kv/rows.js'
+import { checkTenantCapacity } from '../namespace/capacity.js'
 import { operationInNamespace } from '../namespace/operation.js'
-import { checkRoom } from '../namespace/room.js'
 import { type Expiry, expiryOf, freeJobsOf, shortenReservation } from '../queue/lost-jobs.js'
 import { unfinishedWork } from './queries.js'
 import { closeSchedules, recordGrant, recordRelease, reserveDuty, type runOps } from './run-ops.js'
@@ -184,7 +184,10 @@ function refuseWhenFull(
   remedy: string,
 ): void {
   if (namespace !== undefined) {
-    checkRoom(tables, namespace, kind === 'lease' ? 'leases' : 'locks', tables.leases.counts(kind), { subject: asker, more: 1 })
+    checkTenantCapacity(tables, namespace, kind === 'lease' ? 'leases' : 'locks', tables.leases.counts(kind), {
+      subject: asker,
+      more: 1,
+    })
     return
   }
   const limit = rowsMax[kind]

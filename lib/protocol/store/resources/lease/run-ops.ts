@@ -9,9 +9,9 @@ import { levelOf } from '../../../../model/level.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { fenceOf } from '../../fences.js'
+import { checkTenantCapacity, tenantsMax } from '../namespace/capacity.js'
 import { operationInNamespace } from '../namespace/operation.js'
 import { quotaOf, refuseOverQuota } from '../namespace/quotas.js'
-import { checkRoom, tenantsMax } from '../namespace/room.js'
 
 /** In `default`. One answer lists all its duties with their runs, and must fit in a message. */
 export const dutiesMax = 1_000
@@ -85,9 +85,10 @@ export const runOps = {
 export function reserveDuty(draft: Draft, claim: Claim): void {
   const [{ leases }, { name, kind, sinceMs, namespace }] = [draft.tables, claim]
   const known = leases.duty(nameKey(claim))
-  if (namespace !== undefined && leases.isIdle(nameKey(claim))) makeRoomIn(draft, namespace, claim)
+  if (namespace !== undefined && leases.isIdle(nameKey(claim))) reclaimCapacityIn(draft, namespace, claim)
   if (known?.kind === kind) return
-  if (namespace === undefined && known === undefined && leases.count('duty') >= dutiesMax) makeRoom(draft, `${kind} ${name}`)
+  if (namespace === undefined && known === undefined && leases.count('duty') >= dutiesMax)
+    reclaimCapacity(draft, `${kind} ${name}`)
   write(draft, { name, kind, sinceMs, runs: [], started: known?.started ?? [], ...inNamespace(namespace) })
 }
 
@@ -119,14 +120,14 @@ export function closeSchedules(draft: Draft): void {
   }
 }
 
-function makeRoom(draft: Draft, asker: string): void {
+function reclaimCapacity(draft: Draft, asker: string): void {
   if (forgetIdleDuty(draft, draft.tables.leases.dutiesIn(defaultNamespace))) return
   const message = `${asker}: the cluster has reached its limit of ${dutiesMax} singletons and schedules; combine some of them`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'duties', size: dutiesMax + 1, limit: dutiesMax })
 }
 
 /** The quota limits the claimed duties. History fills the rest of it, and makes room. */
-function makeRoomIn(draft: Draft, namespace: string, claim: Claim): void {
+function reclaimCapacityIn(draft: Draft, namespace: string, claim: Claim): void {
   const { tables } = draft
   const [isNew, growth] = [tables.leases.duty(nameKey(claim)) === undefined, { subject: `${claim.kind} ${claim.name}`, more: 1 }]
   const records = tables.leases.counts('duty')
@@ -135,7 +136,7 @@ function makeRoomIn(draft: Draft, namespace: string, claim: Claim): void {
     if (isNew) forgetIdleDuty(draft, tables.leases.dutiesIn(namespace))
   } else if (isNew && records.ofTenants >= tenantsMax.duties) {
     const ofTenants = [...tables.leases.duties()].filter((duty) => duty.namespace !== undefined)
-    if (!forgetIdleDuty(draft, ofTenants)) checkRoom(tables, namespace, 'duties', records, growth)
+    if (!forgetIdleDuty(draft, ofTenants)) checkTenantCapacity(tables, namespace, 'duties', records, growth)
   }
 }
 

@@ -16,8 +16,8 @@ import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { type Need, type OpsOf, operation } from '../../operation.js'
 import type { View } from '../../view.js'
+import { checkTenantCapacity } from '../namespace/capacity.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
-import { checkRoom } from '../namespace/room.js'
 import { type Page, pageKey, pieceKey } from './tables.js'
 
 /** Each append copies the last page's list, so longer pages slow appends. Shorter pages slow the switch to a checkpoint. */
@@ -39,7 +39,7 @@ export const machineOps = {
       const size = counts.of(namespace) + 1
       checkNamespace(tables, namespace)
       if (namespace !== undefined)
-        checkRoom(tables, namespace, 'machines', counts, { subject: `machine ${plainName(name)}`, more: 1 })
+        checkTenantCapacity(tables, namespace, 'machines', counts, { subject: `machine ${plainName(name)}`, more: 1 })
       else if (size > machinesMax) {
         const message = `machine ${plainName(name)}: a cluster holds at most ${machinesMax} machines; free one with machines.remove`
         throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'machines', size, limit: machinesMax })
@@ -68,7 +68,7 @@ export const machineOps = {
         throw outOfStep(name, 'it has just returned to an older version; send a new request')
       const refusal = refuseFullTail(machine, data)
       if (refusal !== undefined) throw refusal
-      checkRoomForCommand(draft.tables, name, data)
+      checkCapacityForCommand(draft.tables, name, data)
       const command = { index: draft.version, term: draft.term, data, ...versioned(version) }
       const last = draft.tables.machines.page(name, machine.endPage - 1)
       const fits = last.length > 0 && last.length < pageCommandsMax && bytesOf(last) + data.length <= pageBytesMax
@@ -157,11 +157,11 @@ export function refuseFullTail({ name, tailBytes }: Machine, data: Uint8Array, w
 }
 
 /** Checkpoints are never refused, because only they can shrink a tail or change a version. */
-export function checkRoomForCommand(view: View, name: string, data: Uint8Array): void {
+export function checkCapacityForCommand(view: View, name: string, data: Uint8Array): void {
   const namespace = tenantOf(name)
   if (namespace === undefined) return
   const growth = { subject: `machine ${plainName(name)}`, more: data.length + commandExtraBytes }
-  checkRoom(view, namespace, 'machineBytes', view.machines.sizes, growth)
+  checkTenantCapacity(view, namespace, 'machineBytes', view.machines.sizes, growth)
 }
 
 function versioned(version: number | undefined): { readonly version?: number } {

@@ -61,7 +61,7 @@ function currentOf(view: View, { id, specVersion }: Service): ResolvedServiceSpe
 export function demandOf(view: View, settings: NamespaceSettings, spec: ServiceSpec, resolved: ResolvedServiceSpec): Demand {
   // The job of a pre-deploy command counts with its service, so that the leader can always create it.
   if (preDeployLabels.service in resolved.labels) return nothing
-  // A sleeping service keeps the room for one replica, so that no quota refuses its waking.
+  // A sleeping service keeps the capacity for one replica, so that no quota refuses its waking.
   const replicas = Math.max(tasksAtOnce(view, resolved), spec.autoscale === undefined ? 0 : 1)
   const { canary } = spec.update ?? {}
   // Unlike a rollout's surge, canaries may run beside the old tasks for any time.

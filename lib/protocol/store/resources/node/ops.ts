@@ -100,7 +100,7 @@ export const nodeOps = {
         isEphemeral,
         isOwnAvailability,
       }
-      makeRoom(draft)
+      reclaimCapacity(draft)
       const size = draft.tables.nodeCount()
       if (size >= nodesMax) {
         const message = `node ${name}: the cluster has ${size} nodes already, as many as it may; remove those that are gone or that you do not know`
@@ -216,15 +216,15 @@ export const nodeOps = {
 }
 
 /** Ephemeral workers normally stay listed for a day after going down. Near the limits, those down longest are deleted early. */
-function makeRoom(draft: Draft): void {
+function reclaimCapacity(draft: Draft): void {
   const { tables } = draft
-  const hasRoom = (): boolean => tables.nodeCount() < nodesMax && tables.nodesBytes < nodesBytesMax - roomBytes
-  if (hasRoom()) return
+  const hasCapacity = (): boolean => tables.nodeCount() < nodesMax && tables.nodesBytes < nodesBytesMax - headroomBytes
+  if (hasCapacity()) return
   const gone = [...tables.nodes()].filter(isGone)
   gone.sort((a, b) => a.stateAtMs - b.stateAtMs || (a.id < b.id ? -1 : 1))
   const dropped: Node[] = []
   for (const node of gone) {
-    if (hasRoom()) break
+    if (hasCapacity()) break
     dropNode(draft, node, orphanText.gone(node.name))
     dropped.push(node)
   }
@@ -236,7 +236,7 @@ function isGone(node: Node): boolean {
 }
 
 /** More than the record of a joining node can need. */
-const roomBytes = 16 * 1024
+const headroomBytes = 16 * 1024
 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE; the draft is then undone, as after any refusal */
 function writeWithinBound(draft: Draft, record: Node): void {

@@ -31,12 +31,12 @@ export function dispensablePayloads(
 
 export function reclaimPayloads(draft: Draft, namespace: string | undefined, kind: PayloadKind, sizeBytes: number): void {
   const { tables } = draft
-  const hasRoom = (): boolean =>
+  const hasCapacity = (): boolean =>
     fitsQuota(tables, namespace, `${kind}s`, 1) && fitsQuota(tables, namespace, `${kind}Bytes`, sizeBytes)
-  if (namespace === undefined || hasRoom()) return
+  if (namespace === undefined || hasCapacity()) return
   for (const { id } of dispensablePayloads(tables, namespace, kind)) {
     dropHistoryOf(draft, namespace, new Set([id]))
     draft.write({ kind, key: id, record: undefined })
-    if (hasRoom()) return
+    if (hasCapacity()) return
   }
 }

@@ -5,9 +5,9 @@ import { jobsBytesMax, jobsMax, type QueueRecord, queuesMax } from '../../../../
 import type { TallyView } from '../../collections/tally.js'
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
+import { checkTenantCapacity, tenantsMax } from '../namespace/capacity.js'
 import { reclaims } from '../namespace/history.js'
 import { fitsQuota, quotaOf } from '../namespace/quotas.js'
-import { checkRoom, tenantsMax } from '../namespace/room.js'
 import { dropFinished, writeQueue } from './moves.js'
 
 export interface Amount {
@@ -20,7 +20,7 @@ const quotaOfUnit = { jobs: 'queueJobs', bytes: 'queueBytes' } as const
 const inAll = (tally: TallyView): number => tally.of(undefined) + tally.ofTenants
 
 /** What a namespace may still add. Negative if it holds too much. */
-function roomOf(view: View, namespace: string | undefined, quota: 'queueJobs' | 'queueBytes'): number {
+function remainingCapacity(view: View, namespace: string | undefined, quota: 'queueJobs' | 'queueBytes'): number {
   const [tally, clusterMax] = quota === 'queueJobs' ? [view.queues.use.jobs, jobsMax] : [view.queues.use.bytes, jobsBytesMax]
   const inCluster = clusterMax - inAll(tally)
   if (namespace === undefined) return inCluster
@@ -28,14 +28,16 @@ function roomOf(view: View, namespace: string | undefined, quota: 'queueJobs' | 
   return Math.min(inCluster, inQuota, tenantsMax[quota] - tally.ofTenants)
 }
 
-export function hasRoom(view: View, namespace: string | undefined, more: Amount): boolean {
-  return more.jobs <= roomOf(view, namespace, 'queueJobs') && more.bytes <= roomOf(view, namespace, 'queueBytes')
+export function hasQueueCapacity(view: View, namespace: string | undefined, more: Amount): boolean {
+  return (
+    more.jobs <= remainingCapacity(view, namespace, 'queueJobs') && more.bytes <= remainingCapacity(view, namespace, 'queueBytes')
+  )
 }
 
 /** Drops completed jobs until `more` fits, or none is left. Another namespace's go only at a limit that both share. */
 export function evict(draft: Draft, namespace: string | undefined, more: Amount): void {
   const { tables } = draft
-  const fits = (): boolean => hasRoom(tables, namespace, more)
+  const fits = (): boolean => hasQueueCapacity(tables, namespace, more)
   if (fits()) return
   const fitsOwn = (): boolean =>
     (['jobs', 'bytes'] as const).every(
@@ -50,7 +52,7 @@ export function evict(draft: Draft, namespace: string | undefined, more: Amount)
 function evictShared(draft: Draft, namespace: string | undefined, unit: keyof Amount, more: number): void {
   const [{ tables }, quota] = [draft, quotaOfUnit[unit]]
   const [used, spent] = [tables.queues.use[unit], tables.queues.spent[unit]]
-  const fits = (): boolean => more <= roomOf(tables, namespace, quota)
+  const fits = (): boolean => more <= remainingCapacity(tables, namespace, quota)
   while (!fits()) {
     const tenant = spent.largestTenant()
     const isOfTenants = namespace !== undefined && used.ofTenants + more > tenantsMax[quota]
@@ -73,13 +75,13 @@ function dropSpent(draft: Draft, namespace: string | undefined, isEnough: () => 
 }
 
 /** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TOO_LARGE */
-export function makeRoom(draft: Draft, namespace: string | undefined, queue: string, more: Amount): void {
+export function reclaimQueueCapacity(draft: Draft, namespace: string | undefined, queue: string, more: Amount): void {
   evict(draft, namespace, more)
-  if (hasRoom(draft.tables, namespace, more)) return
+  if (hasQueueCapacity(draft.tables, namespace, more)) return
   if (namespace !== undefined) {
     const [{ tables }, subject] = [draft, `queue ${queue}`]
-    checkRoom(tables, namespace, 'queueJobs', tables.queues.use.jobs, { subject, more: more.jobs })
-    checkRoom(tables, namespace, 'queueBytes', tables.queues.use.bytes, { subject, more: more.bytes })
+    checkTenantCapacity(tables, namespace, 'queueJobs', tables.queues.use.jobs, { subject, more: more.jobs })
+    checkTenantCapacity(tables, namespace, 'queueBytes', tables.queues.use.bytes, { subject, more: more.bytes })
   }
   const isCount = inAll(draft.tables.queues.use.jobs) + more.jobs > jobsMax
   const [what, limit, most] = isCount ? ['jobs', jobsMax, `${jobsMax} jobs`] : ['bytes of jobs', jobsBytesMax, '256 MiB of jobs']
@@ -93,7 +95,7 @@ export function admitQueue(draft: Draft, namespace: string | undefined, queue: s
   const view = draft.tables
   if (reclaims(view)) evictQueue(draft, namespace)
   if (namespace !== undefined)
-    checkRoom(view, namespace, 'queues', view.queues.use.queues, { subject: `queue ${queue}`, more: 1 })
+    checkTenantCapacity(view, namespace, 'queues', view.queues.use.queues, { subject: `queue ${queue}`, more: 1 })
   if (view.queues.use.queues.of(namespace) < queuesMax) return
   const message = `queue ${queue}: a namespace has at most ${queuesMax} queues; purge unused ones, or use groups within one queue`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'queues', size: queuesMax + 1, limit: queuesMax })

@@ -26,7 +26,7 @@ import {
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { operationInNamespace } from '../namespace/operation.js'
-import { admitQueue, makeRoom } from './capacity.js'
+import { admitQueue, reclaimQueueCapacity } from './capacity.js'
 import { moved, noLease, shared, untried } from './job.js'
 import { changeKeys, keyChanges } from './key-changes.js'
 import { freeJobsOf, releaseAll } from './lost-jobs.js'
@@ -60,7 +60,7 @@ export const queueOps = {
         if (keys !== undefined) changeKeys(draft, keys, namespace)
         const bytes = fresh.reduce((sum, [id, data, , , group]) => sum + id.length + data.length + group.length, 0)
         const running = replace === undefined ? 0 : clearPlaces(draft, key, fresh)
-        makeRoom(draft, namespace, name, { jobs: fresh.length - running, bytes })
+        reclaimQueueCapacity(draft, namespace, name, { jobs: fresh.length - running, bytes })
       }
       const was = recordOf(draft, name, namespace)
       let seq = was.nextSeq

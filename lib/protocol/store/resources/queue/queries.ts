@@ -19,8 +19,8 @@ export function hasJobControl(view: Pick<View, 'cluster'>): boolean {
 export function startable(queues: QueueView, key: string, nowMs: number): number {
   const [record, index] = [queues.record(key), queues.index(key)]
   if (record === undefined || record.isPaused) return 0
-  const room = (record.settings.concurrencyMax ?? Number.POSITIVE_INFINITY) - index.count('active')
-  return Math.max(0, Math.min(index.count('waiting'), room, startsLeft(record, nowMs)))
+  const capacity = (record.settings.concurrencyMax ?? Number.POSITIVE_INFINITY) - index.count('active')
+  return Math.max(0, Math.min(index.count('waiting'), capacity, startsLeft(record, nowMs)))
 }
 
 /** The job that this lease gets next, unless the queue is paused or at its limit. */

@@ -16,7 +16,7 @@ import { asText, isFinished, jobKey } from '../../../../model/apps/queue.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { operationInNamespace } from '../namespace/operation.js'
-import { evict, hasRoom, makeRoom } from './capacity.js'
+import { evict, hasQueueCapacity, reclaimQueueCapacity } from './capacity.js'
 import { shared, untried } from './job.js'
 import { entryState, settle, writeJob, writeQueue } from './moves.js'
 import { addedInOf, newJob, recordOf } from './ops.js'
@@ -58,7 +58,7 @@ export const scheduleOps = {
       const given = { queue, id, timing, data: asText(packed), priority, group, policy: shared(policy), runsMax }
       if (was === undefined) admitSchedule(draft, namespace, name)
       const bytes = bytesOfSchedule(given) - (was === undefined ? 0 : bytesOfSchedule(was))
-      if (was === undefined || bytes > 0) makeRoom(draft, namespace, name, { jobs: Number(was === undefined), bytes })
+      if (was === undefined || bytes > 0) reclaimQueueCapacity(draft, namespace, name, { jobs: Number(was === undefined), bytes })
       const record = recordOf(draft, name, namespace)
       const plan = { version: draft.version, dueMs, plannedAtMs: wallMs, isAfterGap: true, delay: undefined }
       if (was === undefined || !isSameTiming(was.timing, timing))
@@ -138,7 +138,7 @@ function fire(
   const more = { jobs: 1, bytes: id.length + group.length + data.length }
   if (!full.has(namespace)) evict(draft, namespace, more)
   const record = tables.queues.record(queue)
-  if (record === undefined || !hasRoom(tables, namespace, more)) return void full.add(namespace)
+  if (record === undefined || !hasQueueCapacity(tables, namespace, more)) return void full.add(namespace)
   const [seq, state] = [record.nextSeq, entryState(draft, queue, group, atMs)]
   const fresh = { tries: untried, hold: undefined, result: '' }
   writeJob(draft, {

@@ -17,7 +17,7 @@ import {
 import type { Draft } from '../../draft.js'
 import { leaseOf } from '../lease/ops.js'
 import { operationInNamespace } from '../namespace/operation.js'
-import { evict, hasRoom } from './capacity.js'
+import { evict, hasQueueCapacity } from './capacity.js'
 import { moved, started, withoutLostTurn } from './job.js'
 import { keyChanges, tryToChangeKeys } from './key-changes.js'
 import { release } from './lost-jobs.js'
@@ -158,9 +158,15 @@ function noted(
 ): Tries {
   const { tables } = draft
   // An attempt must be able to end in a full store, so errors give way there.
-  if (!hasRoom(tables, namespace, nothing))
+  if (!hasQueueCapacity(tables, namespace, nothing))
     return { ...job.tries, errors: withError(draft, job, reason, error.slice(0, 60).toWellFormed()).errors.slice(-1) }
-  // Dead jobs never give way, so stacks are added only while half of the room is free, or can be freed.
+  // Dead jobs never give way, so stacks are added only while half of the space is free, or can be freed.
   const [used, spent] = [tables.queues.use.bytes.of(namespace), tables.queues.spent.bytes.of(namespace)]
-  return withError(draft, job, reason, error, hasRoom(tables, namespace, { jobs: 0, bytes: used - 2 * spent }) ? stack : '')
+  return withError(
+    draft,
+    job,
+    reason,
+    error,
+    hasQueueCapacity(tables, namespace, { jobs: 0, bytes: used - 2 * spent }) ? stack : '',
+  )
 }

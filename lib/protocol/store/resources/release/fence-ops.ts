@@ -3,14 +3,14 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { array, natural, optional, string } from '../../../../base/wire/decode.js'
 import { levelOf } from '../../../../model/level.js'
-import { fencesLevel, type HandoverRoom, type StackFence } from '../../../../model/stacks/release.js'
+import { fencesLevel, type HandoverCapacity, type StackFence } from '../../../../model/stacks/release.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import type { View } from '../../view.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { servicesOfStack } from './capture.js'
-import { roomAfter } from './handover-room.js'
+import { handoverCapacityAfter } from './handover-capacity.js'
 import { type OfStack, prefixOf } from './rows.js'
 
 type Deploy = OfStack & { readonly place: number }
@@ -40,7 +40,7 @@ export const fenceOps = {
       refuseOvertaken(draft.tables, op)
       if (op.release === undefined) return
       if (draft.tables.releasesOf(op).at(-1)?.id !== op.release) throw displaced(draft.tables, op)
-      writeFence(draft, { ...op, writer: op.place, version: draft.version }, roomAfter(draft, op))
+      writeFence(draft, { ...op, writer: op.place, version: draft.version }, handoverCapacityAfter(draft, op))
     },
   ),
   /** A deploy has found nothing to change at the version `since`, and has succeeded. */
@@ -146,7 +146,7 @@ function refuseUnknownPlace({ version }: View, { stack, place }: Deploy): void {
 function writeFence(
   draft: Draft,
   { stack, namespace, place, by, writer, version, kind, isAnnounced, remembers }: Omit<StackFence, 'release'>,
-  room?: HandoverRoom,
+  room?: HandoverCapacity,
 ): void {
   const [{ tables }, of] = [draft, { stack, ...inNamespace(namespace) }]
   const release = tables.releasesOf(of).at(-1)?.number ?? 0

@@ -101,7 +101,7 @@ export const releaseOps = {
       }
       const all = [...closed, next]
       const isKept = (each: Release, at: number): boolean => at >= all.length - releasesKept || isIndispensable(each, all)
-      const { used, more } = writeMakingRoom(draft, head, was, all.filter(isKept), comingBytes)
+      const { used, more } = writeWithEviction(draft, head, was, all.filter(isKept), comingBytes)
       refuseOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${given.stack}`, used, more })
       if (place === undefined) overtakeAll(draft, head)
     },
@@ -126,7 +126,7 @@ export const releaseOps = {
       const isMoved = own === newest && (stage === 'writing' || own.stage === 'writing')
       const moved = isMoved && { stage, stageAtMs: draft.atMs, version: draft.version }
       const now = { ...(stage === 'writing' ? own : stoppedWriting(draft, own)), ...moved, ...verdict }
-      const { used, more } = writeMakingRoom(draft, of, was, was.with(was.indexOf(own), now), 0)
+      const { used, more } = writeWithEviction(draft, of, was, was.with(was.indexOf(own), now), 0)
       const limit = quotaOf(draft.tables, of.namespace, 'releaseBytes')
       if (limit === undefined || more <= 0 || used + more <= surgeFactor * limit) return
       // Far more was written than the deploy announced. The history stays bounded, and this release cannot be restored.
@@ -203,7 +203,7 @@ function isIndispensable(release: Release, all: readonly Release[]): boolean {
 }
 
 /** At its quota a namespace loses its oldest releases. Returns the use before, and the growth with `comingBytes`. */
-export function writeMakingRoom(
+export function writeWithEviction(
   draft: Draft,
   of: Pick<Release, 'namespace' | 'stack'>,
   was: readonly Release[],

@@ -12,7 +12,7 @@ import { refuseOverQuota } from '../namespace/quotas.js'
 import { userSpec } from '../service/forms.js'
 import { measured, writeReleases } from './capture.js'
 import { displaced } from './fence-ops.js'
-import { writeMakingRoom } from './ops.js'
+import { writeWithEviction } from './ops.js'
 import { type OfStack, releasedSpecKey } from './rows.js'
 
 type Ref = OfStack & { readonly id: string }
@@ -133,6 +133,6 @@ export function replaceRelease(draft: Draft, release: Release): void {
 
 function writeWithinQuota(draft: Draft, newest: Release): void {
   const was = draft.tables.releasesOf(newest)
-  const growth = writeMakingRoom(draft, newest, was, was.with(-1, newest), 0)
+  const growth = writeWithEviction(draft, newest, was, was.with(-1, newest), 0)
   refuseOverQuota(draft.tables, newest.namespace, 'releaseBytes', { subject: `the history of stack ${newest.stack}`, ...growth })
 }

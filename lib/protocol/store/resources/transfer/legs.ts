@@ -25,7 +25,7 @@ export function endLeg(draft: Draft, was: Transfer, sizeBytes: number): void {
   abandon(draft, was, outcome.phase, [outcome.reason, 'the earlier data is back in place'].filter(Boolean).join('; '))
 }
 
-/** Goes on without an undo copy, for which the disk has no room. */
+/** Goes on without an undo copy, for which the disk has no space. */
 export function forgoUndo(draft: Draft, was: Transfer, warning: string): void {
   if (was.safeguards === undefined || was.leg !== 'save') return
   dropCopy(draft, was, 'save')
@@ -42,7 +42,7 @@ export function abandonRestore(draft: Draft, was: Transfer, phase: 'failed' | 'c
   if (was.safeguards?.isStaged && was.leg !== 'revert') dropCopy(draft, was, 'fetch')
   if (was.leg === 'save') dropCopy(draft, was, 'save')
   if (isWanted && canRevert(was)) {
-    // A full disk may be the cause, and the revert needs room.
+    // A full disk may be the cause, and the revert needs space.
     const used = draft.tables.spare(was.spare ?? '')
     if (used?.kind === 'upload') writeSpare(draft, { ...used, isDropped: true })
     enterPhase(draft, { ...was, leg: 'revert', outcome: { phase, reason } }, 'syncing')

@@ -75,8 +75,8 @@ export class EngineDisk {
     ]
   }
 
-  async awaitRoom(task: Assigned, signal: AbortSignal): Promise<void> {
-    if (task.spec.namespace !== undefined) for (const guard of this.#guards) await guard.awaitRoom(task, signal)
+  async awaitFreeSpace(task: Assigned, signal: AbortSignal): Promise<void> {
+    if (task.spec.namespace !== undefined) for (const guard of this.#guards) await guard.awaitFreeSpace(task, signal)
   }
 
   /** Tasks of `default` are the admin's own, and are never stopped. Never rejects. */
@@ -101,7 +101,7 @@ export class EngineDisk {
     this.#meter.expire(writer.trees.map(({ source }) => source))
   }
 
-  /** The next start may need the reserve's room. */
+  /** The next start may need the reserve's space. */
   async close(): Promise<void> {
     this.#closing.abort()
     for (const guard of this.#guards) await guard.ended

@@ -3,20 +3,20 @@ import { statfs } from 'node:fs/promises'
 import { limited } from '../../../../base/async/limited.js'
 import { isPath } from '../../../../model/data/volume.js'
 import type { Engine } from '../engine.js'
-import { roomAt } from './reserve.js'
-import type { Room } from './rules.js'
+import { diskSpaceAt } from './reserve.js'
+import type { DiskSpace } from './rules.js'
 import { canWalk, deletedBytesOf, type Sizes, sizeOfLayer, sizeOfTree, sizesByEngine, type Tree } from './sizes.js'
 import type { Writer } from './writers.js'
 
 export interface Gauge {
   /** Undefined if the peer cannot tell. */
-  roomAt(path: string): Promise<Room | undefined>
+  diskSpaceAt(path: string): Promise<DiskSpace | undefined>
   /** Measures the trees, and what the containers hold outside their mounts, whatever it costs. Never rejects. */
   measure(trees: readonly Tree[], containers: readonly Writer[]): Promise<Sizes>
 }
 
 const walksAtOnceMax = 4
-/** An inode counts as the room for which ext4 makes one. */
+/** An inode counts as the space for which ext4 makes one. */
 const inodeBytes = 16 * 1_024
 
 export function byteGauge(engine: Engine, signal: AbortSignal): Gauge {
@@ -29,7 +29,7 @@ export function byteGauge(engine: Engine, signal: AbortSignal): Gauge {
     return new Map([[container, layerBytes + logBytes + (await deletedBytesOf(pids(), logDir))]])
   }
   return {
-    roomAt,
+    diskSpaceAt,
     measure(trees, containers) {
       const inTurn = limited(walksAtOnceMax)
       let byEngine: Promise<Sizes> | undefined
@@ -47,7 +47,7 @@ export function byteGauge(engine: Engine, signal: AbortSignal): Gauge {
 /** The engine counts no files, so only root has this gauge. */
 export function inodeGauge(signal: AbortSignal): Gauge {
   return {
-    async roomAt(path) {
+    async diskSpaceAt(path) {
       const disk = await statfs(path).catch(() => undefined)
       return disk?.files ? { freeBytes: disk.ffree * inodeBytes, totalBytes: disk.files * inodeBytes } : undefined
     },

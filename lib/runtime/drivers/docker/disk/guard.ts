@@ -1,11 +1,11 @@
-/** Stops the tenant's task that fills the engine's disk, and lets its successors wait for room. It needs no leader. */
+/** Stops the tenant's task that fills the engine's disk, and lets its successors wait for space. It needs no leader. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { anySignal } from '../../../../base/async/any-signal.js'
 import type { Logger } from '../../../../base/logger.js'
 import { Bystanders } from './bystanders.js'
 import type { Gauge } from './gauges.js'
 import type { Reserve } from './reserve.js'
-import { blameAmong, isRoomy, isSampleDue, type Room, resumeBytesAfter, type Sample } from './rules.js'
+import { blameAmong, type DiskSpace, hasAmpleSpace, isSampleDue, resumeBytesAfter, type Sample } from './rules.js'
 import type { Sizes } from './sizes.js'
 import type { Writer } from './writers.js'
 
@@ -14,14 +14,14 @@ export interface GuardDeps {
   readonly logger: Logger
   readonly closing: AbortSignal
   readonly reserve?: Reserve | undefined
-  /** Deletes what may go before a task is stopped. Resolves with true if that has freed some room. */
+  /** Deletes what may go before a task is stopped. Resolves with true if that has freed some space. */
   relieve?(): Promise<boolean>
   /** The engine's directory. Undefined while the engine does not answer. */
   root(): string | undefined
 }
 
 /** A check is one `statfs`. */
-const checkIntervalMs = { roomy: 1_000, low: 200 }
+const checkIntervalMs = { ample: 1_000, low: 200 }
 /** A task starts after this time, even if its volumes have not been measured yet. */
 const baselineWithinMs = 2_000
 
@@ -50,7 +50,7 @@ export class DiskGuard {
   }
 
   /** Another image, command or set of mounts may be the cure, so such a task gets its chance. */
-  async awaitRoom(task: Writer['task'], signal: AbortSignal): Promise<void> {
+  async awaitFreeSpace(task: Writer['task'], signal: AbortSignal): Promise<void> {
     const unwanted = anySignal([signal, this.#deps.closing])
     while (this.#holds.get(task.service)?.program === programOf(task))
       await sleep(checkIntervalMs.low, undefined, { signal: unwanted })
@@ -68,9 +68,9 @@ export class DiskGuard {
 
   async #takeBaseline(writer: Writer, state: 'new' | 'running'): Promise<void> {
     const { gauge, reserve } = this.#deps
-    const room = await this.#room()
-    if (room === undefined || isRoomy(room)) return
-    this.#last ??= { ...room, atMs: performance.now(), sizes: new Map() }
+    const space = await this.#diskSpace()
+    if (space === undefined || hasAmpleSpace(space)) return
+    this.#last ??= { ...space, atMs: performance.now(), sizes: new Map() }
     const { sizes } = this.#last
     if (state === 'new') sizes.set(writer.container, 0)
     const unknown = writer.guarded.filter(({ source }) => !sizes.has(source))
@@ -81,32 +81,32 @@ export class DiskGuard {
   async #run(): Promise<void> {
     const { closing: signal } = this.#deps
     while (!signal.aborted) {
-      const pauseMs = this.#last === undefined ? checkIntervalMs.roomy : checkIntervalMs.low
+      const pauseMs = this.#last === undefined ? checkIntervalMs.ample : checkIntervalMs.low
       await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined) // aborted
       const ended = [...this.#writers].filter(({ hasEnded }) => hasEnded)
-      const room = signal.aborted ? undefined : await this.#room()
-      if (room !== undefined)
-        for (const [service, { resumeBytes }] of this.#holds) if (room.freeBytes >= resumeBytes) this.#holds.delete(service)
-      if (room === undefined || isRoomy(room)) {
+      const space = signal.aborted ? undefined : await this.#diskSpace()
+      if (space !== undefined)
+        for (const [service, { resumeBytes }] of this.#holds) if (space.freeBytes >= resumeBytes) this.#holds.delete(service)
+      if (space === undefined || hasAmpleSpace(space)) {
         this.#last = undefined
         this.#taken = new Map()
-      } else if (this.#last === undefined || isSampleDue(this.#last, room)) await this.#judge(room)
+      } else if (this.#last === undefined || isSampleDue(this.#last, space)) await this.#judge(space)
       for (const writer of ended) this.#forget(writer)
     }
   }
 
-  async #judge(before: Room): Promise<void> {
+  async #judge(before: DiskSpace): Promise<void> {
     const { gauge, reserve } = this.#deps
     const writers = [...this.#writers]
     const trees = new Map(writers.flatMap(({ guarded }) => guarded.map((tree) => [tree.source, tree])))
     const running = writers.filter(({ hasEnded }) => !hasEnded)
     const sizes = await gauge.measure([...trees.values()], running)
-    const now = { ...((await this.#room()) ?? before), atMs: performance.now(), sizes }
+    const now = { ...((await this.#diskSpace()) ?? before), atMs: performance.now(), sizes }
     const suspects = this.#fillersAmong(writers, now)
     const fillers = suspects.length > 0 && (await this.#deps.relieve?.()) ? [] : suspects
     await Promise.all(fillers.map((writer) => this.#stop(writer, now)))
     await reserve?.releaseIfNeeded()
-    const after = (await this.#room()) ?? now
+    const after = (await this.#diskSpace()) ?? now
     for (const { task } of fillers)
       this.#holds.set(task.service, { program: programOf(task), resumeBytes: resumeBytesAfter(after) })
     // What was written during the walks may be missing from `sizes`, so the next sample must count it as lost too.
@@ -125,9 +125,9 @@ export class DiskGuard {
     return fillers
   }
 
-  async #stop({ task, kill }: Writer, room: Room): Promise<void> {
-    const facts = { task: task.id, namespace: task.spec.namespace, freeBytes: room.freeBytes }
-    this.#holds.set(task.service, { program: programOf(task), resumeBytes: resumeBytesAfter(room) })
+  async #stop({ task, kill }: Writer, space: DiskSpace): Promise<void> {
+    const facts = { task: task.id, namespace: task.spec.namespace, freeBytes: space.freeBytes }
+    this.#holds.set(task.service, { program: programOf(task), resumeBytes: resumeBytesAfter(space) })
     await kill().catch(() => undefined) // the next sample finds it again
     this.#deps.logger.warn(facts, 'killed a task that was filling the disk')
   }
@@ -147,9 +147,9 @@ export class DiskGuard {
     this.#last?.sizes.delete(writer.container)
   }
 
-  async #room(): Promise<Room | undefined> {
+  async #diskSpace(): Promise<DiskSpace | undefined> {
     const root = this.#deps.root()
-    return root === undefined ? undefined : await this.#deps.gauge.roomAt(root)
+    return root === undefined ? undefined : await this.#deps.gauge.diskSpaceAt(root)
   }
 }
 

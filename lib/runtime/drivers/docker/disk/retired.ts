@@ -6,7 +6,7 @@ import { limited } from '../../../../base/async/limited.js'
 import type { Engine } from '../engine.js'
 import { removeVolume } from '../volume-mounts.js'
 import type { GuardDeps } from './guard.js'
-import { roomAt } from './reserve.js'
+import { diskSpaceAt } from './reserve.js'
 import { isUnderPressure } from './rules.js'
 
 interface RetiredDeps extends Pick<GuardDeps, 'logger' | 'root' | 'closing'> {
@@ -55,14 +55,14 @@ export class RetiredVolumes {
     await write().catch(() => undefined) // the leader sends the list again after a restart
   }
 
-  /** Deletes volumes until the disk has room, or none is left. Resolves with true if it has deleted any. Never rejects. */
+  /** Deletes volumes until the disk has space, or none is left. Resolves with true if it has deleted any. Never rejects. */
   relieve(): Promise<boolean> {
     const { engine, logger, root, closing } = this.#deps
     return this.#inTurn(async () => {
       let hasDeleted = false
       for (const name of this.#names ?? []) {
-        const room = await roomAt(root() ?? '')
-        if (room === undefined || !isUnderPressure(room) || closing.aborted) break
+        const space = await diskSpaceAt(root() ?? '')
+        if (space === undefined || !isUnderPressure(space) || closing.aborted) break
         // The engine refuses a volume that a restore is reading.
         if (
           !(await removeVolume(engine, name, closing).then(
@@ -72,7 +72,7 @@ export class RetiredVolumes {
         )
           continue
         this.#names = this.#names?.filter((each) => each !== name)
-        logger.warn({ volume: name, freeBytes: room.freeBytes }, 'deleted a retired volume to free disk space')
+        logger.warn({ volume: name, freeBytes: space.freeBytes }, 'deleted a retired volume to free disk space')
         hasDeleted = true
       }
       return hasDeleted

@@ -15,33 +15,33 @@ export function pausesAfter(costsMs: readonly number[]): readonly number[] {
   return roots.map((root) => (root * sum) / measuringShare)
 }
 
-export interface Room {
+export interface DiskSpace {
   readonly freeBytes: number
   readonly totalBytes: number
 }
 
 /** What tenants must leave free. A manager may need a log segment and a snapshot at once, and transfers stop at half of it. */
-export function floorOf({ totalBytes }: Room): number {
+export function floorOf({ totalBytes }: DiskSpace): number {
   return Math.min(512 * mebibyte, totalBytes / 8)
 }
 
-/** With more room, the guard measures nothing. The fastest disks need seconds to fill this much. */
-export function isRoomy(room: Room): boolean {
-  return room.freeBytes > 16 * floorOf(room)
+/** With more space, the guard measures nothing. The fastest disks need seconds to fill this much. */
+export function hasAmpleSpace(space: DiskSpace): boolean {
+  return space.freeBytes > 16 * floorOf(space)
 }
 
 /** Retired volumes go while less is free. No task is stopped, and none is kept waiting, with more than this. */
-export function isUnderPressure(room: Room): boolean {
-  return room.freeBytes < 2.5 * floorOf(room)
+export function isUnderPressure(space: DiskSpace): boolean {
+  return space.freeBytes < 2.5 * floorOf(space)
 }
 
-export interface Sample extends Room {
+export interface Sample extends DiskSpace {
   readonly atMs: number
   readonly sizes: Sizes
 }
 
-/** The steps shrink with the room. So a steady disk costs nothing, and a filling one is measured ever more often. */
-export function isSampleDue(last: Room, { freeBytes }: Room): boolean {
+/** The steps shrink with the space. So a steady disk costs nothing, and a filling one is measured ever more often. */
+export function isSampleDue(last: DiskSpace, { freeBytes }: DiskSpace): boolean {
   return Math.abs(last.freeBytes - freeBytes) >= Math.max(mebibyte, last.freeBytes / 8)
 }
 
@@ -50,12 +50,12 @@ const reactionMs = 2_000
 
 export interface Blame<Writer> {
   readonly fillers: readonly Writer[]
-  /** By source, its growth in the unbroken run of samples in which its writers took most of the lost room. */
+  /** By source, its growth in the unbroken run of samples in which its writers took most of the lost space. */
   readonly taken: Sizes
 }
 
 /**
- * A filler has taken more room than is left. So nobody is stopped for being large, or for ordinary growth on a disk that another
+ * A filler has taken more space than is left. So nobody is stopped for being large, or for ordinary growth on a disk that another
  * has filled.
  */
 export function blameAmong<Writer extends { readonly sources: readonly string[] }>(
@@ -86,8 +86,8 @@ function sumOf(writers: readonly { readonly sources: readonly string[] }[], byte
   return [...new Set(writers.flatMap(({ sources }) => sources))].reduce((sum, source) => sum + bytesOf(source), 0)
 }
 
-/** The free bytes at which a service may write again that was stopped with this room left. */
-export function resumeBytesAfter(room: Room): number {
-  const floor = floorOf(room)
-  return Math.min(2 * floor, Math.max(floor, room.freeBytes)) + floor / 2
+/** The free bytes at which a service may write again that was stopped with this space left. */
+export function resumeBytesAfter(space: DiskSpace): number {
+  const floor = floorOf(space)
+  return Math.min(2 * floor, Math.max(floor, space.freeBytes)) + floor / 2
 }

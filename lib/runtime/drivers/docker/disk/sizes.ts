@@ -1,4 +1,4 @@
-/** The ways to learn how much room data takes. Each leaves out what it cannot measure, and never rejects. */
+/** The ways to learn how much space data takes. Each leaves out what it cannot measure, and never rejects. */
 import { spawn } from 'node:child_process'
 import { access, readdir, readlink, stat, statfs } from 'node:fs/promises'
 import type { Engine } from '../engine.js'
@@ -81,7 +81,7 @@ export async function deletedBytesOf(pids: readonly string[], dir: string): Prom
 
 /**
  * False if the peer cannot tell. Overlays, subvolumes and datasets have device numbers of their own. But they share the size of
- * their disk, or its free room.
+ * their disk, or its free space.
  */
 export async function liesElsewhere(path: string, dir: string): Promise<boolean> {
   const [a, b] = await Promise.all([path, dir].map((each) => statfs(each).catch(() => undefined)))

@@ -37,12 +37,12 @@ export class BodyCopy {
   }
 
   #grow(old: Buffer, neededBytes: number): void {
-    const roomBytes = 2 ** Math.ceil(Math.log2(neededBytes))
+    const capacityBytes = 2 ** Math.ceil(Math.log2(neededBytes))
     this.drop()
-    const usedBytes = this.#budget.usedBytes + sharedPart(roomBytes)
-    if (roomBytes > httpLimits.copyBytes || usedBytes > httpLimits.allCopiesBytes) return
+    const usedBytes = this.#budget.usedBytes + sharedPart(capacityBytes)
+    if (capacityBytes > httpLimits.copyBytes || usedBytes > httpLimits.allCopiesBytes) return
     this.#budget.usedBytes = usedBytes
-    this.#buffer = Buffer.concat([old], roomBytes)
+    this.#buffer = Buffer.concat([old], capacityBytes)
   }
 }
 

@@ -14,7 +14,7 @@ export const httpLimits = {
   resetsPerSecond: 100,
   /** The copy of one body, for a task that refuses the stream. Flow control lets little more go out before a refusal arrives. */
   copyBytes: 1024 * 1024,
-  /** All copies together. Each may have `ownCopyBytes` besides, so that large uploads cannot take the room of small calls. */
+  /** All copies together. Each may have `ownCopyBytes` besides, so that large uploads cannot take the space of small calls. */
   allCopiesBytes: 64 * 1024 * 1024,
   ownCopyBytes: 16 * 1024,
   handshakeMs: 10_000,

@@ -38,7 +38,7 @@ export class RateBuckets {
       if (this.#refused.size < this.#clientsMax / 2) this.#refused.add(client)
       return waitMs
     }
-    if (this.size >= this.#clientsMax && !this.#fullAtMs.has(client)) this.#makeRoom(nowMs)
+    if (this.size >= this.#clientsMax && !this.#fullAtMs.has(client)) this.#evict(nowMs)
     this.#fullAtMs.set(client, fullAtMs + this.#intervalMs)
     return 0
   }
@@ -53,7 +53,7 @@ export class RateBuckets {
   }
 
   /** Forgets the clients that have used least. It frees a quarter of the table, so that few requests pay for the sorting. */
-  #makeRoom(nowMs: number): void {
+  #evict(nowMs: number): void {
     this.#sweep(nowMs)
     const excess = this.size - Math.floor(this.#clientsMax * 0.75)
     if (excess <= 0) return

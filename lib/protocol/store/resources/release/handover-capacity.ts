@@ -1,27 +1,27 @@
-/** Records the room of a service that a deploy stops for its successor. `scheduler/handover` keeps that room free. Pure. */
+/** Records the capacity of a service that a deploy stops for its successor. `scheduler/handover` keeps that capacity free. Pure. */
 
 import { amountOf, ofKind } from '../../../../model/nodes/generic.js'
 import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
-import type { Amounts, HandoverRoom } from '../../../../model/stacks/release.js'
+import type { Amounts, HandoverCapacity } from '../../../../model/stacks/release.js'
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
 import { quotaOf } from '../namespace/quotas.js'
 import { sharesOf } from '../task/task-counts.js'
 import type { OfStack } from './rows.js'
 
-/** Counts from the deploy's last write. A longer time wastes the room of a deploy that has died; a shorter one may end before a slow stop. */
+/** Counts from the deploy's last write. A longer time wastes the capacity of a dead deploy; a shorter one may end before a slow stop. */
 const keptMs = 5 * 60_000
 
-/** The stack's room after a write of a deploy. */
-export function roomAfter(
+/** The stack's capacity after a write of a deploy. */
+export function handoverCapacityAfter(
   { tables, atMs }: Draft,
   write: OfStack & { readonly place: number; readonly handover?: readonly string[] },
-): HandoverRoom | undefined {
+): HandoverCapacity | undefined {
   const [{ namespace, handover }, { room, writer } = {}] = [write, tables.stackFence(write)]
   const untilMs = atMs + keptMs
   const was = room && (writer === write.place ? { ...room, untilMs } : room.untilMs > atMs ? room : undefined)
   if (handover === undefined) return was
-  const grown = ({ services = [], nodes = {} }: Partial<HandoverRoom>): HandoverRoom => {
+  const grown = ({ services = [], nodes = {} }: Partial<HandoverCapacity>): HandoverCapacity => {
     const added = [...new Set(handover)].filter((name) => !services.includes(name))
     const sums = new Map(Object.entries(nodes))
     for (const service of added.flatMap((name) => tables.serviceByName(name, namespace) ?? []))
@@ -46,8 +46,8 @@ export function withTasks(view: View, amounts: Amounts, node: string, { task }: 
   return sorted(sums)
 }
 
-/** One failed rename after another must not pile up more room than the quota allows. */
-function isWithinBounds(view: View, namespace: string | undefined, { services, nodes }: HandoverRoom): boolean {
+/** One failed rename after another must not pile up more capacity than the quota allows. */
+function isWithinBounds(view: View, namespace: string | undefined, { services, nodes }: HandoverCapacity): boolean {
   const sum = (key: string): number => Object.values(nodes).reduce((total, amounts) => total + (amounts[key] ?? 0), 0)
   const uses = [
     ['cpus', sum('cpuNanos') / 1e9],

@@ -22,7 +22,13 @@ export const tenantsMax = {
 } as const
 
 /** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TOO_LARGE */
-export function checkRoom(view: View, namespace: string, name: keyof typeof tenantsMax, tally: TallyView, growth: Growth): void {
+export function checkTenantCapacity(
+  view: View,
+  namespace: string,
+  name: keyof typeof tenantsMax,
+  tally: TallyView,
+  growth: Growth,
+): void {
   refuseOverQuota(view, namespace, name, growth)
   const limit = tenantsMax[name]
   if (growth.more <= 0 || tally.ofTenants + growth.more <= limit) return

@@ -14,7 +14,7 @@ export interface RestoreSizes {
   readonly startBytes?: number
 }
 
-export interface RestoreRoom {
+export interface RestoreSpace {
   /** `unstaged`: only the undo copy fits. `in-place`: neither copy fits. */
   readonly fits: 'everything' | 'no-undo' | 'unstaged' | 'in-place' | 'nothing'
   /** What is lacking for all safeguards, or with `nothing` for the new data alone. */
@@ -24,14 +24,14 @@ export interface RestoreRoom {
 /** A receiver wants some free space even while it overwrites, and its container takes a little. */
 const marginBytes = 4 * 1024 * 1024
 
-export function roomForRestore({ parts, engineDisk, isRemote, startBytes = 0 }: RestoreSizes): RestoreRoom {
+export function spaceForRestore({ parts, engineDisk, isRemote, startBytes = 0 }: RestoreSizes): RestoreSpace {
   const total = (key: 'oldBytes' | 'newBytes', some = parts): number => some.reduce((sum, part) => sum + part[key], 0)
   const lackingOn = ({ sizeBytes, freeBytes }: Disk, stagedBytes: number, undoBytes: number): number => {
     const here = parts.filter(({ disk }) => disk.sizeBytes === sizeBytes)
     const isEngines = sizeBytes === engineDisk.sizeBytes
     const copies = isEngines ? stagedBytes + undoBytes : 0
     const [written, growth] = [total('newBytes', here), total('newBytes', here) - total('oldBytes', here)]
-    // The copies are written before the old data frees any room.
+    // The copies are written before the old data frees any space.
     const peak = copies > 0 ? copies + Math.max(0, growth) : growth
     const needed = isEngines && undoBytes + growth > 0 ? Math.max(peak, undoBytes + growth + startBytes) : peak
     return copies + written === 0 ? 0 : needed + Math.min(marginBytes, copies + written) - freeBytes

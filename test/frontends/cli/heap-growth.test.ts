@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
-import { growthPercentOf } from '../../../lib/frontends/cli/heap-room.js'
+import { growthPercentOf } from '../../../lib/frontends/cli/heap-growth.js'
 
-t.test('only a small heap that is collected again and again gets more room', async (t) => {
+t.test('only a small heap that is collected again and again gets more headroom', async (t) => {
   t.same([growthPercentOf(100, 25e6), growthPercentOf(5_000, 25e6), growthPercentOf(100, 500e6)], [200, 0, 0])
 })
 

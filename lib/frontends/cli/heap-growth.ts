@@ -8,7 +8,7 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 type Collection = PerformanceEntry & { readonly detail: NodeGCPerformanceDetail }
 
 const frequentMs = 1_000
-/** A larger heap has enough room by V8's own rule, and three times its size would be much memory. */
+/** A larger heap has enough headroom by V8's own rule, and three times its size would be much memory. */
 const smallBytes = 64 * 1024 * 1024
 
 /** By how much the heap may grow until the next full collection. 0 leaves that to V8. */

@@ -1,4 +1,4 @@
-/** Keeps the room of tasks that have just ended, or that a move or a restore has stopped, for their successors. Pure. */
+/** Keeps the capacity of tasks that have just ended, or that a move or a restore has stopped, for their successors. Pure. */
 
 import { isHolding } from '../model/data/transfer.js'
 import { isMeantToRun, isTerminal, type Task } from '../model/tasks/task.js'
@@ -12,7 +12,7 @@ import { nothing, type PlacementStep, rowsPerStep } from './step.js'
 /** The orchestrator creates a delayed replacement within this time after it is due. */
 const replacingMs = 1_000
 
-/** The ended tasks whose slots the orchestrator has yet to fill. Meanwhile a pending task must not take their room. */
+/** The ended tasks whose slots the orchestrator has yet to fill. Meanwhile a pending task must not take their capacity. */
 export function* unreplacedTasks(view: View, nowMs: number): Generator<PlacementStep, readonly Task[]> {
   const unreplaced: Task[] = []
   let rows = 0
@@ -41,7 +41,7 @@ function awaitsReplacement(task: Task, ofSlot: readonly Task[], nowMs: number): 
   return isMeantToRun(task) || (task === ofSlot.at(-1) && startAfterMs !== undefined && nowMs < startAfterMs + replacingMs)
 }
 
-export class KeptRoom {
+export class ReservedCapacity {
   /** The handles of the successors that a transfer has released. They are placed before all other tasks. */
   readonly released = new Set<number>()
   /** The unreplaced tasks, and the successors that a transfer still holds, by node and slot. */
@@ -54,7 +54,7 @@ export class KeptRoom {
     const transfers = [...view.transfers()].filter(({ kind }) => kind !== 'copy')
     const withData = transfers.length === 0 ? [] : groups.filter(({ spec, service }) => followsData(view, service, spec))
     for (const task of withData.flatMap(({ tasks }) => tasks.flatMap((handle) => view.task(handle) ?? []))) {
-      // The first task of a slot had no room to keep.
+      // The first task of a slot had no capacity to keep.
       if (task.generation === 1) continue
       for (const transfer of transfers.filter(({ names }) => usesData(view, task, names))) {
         const { to, names, startedAtMs, phaseAtMs } = transfer
