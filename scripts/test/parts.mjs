@@ -13,7 +13,7 @@ const features = {
   jobs: [],
   kv: ['app-state', 'ephemeral-keys', 'user-keys', 'put-gatherer'],
   logs: [],
-  namespaces: ['access-keys', 'tenants', 'model/tenants/wall', 'paas'],
+  namespaces: ['access-keys', 'tenants', 'model/tenants/isolation', 'paas'],
   ports: [],
   problems: ['doctor'],
   rollouts: ['canary', 'update', 'client/progress'],

@@ -120,8 +120,8 @@ t.test("neither tenant reaches the other's database, by name or by address", nee
     const database = [`${virtual} 5432`, `${container} 5432`]
     t.strictSame(await reachedBy(other, 'shop_cache', database), database, 'its own tenant reaches it there')
     const allowed = ['db 5432', `${own} 5432`, '10.99.0.1 80', '10.99.0.2 80', '10.99.0.1 7946', `${lab.here.address} 8098`]
-    const walled = [...database, `db.shop.${name} 5432`, 'ledger 5432', `${ledger} 5432`, '10.99.0.1 8099']
-    t.strictSame(await reachedBy(cluster, 'shop_app', [...allowed, ...walled]), allowed)
+    const blocked = [...database, `db.shop.${name} 5432`, 'ledger 5432', `${ledger} 5432`, '10.99.0.1 8099']
+    t.strictSame(await reachedBy(cluster, 'shop_app', [...allowed, ...blocked]), allowed)
     t.match(await sh(cluster, 'shop_app', `wget -qO- --header 'Host: ${name}.test' http://10.99.0.1/`), /<title>/)
     t.match((await cluster.volumes.list()).items, { length: 1, 0: { name: 'shop_db-data', services: ['shop_db'] } })
     t.match((await cluster.services.endpoints('shop_db')).items, { length: 1 })

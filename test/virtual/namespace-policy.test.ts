@@ -127,7 +127,7 @@ t.test('the shop needs only its host name', async (t) => {
   t.match(cache?.task.mounts, [{ type: 'volume', source: 'shop_dir.data' }])
 })
 
-t.test('the wall and the quotas bind every way of writing a service, whoever calls', async (t) => {
+t.test('the isolation rules and the quotas bind every way of writing a service, whoever calls', async (t) => {
   await peer.namespaces.create({ name: 'blog', quota: { tasks: 2 } })
   const { services, tasks, images } = peer.namespace('blog')
   const web = { name: 'web', task }

@@ -1,8 +1,8 @@
 /** Finds what a spec needs and a `remote` driver cannot give, so that a deploy is refused before it writes anything. Pure. */
 
 import { type Abilities, driverOf, lacksOf } from '../nodes/driver-abilities.js'
+import type { Objection } from '../tenants/isolation.js'
 import type { InNamespace } from '../tenants/namespace.js'
-import type { Objection } from '../tenants/wall.js'
 import { defaultNetwork } from '../traffic/network.js'
 import type { ServiceSpec } from './service.js'
 

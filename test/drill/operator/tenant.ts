@@ -1,4 +1,4 @@
-/** A team gets a namespace and an access key beside the shop. Once any fault is repaired, its wall is tried, and it leaves. */
+/** A team gets a namespace and an access key beside the shop. Once any fault is repaired, its isolation is tested, and it leaves. */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { BrokenPromise } from '../story.js'
@@ -12,7 +12,7 @@ export async function hostTenant(operator: Operator): Promise<() => Promise<void
   const key = await moveIn(operator, name)
   return async () => {
     if (key !== undefined) await fillDisk(operator, name, key)
-    if (key !== undefined) await tryWall(operator, name, key)
+    if (key !== undefined) await probeIsolation(operator, name, key)
     if ((await operator.read('namespace', 'inspect', name)) === undefined) return
     await operator.probe(['stack', 'rm', 'shop', '--namespace', name])
     await operator.insist(['namespace', 'rm', name])
@@ -65,7 +65,7 @@ function awaitTask(operator: Operator, key: string): Promise<void> {
   })
 }
 
-async function tryWall(operator: Operator, name: string, key: string): Promise<void> {
+async function probeIsolation(operator: Operator, name: string, key: string): Promise<void> {
   const options = { env: { SKEIN_CONNECT: key } }
   const refused = async (what: string, ...args: readonly string[]): Promise<void> => {
     if ((await operator.probe(args, options)).code === 0) throw new BrokenPromise('wall', `the team's key could ${what}`)

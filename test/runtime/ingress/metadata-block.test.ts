@@ -4,7 +4,7 @@ import t from 'tap'
 import { CatalogSource } from '../../../lib/control/dispatcher/catalog-source.js'
 import { namespaceOps } from '../../../lib/protocol/store/resources/namespace/ops.js'
 import { Catalog } from '../../../lib/runtime/discovery/index.js'
-import { blocksMetadata, walledIn, wallScript } from '../../../lib/runtime/ingress/proxy/names/wall-rules.js'
+import { blocksMetadata, isolatedBridgesIn, isolationScript } from '../../../lib/runtime/ingress/proxy/names/isolation-rules.js'
 import { found, openHarness } from '../../protocol/store/harness.js'
 
 const [network, id] = ['shop00000000', 'web000000000']
@@ -38,12 +38,12 @@ t.test("the nodes follow the namespace's setting, and keep it while a removed se
 })
 
 t.test('only a blocking bridge has the rules, before it leaves the chain, and a restarted proxy reads them back', async (t) => {
-  const walled = [
+  const isolated = [
     { ...bridge, blocksMetadata: true as const },
     { device: 'br-10', range: '10.208.6.0/23' },
   ]
-  const saved = wallScript('n1', { walled, others: [], nodes: [], open: [] }, '').replaceAll('-I ', '-A ')
+  const saved = isolationScript('n1', { isolated, others: [], nodes: [], open: [] }, '').replaceAll('-I ', '-A ')
   t.match(saved, /-d 169.254.0.0\/16 -i br-1 -p tcp -m tcp ! --dport 53 -j DROP\n(?:.* -j DROP\n)*.* -i br-1 -g /)
   t.notMatch(saved, /-i br-10 -p tcp/)
-  t.strictSame(walledIn('n1', saved), walled)
+  t.strictSame(isolatedBridgesIn('n1', saved), isolated)
 })

@@ -4,6 +4,7 @@ import { formatSubnet } from '../../../lib/model/traffic/subnet.js'
 import { taskAddressesMax } from '../../../lib/model/traffic/task-addresses.js'
 import { virtualRangeOf } from '../../../lib/runtime/drivers/container-names.js'
 import { deviceForm } from '../../../lib/runtime/ingress/proxy/names/firewall.js'
+import { isolatedBridgesIn, isolationScript } from '../../../lib/runtime/ingress/proxy/names/isolation-rules.js'
 import { installScript } from '../../../lib/runtime/ingress/proxy/names/rules.js'
 import {
   bridgeOfClient,
@@ -12,7 +13,6 @@ import {
   targetOfPublished,
   taskRangeOf,
 } from '../../../lib/runtime/ingress/proxy/names/task-range-rules.js'
-import { walledIn, wallScript } from '../../../lib/runtime/ingress/proxy/names/wall-rules.js'
 
 const bridgeOf = (network: string, third: number) => ({
   network,
@@ -63,12 +63,12 @@ t.test('a published port leads to its target, unless a task listens on that numb
   t.same(targets, [80, 80, undefined])
 })
 
-t.test('the firewall admits each bridge with its own subnet only, also through the wall', async (t) => {
+t.test('the firewall admits each bridge with its own subnet only, also through the isolation rules', async (t) => {
   const range = taskRangeOf('n1')
   const script = installScript(range, { owners: new Map(), redirects: [], admitted: [front] }, '')
   t.match(script, /-s 10\.0\.1\.0\/24 -i br-front -j ACCEPT\n.* -i lo -j ACCEPT\n.* -j DROP\n/)
-  const walled = [{ device: 'br-back', range: '10.0.2.128/25' }]
-  const wall = wallScript('n1', { walled, others: [], nodes: [], open: [], taskRange: '240.1.0.0/16' }, '')
-  t.match(wall, /_OUT -d 240\.1\.0\.0\/16 -j RETURN\n.*_OUT -m addrtype/)
-  t.same(walledIn('n1', wall.replaceAll('-I ', '-A ')), walled)
+  const isolated = [{ device: 'br-back', range: '10.0.2.128/25' }]
+  const isolation = isolationScript('n1', { isolated, others: [], nodes: [], open: [], taskRange: '240.1.0.0/16' }, '')
+  t.match(isolation, /_OUT -d 240\.1\.0\.0\/16 -j RETURN\n.*_OUT -m addrtype/)
+  t.same(isolatedBridgesIn('n1', isolation.replaceAll('-I ', '-A ')), isolated)
 })

@@ -2,7 +2,7 @@
 
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import * as wall from '../../../model/tenants/wall.js'
+import * as isolation from '../../../model/tenants/isolation.js'
 import { checkEngineNetwork } from '../../../model/traffic/network.js'
 import type { CheckedChange, ClosedSetting } from '../../../protocol/contract/namespaces.js'
 import { homeOf } from '../../../protocol/contract/principal.js'
@@ -13,28 +13,28 @@ import { refuseEndState } from './present/end-state.js'
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED */
 export function refuseClosedSpec(view: View, namespace: string, spec: ServiceSpec): void {
-  wall.refuseObjections(namespace, `service ${spec.name}`, objectionsTo(view, namespace, spec))
+  isolation.refuseObjections(namespace, `service ${spec.name}`, objectionsTo(view, namespace, spec))
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED */
 export function refuseClosedBuild(view: View, namespace: string, settings: { readonly image: string }): void {
   const tenant = view.namespace(namespace)
-  if (tenant) wall.refuseObjections(namespace, `build of ${settings.image}`, wall.objectionsToBuild(tenant, settings))
+  if (tenant) isolation.refuseObjections(namespace, `build of ${settings.image}`, isolation.objectionsToBuild(tenant, settings))
 }
 
-function objectionsTo(view: View, namespace: string, given: unknown): readonly wall.Objection[] {
+function objectionsTo(view: View, namespace: string, given: unknown): readonly isolation.Objection[] {
   const tenant = view.namespace(namespace)
   if (tenant === undefined) return []
   const { spec, resolved } = resolveServiceSpec(given)
   const was = view.serviceByName(spec.name, namespace)?.spec
-  return [...wall.objectionsToSpec(tenant, spec, resolved), ...wall.objectionsToCaller(tenant, spec, was)]
+  return [...isolation.objectionsToSpec(tenant, spec, resolved), ...isolation.objectionsToCaller(tenant, spec, was)]
 }
 
 /** `namespaces.check`. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_OVER_QUOTA */
 export function checkChange(view: View, { namespace, principal }: CallContext, change: CheckedChange): readonly ClosedSetting[] {
   const tenant = view.namespace(namespace)
   const { services = [], networks = [], builds = [] } = change
-  const of = (kind: ClosedSetting['kind'], name: string, objections: readonly wall.Objection[]) =>
+  const of = (kind: ClosedSetting['kind'], name: string, objections: readonly isolation.Objection[]) =>
     objections.map((objection) => ({ kind, name, ...objection }))
   if (tenant === undefined) {
     const seesAll = homeOf(principal) === undefined
@@ -43,9 +43,9 @@ export function checkChange(view: View, { namespace, principal }: CallContext, c
   const problems = [
     ...services.flatMap((spec) => of('service', spec.name, objectionsTo(view, namespace, spec))),
     ...networks.flatMap(({ name, engine }) =>
-      of('network', name, wall.objectionsToNetwork(tenant, engine && checkEngineNetwork(engine))),
+      of('network', name, isolation.objectionsToNetwork(tenant, engine && checkEngineNetwork(engine))),
     ),
-    ...builds.flatMap((settings) => of('build', settings.image, wall.objectionsToBuild(tenant, settings))),
+    ...builds.flatMap((settings) => of('build', settings.image, isolation.objectionsToBuild(tenant, settings))),
   ]
   if (problems.length === 0) refuseEndState(view, tenant, change)
   return problems

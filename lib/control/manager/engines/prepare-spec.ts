@@ -1,4 +1,4 @@
-/** Before a spec is stored: checks its namespace's wall and lets the features check and prepare it. */
+/** Before a spec is stored: checks its namespace's isolation rules and lets the features check and prepare it. */
 
 import { refuseUnsent } from '../../../model/spec/checks/check-files.js'
 import type { ControlDeps } from '../api/deps.js'
@@ -11,7 +11,7 @@ export async function prepareSpec({ store, features }: ControlDeps, write: SpecW
   const isRetry = view.outcomeOf(context.requestId) !== undefined
   refuseUnsent(spec.task)
   if (!isRetry) {
-    // First, because the wall would advise opening `drivers`. That allows processes on the hosts, and still no remote driver.
+    // First, because isolation would advise opening `drivers`. That allows processes on the hosts, and still no remote driver.
     refuseRemoteLacks(view, context.namespace, spec)
     refuseClosedSpec(view, context.namespace, spec)
   }

@@ -24,8 +24,8 @@ import {
   type ReleaseRun,
 } from '../../../model/stacks/release-run.js'
 import { storedWarnings, warningsOf } from '../../../model/stacks/release-warnings.js'
+import { refuseObjections } from '../../../model/tenants/isolation.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
-import { refuseObjections } from '../../../model/tenants/wall.js'
 import type { releaseRunMethods } from '../../../protocol/contract/release-runs.js'
 import { measured } from '../../../protocol/store/resources/release/capture.js'
 import { displaced, overtakingOfRemoval, refuseOvertaken } from '../../../protocol/store/resources/release/fence-ops.js'

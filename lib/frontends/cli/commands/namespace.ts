@@ -217,12 +217,12 @@ function settingLines({
     const amount = defaults[field]
     return amount === undefined ? [] : `${flag.replace('default-', '')} ${field.endsWith('Bytes') ? memory(amount) : amount}`
   })
-  const walled = { allowed: allow, hosts, ports, defaults: shown, 'priority-max': [priorityMax], weight: [weight] }
+  const policy = { allowed: allow, hosts, ports, defaults: shown, 'priority-max': [priorityMax], weight: [weight] }
   const rows = {
     name: [name],
     ...(isPurging && { state: ['being removed'] }),
     labels: labelTexts(labels),
-    ...(name === 'default' ? { allowed: ['everything'] } : walled),
+    ...(name === 'default' ? { allowed: ['everything'] } : policy),
     ...(blockMetadata && { metadata: ['blocked'] }),
   }
   return Object.entries(rows).map(([head, values = []]) => `${head.padEnd(14)}${values.join(', ') || 'none'}`)

@@ -32,8 +32,8 @@ import { loadParser } from './http/upstream/with-undici.js'
 import { Listeners } from './listeners.js'
 import { type LocalTask, LocalTasks } from './local-tasks.js'
 import { LoopbackPorts } from './loopback-ports.js'
+import { NetworkIsolation } from './names/isolation.js'
 import { VirtualNetworks } from './names/virtual-networks.js'
-import { Wall } from './names/wall.js'
 import { OpenConnections } from './open-connections.js'
 import { type Obstacle, PublishedPorts } from './published-ports.js'
 import { closedPortsOf, whyNotServing } from './serving.js'
@@ -140,7 +140,7 @@ export class NodeProxy {
     this.#virtual = new VirtualNetworks(
       node,
       this.#context,
-      new Wall({
+      new NetworkIsolation({
         node,
         services: () => catalog.services(),
         httpPorts: () => this.#http.ports,

@@ -9,7 +9,7 @@ import { scopedImage } from '../../../../lib/model/tenants/scope.js'
 import { confineDockerfile, isPlainTrigger } from '../../../../lib/runtime/drivers/docker/build/tenant-dockerfile.js'
 import { markOf, namesOfRemoved, namesToDelete, noteOf } from '../../../../lib/runtime/drivers/docker/images/image-marks.js'
 import { engineMounts } from '../../../../lib/runtime/drivers/docker/volume-mounts.js'
-import { walledIn, wallScript } from '../../../../lib/runtime/ingress/proxy/names/wall-rules.js'
+import { isolatedBridgesIn, isolationScript } from '../../../../lib/runtime/ingress/proxy/names/isolation-rules.js'
 
 const shop = { namespace: 'shop', namespaceId: 'aaaaaaaaaaaa' }
 const owners = [{}, shop, { ...shop, namespaceId: 'bbbbbbbbbbbb' }, { namespace: 'shop-a', namespaceId: 'cccccccccccc' }]
@@ -122,13 +122,13 @@ t.test('whatever a Dockerfile holds, no line of the result takes a foreign image
   t.ok(accepted > 100)
 })
 
-t.test('a restarted proxy reads its wall back, and the last bridge takes the chains along', async (t) => {
-  const walled = [{ device: 'br-1', range: '10.208.2.0/23' }]
+t.test('a restarted proxy reads its isolation rules back, and the last bridge takes the chains along', async (t) => {
+  const isolated = [{ device: 'br-1', range: '10.208.2.0/23' }]
   const open = Array.from({ length: 16 }, (_, at) => ({ protocol: 'tcp' as const, port: at + 1 }))
-  const plan = { walled, others: ['docker0'], nodes: ['10.0.0.2'], open }
-  const saved = wallScript('n1', plan, '').replaceAll('-I ', '-A ')
-  t.strictSame([walledIn('n1', saved), walledIn('n2', saved)], [walled, []])
+  const plan = { isolated, others: ['docker0'], nodes: ['10.0.0.2'], open }
+  const saved = isolationScript('n1', plan, '').replaceAll('-I ', '-A ')
+  t.strictSame([isolatedBridgesIn('n1', saved), isolatedBridgesIn('n2', saved)], [isolated, []])
   t.equal(saved.match(/--dports/g)?.length, 2)
-  const removal = wallScript('n1', { ...plan, walled: [] }, saved)
+  const removal = isolationScript('n1', { ...plan, isolated: [] }, saved)
   t.strictSame([removal.match(/^-D/gm)?.length, removal.match(/^-X/gm)?.length, removal.match(/^-[AI]/gm)], [2, 5, null])
 })

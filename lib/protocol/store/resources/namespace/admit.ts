@@ -1,12 +1,12 @@
-/** Lets a service into its namespace: the wall, the grants and the quotas. In `default` only others' grants bind. Pure. */
+/** Lets a service into its namespace: the isolation rules, the grants and the quotas. In `default` only others' grants bind. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/spec/service.js'
 import { isClaimed, type Overlap } from '../../../../model/stacks/release.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import { closed, groupsOfSpec, objectionsToSpec, refuseObjections, ungranted } from '../../../../model/tenants/isolation.js'
 import type { Namespace } from '../../../../model/tenants/namespace.js'
 import { resourcesIn } from '../../../../model/tenants/task-defaults.js'
-import { closed, groupsOfSpec, objectionsToSpec, refuseObjections, ungranted } from '../../../../model/tenants/wall.js'
 import type { View } from '../../view.js'
 import { type Demand, demandIn, demandNames, demandOf, demandOfService, nothing } from './demand.js'
 import { refuseOthersGrants } from './grants.js'
@@ -19,7 +19,7 @@ import { unboundVolumesIn, unboundVolumesOf } from './volume-count.js'
  * The leader's part: judges the settings, notes the groups that they need, and adds the namespace's defaults.
  * @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED
  */
-export function behindWall(tenant: Namespace, spec: ServiceSpec, resolved: ResolvedServiceSpec): ResolvedServiceSpec {
+export function applyIsolation(tenant: Namespace, spec: ServiceSpec, resolved: ResolvedServiceSpec): ResolvedServiceSpec {
   refuseObjections(tenant.name, `service ${spec.name}`, objectionsToSpec(tenant, spec, resolved))
   const groups = groupsOfSpec(spec)
   return { ...resolved, task: { ...resolved.task, ...resourcesIn(tenant, resolved.task) }, ...(groups.length > 0 && { groups }) }

@@ -2,9 +2,9 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { coversHost, coversPort, portRanges } from '../../../../model/tenants/grants.js'
+import { groupsOfNetwork } from '../../../../model/tenants/isolation.js'
 import type { Namespace } from '../../../../model/tenants/namespace.js'
 import { isAllowed } from '../../../../model/tenants/tenant.js'
-import { groupsOfNetwork } from '../../../../model/tenants/wall.js'
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
 import { versionsInUse } from './demand.js'

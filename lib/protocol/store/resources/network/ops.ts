@@ -4,8 +4,8 @@ import { SkeinError } from '../../../../base/errors.js'
 import { anything, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
 import { needOfNote } from '../../../../model/object-note.js'
 import { routedLevel } from '../../../../model/routed/network.js'
+import { objectionsToNetwork, refuseObjections } from '../../../../model/tenants/isolation.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
-import { objectionsToNetwork, refuseObjections } from '../../../../model/tenants/wall.js'
 import {
   checkNetworkName,
   defaultNetwork,

@@ -34,7 +34,7 @@ import { type Need, operation } from '../../operation.js'
 import type { View } from '../../view.js'
 import { useBlobs } from '../blob/ops.js'
 import { forgetRemoved, keepRemoved } from '../kept-service/ops.js'
-import { admitService, behindWall } from '../namespace/admit.js'
+import { admitService, applyIsolation } from '../namespace/admit.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 import { joinStack, leaveStack } from '../stack/ops.js'
 import { leftSlots, noteLeftSlots } from '../volume/left-slots.js'
@@ -322,7 +322,7 @@ export function resolveIn(view: View, namespace: string | undefined, spec: unkno
   }
   const found = resolveServiceSpec(spec, idOf, namespace)
   const tenant = namespace === undefined ? undefined : view.namespace(namespace)
-  return tenant === undefined ? found : { spec: found.spec, resolved: behindWall(tenant, found.spec, found.resolved) }
+  return tenant === undefined ? found : { spec: found.spec, resolved: applyIsolation(tenant, found.spec, found.resolved) }
 }
 
 export function changedSince({ id, spec, version }: Service, expected: number): SkeinError<'ERR_SKEIN_VERSION_CONFLICT'> {

@@ -22,7 +22,7 @@ import { confineDockerfile, isPlainTrigger } from './tenant-dockerfile.js'
 export interface TenantDeps {
   readonly cluster: string
   readonly ledger: ImageLedger
-  /** Runs `work` with the name of a network that has the namespace's wall, and none of its services. */
+  /** Runs `work` with the name of a network that has the namespace's isolation, and none of its services. */
   withNetwork(job: BuildJob, work: (network: string) => Promise<void>): Promise<void>
 }
 

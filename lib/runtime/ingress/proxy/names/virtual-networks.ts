@@ -13,10 +13,10 @@ import { Containers, isOn } from './containers.js'
 import { DirectPaths } from './direct-paths.js'
 import { DnsServer, type Resolution, type Zone } from './dns-server.js'
 import { deviceForm, sweep, uninstall } from './firewall.js'
+import type { NetworkIsolation } from './isolation.js'
 import { isInstalled } from './rules.js'
 import { TaskRange } from './task-range.js'
 import { VirtualNetwork } from './virtual-network.js'
-import type { Wall } from './wall.js'
 
 /** Changes within this time share one run of iptables. */
 const syncMs = 50
@@ -25,7 +25,7 @@ const repairMs = 5_000
 
 export class VirtualNetworks implements ProxyPart, DirectConnections {
   readonly #context: ProxyContext
-  readonly #wall: Wall
+  readonly #isolation: NetworkIsolation
   readonly #containers = new Containers()
   readonly #direct: DirectPaths
   readonly #range: TaskRange
@@ -39,8 +39,8 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   /** No successor has taken the rules over. */
   #endsLast = false
 
-  constructor(node: string, context: ProxyContext, wall: Wall) {
-    this.#wall = wall
+  constructor(node: string, context: ProxyContext, isolation: NetworkIsolation) {
+    this.#isolation = isolation
     this.#context = context
     this.#direct = new DirectPaths(context, this.#containers, () => this.refresh())
     this.#range = new TaskRange({
@@ -83,7 +83,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
     return await this.#inTurn(async () => {
       if (this.#isFrozen) throw new Error('its proxy is ending')
       const answer = await this.#range.assign(tasks)
-      await this.#syncWall()
+      await this.#syncIsolation()
       return answer
     })
   }
@@ -171,12 +171,12 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
     await this.#range.sync().catch((error: unknown) => {
       this.#context.warn(`could not update the addresses of tasks: ${messageOf(error)}`)
     })
-    await this.#syncWall()
+    await this.#syncIsolation()
     if (failures.length > 0) throw failures[0]
   }
 
-  #syncWall(): Promise<void> {
-    return this.#wall.sync(this.#served(), this.#range.subnet)
+  #syncIsolation(): Promise<void> {
+    return this.#isolation.sync(this.#served(), this.#range.subnet)
   }
 
   #served(): readonly NetworkBridge[] {
@@ -186,7 +186,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   async #open(bridge: NetworkBridge): Promise<VirtualNetwork> {
     const [context, containers, saved] = [this.#context, this.#containers, await savedRules()]
     await sweep(saved)
-    this.#wall.check(saved)
+    this.#isolation.check(saved)
     const zone: Zone = {
       waitFor: (client) => containers.waitFor(client),
       resolve: (name, client) => this.#resolve(name, client, bridge),
@@ -222,7 +222,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
       redirects.close()
       if (this.#isFrozen) continue
       await uninstall(bridge)
-      await this.#syncWall()
+      await this.#syncIsolation()
     }
   }
 
@@ -232,7 +232,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
     const saved = await savedRules()
     for (const [device, { redirects }] of this.#networks) if (!isInstalled(device, saved)) redirects.forget()
     this.#range.check(saved)
-    this.#wall.check(saved)
+    this.#isolation.check(saved)
     await this.#sync(this.#bridges().values())
   }
 

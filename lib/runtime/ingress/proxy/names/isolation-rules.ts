@@ -7,15 +7,15 @@ import { isRoutedBridge, tunnelPrefix } from '../../../../model/routed/network.j
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import type { Protocol } from '../../../../model/traffic/port.js'
 
-export interface WalledBridge {
+export interface IsolatedBridge {
   readonly device: string
   /** The subnet of its virtual addresses. */
   readonly range: string
   readonly blocksMetadata?: true
 }
 
-export interface WallPlan {
-  readonly walled: readonly WalledBridge[]
+export interface IsolationPlan {
+  readonly isolated: readonly IsolatedBridge[]
   /** The devices of the bridges of `default`. */
   readonly others: readonly string[]
   /** The IPv4 addresses of the other nodes. */
@@ -39,16 +39,16 @@ function chainOf(node: string, part: (typeof parts)[number]): string {
   return `SKEIN_${node.replace(/\W/g, '').slice(0, 10)}_${part}`
 }
 
-/** The input for `iptables-restore --noflush` that replaces the node's wall, or removes a wall without bridges. */
-export function wallScript(node: string, plan: WallPlan, saved: string): string {
+/** The input for `iptables-restore --noflush` that replaces the node's isolation rules, or removes them if no bridge is left. */
+export function isolationScript(node: string, plan: IsolationPlan, saved: string): string {
   const chains = parts.map((part) => chainOf(node, part))
   const unhooks = hooks.map((hook) => `-A ${hook} -j ${chainOf(node, hook)}`).filter((line) => saved.includes(`${line}\n`))
-  const rules = plan.walled.length === 0 ? chains.map((chain) => `-X ${chain}`) : rulesOf(node, plan)
+  const rules = plan.isolated.length === 0 ? chains.map((chain) => `-X ${chain}`) : rulesOf(node, plan)
   const lines = [...chains.map((chain) => `:${chain} - [0:0]`), ...unhooks.map((line) => line.replace('-A', '-D')), ...rules]
   return `${['*mangle', ...lines, 'COMMIT'].join('\n')}\n`
 }
 
-function rulesOf(node: string, { walled, others, nodes, open, taskRange }: WallPlan): readonly string[] {
+function rulesOf(node: string, { isolated, others, nodes, open, taskRange }: IsolationPlan): readonly string[] {
   const [arriving, passing, out, toNode, toOthers] = parts.map((part) => chainOf(node, part))
   const opened = (['tcp', 'udp'] as const).flatMap((protocol) => {
     const ports = [...new Set(open.flatMap((each) => (each.protocol === protocol && each.port > 0 ? each.port : [])))]
@@ -60,7 +60,7 @@ function rulesOf(node: string, { walled, others, nodes, open, taskRange }: WallP
   return [
     ...hooks.map((hook) => `-I ${hook} -j ${chainOf(node, hook)}`),
     `-A ${arriving} -m conntrack --ctstate ESTABLISHED,RELATED -j RETURN`,
-    ...walled.flatMap(({ device, range, blocksMetadata: isBlocking }) => [
+    ...isolated.flatMap(({ device, range, blocksMetadata: isBlocking }) => [
       `-A ${arriving} -d ${range} -i ${device} -j RETURN`,
       ...(isBlocking ? metadataRanges.map((each) => metadataRule(node, device, each)) : []),
       `-A ${arriving} -i ${device} -g ${out}`,
@@ -74,9 +74,11 @@ function rulesOf(node: string, { walled, others, nodes, open, taskRange }: WallP
     // The engine translates the ports that are published in host mode.
     `-A ${passing} -m conntrack --ctstate ESTABLISHED,RELATED,DNAT -j RETURN`,
     // The rules of routed networks admit only packets from the same network.
-    ...walled.flatMap(({ device }) => (isRoutedBridge(device) ? `-A ${passing} -i ${tunnelPrefix}+ -o ${device} -j RETURN` : [])),
-    ...walled.map(({ device }) => `-A ${passing} ! -i ${device} -o ${device} -j DROP`),
-    ...walled.map(({ device }) => `-A ${passing} -i ${device} -g ${toOthers}`),
+    ...isolated.flatMap(({ device }) =>
+      isRoutedBridge(device) ? `-A ${passing} -i ${tunnelPrefix}+ -o ${device} -j RETURN` : [],
+    ),
+    ...isolated.map(({ device }) => `-A ${passing} ! -i ${device} -o ${device} -j DROP`),
+    ...isolated.map(({ device }) => `-A ${passing} -i ${device} -g ${toOthers}`),
     ...others.map((device) => `-A ${toOthers} -o ${device} -j DROP`),
   ]
 }
@@ -90,13 +92,13 @@ function metadataRule(node: string, device: string, range: string): string {
  * Whether a network's bridge blocks the metadata service. The containers of a removed service still run for their grace period,
  * so a network without services stays as it was.
  */
-export function blocksMetadata(network: string, services: readonly CatalogService[], was: WalledBridge | undefined): boolean {
+export function blocksMetadata(network: string, services: readonly CatalogService[], was: IsolatedBridge | undefined): boolean {
   const users = services.filter(({ networks }) => networks.some(({ id }) => id === network))
   return users.length === 0 ? was?.blocksMetadata === true : users.some((service) => service.blocksMetadata)
 }
 
-/** The bridges that the node's wall confines. Empty if one of its hooks is missing. */
-export function walledIn(node: string, saved: string): readonly WalledBridge[] {
+/** The bridges that the node's firewall isolates. Empty if one of its hooks is missing. */
+export function isolatedBridgesIn(node: string, saved: string): readonly IsolatedBridge[] {
   if (!hooks.every((hook) => saved.includes(`-A ${hook} -j ${chainOf(node, hook)}\n`))) return []
   const rules = saved.matchAll(new RegExp(`^-A ${chainOf(node, 'PREROUTING')} -d (\\S+) -i (\\S+) -j RETURN$`, 'gm'))
   return Array.from(rules, ([, range = '', device = '']) => ({

@@ -9,7 +9,7 @@ import { formatSubnet } from '../../../../model/traffic/subnet.js'
 import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
 import { hasDevice, restoreRules, savedRules } from '../../../drivers/net-tools.js'
 import { ignore } from '../splice.js'
-import { blocksMetadata, type WalledBridge, type WallPlan, walledIn, wallScript } from './wall-rules.js'
+import { blocksMetadata, type IsolatedBridge, type IsolationPlan, isolatedBridgesIn, isolationScript } from './isolation-rules.js'
 
 export interface IsolationDeps {
   readonly node: string
@@ -23,22 +23,22 @@ export interface IsolationDeps {
 const usualPorts = [{ protocol: 'udp', port: 53 }, ...[53, 80, 443].map((port) => ({ protocol: 'tcp', port }) as const)] as const
 
 /** Calls must not overlap. */
-export class Wall {
+export class NetworkIsolation {
   readonly #deps: IsolationDeps
   /** The bridges of an earlier proxy that the peer has not named again. Their containers may still run. */
-  #inherited: readonly WalledBridge[] | undefined
+  #inherited: readonly IsolatedBridge[] | undefined
   /** The bridges as they were last confined. Unlike `#installed`, they outlast a reload of the firewall. */
-  #last: readonly WalledBridge[] | undefined
-  #installed: WallPlan | undefined
+  #last: readonly IsolatedBridge[] | undefined
+  #installed: IsolationPlan | undefined
   #isUp = false
 
   constructor(deps: IsolationDeps) {
     this.#deps = deps
   }
 
-  /** @param saved The output of iptables-save. A reload of the host's firewall removes the wall. */
+  /** @param saved The output of iptables-save. A reload of the host's firewall removes the isolation rules. */
   check(saved: string): void {
-    const found = walledIn(this.#deps.node, saved)
+    const found = isolatedBridgesIn(this.#deps.node, saved)
     this.#inherited ??= found
     this.#last ??= found
     this.#isUp = found.length > 0
@@ -51,26 +51,26 @@ export class Wall {
     this.#inherited &&= this.#inherited.filter(
       ({ device }) => !own.some((bridge) => bridge.device === device) && hasDevice(device),
     )
-    const walled = [...own.map((bridge) => this.#confined(bridge)), ...(this.#inherited ?? [])]
-    if (walled.length === 0 && !this.#isUp) return
-    this.#last = walled
-    const plan = { ...this.#planFor(walled, bridges), taskRange }
+    const isolated = [...own.map((bridge) => this.#confined(bridge)), ...(this.#inherited ?? [])]
+    if (isolated.length === 0 && !this.#isUp) return
+    this.#last = isolated
+    const plan = { ...this.#planFor(isolated, bridges), taskRange }
     if (isDeepStrictEqual(plan, this.#installed)) return
-    await restoreRules(wallScript(this.#deps.node, plan, await savedRules()))
-    // The wall knows only IPv4, so the host must have no link-local address on the bridge. A kernel may lack IPv6.
+    await restoreRules(isolationScript(this.#deps.node, plan, await savedRules()))
+    // The rules cover only IPv4, so the host must have no link-local address on the bridge. A kernel may lack IPv6.
     for (const { device } of own) await writeFile(`/proc/sys/net/ipv6/conf/${device}/disable_ipv6`, '1').catch(ignore)
     this.#installed = plan
-    this.#isUp = walled.length > 0
+    this.#isUp = isolated.length > 0
   }
 
-  #confined(bridge: NetworkBridge): WalledBridge {
+  #confined(bridge: NetworkBridge): IsolatedBridge {
     const { device, network } = bridge
     const was = this.#last?.find((each) => each.device === device)
     const isBlocking = blocksMetadata(network, this.#deps.services(), was)
     return { device, range: formatSubnet(virtualRangeOf(bridge)), ...(isBlocking && { blocksMetadata: true }) }
   }
 
-  #planFor(walled: readonly WalledBridge[], bridges: readonly NetworkBridge[]): WallPlan {
+  #planFor(isolated: readonly IsolatedBridge[], bridges: readonly NetworkBridge[]): IsolationPlan {
     const peers = this.#deps.peers()
     const { http, https } = this.#deps.httpPorts()
     const published = this.#deps
@@ -78,7 +78,7 @@ export class Wall {
       .flatMap(({ ports }) => ports.flatMap(({ protocol, published: port }) => (port === undefined ? [] : { protocol, port })))
     const own = [...new Set([http, https, ...peers.map(({ port }) => port)])].map((port) => ({ protocol: 'tcp', port }) as const)
     return {
-      walled,
+      isolated,
       others: [...new Set(['docker0', ...bridges.flatMap(({ device, isWalled }) => (isWalled ? [] : device))])],
       nodes: [...new Set(peers.map(({ host }) => host).filter((host) => isIPv4(host)))].sort(),
       open: [...usualPorts, ...own, ...published].sort((a, b) => a.port - b.port),
