@@ -29,7 +29,7 @@ export interface Conduct {
   compacted: number
 }
 
-/** A server's duties at the arrival of a request. The reply is judged against them, even if it is sent later. */
+/** A server's obligations at the arrival of a request. The reply is judged against them, even if it is sent later. */
 export interface Arrival {
   readonly term: number
   readonly tip: Tip

@@ -49,13 +49,13 @@ export async function liveSession(parts: SessionParts, opened: SessionOpened, si
   const end = (): void => over.abort(signal.reason)
   signal.addEventListener('abort', end, { once: true })
   if (signal.aborted) end()
-  const duties = [beat(parts, opened, over.signal), follow(parts, opened, over.signal), report(parts, opened, over.signal)]
+  const loops = [beat(parts, opened, over.signal), follow(parts, opened, over.signal), report(parts, opened, over.signal)]
   try {
-    return await Promise.race(duties)
+    return await Promise.race(loops)
   } finally {
     signal.removeEventListener('abort', end)
     over.abort()
-    await Promise.allSettled(duties)
+    await Promise.allSettled(loops)
   }
 }
 

@@ -19,11 +19,11 @@ const accounts = {
   growth: ['autoscale'],
   'a shrink': ['autoscale'],
 } satisfies Record<string, readonly Problem['kind'][]>
-type Duty = keyof typeof accounts
+type DueWork = keyof typeof accounts
 
 export class DueJudge {
   readonly #sim: PairSimulation
-  readonly #sinceMs = new Map<Duty, number>()
+  readonly #sinceMs = new Map<DueWork, number>()
   #copy: { readonly id: string; readonly cron: string; readonly dueAtMs: number } | undefined
 
   constructor(sim: PairSimulation) {
@@ -36,7 +36,7 @@ export class DueJudge {
     const needed =
       spec.autoscale && !service.stopped ? Math.min(spec.autoscale.max, visitors.perSecond / requestsPerReplica) : desired
     const promoteAt = rollout?.phase === 'updating' && rollout.canary?.state === 'watching' ? rollout.canary.promoteAt : undefined
-    const due: Record<Duty, boolean> = {
+    const due: Record<DueWork, boolean> = {
       'a scheduled copy': await this.#isCopyDue(service),
       'a job': !service.stopped && workers.owed.size > 0 && workers.busy.size === 0,
       'the verdict on a timed canary': promoteAt !== undefined && promoteAt.getTime() < time.clock.wallMs(),
@@ -44,12 +44,12 @@ export class DueJudge {
       'a shrink': desired > Math.ceil(needed) && !isRolling(service) && workers.owed.size === 0,
     }
     if (due['a scheduled copy'] && (await this.#isRestoring())) ledger.restoredUntilMs = time.nowMs
-    for (const duty of Object.keys(due) as Duty[]) {
-      const sinceMs = this.#sinceMs.get(duty) ?? time.nowMs
-      this.#sinceMs.delete(duty)
-      if (!due[duty]) continue
-      if (time.nowMs - sinceMs < lateMs) this.#sinceMs.set(duty, sinceMs)
-      else await this.#expectProblem(service, duty, sinceMs)
+    for (const work of Object.keys(due) as DueWork[]) {
+      const sinceMs = this.#sinceMs.get(work) ?? time.nowMs
+      this.#sinceMs.delete(work)
+      if (!due[work]) continue
+      if (time.nowMs - sinceMs < lateMs) this.#sinceMs.set(work, sinceMs)
+      else await this.#expectProblem(service, work, sinceMs)
     }
   }
 
@@ -72,27 +72,27 @@ export class DueJudge {
     return items.some(({ kind, phase }) => kind === 'restore' && !isFinalPhase(phase))
   }
 
-  #hostsFor(duty: Duty, sinceMs: number): readonly string[] {
+  #hostsFor(work: DueWork, sinceMs: number): readonly string[] {
     // The autoscaler decides without any particular host.
-    if (duty === 'growth' || duty === 'a shrink') return []
-    const ofTransfers = duty === 'a scheduled copy' ? this.#sim.records.hostsOf(names.volume, sinceMs) : []
+    if (work === 'growth' || work === 'a shrink') return []
+    const ofTransfers = work === 'a scheduled copy' ? this.#sim.records.hostsOf(names.volume, sinceMs) : []
     return [...this.#sim.hostsOf(undefined, sinceMs), ...ofTransfers]
   }
 
-  async #expectProblem({ id }: Service, duty: Duty, sinceMs: number): Promise<void> {
+  async #expectProblem({ id }: Service, work: DueWork, sinceMs: number): Promise<void> {
     const sim = this.#sim
     const { items } = await sim.operator.insist(() => sim.cluster.problems())
     // The problems of a volume or a queue name no service.
     const isOwn = (problem: Problem): boolean =>
       problem.service === id ||
       (problem.namespace === undefined && problem.id.split('/').some((part) => part === names.volume || part === names.queue))
-    if (items.some((problem) => isOwn(problem) && accounts[duty].some((kind) => kind === problem.kind))) return
+    if (items.some((problem) => isOwn(problem) && accounts[work].some((kind) => kind === problem.kind))) return
     sim.judge.finds({
       promise: 'due',
-      kind: duty === 'a scheduled copy' ? 'late-snapshot' : 'late',
+      kind: work === 'a scheduled copy' ? 'late-snapshot' : 'late',
       sinceMs,
-      hosts: this.#hostsFor(duty, sinceMs),
-      text: `${duty} is ${lateMs / 1_000} s late, and no problem says so`,
+      hosts: this.#hostsFor(work, sinceMs),
+      text: `${work} is ${lateMs / 1_000} s late, and no problem says so`,
     })
   }
 }

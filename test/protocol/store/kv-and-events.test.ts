@@ -47,8 +47,8 @@ t.test('ephemeral keys are limited, stay out of backups, and end with their leas
 t.test('keys expire at their time, unless a later write replaced the lifetime', async (t) => {
   const deps = await open()
   const { store, submit, pass } = deps
-  const duty = keyExpiry(deps)
-  duty.start()
+  const controller = keyExpiry(deps)
+  controller.start()
   await submit(...ttl('late', 5_000))
   await submit(...ttl('early', 100), ...ttl('kept', 100), ...ttl('renewed', 100))
   await submit(put('kept'), ...ttl('renewed', 200))
@@ -64,7 +64,7 @@ t.test('keys expire at their time, unless a later write replaced the lifetime', 
     await pass(ms)
     t.equal(keysOf(store), keys)
   }
-  await duty.stop()
+  await controller.stop()
 })
 
 t.test('reads skip a key that ended while no leader could delete it', async (t) => {
@@ -136,8 +136,8 @@ t.test('a thousand failures cost one command, even if their node stops answering
     yield { stream: 'stderr' as const, at: new Date(0), text: 'x'.repeat(9_000) }
     await new Promise(() => undefined)
   }
-  const duty = new EventRecorder({ ...deps, node: 'node00000001', term: 1, agentLogs }).loop
-  duty.start()
+  const controller = new EventRecorder({ ...deps, node: 'node00000001', term: 1, agentLogs }).loop
+  controller.start()
   await pass(0)
   await submit({ op: 'tasks.observe', updates: tasks.map((task) => ({ task, state: 'failed', message: 'exit code 1' })) })
   const before = log.length
@@ -147,5 +147,5 @@ t.test('a thousand failures cost one command, even if their node stops answering
     { name: 'web.3', lines: [/^x{299}…$/] },
     { name: 'web.*', detail: '997 more' },
   ])
-  await duty.stop()
+  await controller.stop()
 })

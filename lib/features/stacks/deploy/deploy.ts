@@ -285,7 +285,7 @@ async function writeDefinitions(
   release: OpenRelease,
 ): Promise<void> {
   const { cluster } = flow
-  // An overtaken release cannot restart a service that it has stopped. Only the submission inherits that duty, so nothing
+  // An overtaken release cannot restart a service that it has stopped. Only the submission inherits that obligation, so nothing
   // before it may overtake: this client could die, or its submission could be rejected.
   const overtakesLater = prepared.hasStoppedService && (await leaderRunsReleases(flow))
   const claim = async (): Promise<Call> => {

@@ -2,7 +2,7 @@ import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { type Controller, Leadership } from '../../../../lib/control/manager/controllers/leadership.js'
 
-/** Duties that record their starts and stops. Stopping waits for `release`. */
+/** Controllers that record their starts and stops. Stopping waits for `release`. */
 function recorded(log: string[], release: Promise<void> = Promise.resolve()): (term: number) => readonly Controller[] {
   return (term) =>
     ['a', 'b'].map((name) => ({
