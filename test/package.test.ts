@@ -159,14 +159,14 @@ t.test('the bundles import each other without cycles, and never for side effects
 t.test('no module is bundled twice', async (t) => {
   // The mover and the grader are programs of their own, and load no other file.
   const files = readdirSync(published).filter((file) => file.endsWith('.js') && !/^skein-(mover|grader)\.js$/.test(file))
-  const places = new Map<string, Set<string>>()
+  const locations = new Map<string, Set<string>>()
   for (const file of files) {
     for (const [, module] of readFileSync(join(published, file), 'utf8').matchAll(/^\/\/ (lib\/\S+\.ts)$/gm))
-      places.set(module as string, (places.get(module as string) ?? new Set()).add(file))
+      locations.set(module as string, (locations.get(module as string) ?? new Set()).add(file))
   }
-  t.ok(places.size > 300)
+  t.ok(locations.size > 300)
   t.same(
-    [...places].filter(([, inFiles]) => inFiles.size > 1),
+    [...locations].filter(([, inFiles]) => inFiles.size > 1),
     [],
     'bundled twice, a class would be two',
   )

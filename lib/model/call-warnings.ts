@@ -34,8 +34,8 @@ export function passWarnings(o: WarningOptions | undefined, code: WarningCode, r
 
 function describe({ why, path, line, file, about }: StackWarning): readonly [string, WarningCode] {
   if (about !== undefined) return [why, about as WarningCode]
-  const place = file === undefined ? `line ${line}` : `${file}:${line}`
-  return [[place, path, why].filter((part) => part !== '').join(': '), 'stack-file']
+  const location = file === undefined ? `line ${line}` : `${file}:${line}`
+  return [[location, path, why].filter((part) => part !== '').join(': '), 'stack-file']
 }
 
 /** A call may report a warning while it runs, and again in its result. */

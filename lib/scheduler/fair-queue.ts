@@ -14,7 +14,7 @@ import type { NodeTable } from './node-table.js'
 import type { PlacementStep } from './step.js'
 import { aheadNamedMax, type Turn, type Waiter } from './turn.js'
 
-type Place = (group: Group) => Iterable<PlacementStep>
+type PlaceGroup = (group: Group) => Iterable<PlacementStep>
 
 /** The pending groups of one namespace at one priority, oldest first. */
 interface Line {
@@ -45,12 +45,12 @@ export function priorityOf(view: View, { service, spec }: Pick<Group, 'service' 
 export class FairQueue {
   readonly #view: View
   readonly #table: NodeTable
-  readonly #place: Place
+  readonly #place: PlaceGroup
   /** The groups with tasks that found no node in their turn. */
   readonly #left = new Map<Group, number[]>()
 
   /** @param place Commits its assignments to `table`. */
-  constructor(view: View, table: NodeTable, place: Place) {
+  constructor(view: View, table: NodeTable, place: PlaceGroup) {
     this.#view = view
     this.#table = table
     this.#place = place

@@ -1,4 +1,4 @@
-/** A pending task's place among those that wait for processors or memory, and how `task why` describes it. Pure. */
+/** A pending task's position among those that wait for processors or memory, and how `task why` describes it. Pure. */
 
 /** A service whose tasks wait for capacity. */
 export interface Waiter {
@@ -30,11 +30,11 @@ export function describeTurn({ own, ahead, aheadCount, largest }: Turn, seesAll:
     return `${name} (${causeOf(other, own)})`
   })
   const more = aheadCount > ahead.length ? ` and ${seesAll ? `${aheadCount - ahead.length} more` : 'others'}` : ''
-  const place = ahead.length === 0 ? 'it is first in line' : `it waits behind ${[...new Set(names)].join(', ')}${more}`
+  const position = ahead.length === 0 ? 'it is first in line' : `it waits behind ${[...new Set(names)].join(', ')}${more}`
   const holder =
     seesAll && largest.namespace !== own.namespace ? `, and ${largest.namespace} holds ${percent(largest.share)}` : ''
   const standing = `namespace ${own.namespace} holds ${percent(own.share)} of the cluster at weight ${own.weight}${holder}`
-  return `${place}, with priority ${own.priority}; ${standing}; no task is stopped for it, and smaller tasks that fit go first`
+  return `${position}, with priority ${own.priority}; ${standing}; no task is stopped for it, and smaller tasks that fit go first`
 }
 
 function causeOf(other: Waiter, own: Waiter): string {

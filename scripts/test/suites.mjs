@@ -33,7 +33,7 @@ const coveredInCi = [
   'cluster/apps/blocking-jobs', // features/queues/hand-back and virtual/work-endings
   'features/coordination/chaos-schedules-mutants', // features/coordination/chaos-schedules
   'cluster/apps/session-redirects', // cluster/apps/adapters
-  'cluster/calls/places', // virtual/calls
+  'cluster/calls/callers', // virtual/calls
   'cluster/apps/cache', // virtual/cache and cluster/apps/keyv
   'cluster/apps/adapters-oldest', // cluster/apps/adapters
   'protocol/store/replay-in-memory', // protocol/store/replay

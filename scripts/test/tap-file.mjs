@@ -163,7 +163,7 @@ function removeFixtures(mark) {
   }
 }
 
-/** Turns places in dist/ into places in the sources. With `--enable-source-maps` every test that passes would pay for that too. */
+/** Turns locations in dist/ into locations in the sources. With `--enable-source-maps` every test that passes would pay for that too. */
 function inSources(text) {
   return text.replace(/dist\/([\w./-]+)\.js:(\d+):(\d+)/g, (place, file, line, column) => {
     const path = `dist/${file}.js.map`

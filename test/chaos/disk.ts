@@ -55,14 +55,14 @@ export class Disks {
 
 export class Disk {
   readonly #mounts: Namespace
-  readonly #place: string
+  readonly #mountPoint: string
   readonly #image: string
   /** Serializes changes, because a full-disk fault may end during a power cut. */
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(mounts: Namespace, place: string, image: string) {
+  constructor(mounts: Namespace, mountPoint: string, image: string) {
     this.#mounts = mounts
-    this.#place = place
+    this.#mountPoint = mountPoint
     this.#image = image
   }
 
@@ -93,7 +93,7 @@ export class Disk {
   }
 
   async #run(script: string, args: readonly string[] = []): Promise<void> {
-    const done = this.#last.then(() => run(this.#mounts, script, [this.#place, this.#image, ...args]))
+    const done = this.#last.then(() => run(this.#mounts, script, [this.#mountPoint, this.#image, ...args]))
     this.#last = done.catch(() => undefined)
     await done
   }

@@ -55,11 +55,11 @@ export async function openNamespaces(peers: number): Promise<Network> {
   const all = Array.from({ length: peers }, (_, peer) => peer)
   const address = (peer: number): string => `${net}.${peer + 1}`
   const hub = await Namespace.open()
-  const places = await Promise.all(all.map(() => Namespace.open()))
-  const place = (peer: number): Namespace => places[peer] as Namespace
+  const namespaces = await Promise.all(all.map(() => Namespace.open()))
+  const namespaceOf = (peer: number): Namespace => namespaces[peer] as Namespace
   // Closing the bridge's namespace removes all links, even if lingering packets keep a peer's namespace alive.
   const close = async (): Promise<void> => {
-    await Promise.all([hub, ...places].map((each) => each.close()))
+    await Promise.all([hub, ...namespaces].map((each) => each.close()))
   }
   try {
     const own = `skc-${process.pid.toString(36)}-${net.split('.')[2]}`
@@ -67,11 +67,12 @@ export async function openNamespaces(peers: number): Promise<Network> {
       'link add name hub type bridge',
       'link set hub up',
       `link add name own type veth peer name ${own} netns ${process.pid}`,
-      ...all.map((peer) => `link add name peer${peer} type veth peer name eth0 netns ${place(peer).pid}`),
+      ...all.map((peer) => `link add name peer${peer} type veth peer name eth0 netns ${namespaceOf(peer).pid}`),
       ...['own', ...all.map((peer) => `peer${peer}`)].map((link) => `link set ${link} master hub up`),
     ])
     await ip(undefined, [`addr add ${net}.254/24 dev ${own}`, `link set ${own} up`])
-    for (const peer of all) await ip(place(peer), [`addr add ${address(peer)}/24 dev eth0`, 'link set lo up', 'link set eth0 up'])
+    for (const peer of all)
+      await ip(namespaceOf(peer), [`addr add ${address(peer)}/24 dev eth0`, 'link set lo up', 'link set eth0 up'])
   } catch (error) {
     await close()
     throw error
@@ -79,7 +80,7 @@ export async function openNamespaces(peers: number): Promise<Network> {
   let current: readonly Cut[] = []
   return {
     listen: (peer) => `${address(peer)}:${port}`,
-    command: (peer, file, args) => place(peer).command(file, args),
+    command: (peer, file, args) => namespaceOf(peer).command(file, args),
     async cut(cuts) {
       const [old, wanted] = [current, cuts]
       current = cuts
@@ -87,7 +88,7 @@ export async function openNamespaces(peers: number): Promise<Network> {
         all.map(async (peer) => {
           const gone = old.filter(([from]) => from === peer).map(([, to]) => `neigh del ${address(to)} dev eth0`)
           const made = wanted.filter(([from]) => from === peer).map(([, to]) => `neigh replace ${address(to)} ${lost}`)
-          if (gone.length + made.length > 0) await ip(place(peer), [...gone, ...made])
+          if (gone.length + made.length > 0) await ip(namespaceOf(peer), [...gone, ...made])
         }),
       )
     },
@@ -107,8 +108,8 @@ export async function resendAfter(network: Network, peer: number, ms: number): P
 function freeNet(): string {
   const { stdout } = spawnSync('ip', ['-4', '-o', 'addr'], { encoding: 'utf8' })
   for (let turn = 0; ; turn++) {
-    const place = (process.pid + turn) % 32_768
-    const net = `10.${128 + (place >> 8)}.${place & 255}`
+    const subnet = (process.pid + turn) % 32_768
+    const net = `10.${128 + (subnet >> 8)}.${subnet & 255}`
     if (!stdout.includes(`${net}.`)) return net
   }
 }

@@ -42,8 +42,8 @@ t.test('a client that first reaches a follower needs at most 2.3 round trips for
   let join: string | undefined
   while (peers.length < 3) {
     const port = await freePort()
-    const place = { dir: freshDir(t), listen: `127.0.0.1:${port}`, advertise: await distantAddress(port) }
-    const peer = await startPeer(t, { ...place, ...(join && { join }) })
+    const nodeOptions = { dir: freshDir(t), listen: `127.0.0.1:${port}`, advertise: await distantAddress(port) }
+    const peer = await startPeer(t, { ...nodeOptions, ...(join && { join }) })
     peers.push(peer)
     join ??= await peer.invite('manager')
   }

@@ -8,10 +8,10 @@ import { systemClock } from '../../lib/base/system.js'
 import { verifyBackup } from '../../lib/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import { lacksRelease } from '../support/earlier-releases.js'
-import { realNetwork } from './places.js'
 import { ReleaseYard } from './releases.js'
 import { storedFormat } from './stored-format.js'
 import { freshDir } from './support.js'
+import { realNetwork } from './test-nodes.js'
 
 const { stored, offSite, sources } = storedFormat(8, 'format eight backup')
 const timeout = 120_000

@@ -8,9 +8,9 @@ import { releaseLevel } from '../../lib/base/version.js'
 import { restoreBackup, verifyBackup } from '../../lib/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import { Ledger } from '../features/machines/ledger.js'
-import { realNetwork } from './places.js'
 import { unpackDataOf } from './releases.js'
 import { eventually, freshDir, startPeer } from './support.js'
+import { realNetwork } from './test-nodes.js'
 
 /** Formats 1 to 3 each hold one manager with a service of three tasks, 201 keys, a secret, a config and a network. */
 const stored = fileURLToPath(new URL('../../../test/data', import.meta.url))

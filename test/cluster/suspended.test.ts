@@ -6,8 +6,8 @@ import { LinkFaults } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
 import { formatJoinString, parseJoinString } from '../../lib/protocol/security/index.js'
 import { Laptop } from './laptop.js'
-import { realNetwork, withFaults } from './places.js'
 import { eventually, type Teardown } from './support.js'
+import { realNetwork, withFaults } from './test-nodes.js'
 
 t.setTimeout(240_000)
 

@@ -18,8 +18,8 @@ type Case = (disturbances: readonly Disturbance[], action?: 'deploy') => string 
 function found<Type extends keyof Findings>(type: Type, second: number, finding: Findings[Type]): Case {
   return (disturbances, action) => {
     const journal = new Journal(() => second * 1_000)
-    for (const role of ['db', 'app']) journal.place(role, 'h1')
-    for (const role of ['cache', 'app']) journal.place(role, 'h2')
+    for (const role of ['db', 'app']) journal.recordHost(role, 'h1')
+    for (const role of ['cache', 'app']) journal.recordHost(role, 'h2')
     for (const list of [journal.disturbances, journal.history]) list.push(...disturbances)
     journal.failedAtMs.set('deploy app', 100_000).set('move db', 100_000)
     journal.action = action

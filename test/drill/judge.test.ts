@@ -34,7 +34,7 @@ t.test('each failed request is charged to one exception, and a client on a healt
   const journal = new Journal(() => 0)
   const requests = new RequestJudge(journal)
   const fail = (door: 'h1' | 'h2') => requests.failed({ door, errand: 'page', startMs: 1, endMs: 2, gapStartMs: 1, text: '' })
-  journal.place('app', 'h1')
+  journal.recordHost('app', 'h1')
   journal.disturb('host', 'h1')
   for (let count = 0; count < 50; count++) fail('h1')
   for (let count = 0; count < 9; count++) fail('h2')

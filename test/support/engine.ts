@@ -82,8 +82,8 @@ export class Lab {
    * An engine for the files that scripts/test/suites.mjs runs in one process. It has busybox, and no container, volume or network
    * of an earlier file. The `far` engine is on a machine of its own, and has the very same image.
    */
-  async sharedEngine(place: 'here' | 'far' = 'here'): Promise<TestEngine> {
-    const engine = await this.#sharedAt(place)
+  async sharedEngine(location: 'here' | 'far' = 'here'): Promise<TestEngine> {
+    const engine = await this.#sharedAt(location)
     const { docker } = engine
     for (const { Id } of await docker.listContainers({ all: true })) await docker.getContainer(Id).remove({ force: true })
     for (const { Name } of (await docker.listVolumes()).Volumes ?? []) await docker.getVolume(Name).remove()
@@ -91,13 +91,13 @@ export class Lab {
     return engine
   }
 
-  #sharedAt(place: 'here' | 'far'): Promise<TestEngine> {
-    this.#shared[place] ??= (place === 'here' ? this.here : this.addMachine()).startEngine().then(async (engine) => {
-      if (place === 'here') await engine.importBusybox()
+  #sharedAt(location: 'here' | 'far'): Promise<TestEngine> {
+    this.#shared[location] ??= (location === 'here' ? this.here : this.addMachine()).startEngine().then(async (engine) => {
+      if (location === 'here') await engine.importBusybox()
       else await text(await engine.docker.loadImage(await (await this.#sharedAt('here')).docker.getImage('busybox').get()))
       return engine
     })
-    return this.#shared[place]
+    return this.#shared[location]
   }
 
   /** A network namespace on the lab's bridge, with the address 10.99.0.N. */
@@ -208,10 +208,15 @@ export class TestEngine {
   /** Starts the engine again after `kill`. */
   async start(): Promise<void> {
     const { dir } = this
-    const places = [`--data-root=${dir}/data`, `--exec-root=${dir}/exec`, `--pidfile=${dir}/pid`, `--host=unix://${this.socket}`]
+    const pathFlags = [
+      `--data-root=${dir}/data`,
+      `--exec-root=${dir}/exec`,
+      `--pidfile=${dir}/pid`,
+      `--host=unix://${this.socket}`,
+    ]
     const flags = ['--insecure-registry=10.99.0.0/24', '--exec-opt=native.cgroupdriver=cgroupfs', ...this.#flags]
     for (const file of ['pid', 'exec/containerd/containerd.pid']) rmSync(join(dir, file), { force: true })
-    this.#process = await serve(this.machine, dir, [process.env.SKEIN_TEST_DOCKERD ?? 'dockerd', ...places, ...flags], () =>
+    this.#process = await serve(this.machine, dir, [process.env.SKEIN_TEST_DOCKERD ?? 'dockerd', ...pathFlags, ...flags], () =>
       this.docker.ping(),
     )
   }
@@ -244,18 +249,18 @@ export class TestEngine {
   /** Imports an image with all of busybox's commands. */
   async importBusybox(name = 'busybox:latest', { files = {}, changes = [], platform = '' }: ImageOptions = {}): Promise<void> {
     const root = newDir()
-    const place = (path: string): string => {
+    const preparePath = (path: string): string => {
       mkdirSync(dirname(join(root, path)), { recursive: true })
       return join(root, path)
     }
-    copyFileSync('/bin/busybox', place('/bin/busybox'))
+    copyFileSync('/bin/busybox', preparePath('/bin/busybox'))
     for (const command of execFileSync('busybox', ['--list'], { encoding: 'utf8' }).trim().split('\n'))
       if (command !== 'busybox') symlinkSync('busybox', join(root, 'bin', command))
     const users = { '/etc/passwd': 'root:x:0:0::/:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n', '/etc/group': 'root:x:0:\n' }
     for (const [path, content] of Object.entries({ ...users, ...files })) {
       // Writing through a command's link would replace busybox itself.
-      rmSync(place(path), { force: true })
-      writeFileSync(place(path), content, { mode: 0o755 })
+      rmSync(preparePath(path), { force: true })
+      writeFileSync(preparePath(path), content, { mode: 0o755 })
     }
     execFileSync('sh', ['-c', 'chmod 755 . && mkdir -p -m 1777 tmp'], { cwd: root })
     const query = new URLSearchParams([

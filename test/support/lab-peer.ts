@@ -23,8 +23,8 @@ export async function upInLab(
   program = cliFile,
 ): Promise<LabPeer> {
   const { machine, dir, socket } = engine
-  const place = ['--name', name, '--dir', `${dir}/${name}`, '--listen', `${machine.address}:7946`]
-  const child = machine.spawn(process.execPath, [program, 'up', ...place, '--invite', '--format', 'json', ...flags], {
+  const nodeFlags = ['--name', name, '--dir', `${dir}/${name}`, '--listen', `${machine.address}:7946`]
+  const child = machine.spawn(process.execPath, [program, 'up', ...nodeFlags, '--invite', '--format', 'json', ...flags], {
     env: { ...process.env, DOCKER_HOST: `unix://${socket}` },
   })
   const exited = once(child, 'exit')

@@ -1,7 +1,6 @@
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
 import { dataOperations, fateOf, placeKinds } from '../../lib/model/data/fates.js'
-import { placesOf } from '../../lib/model/data/places.js'
 import {
   isSlotVolume,
   newSlotBinding,
@@ -9,6 +8,7 @@ import {
   slotVolumeOf,
   withoutEngineName,
 } from '../../lib/model/data/slot-volume.js'
+import { storageLocationsOf } from '../../lib/model/data/storage-locations.js'
 import { dataOf, ownerOfData, sourceOf, unscopedData } from '../../lib/model/data/volume.js'
 import { resolveServiceSpec } from '../../lib/model/spec/resolve-service.js'
 import { examples, specOf } from './kinds.js'
@@ -18,11 +18,11 @@ t.test('each kind of place is recognised, and each mount and VOLUME appears once
   for (const kind of placeKinds.filter((each) => each !== 'database')) {
     const { resolved } = resolveServiceSpec(specOf(kind))
     const declared = kind === 'inner' ? ['/data/inner'] : ['/data/', 'data']
-    const places = placesOf(resolved, kind === 'unknown' ? kind : examples[kind].hasVolume ? declared : [])
-    t.equal(places.at(-1)?.kind, kind)
-    const targets = new Set([...(resolved.task.mounts ?? []).map(({ target }) => target), places.at(-1)?.target])
+    const locations = storageLocationsOf(resolved, kind === 'unknown' ? kind : examples[kind].hasVolume ? declared : [])
+    t.equal(locations.at(-1)?.kind, kind)
+    const targets = new Set([...(resolved.task.mounts ?? []).map(({ target }) => target), locations.at(-1)?.target])
     t.same(
-      places.map(({ target }) => target),
+      locations.map(({ target }) => target),
       [...targets],
       kind,
     )

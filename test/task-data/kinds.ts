@@ -1,6 +1,6 @@
-/** A service for each kind of place. A new kind does not compile without one. */
+/** A service for each kind of location. A new kind does not compile without one. */
 import type { Mount } from '../../lib/model/data/mount.js'
-import type { PlaceKind } from '../../lib/model/data/places.js'
+import type { PlaceKind } from '../../lib/model/data/storage-locations.js'
 import type { ServiceSpec } from '../../lib/model/spec/service.js'
 import { modeLabels } from '../../lib/model/stacks/stack-mode.js'
 

@@ -1,9 +1,9 @@
 /**
- * Writes a token into one kind of place, does one operation, and checks the invariants of task data:
+ * Writes a token into one kind of location, does one operation, and checks the invariants of task data:
  * 1. Every mount appears once in the inventory (`inventory.test.ts`, and on a real engine).
  * 2. The token is visible, or its task waits, or a report names it. The printed command recovers it.
  * 3. The planned fate and the actual fate agree.
- * 4. A snapshot or a backup holds the token, or names its place.
+ * 4. A snapshot or a backup holds the token, or names its location.
  * 5. Nothing is deleted that a cluster of 0.7.0 keeps.
  * 6. A loose binding delays no failover.
  * 7. Retired volumes are listed with their size and expiry, and a purge leaves no token in a volume.
@@ -18,7 +18,7 @@ import { releaseLevel } from '../../lib/base/version.js'
 import { omissionsOf } from '../../lib/features/backup/leader/left-out.js'
 import { isSaved, savedBindings } from '../../lib/features/backup/leader/plan.js'
 import { type DataOperation, dataOperations, type Fate, fateOf, placeKinds } from '../../lib/model/data/fates.js'
-import type { PlaceKind } from '../../lib/model/data/places.js'
+import type { PlaceKind } from '../../lib/model/data/storage-locations.js'
 import { sourceOf } from '../../lib/model/data/volume.js'
 import { clusterKeys, found } from '../drill/simulated/founding.js'
 import type { Host } from '../drill/simulated/host.js'
@@ -168,7 +168,7 @@ function agree({ kind, operation }: Case, planned: Fate, actual: Fate): boolean 
   return actual === planned || (mayStay && planned === 'named' && actual === 'kept')
 }
 
-/** Some report must name the token's place. If it prints a command, that must bring the token back. */
+/** Some report must name the token's location. If it prints a command, that must bring the token back. */
 async function recover({ site, cluster, host }: Scene, { kind, variant }: Case): Promise<void> {
   const details: string[] = []
   for await (const { action, detail } of cluster.events()) if (action === 'unbound' || action === 'retired') details.push(detail)

@@ -5,17 +5,17 @@ import t, { type Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { inlineDriver, type Peer, type ServiceSpec } from '../../lib/index.js'
 import { KeyStore } from '../../lib/protocol/security/index.js'
-import { attempts, found, leaderOf, Place } from '../cluster/places.js'
+import { attempts, found, leaderOf, TestNode } from '../cluster/test-nodes.js'
 import { Calendar, dayMs } from './calendar.js'
 import { eventually, freshDir, pass } from './support.js'
 
 async function setUp(t: Test, managerCount = 1) {
   const calendar = new Calendar()
-  const placeOptions = { network: calendar.network(), options: { logger: silentLogger } }
-  const town = await found(t, managerCount, 1, placeOptions)
-  const [manager, worker] = [town.managers[0] as Place, town.workers[0] as Place]
-  const place = (name: string, copyOf?: Place): Place => {
-    const made = new Place(name, freshDir(t), placeOptions)
+  const nodeOptions = { network: calendar.network(), options: { logger: silentLogger } }
+  const town = await found(t, managerCount, 1, nodeOptions)
+  const [manager, worker] = [town.managers[0] as TestNode, town.workers[0] as TestNode]
+  const addNode = (name: string, copyOf?: TestNode): TestNode => {
+    const made = new TestNode(name, freshDir(t), nodeOptions)
     if (copyOf !== undefined) cpSync(copyOf.dir, made.dir, { recursive: true })
     t.teardown(() => made.stop())
     return made
@@ -25,7 +25,7 @@ async function setUp(t: Test, managerCount = 1) {
     calendar.aheadMs += days * dayMs
     await manager.start()
   }
-  return { town, calendar, manager, worker, place, skip, join: await manager.peer.invite('worker') }
+  return { town, calendar, manager, worker, addNode, skip, join: await manager.peer.invite('worker') }
 }
 
 const problemsOf = async (peer: Peer) => (await peer.problems()).items
@@ -101,7 +101,7 @@ t.test('an expired worker waits for managers that start later', async (t) => {
 })
 
 t.test('a revoked token, another key and a removed node stay out', async (t) => {
-  const { manager, worker, place, skip, join: revoked } = await setUp(t)
+  const { manager, worker, addNode, skip, join: revoked } = await setUp(t)
   const { id } = worker.peer
   await worker.stop()
   await manager.peer.tokens.rotate('worker')
@@ -109,13 +109,13 @@ t.test('a revoked token, another key and a removed node stay out', async (t) => 
   await skip(120)
   await t.rejects(worker.start({ join: revoked }), { code: 'ERR_SKEIN_BAD_JOIN_SECRET' })
 
-  const stranger = place('w1')
+  const stranger = addNode('w1')
   const identity = JSON.parse(readFileSync(pathOf(worker.dir, 'identity.json'), 'utf8'))
   await t.rejects(stranger.start({ join }), { code: 'ERR_SKEIN_ALREADY_EXISTS' }, 'the name stays taken')
   writeFileSync(pathOf(stranger.dir, 'identity.json'), JSON.stringify({ ...identity, joining: true }))
   await t.rejects(stranger.start({ join }), { message: /belongs to another key/ })
 
-  const copy = place('w1', worker)
+  const copy = addNode('w1', worker)
   await worker.start({ join })
   await manager.peer.ca.rotate()
   await eventually('a new key', async () => (await manager.peer.ca.show()).roots[1]?.state === 'retired')
@@ -131,10 +131,10 @@ t.test('a revoked token, another key and a removed node stay out', async (t) => 
 })
 
 t.test('a worker replaces the task whose id a restored manager has given to another version', async (t) => {
-  const { manager, worker, place } = await setUp(t)
+  const { manager, worker, addNode } = await setUp(t)
   await manager.peer.services.create(web({ V: 'good' }), { wait: true })
   await manager.stop()
-  const snapshot = place('m1', manager)
+  const snapshot = addNode('m1', manager)
   await manager.start()
   await manager.peer.services.update('web', () => web({ V: 'bad' }), { wait: true })
   const [bad] = worker.executing
@@ -155,7 +155,7 @@ t.test('a worker replaces the task whose id a restored manager has given to anot
 
 for (const next of ['first', 'second'])
   t.test(`a job runs although an ended task has its id: the ${next} command after a restore`, async (t) => {
-    const { manager, worker, place } = await setUp(t)
+    const { manager, worker, addNode } = await setUp(t)
     const ran: unknown[] = []
     const drivers = [inlineDriver({ functions: { web: async ({ env }) => void ran.push(env.V) } })]
     const job = (V: string): ServiceSpec => {
@@ -167,7 +167,7 @@ for (const next of ['first', 'second'])
     await worker.start({ drivers })
     await manager.peer.services.create(job('seed'), { wait: true })
     await manager.stop()
-    const snapshot = place('m1', manager)
+    const snapshot = addNode('m1', manager)
     await manager.start()
     await manager.peer.services.update('web', () => job('first'), { wait: true })
     await manager.stop()
@@ -200,10 +200,10 @@ t.test('an election replaces no task, also after a change of a label that its en
 })
 
 t.test('a lone clone keeps the node, yields it to the original, and is listed', async (t) => {
-  const { manager, worker, place } = await setUp(t, 3)
+  const { manager, worker, addNode } = await setUp(t, 3)
   const { id } = worker.peer
   await worker.stop()
-  const clone = place('w2', worker)
+  const clone = addNode('w2', worker)
   await clone.start({ listen: '127.0.0.1:39001' })
   await pass(70_000)
   t.match(await manager.peer.nodes.get(id), { name: 'w1', state: 'ready', address: clone.peer.address })
@@ -220,13 +220,13 @@ t.test('a lone clone keeps the node, yields it to the original, and is listed', 
 
 for (const story of ['worker', 'expired worker', 'retired root', 'only manager', 'one of three managers'] as const)
   t.test(`after a snapshot from before a change of key, only a fresh join string helps: ${story}`, async (t) => {
-    const { town, calendar, manager, worker, place, skip } = await setUp(t, story === 'one of three managers' ? 3 : 1)
+    const { town, calendar, manager, worker, addNode, skip } = await setUp(t, story === 'one of three managers' ? 3 : 1)
     const [node, role] =
-      story === 'one of three managers' ? [town.managers[2] as Place, 'manager' as const] : [worker, 'worker' as const]
+      story === 'one of three managers' ? [town.managers[2] as TestNode, 'manager' as const] : [worker, 'worker' as const]
     const [restored, { id }] = [story === 'only manager' ? manager : node, node.peer]
     await manager.peer.tokens.rotate(role)
     await restored.stop()
-    const snapshot = place('snapshot', restored)
+    const snapshot = addNode('snapshot', restored)
     await restored.start()
     if (story === 'retired root') await manager.peer.ca.rotate()
     else calendar.aheadMs += 46 * dayMs

@@ -6,7 +6,7 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { OwnVote } from '../../lib/control/manager/members/own-vote.js'
 import { createQueue } from '../../lib/features/queues/index.js'
 import { makeFoundingToken, type Peer, type PeerOptions, restoreBackup, writeBackup } from '../../lib/index.js'
-import { Place, split } from '../cluster/places.js'
+import { split, TestNode } from '../cluster/test-nodes.js'
 import { network } from './network.js'
 import { clock, connect, eventually, freePorts, freshDir, pass, startPeer, type Teardown } from './support.js'
 
@@ -68,10 +68,10 @@ for (const [count, hasDisks] of [
 t.test('a stopping instance without a disk keeps its job through a pause while its replacement joins', async (t) => {
   const { token, at } = await fleet(t, 4)
   const options = { join: `skein://${token}@${at.join()}`, dir: undefined, expect: 3, logger: silentLogger }
-  const places = at.map((listen, index) => new Place(`m${index}`, '', { network, options: { ...options, listen } }))
-  t.teardown(() => Promise.all(places.map((place) => place.stop())))
-  const [fresh, old, ...others] = places as [Place, Place, Place, Place]
-  await Promise.all([old, ...others].map((place) => place.start()))
+  const nodes = at.map((listen, index) => new TestNode(`m${index}`, '', { network, options: { ...options, listen } }))
+  t.teardown(() => Promise.all(nodes.map((node) => node.stop())))
+  const [fresh, old, ...others] = nodes as [TestNode, TestNode, TestNode, TestNode]
+  await Promise.all([old, ...others].map((node) => node.start()))
   const queue = createQueue(old.peer, 'exports')
   let job: AbortSignal | undefined
   queue.work(async ({ signal }) => {

@@ -14,7 +14,7 @@ import {
   restoreRun,
   writeBackup,
 } from '../../lib/index.js'
-import { found, leaderOf, type Place, split } from '../cluster/places.js'
+import { found, leaderOf, split, type TestNode } from '../cluster/test-nodes.js'
 import { network } from './network.js'
 import { clock, eventually, freePorts, freshDir, pass, startCluster, startPeer } from './support.js'
 
@@ -136,7 +136,7 @@ t.test('a directory is refused unless every manager confirms it, and so is a bad
   const { client, managers } = await startCluster(t)
   const { spec } = targetIn(t)
   const leader = await leaderOf({ managers })
-  const away = managers.find((each) => each !== leader) as Place
+  const away = managers.find((each) => each !== leader) as TestNode
   await away.stop()
   await t.rejects(client.backups.schedule(spec), new RegExp(`${away.name} cannot confirm that it sees the directory`))
   for (const bad of [
@@ -179,34 +179,34 @@ t.test('below level 6 a run and a schedule are refused by name, before anything 
 t.test('the weekly verification finds a changed byte, and that run no longer counts as good', async (t) => {
   let aheadMs = 0
   const jumping = { ...network, clock: { ...clock, wallMs: () => clock.wallMs() + aheadMs } }
-  const [place] = (await found(t, 1, 0, { network: jumping, options: { logger: silentLogger } })).managers as [Place]
+  const [node] = (await found(t, 1, 0, { network: jumping, options: { logger: silentLogger } })).managers as [TestNode]
   const { dir, spec, runs } = targetIn(t)
-  const older = (await place.peer.backups.run({ url: spec.url, passphrase })).name
+  const older = (await node.peer.backups.run({ url: spec.url, passphrase })).name
   const far = new Date(clock.wallMs() + 40_000)
   const yearly = `${far.getUTCSeconds()} ${far.getUTCMinutes()} ${far.getUTCHours()} ${far.getUTCDate()} ${far.getUTCMonth() + 1} *`
-  await place.peer.backups.schedule({ ...spec, cron: yearly })
+  await node.peer.backups.schedule({ ...spec, cron: yearly })
   await pass(30_000)
-  const file = join(dir, 'runs', await nextRun(place.peer), '00000001')
-  t.type((await place.peer.backups.status()).schedule?.verifiedAt, Date, 'the first run is verified at once')
+  const file = join(dir, 'runs', await nextRun(node.peer), '00000001')
+  t.type((await node.peer.backups.status()).schedule?.verifiedAt, Date, 'the first run is verified at once')
   writeFileSync(file, readFileSync(file).reverse())
   /** A new leader checks the target after a minute. */
   const checkAfter = async (days: number) => {
     aheadMs = days * 86_400_000
-    await place.stop()
-    await place.start()
+    await node.stop()
+    await node.start()
     await pass(65_000)
   }
   await checkAfter(6)
-  t.same(await problemsOf(place.peer), [])
+  t.same(await problemsOf(node.peer), [])
   await checkAfter(7)
-  t.match(await listed(place.peer, 'backup/verify'), {
+  t.match(await listed(node.peer, 'backup/verify'), {
     detail: /^runs\/.*00000001 \(a part of the cluster's state\) was changed/,
   })
-  t.match(await place.peer.backups.status(), { lastGood: { name: older }, schedule: { state: 'failed' } })
+  t.match(await node.peer.backups.status(), { lastGood: { name: older }, schedule: { state: 'failed' } })
   t.match(await runs(), [{ state: 'damaged' }, { state: 'complete' }])
-  await place.peer.backups.schedule(spec)
-  await nextRun(place.peer)
-  t.same(await problemsOf(place.peer), [])
+  await node.peer.backups.schedule(spec)
+  await nextRun(node.peer)
+  t.same(await problemsOf(node.peer), [])
 })
 
 t.test("a restored schedule is paused, and once resumed it leaves the old cluster's runs alone", async (t) => {

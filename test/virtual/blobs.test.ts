@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { everybody } from '../../lib/overlay/transport/index.js'
-import { leaderOf, Place } from '../cluster/places.js'
+import { leaderOf, TestNode } from '../cluster/test-nodes.js'
 import { network } from './network.js'
 import { clock, connect, eventually, freshDir, pass, startCluster, startPeer } from './support.js'
 
@@ -14,7 +14,7 @@ t.test('an upload outlives the manager that receives it', async (t) => {
   // A leader without a directory passes an upload on to a node with one.
   const leader = await startPeer(t, { name: 'm1' })
   const join = await leader.invite('manager')
-  const receiver = new Place('m2', freshDir(t), { network, options: { join, logger: silentLogger } })
+  const receiver = new TestNode('m2', freshDir(t), { network, options: { join, logger: silentLogger } })
   await receiver.start()
   t.teardown(() => receiver.stop())
   await startPeer(t, { name: 'm3', join })
@@ -29,7 +29,7 @@ t.test('an upload outlives the manager that receives it', async (t) => {
 for (const at of [1, 2])
   t.test(`the second copy goes to a living manager when m${at + 1} has just died`, async (t) => {
     const cluster = await startCluster(t)
-    const [{ peer }, victim] = [await leaderOf(cluster), cluster.managers[at] as Place]
+    const [{ peer }, victim] = [await leaderOf(cluster), cluster.managers[at] as TestNode]
     victim.faults.set(everybody, 'refused')
     const late = new AbortController()
     t.teardown(clock.after(30_000, () => late.abort()))

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { BugReport } from '../../lib/index.js'
 import type { PeerReport } from '../../lib/protocol/contract/insight/bug-report.js'
-import { deployWeb, type Place } from '../cluster/places.js'
+import { deployWeb, type TestNode } from '../cluster/test-nodes.js'
 import { connect, pass, startCluster } from './support.js'
 
 const peersOf = ({ sections }: BugReport) => sections.peers as readonly PeerReport[]
@@ -11,8 +11,8 @@ const namesOf = (report: BugReport) =>
     .sort()
 
 t.test('a report needs the admin but no quorum, and names what it lacks', async (t) => {
-  const { places, client } = await startCluster(t, { workers: 2 })
-  const [m1, m2, m3, w1] = places as [Place, Place, Place, Place]
+  const { nodes, client } = await startCluster(t, { workers: 2 })
+  const [m1, m2, m3, w1] = nodes as [TestNode, TestNode, TestNode, TestNode]
   await deployWeb(m1, 1)
   for (const { peer } of [m1, m2, m3]) {
     const report = await peer.bugReport()

@@ -5,7 +5,7 @@ import { deferred } from '../../lib/base/async/deferred.js'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createCache } from '../../lib/features/cache/index.js'
 import { restoreBackup, writeBackup } from '../../lib/index.js'
-import { leaderOf, type Place, split } from '../cluster/places.js'
+import { leaderOf, split, type TestNode } from '../cluster/test-nodes.js'
 import { clock, connect, eventually, freshDir, pass, startCluster, startPeer } from './support.js'
 
 const MiB = 1024 ** 2
@@ -19,7 +19,7 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
 t.test('managers, workers and clients share a cache that never enters the log', async (t) => {
   const town = await startCluster(t, { managers: 3, workers: 1 })
   const leader = (await leaderOf(town)).peer
-  const caches = [town.client, ...town.places.map(({ peer }) => peer)].map((each) => createCache(each, 'users'))
+  const caches = [town.client, ...town.nodes.map(({ peer }) => peer)].map((each) => createCache(each, 'users'))
   const [cache, other] = [caches[0]!, createCache(leader, 'users2', { ttlMs: 1_000 })]
   const value = { at: new Date(5), bytes: Uint8Array.of(0, 255), text: 'é', none: null }
   for (const [at, each] of caches.entries()) t.equal(await each.set(`k${at}`, value), true)
@@ -118,7 +118,7 @@ t.test('a leader that is cut off serves no old value, and acknowledges no write'
   const town = await startCluster(t)
   const old = await leaderOf(town)
   const others = town.managers.filter((each) => each !== old)
-  const [cutOff, cache] = [createCache(old.peer, 'c'), createCache((others[0] as Place).peer, 'c')]
+  const [cutOff, cache] = [createCache(old.peer, 'c'), createCache((others[0] as TestNode).peer, 'c')]
   await cache.set('k', 'old')
   const heal = split([old], others)
   const [beganMs, inDoubt] = [clock.now(), cache.set('k', 'new')]
@@ -133,7 +133,7 @@ t.test('a leader that is cut off serves no old value, and acknowledges no write'
 
 t.test('a worker whose link breaks retries its set as a delete', async (t) => {
   const town = await startCluster(t, { managers: 3, workers: 1 })
-  const worker = town.workers[0] as Place
+  const worker = town.workers[0] as TestNode
   const cache = createCache(worker.peer, 'c')
   await cache.set('k', 'old')
   const heal = split([worker], town.managers)

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import t from 'tap'
 import { makeKeyPair } from '../../lib/protocol/security/index.js'
-import { leaderOf } from '../cluster/places.js'
+import { leaderOf } from '../cluster/test-nodes.js'
 import { clock, pass, startCluster } from './support.js'
 
 t.test('a client deploys and updates a service, and the cluster outlives its leader', async (t) => {

@@ -1,17 +1,17 @@
 /** One manager is cut off from the other managers. Clients and workers that still reach it must switch to another manager. */
 import t from 'tap'
 import type { Client } from '../../lib/index.js'
-import { leaderOf, type Place, split, type Town } from '../cluster/places.js'
+import { leaderOf, split, type TestNode, type Town } from '../cluster/test-nodes.js'
 import { connect, eventually, startCluster, type Teardown } from './support.js'
 
-async function rolesOf(town: Town): Promise<{ readonly leader: Place; readonly cut: Place; readonly third: Place }> {
+async function rolesOf(town: Town): Promise<{ readonly leader: TestNode; readonly cut: TestNode; readonly third: TestNode }> {
   const leader = await leaderOf(town)
-  const [cut, third] = town.managers.filter((each) => each !== leader) as [Place, Place]
+  const [cut, third] = town.managers.filter((each) => each !== leader) as [TestNode, TestNode]
   return { leader, cut, third }
 }
 
 /** A client whose URL names all managers, this one first. */
-async function clientOf(t: Teardown, { managers }: Town, first: Place): Promise<Client> {
+async function clientOf(t: Teardown, { managers }: Town, first: TestNode): Promise<Client> {
   const [token] = (await first.peer.invite('manager')).split('@')
   const others = managers.filter((each) => each !== first)
   const client = await connect(`${token}@${[first, ...others].map(({ peer }) => peer.address).join()}`)
@@ -23,7 +23,7 @@ async function clientOf(t: Teardown, { managers }: Town, first: Place): Promise<
 async function keysTold(
   t: Teardown,
   cluster: Pick<Client, 'watch'>,
-  leader: Place,
+  leader: TestNode,
 ): Promise<{ readonly seen: readonly string[]; end(): Promise<void> }> {
   const stop = new AbortController()
   t.teardown(() => stop.abort())
@@ -57,7 +57,7 @@ t.test('calls and watches move from a manager without a leader to one that has o
   await eventually('the watch delivers the missed change', async () => seen.includes('written-meanwhile'))
   await client.kv.put('by-client', '1')
   t.equal((await client.nodes.list()).stale, false)
-  await (town.workers[0] as Place).peer.kv.put('by-worker', '1')
+  await (town.workers[0] as TestNode).peer.kv.put('by-worker', '1')
   await eventually('and goes on', async () => seen.includes('by-client') && seen.includes('by-worker'))
   heal()
   await end()

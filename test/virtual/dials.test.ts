@@ -4,7 +4,7 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { pause } from '../../lib/base/pause.js'
 import type { Peer } from '../../lib/index.js'
 import type { Transport } from '../../lib/overlay/transport/index.js'
-import { found, leaderOf, type Place } from '../cluster/places.js'
+import { found, leaderOf, type TestNode } from '../cluster/test-nodes.js'
 import { network } from './network.js'
 import { clock, connect, eventually, freePorts, freshDir, pass, startPeer, type Teardown } from './support.js'
 
@@ -21,7 +21,7 @@ async function behindFirewalls(t: Teardown) {
     },
   }
   const town = await found(t, 3, 1, { network: { ...network, transport }, options: { logger: silentLogger } })
-  const [m1, m2, m3, w1] = town.places as [Place, Place, Place, Place]
+  const [m1, m2, m3, w1] = town.nodes as [TestNode, TestNode, TestNode, TestNode]
   const allMayLose = (count: number) =>
     eventually(`each manager says that ${count} may be lost`, async () =>
       town.managers.map(({ peer }) => peer.status().quorum).every(({ mayLose, unknown }) => mayLose === count && !unknown),

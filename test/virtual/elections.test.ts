@@ -1,5 +1,5 @@
 import t from 'tap'
-import { areReady, leaderOf, split } from '../cluster/places.js'
+import { areReady, leaderOf, split } from '../cluster/test-nodes.js'
 import { eventually, pass, startCluster } from './support.js'
 
 t.test('frequent failovers are a problem, and rolling restarts are not', async (t) => {

@@ -3,7 +3,7 @@ import t from 'tap'
 import { inlineDriver, type Peer, type PeerOptions, type ServiceSpec } from '../../lib/index.js'
 import { LinkFaults } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
-import { withFaults } from '../cluster/places.js'
+import { withFaults } from '../cluster/test-nodes.js'
 import { network } from './network.js'
 import { clock, eventually, type Teardown } from './support.js'
 
@@ -15,7 +15,7 @@ interface Run {
   endedMs: number | undefined
 }
 
-interface Place {
+interface TestNode {
   readonly peer: Peer
   readonly name: string
   readonly id: string
@@ -24,14 +24,14 @@ interface Place {
 
 class Town {
   readonly runs: Run[] = []
-  readonly places: Place[] = []
+  readonly nodes: TestNode[] = []
   readonly #t: Teardown
 
   constructor(t: Teardown) {
     this.#t = t
   }
 
-  async add(name: string, options: PeerOptions): Promise<Place> {
+  async add(name: string, options: PeerOptions): Promise<TestNode> {
     const faults = new LinkFaults()
     const work = ({ signal, task }: { signal: AbortSignal; task: { id: string } }): Promise<void> => {
       const run: Run = { task: task.id, node: name, beganMs: clock.now(), endedMs: undefined }
@@ -50,15 +50,15 @@ class Town {
       ...options,
     })
     this.#t.teardown(() => peer.stop())
-    const place = { peer, name, id: peer.status().node, faults }
-    this.places.push(place)
-    return place
+    const node = { peer, name, id: peer.status().node, faults }
+    this.nodes.push(node)
+    return node
   }
 
   /** Silently partitions these nodes from all others. */
-  cutOff(some: readonly Place[]): void {
+  cutOff(some: readonly TestNode[]): void {
     for (const one of some)
-      for (const other of this.places)
+      for (const other of this.nodes)
         if (!some.includes(other))
           for (const [from, to] of [
             [one, other],
@@ -68,8 +68,8 @@ class Town {
   }
 
   heal(): void {
-    for (const from of this.places)
-      for (const to of this.places) for (const name of [to.id, to.peer.address]) from.faults.heal(name)
+    for (const from of this.nodes)
+      for (const to of this.nodes) for (const name of [to.id, to.peer.address]) from.faults.heal(name)
   }
 
   runsOf(service: string): readonly Run[] {
@@ -93,11 +93,11 @@ t.test(
     const m1 = await town.add('m1', {})
     const join = { manager: await m1.peer.invite('manager'), worker: await m1.peer.invite('worker') }
     for (const name of ['m2', 'm3']) await town.add(name, { join: join.manager })
-    const workers: Place[] = []
+    const workers: TestNode[] = []
     // With seven nodes, two silent nodes are too few to trigger the one-minute brake.
     for (const name of ['w1', 'w2', 'w3', 'w4'])
       workers.push(await town.add(name, { join: join.worker, ...(['w1', 'w2'].includes(name) && edge) }))
-    const managers = town.places.filter(({ name }) => name.startsWith('m'))
+    const managers = town.nodes.filter(({ name }) => name.startsWith('m'))
     await eventually('three vote', async () => (await m1.peer.clusterStatus()).quorum.voters === 3)
 
     const fenced = await m1.peer.services.create(spec('fenced', { selfFenceAfterMs: 5_000 }))
@@ -105,7 +105,7 @@ t.test(
     const loose = await m1.peer.services.create({ ...spec('loose'), mode: { replicas: 2 } })
     await eventually('both run', async () => town.runsOf(fenced.id).length === 1 && town.runsOf(loose.id).length === 2)
     const [first] = town.runsOf(fenced.id) as [Run]
-    const alone = workers.find(({ name }) => name === first.node) as Place
+    const alone = workers.find(({ name }) => name === first.node) as TestNode
     const unfenced = town.runsOf(loose.id).find(({ node }) => node === alone.name)
 
     town.cutOff([alone])
@@ -124,7 +124,7 @@ t.test(
 
     // Isolate the worker together with the leader. They still reach each other, but the leader has no quorum.
     const leader = await eventually('a leader', async () => managers.find(({ peer }) => peer.leading))
-    const where = workers.find(({ name }) => name === second.node) as Place
+    const where = workers.find(({ name }) => name === second.node) as TestNode
     town.cutOff([leader, where])
     const third = await eventually('a third runs', async () => town.runsOf(fenced.id)[2])
     t.not(third.node, second.node)

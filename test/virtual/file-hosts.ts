@@ -108,15 +108,15 @@ export class FileHost {
       return { node, address, ticket }
     }
     const rootOf = ({ source, part }: DataPlace) => join(this.at(source), String(part ?? ''))
-    const receive = async (places: readonly DataPlace[], frames: Iterable<Uint8Array> | AsyncIterable<Uint8Array>) => {
-      for (const place of places) mkdirSync(dirname(rootOf(place)), { recursive: true })
-      for await (const _ of new Receiver(places.map(rootOf)).receive(changesIn(frames)));
+    const receive = async (locations: readonly DataPlace[], frames: Iterable<Uint8Array> | AsyncIterable<Uint8Array>) => {
+      for (const location of locations) mkdirSync(dirname(rootOf(location)), { recursive: true })
+      for await (const _ of new Receiver(locations.map(rootOf)).receive(changesIn(frames)));
     }
     const [passes, uploads] = [new Map<string, Promise<PassReport>>(), new Map<string, Buffer[]>()]
     return {
       fetchImage: async () => [],
       checkCopy: async () => null,
-      lookAtData: async ({ places }) => places.map((place) => ({ state: this.#stateOf(rootOf(place)), identity: '' })),
+      lookAtData: async ({ places }) => places.map((location) => ({ state: this.#stateOf(rootOf(location)), identity: '' })),
       surveyData: async ({ places }) => {
         const disk = { sizeBytes: 1e10, freeBytes: 1e9 }
         return { places: places.map(() => ({ usedBytes: 1e3, disk })), engineDisk: disk }

@@ -1,7 +1,7 @@
 /** Clocks that are days ahead make the nodes renew into the future. Once the clocks are right, nobody needs an operator. */
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
-import { areReady, leaderOf, Place } from '../cluster/places.js'
+import { areReady, leaderOf, TestNode } from '../cluster/test-nodes.js'
 import { Calendar, dayMs } from './calendar.js'
 import { eventually, freshDir, pass } from './support.js'
 
@@ -16,26 +16,27 @@ for (const managerCount of [1, 3])
         const names = ['m1', 'm2', 'm3'].slice(0, managerCount).concat('w1')
         const skews = new Map(names.map((name) => [name, { ms: 0 }]))
         const options = { logger: silentLogger }
-        const places = names.map((name) => new Place(name, freshDir(t), { network: calendar.network(skews.get(name)), options }))
+        const nodes = names.map(
+          (name) => new TestNode(name, freshDir(t), { network: calendar.network(skews.get(name)), options }),
+        )
         const over = new AbortController()
         t.teardown(() => over.abort())
-        t.teardown(() => Promise.all(places.map((place) => place.stop())))
-        const [first, ...others] = places as [Place, ...Place[]]
+        t.teardown(() => Promise.all(nodes.map((node) => node.stop())))
+        const [first, ...others] = nodes as [TestNode, ...TestNode[]]
         await first.start()
-        for (const place of others)
-          await place.start({ join: await first.peer.invite(place.name === 'w1' ? 'worker' : 'manager') })
+        for (const node of others) await node.start({ join: await first.peer.invite(node.name === 'w1' ? 'worker' : 'manager') })
         await eventually('all vote', async () => first.peer.status().quorum.voters === managerCount)
-        const leader = await leaderOf({ managers: places.slice(0, managerCount) })
+        const leader = await leaderOf({ managers: nodes.slice(0, managerCount) })
 
         for (const [name, skew] of skews) if (wrong === 'all' || name === leader.name) skew.ms = 30 * dayMs
         await pass(2 * checkIntervalMs)
-        if (correction === 'by a reboot') await Promise.all(places.map((place) => place.stop()))
+        if (correction === 'by a reboot') await Promise.all(nodes.map((node) => node.stop()))
         for (const skew of skews.values()) skew.ms = 0
         const { signal } = over
-        if (correction === 'by a reboot') for (const place of places) place.start({ signal }).catch(() => {})
+        if (correction === 'by a reboot') for (const node of nodes) node.start({ signal }).catch(() => {})
         await pass(2 * checkIntervalMs)
 
-        t.ok(await areReady(first.peer, places.length))
+        t.ok(await areReady(first.peer, nodes.length))
         const { items } = await first.peer.nodes.list()
         const daysLeft = items.map(({ load }) => Math.round((Number(load?.certificateEnds) - calendar.nowMs) / dayMs))
         t.ok(

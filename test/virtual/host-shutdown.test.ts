@@ -3,11 +3,11 @@ import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
 import type { HostStopOptions } from '../../lib/peer/stopping/stop-options.js'
-import { type Place, split } from '../cluster/places.js'
+import { split, type TestNode } from '../cluster/test-nodes.js'
 import { clock, eventually, pass, startCluster } from './support.js'
 
 /** Resolves with the time that the stop has taken. */
-async function shutDown({ peer }: Place, shutdownTimeoutMs = 90_000): Promise<number> {
+async function shutDown({ peer }: TestNode, shutdownTimeoutMs = 90_000): Promise<number> {
   const [beganMs, options]: [number, HostStopOptions] = [clock.now(), { shutdownTimeoutMs }]
   await peer.stop(options)
   return clock.now() - beganMs
@@ -28,8 +28,8 @@ async function startSite(t: Test, name: 'm1' | 'w1') {
   })
   const driver: RuntimeDriver = { ...inline, prepare: (...args) => pass(app.pullMs).then(() => inline.prepare(...args)) }
   const cluster = await startCluster(t, { workers: Number(name === 'w1'), options: { drivers: [driver], keepTasks: true } })
-  const { client, places } = cluster
-  const [home, others] = [places.find((each) => each.name === name) as Place, places.filter((each) => each.name !== name)]
+  const { client, nodes } = cluster
+  const [home, others] = [nodes.find((each) => each.name === name) as TestNode, nodes.filter((each) => each.name !== name)]
   await eventually('feature level 7', async () => ((await client.clusterStatus()).level ?? 0) >= 7)
   for (const each of others) await client.nodes.pause(each.name)
   await client.services.create({ name: 'web', task: { driver: 'inline', command: ['web'] } }, { wait: true })
@@ -85,11 +85,11 @@ t.test('a host without a quorum does not wait for one', async (t) => {
 })
 
 t.test('when all hosts shut down at once, none hangs and the service returns', async (t) => {
-  const { app, places } = await startSite(t, 'w1')
-  const times = await Promise.all(places.map((each) => shutDown(each)))
+  const { app, nodes } = await startSite(t, 'w1')
+  const times = await Promise.all(nodes.map((each) => shutDown(each)))
   t.ok(Math.max(...times) < 10_000, `${times} ms`)
   t.equal(app.counts.at(-1), 0)
-  await Promise.all(places.map((each) => each.start()))
+  await Promise.all(nodes.map((each) => each.start()))
   await eventually('the task runs', async () => app.counts.at(-1) === 1)
 })
 

@@ -6,7 +6,7 @@ import t, { type Test } from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
 import type { Client } from '../../lib/index.js'
 import { nodeFiles } from '../../lib/raft/wal/index.js'
-import type { Place } from '../cluster/places.js'
+import type { TestNode } from '../cluster/test-nodes.js'
 import { connect, eventually, pass, startCluster } from './support.js'
 
 /** By directory, what each write waits for. */
@@ -33,7 +33,7 @@ for (const method of ['create', 'open'] as const) {
 }
 
 /** Returns the function that repairs the disk. */
-function hang(t: Test, { dir }: Place): () => void {
+function hang(t: Test, { dir }: TestNode): () => void {
   const repaired = deferred()
   gates.set(dir, () => repaired.promise)
   t.teardown(() => repaired.resolve())
@@ -48,15 +48,15 @@ for (const role of ['leader', 'follower', 'worker'])
   await t.test(`the hung disk of an idle ${role} is named within 30 s, and the problem clears`, async (t) => {
     const { client, managers, workers } = await startCluster(t, { workers: 1 })
     await pass(15_000)
-    const place = (role === 'worker' ? workers[0] : managers.find(({ peer }) => peer.leading === (role === 'leader'))) as Place
-    const other = managers.find((each) => each !== place) as Place
-    const repair = hang(t, place)
+    const node = (role === 'worker' ? workers[0] : managers.find(({ peer }) => peer.leading === (role === 'leader'))) as TestNode
+    const other = managers.find((each) => each !== node) as TestNode
+    const repair = hang(t, node)
     await pass(30_000)
-    t.same(await titlesOf(client), [`The disk of ${place.name} takes no writes`])
+    t.same(await titlesOf(client), [`The disk of ${node.name} takes no writes`])
     await client.kv.put('during', '1')
     t.equal(other.peer.status().quorum.mayLose, role === 'worker' ? 1 : 0)
     t.match(await client.doctor({ node: other.name }), { safe: role === 'worker' })
-    t.match(await client.doctor({ node: place.name }), { safe: true }, 'it may itself be stopped')
+    t.match(await client.doctor({ node: node.name }), { safe: true }, 'it may itself be stopped')
     t.match(await client.doctor({ health: true }), { safe: true }, 'lost redundancy is no outage')
     if (role !== 'worker') await t.rejects(client.nodes.demote(other.name), /would lose the quorum/)
     repair()
@@ -67,7 +67,7 @@ for (const role of ['leader', 'follower', 'worker'])
 
 await t.test("a client's watch leaves a follower whose disk hangs", async (t) => {
   const { client, managers } = await startCluster(t)
-  const follower = managers.find(({ peer }) => !peer.leading) as Place
+  const follower = managers.find(({ peer }) => !peer.leading) as TestNode
   const watcher = await connect((await follower.peer.invite('manager')).replace('@', `@${follower.peer.address},`))
   t.teardown(() => watcher.stop())
   let seen: unknown
@@ -87,7 +87,7 @@ await t.test("a client's watch leaves a follower whose disk hangs", async (t) =>
 
 await t.test('unstarted tasks go elsewhere, and never start on the stalled node', async (t) => {
   const { client, managers, workers } = await startCluster(t, { managers: 1, workers: 1 })
-  const [m1, w1] = [managers[0], workers[0]] as [Place, Place]
+  const [m1, w1] = [managers[0], workers[0]] as [TestNode, TestNode]
   await client.services.create({ name: 'old', task, mode: { replicas: 2 } }, { wait: true })
   const repair = hang(t, w1)
   await client.services.create({ name: 'web', task, mode: { replicas: 2 }, restart: { when: 'none' } })
@@ -107,7 +107,7 @@ await t.test('unstarted tasks go elsewhere, and never start on the stalled node'
 
 await t.test('a rollout that meets the stall succeeds, and a task without a successor keeps running', async (t) => {
   const { client, workers } = await startCluster(t, { managers: 1, workers: 1 })
-  const w1 = workers[0] as Place
+  const w1 = workers[0] as TestNode
   await client.services.create({ name: 'db', task, placement: { ...on('w1'), maxPerNode: 1 } }, { wait: true })
   const [db] = w1.executing
   await client.services.create({ name: 'web', task, mode: { replicas: 2 } }, { wait: true })
@@ -120,7 +120,7 @@ await t.test('a rollout that meets the stall succeeds, and a task without a succ
 
 await t.test('the hung disk of the only manager stops no task, and fails the health check', async (t) => {
   const { client, managers } = await startCluster(t, { managers: 1 })
-  const m1 = managers[0] as Place
+  const m1 = managers[0] as TestNode
   await client.services.create({ name: 'db', task: { ...task, selfFenceAfterMs: 20_000 } }, { wait: true })
   const repair = hang(t, m1)
   await pass(60_000)
@@ -132,7 +132,7 @@ await t.test('the hung disk of the only manager stops no task, and fails the hea
 
 await t.test('a disk that takes a second for each write moves no task', async (t) => {
   const { client, workers } = await startCluster(t, { managers: 1, workers: 1 })
-  const w1 = workers[0] as Place
+  const w1 = workers[0] as TestNode
   gates.set(w1.dir, () => pass(1_000))
   t.teardown(() => gates.clear())
   await client.services.create({ name: 'web', task, mode: { replicas: 30 } })
@@ -144,7 +144,7 @@ await t.test('a peer that exits on a full disk is listed with that cause, and th
   const { client, workers } = await startCluster(t, { managers: 1, workers: 1 })
   await client.services.create({ name: 'db', task, placement: on('w1') }, { wait: true })
   t.match(await client.doctor({ health: true }), { safe: true })
-  gates.set((workers[0] as Place).dir, () => Promise.reject(new Error('No space left on device')))
+  gates.set((workers[0] as TestNode).dir, () => Promise.reject(new Error('No space left on device')))
   await client.services.scale('db', 2)
   await pass(20_000)
   t.match((await client.problems()).items, [{ outage: true, detail: /No space left/, remedy: /free disk space/ }])

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { createQueue } from '../../lib/features/queues/index.js'
 import { restoreBackup, writeBackup } from '../../lib/index.js'
-import { split } from '../cluster/places.js'
+import { split } from '../cluster/test-nodes.js'
 import { connect, eventually, freshDir, pass, startCluster, startPeer } from './support.js'
 
 t.test('a schedule fires once for each time while the leader is cut off, and progress reaches its successor', async (t) => {

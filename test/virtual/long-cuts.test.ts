@@ -2,13 +2,13 @@
 import t from 'tap'
 import type { Peer } from '../../lib/index.js'
 import { everybody } from '../../lib/overlay/transport/index.js'
-import { areReady, attempts, deployWeb, leaderOf, membersOf, type Place, split } from '../cluster/places.js'
+import { areReady, attempts, deployWeb, leaderOf, membersOf, split, type TestNode } from '../cluster/test-nodes.js'
 import { clock, eventually, pass, startCluster } from './support.js'
 
 const pauseToleranceMs = 30_000
 
 /** The state and message that `peer` has on record for each of these nodes. */
-async function statesOf(peer: Peer, of: readonly Place[]): Promise<readonly string[]> {
+async function statesOf(peer: Peer, of: readonly TestNode[]): Promise<readonly string[]> {
   const { items } = await peer.nodes.list()
   return of.map(({ name }) => {
     const node = items.find((each) => each.name === name)
@@ -16,13 +16,13 @@ async function statesOf(peer: Peer, of: readonly Place[]): Promise<readonly stri
   })
 }
 
-const areHeld = async (peer: Peer, silent: readonly Place[]): Promise<boolean> =>
+const areHeld = async (peer: Peer, silent: readonly TestNode[]): Promise<boolean> =>
   (await statesOf(peer, silent)).every((message) => message.startsWith('degraded: unresponsive along with many other nodes'))
 
-const executing = (places: readonly Place[]): readonly string[] => places.flatMap((place) => [...place.executing]).sort()
+const executing = (nodes: readonly TestNode[]): readonly string[] => nodes.flatMap((node) => [...node.executing]).sort()
 /** Maps task ids to `<service>.<slot>`. */
 const slotsOf = (tasks: readonly string[]): readonly string[] => tasks.map((id) => id.replace(/\.[0-9]+$/, '')).sort()
-const begun = (places: readonly Place[]): readonly string[] => places.flatMap((place) => place.begun).sort()
+const begun = (nodes: readonly TestNode[]): readonly string[] => nodes.flatMap((node) => node.begun).sort()
 
 t.test(
   'when three of seven nodes fall silent together nothing is moved, under this leader or the next, and nothing when they are back',
@@ -32,7 +32,7 @@ t.test(
     const old = await leaderOf(town)
     await deployWeb(old, 14)
     const before = await attempts(old.peer)
-    const begunBefore = begun(town.places)
+    const begunBefore = begun(town.nodes)
     const silent = town.workers.slice(0, 3)
     t.ok(executing(silent).length > 0, 'there are tasks to be moved')
     // A single silent node would be declared down by this time.
@@ -56,10 +56,10 @@ t.test(
 
     for (const { faults } of silent) faults.heal(everybody)
     await eventually('all are ready', () => areReady(next.peer, 7))
-    await eventually('every node sees all members', async () => town.places.every((place) => membersOf(place) === 7))
+    await eventually('every node sees all members', async () => town.nodes.every((node) => membersOf(node) === 7))
     t.same(await attempts(next.peer), before, 'the same attempts, and no other')
-    t.same(begun(town.places), begunBefore, 'no function was begun again')
-    t.same(executing(town.places), before.running, 'and none was stopped')
+    t.same(begun(town.nodes), begunBefore, 'no function was begun again')
+    t.same(executing(town.nodes), before.running, 'and none was stopped')
   },
 )
 
@@ -68,10 +68,10 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   // three of seven are away), the verdicts after it and the replacements. Nothing more would expire in ten minutes.
   const town = await startCluster(t, { managers: 3, workers: 4 })
   const leader = await leaderOf(town)
-  const follower = town.managers.find((each) => each !== leader) as Place
-  const awayWorkers = town.workers.slice(0, 2) as [Place, Place]
+  const follower = town.managers.find((each) => each !== leader) as TestNode
+  const awayWorkers = town.workers.slice(0, 2) as [TestNode, TestNode]
   const away = [follower, ...awayWorkers]
-  const home = town.places.filter((place) => !away.includes(place))
+  const home = town.nodes.filter((node) => !away.includes(node))
   const [holder] = awayWorkers
   // A task that can only run on one node stays assigned there, however long the node is away.
   await leader.peer.services.create({
@@ -83,7 +83,7 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   await eventually('it runs', async () => holder.executing.size === 1)
   const rooted = [...holder.executing]
   await deployWeb(leader, 14)
-  const [atHome, atAway, slots] = [executing(home), executing(away), slotsOf(executing(town.places))]
+  const [atHome, atAway, slots] = [executing(home), executing(away), slotsOf(executing(town.nodes))]
   t.ok(atHome.length > 0 && atAway.length > rooted.length, 'both halves have tasks that might move')
 
   const heal = split(away, home)
@@ -109,14 +109,14 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
 
   heal()
   await eventually('all are ready', () => areReady(leader.peer, 7))
-  await eventually('every node sees all members', async () => town.places.every((place) => membersOf(place) === 7))
-  await eventually('each slot has one running task', async () => executing(town.places).length === slots.length)
+  await eventually('every node sees all members', async () => town.nodes.every((node) => membersOf(node) === 7))
+  await eventually('each slot has one running task', async () => executing(town.nodes).length === slots.length)
   await eventually('managers follow one leader', async () => {
     const views = town.managers.map(({ peer }) => peer.status())
     return new Set(views.map(({ leader: id, term }) => `${id} ${term}`)).size === 1 && views[0]?.leader !== undefined
   })
   t.equal(town.managers.filter(({ peer }) => peer.leading).length, 1)
-  t.same(slotsOf(executing(town.places)), slots)
+  t.same(slotsOf(executing(town.nodes)), slots)
   t.same(executing(home), during, 'nothing at home was stopped, begun or moved back')
   t.same(executing(away), rooted, 'what was replaced is stopped; what was not goes on')
   t.same(begun(away), atAway, 'and was not begun again')

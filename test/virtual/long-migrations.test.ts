@@ -84,11 +84,11 @@ for (const [kind, settings] of kinds) {
 
   t.test(`a drain lets a ${kind} finish`, async (t) => {
     const shop = new Shop(90_000)
-    const { client, places } = await startCluster(t, { managers: 1, workers: 0, options: { drivers: [shop.driver()] } })
+    const { client, nodes } = await startCluster(t, { managers: 1, workers: 0, options: { drivers: [shop.driver()] } })
     await client.stacks.deploy(shopOf(1, settings))
     await client.stacks.deploy(shopOf(2, settings), { wait: false })
     await pass(1_000)
-    await client.nodes.drain(places[0]?.name ?? '', { timeoutMs: 5_000 })
+    await client.nodes.drain(nodes[0]?.name ?? '', { timeoutMs: 5_000 })
     await pass(10_000)
     const { items } = await client.tasks.list({ service: 'shop_migrate' })
     t.match(progressOfEnds(items).progress.ending, [{ name: 'shop_migrate.1', isKept: true }])

@@ -74,7 +74,8 @@ async function deployment(t: Teardown, codes: readonly (Code | undefined)[]) {
     deploy,
     propose: async (at: number, amount: number) => await (await handle(at)).propose(amount),
     read: async (at: number) => await (await handle(at)).read(() => app(at).till.sum),
-    leader: () => eventually('a leader', async () => apps.findIndex(({ peer }) => peer.leading) + 1).then((place) => place - 1),
+    leader: () =>
+      eventually('a leader', async () => apps.findIndex(({ peer }) => peer.leading) + 1).then((position) => position - 1),
     [Symbol.asyncDispose]: async () => void (await Promise.all(apps.map(({ peer }) => peer.stop()))),
   }
 }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { leaderOf } from '../cluster/places.js'
+import { leaderOf } from '../cluster/test-nodes.js'
 import { endOf, job, outcomesOf, Shop, shopOf, startShop } from './migrating-shop.js'
 import { connect, pass, startCluster } from './support.js'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { split } from '../cluster/places.js'
+import { split } from '../cluster/test-nodes.js'
 import { clock, eventually, pass, startCluster } from './support.js'
 
 const { client, managers, workers } = await startCluster(t, { managers: 1, workers: 1 })

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { Peer } from '../../lib/index.js'
 import { everybody } from '../../lib/overlay/transport/index.js'
-import { areReady, attempts, deployWeb, leaderOf, membersOf, type Place } from '../cluster/places.js'
+import { areReady, attempts, deployWeb, leaderOf, membersOf, type TestNode } from '../cluster/test-nodes.js'
 import { clock, eventually, pass, startCluster, startPeer, type Teardown } from './support.js'
 
 /** Another cluster takes the port a stopped peer listened on, so that it must find another. */
@@ -12,7 +12,7 @@ async function occupy(t: Teardown, address: string): Promise<void> {
 t.test('a manager that comes back at another address is found there, and counts for the quorum', async (t) => {
   const town = await startCluster(t, { managers: 3 })
   const leader = await leaderOf(town)
-  const [moved, other] = town.managers.filter((each) => each !== leader) as [Place, Place]
+  const [moved, other] = town.managers.filter((each) => each !== leader) as [TestNode, TestNode]
   const before = moved.peer.address
   await moved.stop()
   await occupy(t, before)
@@ -31,7 +31,7 @@ t.test('a manager that comes back at another address is found there, and counts 
 
 t.test('a worker that comes back at another address gets tasks there, and every member knows where it is', async (t) => {
   const town = await startCluster(t, { managers: 1, workers: 2 })
-  const [leader, [moved]] = [await leaderOf(town), town.workers as [Place, Place]]
+  const [leader, [moved]] = [await leaderOf(town), town.workers as [TestNode, TestNode]]
   await deployWeb(leader, 3)
   const before = moved.peer.address
   await moved.stop()
@@ -51,17 +51,17 @@ t.test('a worker that comes back at another address gets tasks there, and every 
       ({ nodeName, observed, desired }) => nodeName === moved.name && observed === 'running' && desired === 'running',
     )
   })
-  await eventually('all are members', async () => town.places.every((place) => membersOf(place) === 3))
+  await eventually('all are members', async () => town.nodes.every((node) => membersOf(node) === 3))
 })
 
 t.test('all nodes agree after a rolling restart', async (t) => {
   const town = await startCluster(t, { managers: 3, workers: 2 })
   await deployWeb(await leaderOf(town), 5)
-  for (const [at, place] of town.places.entries()) {
-    await place.stop()
-    await place.start()
+  for (const [at, node] of town.nodes.entries()) {
+    await node.stop()
+    await node.start()
     const { peer } = await leaderOf(town)
-    await peer.kv.put(`round-${at}`, place.name)
+    await peer.kv.put(`round-${at}`, node.name)
   }
   const leader = await leaderOf(town)
   await eventually('five run on five nodes that are ready', async () => {
@@ -70,14 +70,14 @@ t.test('all nodes agree after a rolling restart', async (t) => {
   })
   for (const { peer } of town.managers) {
     await eventually('it has applied every write', async () => (await peer.kv.get('round-4', { stale: true })) !== undefined)
-    for (const at of town.places.keys()) t.ok(await peer.kv.get(`round-${at}`, { stale: true }))
+    for (const at of town.nodes.keys()) t.ok(await peer.kv.get(`round-${at}`, { stale: true }))
   }
-  await eventually('everybody counts five members', async () => town.places.every((place) => membersOf(place) === 5))
+  await eventually('everybody counts five members', async () => town.nodes.every((node) => membersOf(node) === 5))
   const rows = (peer: Peer): Promise<string> =>
     peer.nodes
       .list()
       .then(({ items }) => JSON.stringify(items.map(({ id, address, state, role }) => [id, address, state, role]).sort()))
-  t.equal(new Set(await Promise.all(town.places.map(({ peer }) => rows(peer)))).size, 1, 'all peers report the same node records')
+  t.equal(new Set(await Promise.all(town.nodes.map(({ peer }) => rows(peer)))).size, 1, 'all peers report the same node records')
 })
 
 t.test('a worker keeps its tasks through a 4 s cut in either or both directions', async (t) => {
@@ -86,16 +86,16 @@ t.test('a worker keeps its tasks through a 4 s cut in either or both directions'
   const { peer } = leader
   await deployWeb(leader, 5)
   const before = await attempts(peer)
-  const [deaf, mute] = town.workers as [Place, Place]
-  for (const [place, fault] of [
+  const [deaf, mute] = town.workers as [TestNode, TestNode]
+  for (const [node, fault] of [
     [deaf, 'deaf'],
     [mute, 'mute'],
     [deaf, 'silent'],
   ] as const) {
-    place.faults.set(everybody, fault)
+    node.faults.set(everybody, fault)
     await pass(4_000)
-    place.faults.heal(everybody)
-    await eventually(`${place.name} is ready again`, async () => areReady(peer, 5))
+    node.faults.heal(everybody)
+    await eventually(`${node.name} is ready again`, async () => areReady(peer, 5))
     t.same(await attempts(peer), before, `${fault}: no attempt more, and the same ones run`)
   }
 })
@@ -119,7 +119,7 @@ t.test('clocks that jump an hour ahead, and then two hours back, change nothing'
     t.same(await attempts(leader.peer), before, `${hours} h: nothing was restarted`)
     t.equal((await leader.peer.clusterStatus()).term, term, `${hours} h: the same leader`)
     t.ok(
-      town.places.every((place) => membersOf(place) === 4),
+      town.nodes.every((node) => membersOf(node) === 4),
       `${hours} h: nobody was given up`,
     )
   }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { split } from '../cluster/places.js'
+import { split } from '../cluster/test-nodes.js'
 import { listen, rollUnderTraffic, startTraffic } from './rolling-deploys.js'
 import { connect, eventually, pass, startCluster, startPeer } from './support.js'
 

@@ -1,12 +1,12 @@
 import t from 'tap'
 import { codeOf } from '../../lib/base/errors.js'
 import type { Transport } from '../../lib/overlay/transport/index.js'
-import type { Place } from '../cluster/places.js'
+import type { TestNode } from '../cluster/test-nodes.js'
 import { connect, eventually, pass, startCluster } from './support.js'
 
 t.test("an access key's watch waits for a manager whose port opens long before its tables", async (t) => {
   const { client, managers } = await startCluster(t, { managers: 1 })
-  const manager = managers[0] as Place
+  const manager = managers[0] as TestNode
   const { key } = await client.access.create({ name: 'panel', role: 'admin' })
   await using panel = await connect(key)
   let changes = 0

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { createQueue } from '../../lib/features/queues/index.js'
-import { split } from '../cluster/places.js'
+import { split } from '../cluster/test-nodes.js'
 import { refusal, spec, startStopping, waiting } from './stopping.js'
 import { eventually, pass } from './support.js'
 

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { pause } from '../../lib/base/pause.js'
 import { inlineDriver, type ServiceSpec } from '../../lib/index.js'
 import type { InlineContext } from '../../lib/runtime/drivers/index.js'
-import { leaderOf } from '../cluster/places.js'
+import { leaderOf } from '../cluster/test-nodes.js'
 import { clock, pass, startCluster, type Teardown } from './support.js'
 
 export const placement = { constraints: ['node.role==worker'] }

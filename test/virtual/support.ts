@@ -5,8 +5,8 @@ import { pause } from '../../lib/base/pause.js'
 import { type Client, inlineDriver, type Peer, type PeerOptions, type RuntimeDriver } from '../../lib/index.js'
 import { connectOver } from '../../lib/peer/client/connect.js'
 import { createPeerOver } from '../../lib/peer/index.js'
-import { found, type Place, type Town } from '../cluster/places.js'
 import type { Teardown } from '../cluster/support.js'
+import { found, type TestNode, type Town } from '../cluster/test-nodes.js'
 import { eventuallyBy } from '../support/eventually.js'
 import { clock } from './clock.js'
 import { network } from './network.js'
@@ -31,7 +31,7 @@ export async function startCluster(
   { managers = 3, workers = 0, options = {} }: { managers?: number; workers?: number; options?: PeerOptions } = {},
 ): Promise<VirtualCluster> {
   const town = await found(t, managers, workers, { network, options: { logger: silentLogger, ...options } })
-  const client = await connect(await (town.managers[0] as Place).peer.invite('manager'))
+  const client = await connect(await (town.managers[0] as TestNode).peer.invite('manager'))
   t.teardown(() => client.stop())
   return { ...town, client }
 }

@@ -1,7 +1,7 @@
 import { format } from 'node:util'
 import createDebug from 'debug'
 import t from 'tap'
-import { split } from '../cluster/places.js'
+import { split } from '../cluster/test-nodes.js'
 import { eventually, pass, startCluster } from './support.js'
 
 t.test('DEBUG=skein:swim shows probes, a suspicion and a death', async (t) => {

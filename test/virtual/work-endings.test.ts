@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import t from 'tap'
 import { pause } from '../../lib/base/pause.js'
 import { createQueue } from '../../lib/features/queues/index.js'
-import type { Place } from '../cluster/places.js'
+import type { TestNode } from '../cluster/test-nodes.js'
 import { clock, eventually, pass, startCluster } from './support.js'
 import { testEndings } from './work-endings.js'
 
@@ -12,7 +12,7 @@ testEndings(t, 'manager', ['stop of all'])
 
 t.test('a manager waits only for an announced stop that needs its vote, and only for its own timeoutMs', async (t) => {
   const { managers, client } = await startCluster(t)
-  const [m1, m2, m3] = managers as [Place, Place, Place]
+  const [m1, m2, m3] = managers as [TestNode, TestNode, TestNode]
   let isRunning = false
   createQueue(m3.peer, 'long').work(async ({ signal }) => {
     isRunning = true
@@ -43,7 +43,7 @@ t.test('a manager waits only for an announced stop that needs its vote, and only
 
 t.test('a stop keeps a lock for the jobs and cron runs of another namespace', async (t) => {
   const { managers } = await startCluster(t)
-  const [m1, , m3] = managers as [Place, Place, Place]
+  const [m1, , m3] = managers as [TestNode, TestNode, TestNode]
   await m1.peer.namespaces.create({ name: 'shop', allow: ['all'] })
   const [{ locks }, shop, observer] = [m3.peer, m3.peer.namespace('shop'), m1.peer.namespace('shop')]
   let starts = 0

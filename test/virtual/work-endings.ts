@@ -5,7 +5,7 @@ import { pause } from '../../lib/base/pause.js'
 import { createQueue } from '../../lib/features/queues/index.js'
 import type { Client, Cluster } from '../../lib/index.js'
 import { connectOver } from '../../lib/peer/client/connect.js'
-import { type Place, split } from '../cluster/places.js'
+import { split, type TestNode } from '../cluster/test-nodes.js'
 import { clock, eventually, pass, startCluster } from './support.js'
 
 const kinds = ['job', 'skip', 'run-once'] as const
@@ -69,9 +69,9 @@ export function testEndings(
 ): void {
   for (const ending of chosen)
     t.test(`${ending}, in a ${host}`, async (t) => {
-      const { managers, workers, places } = await startCluster(t, { workers: host === 'worker' || host === 'client' ? 1 : 0 })
-      const [first, home] = [managers[0] as Place, (workers[0] ?? managers[2]) as Place]
-      const others = places.filter((place) => place !== home)
+      const { managers, workers, nodes } = await startCluster(t, { workers: host === 'worker' || host === 'client' ? 1 : 0 })
+      const [first, home] = [managers[0] as TestNode, (workers[0] ?? managers[2]) as TestNode]
+      const others = nodes.filter((node) => node !== home)
       if (host === 'namespace') await first.peer.namespaces.create({ name: 'shop', allow: ['all'] })
       const within = (cluster: Cluster) => (host === 'namespace' ? cluster.namespace('shop') : cluster)
       // The client shares the worker's network, so that it can be cut off.
@@ -99,7 +99,7 @@ export function testEndings(
 
       if (ending === 'stop of one') await app.stop()
       if (ending === 'stop of all') {
-        await Promise.all([...places, app].map((each) => each.stop()))
+        await Promise.all([...nodes, app].map((each) => each.stop()))
         await Promise.all(managers.map((each) => each.start()))
       }
       if (ending === 'kill during the stop') {

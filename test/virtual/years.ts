@@ -116,8 +116,8 @@ export async function liveThreeYears(t: Test, seed: number): Promise<void> {
   await settle('the start')
   while (calendar.aheadMs < 3 * 365 * dayMs) {
     // Each round has every event, in an order of its own.
-    const round = Object.entries(events).map((event) => ({ event, place: random() }))
-    for (const { event } of round.sort((a, b) => a.place - b.place)) {
+    const round = Object.entries(events).map((event) => ({ event, position: random() }))
+    for (const { event } of round.sort((a, b) => a.position - b.position)) {
       if (calendar.aheadMs >= 3 * 365 * dayMs) break
       await event[1]()
       await settle(event[0])

@@ -9,14 +9,14 @@ export class MemoryStorage implements Storage {
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
     this.#checkOpen()
-    const at = this.#place(key)
+    const at = this.#positionOf(key)
     return this.#holds(at, key) ? this.#entries[at]?.value.slice() : undefined
   }
 
   async *range({ gte, lt, limit = Number.POSITIVE_INFINITY }: Range): AsyncGenerator<Entry, void, undefined> {
     this.#checkOpen()
-    const from = gte === undefined ? 0 : this.#place(gte)
-    const to = lt === undefined ? this.#entries.length : this.#place(lt)
+    const from = gte === undefined ? 0 : this.#positionOf(gte)
+    const to = lt === undefined ? this.#entries.length : this.#positionOf(lt)
     for (const { key, value } of this.#entries.slice(from, Math.min(to, from + limit))) {
       this.#checkOpen()
       yield { key: key.slice(), value: value.slice() }
@@ -26,7 +26,7 @@ export class MemoryStorage implements Storage {
   async batch(writes: readonly Write[], _options: BatchOptions): Promise<void> {
     this.#checkOpen()
     for (const write of writes) {
-      const at = this.#place(write.key)
+      const at = this.#positionOf(write.key)
       const held = this.#holds(at, write.key) ? 1 : 0
       if (write.type === 'delete') this.#entries.splice(at, held)
       else this.#entries.splice(at, held, { key: write.key.slice(), value: write.value.slice() })
@@ -42,7 +42,7 @@ export class MemoryStorage implements Storage {
   }
 
   /** Where the key is, or would be: the first entry not below it. */
-  #place(key: Uint8Array): number {
+  #positionOf(key: Uint8Array): number {
     let low = 0
     let high = this.#entries.length
     while (low < high) {

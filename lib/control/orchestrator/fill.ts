@@ -12,7 +12,7 @@ import { versionFor } from './rollout/next-version.js'
 import type { Moves } from './rollout/replacement.js'
 import type { Occupancy, Slot } from './slots.js'
 import { isAway, isMeantToRun, mustLeave } from './task-facts.js'
-import type { Place } from './update.js'
+import type { SlotState } from './update.js'
 
 export class SlotFiller {
   readonly changes = new TaskChanges()
@@ -28,35 +28,35 @@ export class SlotFiller {
     this.#replaced = new Set(replaced)
     this.#takenOver = takenOver
     const desired = context.policy.order === 'start-first' ? 'running' : 'ready'
-    for (const { place, specVersion, startsFirst } of begun)
-      this.changes.create(place.slot.number, startsFirst ? 'running' : desired, undefined, place.node, specVersion)
+    for (const { slotState, specVersion, startsFirst } of begun)
+      this.changes.create(slotState.slot.number, startsFirst ? 'running' : desired, undefined, slotState.node, specVersion)
     for (const task of stopped) this.changes.shutdown(task)
   }
 
   /** Stops the tasks that the slot no longer needs, and creates or starts the task that it needs next. */
-  fill(place: Place): void {
-    const { slot, occupancy } = place
+  fill(slotState: SlotState): void {
+    const { slot, occupancy } = slotState
     const { view, service, nowMs } = this.#context
     if (this.#takenOver?.has(slot.number)) {
       for (const task of slot.tasks.filter(isMeantToRun)) this.changes.shutdown(task)
-      this.#create(place, undefined, service.specVersion)
+      this.#create(slotState, undefined, service.specVersion)
       return
     }
     const keeps = occupancy.state === 'filled' && !this.#replaced.has(occupancy.task) ? occupancy.task : undefined
-    this.#stopOthers(place, keeps)
+    this.#stopOthers(slotState, keeps)
     const specVersion = versionFor(this.#context, slot)
     if (occupancy.state === 'ended' || specVersion === undefined) return
     if (occupancy.state === 'empty' && occupancy.createAfterMs !== undefined) {
       this.wakeAtMs = earlier(this.wakeAtMs, occupancy.createAfterMs)
     } else if (keeps === undefined) {
-      this.#create(place, occupancy.state === 'empty' ? occupancy.startAfterMs : undefined, specVersion)
+      this.#create(slotState, occupancy.state === 'empty' ? occupancy.startAfterMs : undefined, specVersion)
     } else if (keeps.desired === 'ready') {
       // Ignore a delay from an earlier spec version. A user who updates or restarts the service expects an attempt now.
       const startAfterMs = keeps.specVersion === specVersion ? keeps.startAfterMs : undefined
       const releasedMs = startAfterMs === undefined ? undefined : startAfterQuarantine(view, slot, keeps, nowMs)
       if (releasedMs !== undefined) {
         this.changes.shutdown(keeps)
-        this.#create(place, releasedMs, specVersion)
+        this.#create(slotState, releasedMs, specVersion)
         return
       }
       const predecessors = slot.tasks.filter(({ generation }) => generation < keeps.generation)
@@ -65,12 +65,12 @@ export class SlotFiller {
     }
   }
 
-  #create({ slot, node }: Place, startAfterMs: number | undefined, specVersion: number): void {
+  #create({ slot, node }: SlotState, startAfterMs: number | undefined, specVersion: number): void {
     const desired = this.#mayStart(slot.tasks, startAfterMs, this.#context.nowMs) ? 'running' : 'ready'
     this.changes.create(slot.number, desired, startAfterMs, node, specVersion)
   }
 
-  #stopOthers({ slot, occupancy, successor }: Place, keeps: Task | undefined): void {
+  #stopOthers({ slot, occupancy, successor }: SlotState, keeps: Task | undefined): void {
     const { view, freshness } = this.#context
     const isWanted = (task: Task): boolean => freshness.isCurrent(task) || task.specVersion === versionFor(this.#context, slot)
     const stays = occupancy.state === 'ended' ? occupancy.last : keeps

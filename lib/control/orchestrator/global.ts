@@ -10,38 +10,38 @@ import type { Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { breaks, isInService, rulesForStaying } from '../../scheduler/index.js'
 import { isLingering } from './task-facts.js'
-import type { Place } from './update.js'
+import type { SlotState } from './update.js'
 
-export interface GlobalPlaces {
+export interface GlobalSlots {
   /** One slot for each node that should have a task now, by number. Suspended slots are left out, and so left alone. */
-  readonly places: readonly Place[]
+  readonly slotStates: readonly SlotState[]
   /** Tasks to remove. */
   readonly surplus: readonly Task[]
 }
 
 /** @param all Every slot of the service that has tasks. */
-export function globalPlaces(view: View, spec: ResolvedServiceSpec, all: readonly Place[]): GlobalPlaces {
+export function globalSlots(view: View, spec: ResolvedServiceSpec, all: readonly SlotState[]): GlobalSlots {
   const unserved = new Set(nodesFor(view, spec))
   const suitsNoNode = unserved.size === 0
-  const places: Place[] = []
+  const slotStates: SlotState[] = []
   const surplus: Task[] = []
-  for (const place of all) {
-    const node = place.slot.tasks.at(-1)?.pinnedNode ?? ''
+  for (const slotState of all) {
+    const node = slotState.slot.tasks.at(-1)?.pinnedNode ?? ''
     if (unserved.delete(node)) {
-      places.push({ ...place, node })
+      slotStates.push({ ...slotState, node })
       continue
     }
     // A mistyped constraint must not stop the service everywhere.
-    const stays = keepsSlot(view, view.node(node), place) || (suitsNoNode && place.occupancy.state === 'filled')
-    surplus.push(...place.slot.tasks.filter((task) => task.desired !== 'remove' && (!stays || task.node === undefined)))
+    const stays = keepsSlot(view, view.node(node), slotState) || (suitsNoNode && slotState.occupancy.state === 'filled')
+    surplus.push(...slotState.slot.tasks.filter((task) => task.desired !== 'remove' && (!stays || task.node === undefined)))
   }
   const taken = new Set(all.map(({ slot }) => slot.number))
   let number = 1
   for (const node of unserved) {
     while (taken.has(number)) number++
-    places.push({ slot: { number: number++, tasks: [] }, occupancy: { state: 'vacant' }, node })
+    slotStates.push({ slot: { number: number++, tasks: [] }, occupancy: { state: 'vacant' }, node })
   }
-  return { places: places.sort((a, b) => a.slot.number - b.slot.number), surplus }
+  return { slotStates: slotStates.sort((a, b) => a.slot.number - b.slot.number), surplus }
 }
 
 /** The number of slots that should have a task of this spec now, in any mode. */
@@ -71,7 +71,7 @@ function nodesFor(view: View, spec: ResolvedServiceSpec): readonly string[] {
 }
 
 /** A paused or down node keeps its slot. A drained node keeps a lingering task, and finished work, which must not run again. */
-function keepsSlot(view: View, node: Node | undefined, { occupancy }: Place): boolean {
+function keepsSlot(view: View, node: Node | undefined, { occupancy }: SlotState): boolean {
   if (node === undefined || isInService(node)) return false
   if (occupancy.state === 'filled' && isLingering(view, occupancy.task)) return true
   return node.availability !== 'drain' || (occupancy.state === 'ended' && occupancy.verdict.kind === 'finished')

@@ -3,18 +3,18 @@
 import { levelOf } from '../../model/level.js'
 import type { Task } from '../../model/tasks/task.js'
 import { parkedBeside } from './autoscale/parking.js'
-import { globalPlaces } from './global.js'
+import { globalSlots } from './global.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'
 import type { RolloutContext } from './rollout/context.js'
-import { placeOf } from './rollout/place.js'
 import { noneResting, type Resting, surveyOf } from './rollout/resting.js'
+import { slotStateOf } from './rollout/slot-state.js'
 import { keptOf } from './shrink.js'
 import { occupancyOf, slotAt, slotsOf } from './slots.js'
-import type { Place } from './update.js'
+import type { SlotState } from './update.js'
 
 export interface Layout {
   /** The slots that are not in `resting`, by number. New slots are vacant. */
-  readonly places: readonly Place[]
+  readonly slotStates: readonly SlotState[]
   readonly resting: Resting
   /** The tasks of slots that the service no longer has. */
   readonly surplus: readonly Task[]
@@ -29,46 +29,50 @@ export function* layoutOf(context: RolloutContext): Generator<PlanStep, Layout> 
   const { resting, restless } = surveyOf(context)
   // Updates below level 3 derive their progress from all slots.
   if (levelOf(view.cluster) < 3 && restless.length + resting.outdatedCount > 0) return yield* wholeLayoutOf(context)
-  const places: Place[] = []
+  const slotStates: SlotState[] = []
   yield* inSteps(restless, (number) => {
-    const place = placeOf(context, slotAt(view, service.id, number))
-    if (place.occupancy.state !== 'vacant') places.push(place)
+    const slotState = slotStateOf(context, slotAt(view, service.id, number))
+    if (slotState.occupancy.state !== 'vacant') slotStates.push(slotState)
   })
-  const count = resting.count + resting.newCount + places.length
-  return count === spec.mode.replicas ? { places, resting, surplus: [] } : yield* wholeLayoutOf(context)
+  const count = resting.count + resting.newCount + slotStates.length
+  return count === spec.mode.replicas ? { slotStates, resting, surplus: [] } : yield* wholeLayoutOf(context)
 }
 
 /** Reads every slot. It leads to the same plan as `layoutOf`. */
 export function* wholeLayoutOf(context: RolloutContext): Generator<PlanStep, Layout> {
   const { view, service, spec, nowMs } = context
   const hasReplacements = levelOf(view.cluster) >= 3
-  const all: Place[] = []
+  const all: SlotState[] = []
   yield* inSteps(slotsOf(view, service.id), (slot) =>
-    all.push(hasReplacements ? placeOf(context, slot) : { slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }),
+    all.push(hasReplacements ? slotStateOf(context, slot) : { slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }),
   )
-  if (spec.mode.isGlobal) return { ...globalPlaces(view, spec, all), resting: noneResting }
+  if (spec.mode.isGlobal) return { ...globalSlots(view, spec, all), resting: noneResting }
   const taken = all.filter(({ occupancy }) => occupancy.state !== 'vacant')
   yield nothing
-  const { places: kept, undecidedUntilMs } = yield* keptOf(context, taken)
+  const { slotStates: kept, undecidedUntilMs } = yield* keptOf(context, taken)
   yield nothing
   const surplus: Task[] = []
   if (kept.length < taken.length) {
     const stays = new Set(kept)
-    yield* inSteps(taken, (place) => {
-      if (!stays.has(place)) surplus.push(...place.slot.tasks.filter(({ desired }) => desired !== 'remove'))
+    yield* inSteps(taken, (slotState) => {
+      if (!stays.has(slotState)) surplus.push(...slotState.slot.tasks.filter(({ desired }) => desired !== 'remove'))
     })
   }
-  const places: Place[] = []
-  yield* inSteps(withNewPlaces(context, kept, all), (place) => places.push(place))
-  return { places, resting: noneResting, surplus, undecidedUntilMs }
+  const slotStates: SlotState[] = []
+  yield* inSteps(withNewSlots(context, kept, all), (slotState) => slotStates.push(slotState))
+  return { slotStates, resting: noneResting, surplus, undecidedUntilMs }
 }
 
 /** Yields the kept slots and as many free slots as are missing, by number: parked slots, and then the lowest. `all` is sorted. */
-function* withNewPlaces({ service, spec }: RolloutContext, places: readonly Place[], all: readonly Place[]): Generator<Place> {
-  if (places.length >= spec.mode.replicas) return yield* places
+function* withNewSlots(
+  { service, spec }: RolloutContext,
+  slotStates: readonly SlotState[],
+  all: readonly SlotState[],
+): Generator<SlotState> {
+  if (slotStates.length >= spec.mode.replicas) return yield* slotStates
   // There are too few slots, so every occupied slot is kept.
-  const returning = new Set(parkedBeside(service, places).slice(0, spec.mode.replicas - places.length))
-  let missing = spec.mode.replicas - places.length - returning.size
+  const returning = new Set(parkedBeside(service, slotStates).slice(0, spec.mode.replicas - slotStates.length))
+  let missing = spec.mode.replicas - slotStates.length - returning.size
   let at = 0
   for (let number = 1; missing > 0 || returning.size > 0 || at < all.length; number++) {
     const known = all[at]?.slot.number === number ? all[at++] : undefined

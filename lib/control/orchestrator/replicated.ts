@@ -120,7 +120,7 @@ export function* planService(
   } = levelOf(view.cluster) < 3 ? steerWithoutRecord(context, layout) : yield* steer(context, layout, silence, traffic)
   const filler = new SlotFiller(context, silence, moves)
   for (const task of [...layout.surplus, ...surplus]) filler.changes.remove(task)
-  yield* inSteps(layout.places, (place) => filler.fill(place))
+  yield* inSteps(layout.slotStates, (slotState) => filler.fill(slotState))
   // Discard the plan if the service was changed or removed meanwhile. That change triggers another pass.
   if (view.service(service.id) !== service) return
   if (verdict.isHalted) return yield verdict
@@ -152,15 +152,15 @@ interface Steering {
 
 function* steer(
   context: RolloutContext,
-  { places, resting, undecidedUntilMs }: Layout,
+  { slotStates, resting, undecidedUntilMs }: Layout,
   silence: Silence,
   traffic: Traffic | undefined,
 ): Generator<PlanStep, Steering> {
   const tally = new Tally(context, resting)
-  yield* inSteps(places, (place) => tally.add(place))
+  yield* inSteps(slotStates, (slotState) => tally.add(slotState))
   const { canary } = context
   if (undecidedUntilMs !== undefined) tally.unobserved ??= reportWaitOf(context.standings)?.why
-  const canaries = canary && (yield* canariesOf(context, canary, places, tally))
+  const canaries = canary && (yield* canariesOf(context, canary, slotStates, tally))
   // Replace nothing while a scale-down is undecided, because the slot might be removed.
   const usual = tally.waitsUntil(undecidedUntilMs ?? 0) ? noMoves : nextMoves(context, tally, resting)
   const moves = canaries
@@ -186,11 +186,11 @@ function* steer(
 /** Below level 3 an older manager may lead next, so an update must proceed as that release would do it. */
 function steerWithoutRecord({ view, service, spec, nowMs }: RolloutContext, layout: Layout): Steering {
   if (layout.undecidedUntilMs !== undefined) return { moves: noMoves, verdict: noVerdict }
-  const places = layout.places.filter(({ occupancy }) => occupancy.state !== 'vacant')
+  const slotStates = layout.slotStates.filter(({ occupancy }) => occupancy.state !== 'vacant')
   const kept =
     spec.placement.maxPerNode > 0
-      ? new Set(places.flatMap(({ occupancy }) => (occupancy.state === 'filled' ? [occupancy.task] : [])))
+      ? new Set(slotStates.flatMap(({ occupancy }) => (occupancy.state === 'filled' ? [occupancy.task] : [])))
       : undefined
-  const { tasks, wakeAtMs } = nextReplacements(places, new Freshness(view, service, spec, kept), nowMs)
+  const { tasks, wakeAtMs } = nextReplacements(slotStates, new Freshness(view, service, spec, kept), nowMs)
   return { moves: { ...noMoves, replaced: tasks }, verdict: { ...noVerdict, wakeAtMs } }
 }

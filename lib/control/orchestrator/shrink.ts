@@ -14,7 +14,7 @@ import { ableTasks, type Slot } from './slots.js'
 import { type Standings, standing } from './stops/standing.js'
 import { unreported, waitText } from './stops/uncertainty.js'
 import { isServing } from './task-facts.js'
-import type { Place } from './update.js'
+import type { SlotState } from './update.js'
 
 /**
  * A broken process exits soon after it starts. For this long after a service changes, a scale-down does not choose between newly
@@ -27,7 +27,7 @@ export const provenMs = 2_000
 const reportWaitWithDataMs = 60_000
 
 export interface Kept {
-  readonly places: readonly Place[]
+  readonly slotStates: readonly SlotState[]
   /** All slots are kept until this time or until a task changes, because it is not yet known which tasks are stable. */
   readonly undecidedUntilMs: number | undefined
 }
@@ -37,17 +37,17 @@ export interface Kept {
  * nodes, with the highest numbers. With `binpack`, the nodes with the fewest slots are emptied first.
  * @param taken The occupied slots, sorted by number.
  */
-export function* keptOf(context: RolloutContext, taken: readonly Place[]): Generator<PlanStep, Kept> {
+export function* keptOf(context: RolloutContext, taken: readonly SlotState[]): Generator<PlanStep, Kept> {
   const { service, spec, nowMs } = context
   const { replicas } = spec.mode
-  if (taken.length <= replicas) return { places: taken, undecidedUntilMs: undefined }
-  if (replicas === 0) return { places: [], undecidedUntilMs: undefined }
+  if (taken.length <= replicas) return { slotStates: taken, undecidedUntilMs: undefined }
+  if (replicas === 0) return { slotStates: [], undecidedUntilMs: undefined }
   const wait = reportWaitOf(context.standings)
-  if (wait !== undefined) return { places: taken, undecidedUntilMs: wait.untilMs }
+  if (wait !== undefined) return { slotStates: taken, undecidedUntilMs: wait.untilMs }
   const { ranked, placedCount } = yield* inOrderOfKeeping(context, taken)
   const kept = ranked.slice(0, replicas)
   // Without its slot, a stop-first trial would begin again in the place of a good task, and on that task's data.
-  const trial = ranked.find((place) => holdsTrial(context, place))
+  const trial = ranked.find((slotState) => holdsTrial(context, slotState))
   if (trial !== undefined && !kept.includes(trial)) {
     if (replicas > Math.max(1, context.policy.minRunning)) kept[replicas - 1] = trial
     // No good task can be spared, so the service keeps one extra slot until the new version has passed or failed.
@@ -55,13 +55,13 @@ export function* keptOf(context: RolloutContext, taken: readonly Place[]): Gener
   }
   // A slot that would go could take the place of a kept slot that turns out to fail.
   if (placedCount > replicas) {
-    const provenAtMs = kept.reduce((latest, place) => Math.max(latest, provenAt(place, nowMs)), nowMs)
+    const provenAtMs = kept.reduce((latest, slotState) => Math.max(latest, provenAt(slotState, nowMs)), nowMs)
     const undecidedUntilMs = Math.min(provenAtMs, service.updatedAtMs + provenMs)
-    if (undecidedUntilMs > nowMs) return { places: taken, undecidedUntilMs }
+    if (undecidedUntilMs > nowMs) return { slotStates: taken, undecidedUntilMs }
   }
   yield nothing
   const stays = new Set(kept)
-  return { places: taken.filter((place) => stays.has(place)), undecidedUntilMs: undefined }
+  return { slotStates: taken.filter((slotState) => stays.has(slotState)), undecidedUntilMs: undefined }
 }
 
 /**
@@ -102,8 +102,8 @@ function givesUpData({ service, spec }: Standings): boolean {
 /** Runs in linear time and in steps, because a service may have 100,000 slots. `placedCount` slots have a node and do not fail. */
 function* inOrderOfKeeping(
   context: RolloutContext,
-  places: readonly Place[],
-): Generator<PlanStep, { ranked: Place[]; placedCount: number }> {
+  slotStates: readonly SlotState[],
+): Generator<PlanStep, { ranked: SlotState[]; placedCount: number }> {
   const { spec, standings, nowMs } = context
   const hasData = givesUpData(standings)
   const worthOf = (task: Task): number => {
@@ -111,28 +111,28 @@ function* inOrderOfKeeping(
     const isKnown = isConfirmed(standings, task)
     return hasData ? 2 * Number(!isOut) + Number(isKnown) : standings.worthIf(task, { isKnown })
   }
-  const byWorth = new Map<number, Place[]>()
+  const byWorth = new Map<number, SlotState[]>()
   let placedCount = 0
-  yield* inSteps(places, (place) => {
-    const worth = worthOfSlot(worthOf, place, context)
-    if (byWorth.get(worth)?.push(place) === undefined) byWorth.set(worth, [place])
-    if (onNode(place) !== undefined && !isFailing(place, nowMs)) placedCount++
+  yield* inSteps(slotStates, (slotState) => {
+    const worth = worthOfSlot(worthOf, slotState, context)
+    if (byWorth.get(worth)?.push(slotState) === undefined) byWorth.set(worth, [slotState])
+    if (onNode(slotState) !== undefined && !isFailing(slotState, nowMs)) placedCount++
   })
   const counts = new Map<string | undefined, number>()
-  const tiers: Place[][] = []
+  const tiers: SlotState[][] = []
   for (const [, equals] of [...byWorth].sort(([a], [b]) => b - a)) {
     /** Round 0 holds the first slot of each node, round 1 the second, and so on. */
-    const rounds: Place[][] = []
-    yield* inSteps(equals, (place) => {
-      const nth = counts.get(onNode(place)) ?? 0
-      counts.set(onNode(place), nth + 1)
-      if (rounds[nth]?.push(place) === undefined) rounds[nth] = [place]
+    const rounds: SlotState[][] = []
+    yield* inSteps(equals, (slotState) => {
+      const nth = counts.get(onNode(slotState)) ?? 0
+      counts.set(onNode(slotState), nth + 1)
+      if (rounds[nth]?.push(slotState) === undefined) rounds[nth] = [slotState]
     })
     tiers.push(rounds.flat())
   }
   if (spec.placement.strategy === 'binpack') {
     const ranks = new Map([...counts].sort(([, a], [, b]) => b - a).map(([node], at) => [node, at]))
-    const rankOf = (place: Place): number => ranks.get(onNode(place)) ?? 0
+    const rankOf = (slotState: SlotState): number => ranks.get(onNode(slotState)) ?? 0
     for (const tier of tiers) tier.sort((a, b) => rankOf(a) - rankOf(b))
   }
   return { ranked: tiers.flat(), placedCount }
@@ -145,14 +145,14 @@ function isConfirmed(standings: Standings, task: Task): boolean {
 }
 
 /** The worth of the slot's best task. Among equals, a slot that has failed lately is worth least, and then one without a node. */
-function worthOfSlot(worthOf: (task: Task) => number, place: Place, { view, nowMs }: RolloutContext): number {
-  const { slot, occupancy } = place
+function worthOfSlot(worthOf: (task: Task) => number, slotState: SlotState, { view, nowMs }: RolloutContext): number {
+  const { slot, occupancy } = slotState
   const tasks = occupancy.state === 'filled' ? ableTasks(view, slot.tasks) : slot.tasks
   const best = tasks.reduce((most, task) => Math.max(most, worthOf(task)), 0)
-  return 3 * best + (isFailing(place, nowMs) ? 0 : onNode(place) === undefined ? 1 : 2)
+  return 3 * best + (isFailing(slotState, nowMs) ? 0 : onNode(slotState) === undefined ? 1 : 2)
 }
 
-function holdsTrial({ service: { rollout }, policy, standings }: RolloutContext, { occupancy, slot }: Place): boolean {
+function holdsTrial({ service: { rollout }, policy, standings }: RolloutContext, { occupancy, slot }: SlotState): boolean {
   if (rollout?.phase !== 'updating' || policy.order !== 'stop-first') return false
   // A failed task keeps its slot until the rollout has counted the failure.
   const task = occupancy.state === 'filled' ? occupancy.task : slot.tasks.at(-1)
@@ -161,12 +161,12 @@ function holdsTrial({ service: { rollout }, policy, standings }: RolloutContext,
   return hasReplaced && standings.of(task) < standing.good
 }
 
-function onNode({ occupancy }: Place): string | undefined {
+function onNode({ occupancy }: SlotState): string | undefined {
   return occupancy.state === 'filled' ? occupancy.task.node : undefined
 }
 
 /** True if the slot's last attempt failed and its current task, if any, has not yet run for `settledMs`. */
-function isFailing({ slot, occupancy }: Place, nowMs: number): boolean {
+function isFailing({ slot, occupancy }: SlotState, nowMs: number): boolean {
   switch (occupancy.state) {
     case 'vacant':
       return false
@@ -188,7 +188,7 @@ function hasRunFor(ms: number, { observed, observedAtMs }: Task, nowMs: number):
 }
 
 /** When the slot's task will have run for `provenMs`. Infinity while the task is starting, and now if it has no node. */
-function provenAt({ occupancy }: Place, nowMs: number): number {
+function provenAt({ occupancy }: SlotState, nowMs: number): number {
   if (occupancy.state !== 'filled' || occupancy.task.node === undefined) return nowMs
   const { observed, observedAtMs } = occupancy.task
   return observed === 'running' ? observedAtMs + provenMs : Number.POSITIVE_INFINITY

@@ -35,7 +35,7 @@ export const trialMs = 5_000
 export const trialAfterFailureMs = 30_000
 
 /** A slot and its state. */
-export interface Place {
+export interface SlotState {
   readonly slot: Slot
   readonly occupancy: Occupancy
   /** The node to which the slot of a global service is pinned. */
@@ -92,8 +92,8 @@ export class Freshness {
 
   /** The time until which a down slot blocks the replacement of `next`. Undefined means until the slot runs. */
   holdsUpUntilMs({ tasks }: Slot, next: Task): number | undefined {
-    const hasPlace = this.#mayServe(next.node === undefined ? undefined : this.#view.node(next.node))
-    if (!isHomeless(this.#view, tasks) && !(this.#isFull && hasPlace)) return undefined
+    const hasUsableNode = this.#mayServe(next.node === undefined ? undefined : this.#view.node(next.node))
+    if (!isHomeless(this.#view, tasks) && !(this.#isFull && hasUsableNode)) return undefined
     // A slot that never had a node replaces nothing and may wait indefinitely, so it does not block.
     if (tasks.every(({ node }) => node === undefined)) return Number.NEGATIVE_INFINITY
     const last = tasks.at(-1)
@@ -174,15 +174,15 @@ export interface Replacements {
   readonly wakeAtMs: number | undefined
 }
 
-export function nextReplacements(places: readonly Place[], freshness: Freshness, nowMs: number): Replacements {
+export function nextReplacements(slotStates: readonly SlotState[], freshness: Freshness, nowMs: number): Replacements {
   const outdated: Extract<Occupancy, { readonly state: 'filled' }>[] = []
-  for (const { occupancy } of places)
+  for (const { occupancy } of slotStates)
     if (occupancy.state === 'filled' && !freshness.isCurrent(occupancy.task)) outdated.push(occupancy)
   const idle = outdated.filter((each) => isDown(each) && freshness.canReplace(each.task)).map(({ task }) => task)
   const running = outdated.find((each) => !isDown(each) && freshness.canReplace(each.task))?.task
   if (running === undefined) return { tasks: idle, wakeAtMs: undefined }
-  const down = places.filter(({ occupancy }) => isDown(occupancy))
-  const waits = [trialUntilMs(places, freshness, nowMs), ...down.map(({ slot }) => freshness.holdsUpUntilMs(slot, running))]
+  const down = slotStates.filter(({ occupancy }) => isDown(occupancy))
+  const waits = [trialUntilMs(slotStates, freshness, nowMs), ...down.map(({ slot }) => freshness.holdsUpUntilMs(slot, running))]
   const underWay = waits.filter((untilMs) => untilMs === undefined || untilMs > nowMs)
   const wakeAtMs = underWay.reduce(earlier, undefined)
   return underWay.length > 0 ? { tasks: idle, wakeAtMs } : { tasks: [...idle, running], wakeAtMs: undefined }
@@ -193,11 +193,11 @@ export function nextReplacements(places: readonly Place[], freshness: Freshness,
  * therefore affects few slots, while a large service still updates quickly. After a failure the update waits for
  * `trialAfterFailureMs`.
  */
-function trialUntilMs(places: readonly Place[], freshness: Freshness, nowMs: number): number {
+function trialUntilMs(slotStates: readonly SlotState[], freshness: Freshness, nowMs: number): number {
   let proved = 0
   let failedUntilMs = Number.NEGATIVE_INFINITY
   const onTrial: number[] = []
-  for (const { slot, occupancy } of places) {
+  for (const { slot, occupancy } of slotStates) {
     if (occupancy.state !== 'filled' || isDown(occupancy) || !freshness.isCurrent(occupancy.task)) continue
     const { task } = occupancy
     const sinceMs = task.observedAtMs

@@ -58,11 +58,11 @@ function* withServices(rows: Iterable<Row>, services: ReadonlyMap<string, Servic
 /** Verifies each piece, so that a backup never holds a damaged copy. */
 async function* copiesOf(deps: BackupDeps, blobs: Iterable<StoredBlob>, signal: AbortSignal): AsyncGenerator<CopyPart> {
   for (const blob of blobs) {
-    const place = async () => {
+    const locateBlob = async () => {
       const view = deps.store.view()
       const now = view.blob(blob.digest, blob.namespace)
       return locate(view, now?.file === blob.file ? (now ?? blob) : blob, deps.node, deps.openSecret)
     }
-    for await (const { sealed } of fetchPieces(deps, place, signal)) yield { file: blob.file ?? '', data: sealed }
+    for await (const { sealed } of fetchPieces(deps, locateBlob, signal)) yield { file: blob.file ?? '', data: sealed }
   }
 }

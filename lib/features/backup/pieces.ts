@@ -27,8 +27,8 @@ export class PieceWriter {
     this.#head = textOf(head)
   }
 
-  write(plain: Uint8Array, place: 'more follow' | 'last'): Uint8Array {
-    const flag = place === 'last' ? endFlag : 0
+  write(plain: Uint8Array, position: 'more follow' | 'last'): Uint8Array {
+    const flag = position === 'last' ? endFlag : 0
     const rest = concatBytes([Uint8Array.of(flag), seal(this.#key, purposeOf(this.#head, this.#number++, flag), plain)])
     const frame = Buffer.alloc(frameBytes)
     frame.writeUInt32BE(rest.length)

@@ -9,7 +9,7 @@ import { idFrom } from '../../control/manager/api/object-id.js'
 import type { Writer } from '../../control/manager/api/writer.js'
 import { slotsComingTo } from '../../control/orchestrator/volumes/targets.js'
 import { blobsLevel } from '../../model/data/blob.js'
-import { loginIdOf, loginPlaceOf, parseImage, parseRegistry } from '../../model/data/image.js'
+import { loginIdOf, loginScopeOf, parseImage, parseRegistry } from '../../model/data/image.js'
 import { nodeLevelOf } from '../../model/level.js'
 import type { Node } from '../../model/nodes/node.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
@@ -117,7 +117,7 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Hand
       ),
     'registries.list': async (_params, context) => {
       const items = [...store.view().registries()]
-        .map(({ id, username, updatedAtMs }) => ({ ...loginPlaceOf({ id }), username, updatedAt: new Date(updatedAtMs) }))
+        .map(({ id, username, updatedAtMs }) => ({ ...loginScopeOf({ id }), username, updatedAt: new Date(updatedAtMs) }))
         .filter((login) => sees(context, login))
       return { items, version: store.view().version, stale: false }
     },

@@ -32,8 +32,8 @@ export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Wri
       const config = store.view().blob(digest, namespace)
       if (config?.file === undefined) throw missingBlob(digest)
       if (config.sizeBytes > imageConfigBytesMax) throw invalid('image', 'its configuration is too large', digest)
-      const place = async () => locate(store.view(), config, deps.node, deps.openSecret)
-      const facts = readImageConfig(await buffer(fetchBlob(deps, place, signal)))
+      const locateBlob = async () => locate(store.view(), config, deps.node, deps.openSecret)
+      const facts = readImageConfig(await buffer(fetchBlob(deps, locateBlob, signal)))
       const isMoved = store.view().imageTag(name, namespace)?.digest !== digest
       await submit(
         [{ op: 'image.tag', ...inNamespace(namespace), name, digest, ...facts, isBuilt }],

@@ -26,18 +26,18 @@ export class Digests {
   /** The digest of the commands after `from` up to `to`. Undefined unless this copy has applied them all. */
   between(from: number, to: number): number | undefined {
     if (from < this.fromIndex || to > (this.#indexes.at(-1) as number)) return undefined
-    return ((this.#sums[this.#placeOf(to)] as number) - (this.#sums[this.#placeOf(from)] as number)) >>> 0
+    return ((this.#sums[this.#positionOf(to)] as number) - (this.#sums[this.#positionOf(from)] as number)) >>> 0
   }
 
   forgetUpTo(index: number): void {
-    const place = this.#placeOf(index)
-    if (place === 0) return
-    this.#indexes = this.#indexes.slice(place)
-    this.#sums = this.#sums.slice(place)
+    const position = this.#positionOf(index)
+    if (position === 0) return
+    this.#indexes = this.#indexes.slice(position)
+    this.#sums = this.#sums.slice(position)
   }
 
-  /** The last place whose index is at most `index`, or 0. */
-  #placeOf(index: number): number {
+  /** The last position whose index is at most `index`, or 0. */
+  #positionOf(index: number): number {
     let [low, high] = [0, this.#indexes.length - 1]
     while (low < high) {
       const middle = Math.ceil((low + high) / 2)

@@ -2,7 +2,7 @@
 
 import { nameKey } from '../../model/apps/lease.js'
 import { jobStates } from '../../model/apps/queue.js'
-import { loginPlaceOf } from '../../model/data/image.js'
+import { loginScopeOf } from '../../model/data/image.js'
 import { isActive } from '../../model/data/transfer.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -52,7 +52,7 @@ const fates: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = {
     ).map(({ name }) => ({ op: 'queue.purge', queue: name, states: [...jobStates], count: rowsPerCommand, namespace })),
   machine: (view, namespace) => first(view.machines.allIn(namespace), 1).map(({ name }) => ({ op: 'machine.remove', name })),
   registry: (view, namespace) =>
-    first([...view.registries()].filter((login) => loginPlaceOf(login).namespace === namespace)).map(({ id }) => ({
+    first([...view.registries()].filter((login) => loginScopeOf(login).namespace === namespace)).map(({ id }) => ({
       op: 'registry.logout',
       id,
     })),

@@ -27,7 +27,7 @@ import { isServer, type SlotTrouble, slotsRead, troubleKinds, troublesOf } from 
 /** How long tasks may start, while none serves and while others serve. The first is below the 10 s after which clients' failures need a cause. */
 const startMs = { alone: 5_000, beside: 120_000 } as const
 /** The scheduler's first reason may pass at once, as when the task before still holds a port. */
-const placeMs = 1_000
+const placementGraceMs = 1_000
 /** Longer than `startMs.alone`, so that a known cause comes first. */
 const outageMs = 7_000
 
@@ -52,7 +52,7 @@ export function ofTasks(
   const counts = ({ kind, sinceMs = nowMs, task, isOnTrial }: SlotTrouble): boolean => {
     if (isOnTrial) return away.count === 0
     if (kind === 'unhealthy' || kind === 'looping') return true
-    if (kind === 'pending' && nowMs - sinceMs >= placeMs && facts.waitsFor(task) !== undefined) return isShort
+    if (kind === 'pending' && nowMs - sinceMs >= placementGraceMs && facts.waitsFor(task) !== undefined) return isShort
     if (kind === 'pending' || kind === 'starting') return isShort && nowMs - sinceMs >= (isOut ? startMs.alone : startMs.beside)
     return isShort
   }

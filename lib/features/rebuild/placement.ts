@@ -227,7 +227,7 @@ function obstacleOf(view: View, group: Group, { node, machine, planned, sources 
   return unsuitabilityOf(view, [...planned.flatMap((each) => each.names), ...names], node)
 }
 
-/** The bindings that cannot share their place with another slot's. */
+/** The bindings that cannot share their location with another slot's. */
 function ownNamesOf({ names, archives }: Group): readonly string[] {
   return names.filter((name) => !archives.some(({ binding, isUnchanged }) => isUnchanged && sourceOf(binding) === sourceOf(name)))
 }

@@ -115,11 +115,11 @@ async function awaitNodes(flow: Workflow, least: number, rest: (ms: number) => P
 function stepsOf({ files, ...stack }: StackPlacement): readonly Step[] {
   const { name, from, to = '' } = stack
   if (to !== from) {
-    const place: Step['restore'] = async ({ cluster, call }) => {
+    const restore: Step['restore'] = async ({ cluster, call }) => {
       await cluster.namespace(namespaceOf(stack)).stacks.move(name, to, { signal: call.signal, wait: false })
       return false
     }
-    return [{ volume: { ...stack, name: `stack ${name}` }, restore: place }]
+    return [{ volume: { ...stack, name: `stack ${name}` }, restore }]
   }
   const restore: Step['restore'] = async (flow, run, { name: path }) => {
     const saved = run.manifest.files?.find(

@@ -4,14 +4,14 @@ import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { type DataFate, type DataOperation, type Fate, fateOf } from '../../model/data/fates.js'
 import { dataOutcomeMessage, idleJobMessage, isReported, shortRetirementMessage } from '../../model/data/outcome-messages.js'
-import type { Place } from '../../model/data/places.js'
+import type { StorageLocation } from '../../model/data/storage-locations.js'
 import { unscopedData } from '../../model/data/volume.js'
 import type { Node } from '../../model/nodes/node.js'
 import { meetsConstraints } from '../../model/spec/constraints.js'
 import type { Service } from '../../model/spec/service.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
-import { placesOfSlot } from '../../protocol/store/resources/volume/places.js'
+import { locationsOfSlot } from '../../protocol/store/resources/volume/locations.js'
 import { homeOf, homesOfTask, lastRunOf, type SlotRef, slotsInUse } from '../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes } from '../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
@@ -21,7 +21,7 @@ import { isSkipped } from './slots/facts.js'
 
 interface Affected {
   readonly fate: DataFate
-  readonly place: Place
+  readonly location: StorageLocation
   /** The volume's node and its name there, if its fate depends on what it holds now. */
   readonly unsure?: { readonly node: Node; readonly volume: string }
 }
@@ -53,16 +53,16 @@ export async function fatesOf(
 }
 
 /** A large volume must not be promised seven days. */
-function fateBySize(view: View, { fate, place }: Affected, inspection: VolumeLook | undefined): DataFate {
+function fateBySize(view: View, { fate, location }: Affected, inspection: VolumeLook | undefined): DataFate {
   const bound = fate.fate === 'retired' ? boundExceededBy(view, fate.namespace, inspection) : undefined
   if (bound === undefined) return fate
   const { service, slot, nodeName } = fate
-  if (bound === 'disk') return { ...fate, text: `${service}.${slot}: ${shortRetirementMessage(place, nodeName)}` }
+  if (bound === 'disk') return { ...fate, text: `${service}.${slot}: ${shortRetirementMessage(location, nodeName)}` }
   const why = "it is larger than the namespace's quota volumeBytes"
   return {
     ...fate,
     fate: 'erased',
-    text: `${service}.${slot}: ${dataOutcomeMessage(place, 'erased', nodeName)} and cannot be restored, because ${why}`,
+    text: `${service}.${slot}: ${dataOutcomeMessage(location, 'erased', nodeName)} and cannot be restored, because ${why}`,
   }
 }
 
@@ -74,47 +74,47 @@ function affectedOf(view: View, service: Service, operation: DataOperation, on: 
     const lastNode = view.node(lastRunOf(view, id, slot)?.node ?? '') ?? view.nodeByName(parked?.nodeName ?? '')
     const isIdleJob =
       spec.mode?.job !== undefined && [...view.tasksOfSlot(id, slot)].every(({ observed }) => isTerminal(observed))
-    return notablePlacesOf(view, service, task).flatMap((place): Affected[] => {
-      const { kind, target, data } = place
+    return notableLocationsOf(view, service, task).flatMap((location): Affected[] => {
+      const { kind, target, data } = location
       const home = homeOf(view, data?.name ?? '')
       const node = home === undefined ? lastNode : view.node(home.node)
-      const fate = node && (on ?? node.id) === node.id ? fateOn(view, task, place, operation, node) : 'kept'
+      const fate = node && (on ?? node.id) === node.id ? fateOn(view, task, location, operation, node) : 'kept'
       if (node === undefined || fate === 'kept') return []
       const facts = { ...inNamespace(namespace), service: spec.name, slot, target, kind, fate, nodeName: node.name }
       const message =
-        fate === 'waits' && isIdleJob ? idleJobMessage(place, node.name) : dataOutcomeMessage(place, fate, node.name)
+        fate === 'waits' && isIdleJob ? idleJobMessage(location, node.name) : dataOutcomeMessage(location, fate, node.name)
       const text = `${spec.name}.${slot}: ${message}`
-      const unsure = data && (fate === 'retired' || wasEmpty(view, place)) ? { unsure: { node, volume: data.source } } : {}
-      return [{ fate: { ...facts, ...(data && { volume: unscopedData(data.name) }), text }, place, ...unsure }]
+      const unsure = data && (fate === 'retired' || wasEmpty(view, location)) ? { unsure: { node, volume: data.source } } : {}
+      return [{ fate: { ...facts, ...(data && { volume: unscopedData(data.name) }), text }, location, ...unsure }]
     })
   })
 }
 
 /** Sockets, system paths and paths that are marked `skip` need no warning. */
-export function notablePlacesOf(
+export function notableLocationsOf(
   view: View,
   service: Service,
   task: SlotRef,
   declared?: readonly string[] | 'unknown',
-): readonly Place[] {
-  return placesOfSlot(view, task, declared).filter((place) => isReported(place) && !isSkipped(service, place.target))
+): readonly StorageLocation[] {
+  return locationsOfSlot(view, task, declared).filter((location) => isReported(location) && !isSkipped(service, location.target))
 }
 
-/** True if the last inspection found nothing in the place's volume. */
-export function wasEmpty(view: View, { data }: Place): boolean {
+/** True if the last inspection found nothing in the location's volume. */
+export function wasEmpty(view: View, { data }: StorageLocation): boolean {
   return view.volume(data?.name ?? '')?.automatic?.isEmpty === true
 }
 
 /** The table's cell, unless the task cannot leave its node, or the node keeps no record of such volumes. */
-function fateOn(view: View, task: SlotRef, place: Place, operation: DataOperation, node: Node): Fate {
-  const fate = fateOf(place, operation)
-  const isLeaving = (operation === 'drain' || operation === 'failover') && fate !== 'kept' && place.kind !== 'anonymous'
+function fateOn(view: View, task: SlotRef, location: StorageLocation, operation: DataOperation, node: Node): Fate {
+  const fate = fateOf(location, operation)
+  const isLeaving = (operation === 'drain' || operation === 'failover') && fate !== 'kept' && location.kind !== 'anonymous'
   if (isLeaving && (homesOfTask(view, task).length > 0 || !mayRunElsewhere(view, task, node))) return 'waits'
-  if (recordsSlotVolumes(view, node) || place.kind === 'volume' || place.kind === 'directory') return fate
+  if (recordsSlotVolumes(view, node) || location.kind === 'volume' || location.kind === 'directory') return fate
   // Such a node deletes an anonymous volume with its container.
   const isCopy = operation === 'snapshot' || operation === 'backup'
-  if (fate === 'retired' || (place.kind === 'compose-anonymous' && !isCopy)) return 'erased'
-  return fate === 'moved' && place.kind === 'image' ? 'named' : fate
+  if (fate === 'retired' || (location.kind === 'compose-anonymous' && !isCopy)) return 'erased'
+  return fate === 'moved' && location.kind === 'image' ? 'named' : fate
 }
 
 function mayRunElsewhere(view: View, { service, specVersion }: SlotRef, from: Node): boolean {

@@ -40,9 +40,9 @@ export class HitCounts {
   async increment(client: string): Promise<Hits> {
     const key = this.#keys.keyOf(client)
     const batch = this.#batches.get(key) ?? this.#openBatch(key)
-    const place = batch.size++
+    const position = batch.size++
     const { counts, endMs } = await batch.counted
-    return { totalHits: counts[place] as number, resetTime: new Date(endMs) }
+    return { totalHits: counts[position] as number, resetTime: new Date(endMs) }
   }
 
   decrement(client: string): Promise<void> {

@@ -34,7 +34,7 @@ export interface Contexts {
   readonly contexts: readonly Context[]
 }
 
-type Place = Pick<CliDeps, 'env'>
+type EnvDeps = Pick<CliDeps, 'env'>
 
 /** A change takes milliseconds, so a lock that lasts this long was left by a command that has died. */
 const lockAbandonedMs = 10_000
@@ -60,15 +60,15 @@ const fileSchema = v.looseObject({
 })
 
 /** Undefined for a user without a home directory. */
-export function contextsFile({ env }: Place): string | undefined {
+export function contextsFile({ env }: EnvDeps): string | undefined {
   const [config = '', home = ''] = [env.XDG_CONFIG_HOME, homeIn(env)]
   if (isAbsolute(config)) return join(config, 'skein', 'contexts.json')
   return isAbsolute(home) ? join(home, '.config', 'skein', 'contexts.json') : undefined
 }
 
 /** @throws {SkeinError} ERR_SKEIN_CORRUPT; the message never quotes the file */
-export function readContexts(place: Place): Contexts {
-  const file = contextsFile(place)
+export function readContexts(deps: EnvDeps): Contexts {
+  const file = contextsFile(deps)
   if (file === undefined) return { contexts: [] }
   try {
     return v.parse(fileSchema, JSON.parse(decodeText(readFileSync(file)).text))
@@ -105,8 +105,8 @@ async function takeLock(lock: string, clock: Clock): Promise<void> {
 }
 
 /** @returns The file. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STORAGE */
-async function writeContexts(place: Place, contexts: Contexts): Promise<string> {
-  const file = requiredFile(place)
+async function writeContexts(deps: EnvDeps, contexts: Contexts): Promise<string> {
+  const file = requiredFile(deps)
   try {
     await writeWhole(file, `${JSON.stringify(contexts, undefined, 2)}\n`)
   } catch (cause) {
@@ -115,8 +115,8 @@ async function writeContexts(place: Place, contexts: Contexts): Promise<string> 
   return file
 }
 
-function requiredFile(place: Place): string {
-  const file = contextsFile(place)
+function requiredFile(deps: EnvDeps): string {
+  const file = contextsFile(deps)
   if (file === undefined) throw invalid('there is no place for the file; set HOME or XDG_CONFIG_HOME')
   return file
 }
@@ -140,13 +140,13 @@ export function findContext({ contexts }: Contexts, name: string): Context {
 
 /** The context that a command uses. A flag wins over any variable, and the variables over `context use`. */
 export function chosenContext(
-  place: Place,
+  deps: EnvDeps,
   flags: { readonly connect?: string; readonly dir?: string; readonly context?: string },
 ): (Context & { readonly isImplied: boolean }) | undefined {
   if (flags.connect !== undefined || flags.dir !== undefined) return undefined
-  const { SKEIN_CONNECT, SKEIN_DIR, SKEIN_CONTEXT } = place.env
+  const { SKEIN_CONNECT, SKEIN_DIR, SKEIN_CONTEXT } = deps.env
   if (flags.context === undefined && (SKEIN_CONNECT || SKEIN_DIR)) return undefined
-  const [all, named] = [readContexts(place), flags.context ?? SKEIN_CONTEXT]
+  const [all, named] = [readContexts(deps), flags.context ?? SKEIN_CONTEXT]
   const name = named ?? all.current
   // A job whose secret is missing must not act with whatever key the machine remembers.
   if (name !== undefined && flags.context === undefined && SKEIN_CONNECT === '')

@@ -60,9 +60,9 @@ function refuseSecrets({ input }: Draft, { spec }: App): void {
     label: [...Object.values(spec.labels ?? {}), ...Object.values(container?.labels ?? {})],
   }
   // A whole word that equals a secret, such as a user name, may be a coincidence. The prefix leaves only long values to match.
-  const [place] = Object.entries(texts).find(([, values]) => values.some((word) => input.holdsSecret?.(`: ${word}`))) ?? []
-  if (place === undefined) return
-  const message = `a ${place} of ${spec.name} holds the value of a secret, which would appear in the manifests; pass it in a variable or a file`
+  const [location] = Object.entries(texts).find(([, values]) => values.some((word) => input.holdsSecret?.(`: ${word}`))) ?? []
+  if (location === undefined) return
+  const message = `a ${location} of ${spec.name} holds the value of a secret, which would appear in the manifests; pass it in a variable or a file`
   throw new SkeinError('ERR_SKEIN_INVALID_STACK', message, { file: input.stack })
 }
 

@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto'
 import { posix } from 'node:path'
 import { commandText } from '../../base/text/command-text.js'
 import type { PayloadKind } from '../../model/data/payload.js'
-import type { PayloadPlace } from '../../runtime/drivers/kubernetes/pod.js'
+import type { PayloadLocation } from '../../runtime/drivers/kubernetes/pod.js'
 import { unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'
 import type { App, Draft } from './draft.js'
 import type { LocalFile } from './input.js'
@@ -22,7 +22,7 @@ export interface FilesSource {
 
 export class Payloads {
   readonly #draft: Draft
-  readonly #places = new Map<string, PayloadPlace>()
+  readonly #locations = new Map<string, PayloadLocation>()
   readonly #folders = new Map<string, FilesSource>()
   readonly #certificates = new Map<string, string>()
   /** By the name of the ConfigMap. */
@@ -33,11 +33,11 @@ export class Payloads {
     this.#draft = draft
   }
 
-  placeOf(app: App, kind: PayloadKind, name: string, target: string): PayloadPlace {
-    const place =
-      this.#places.get(`${kind} ${name}`) ?? (kind === 'secret' ? this.#secret(kind, name) : this.#config(app, name, target))
-    this.#places.set(`${kind} ${name}`, place)
-    return place
+  locationOf(app: App, kind: PayloadKind, name: string, target: string): PayloadLocation {
+    const location =
+      this.#locations.get(`${kind} ${name}`) ?? (kind === 'secret' ? this.#secret(kind, name) : this.#config(app, name, target))
+    this.#locations.set(`${kind} ${name}`, location)
+    return location
   }
 
   /** The name of a Secret of the type that an Ingress needs. */
@@ -122,7 +122,7 @@ export class Payloads {
     return Buffer.from(data).includes('PRIVATE KEY-----') || this.#draft.input.holdsSecret?.(data) === true
   }
 
-  #secret(kind: PayloadKind, given: string): PayloadPlace {
+  #secret(kind: PayloadKind, given: string): PayloadLocation {
     const draft = this.#draft
     const [name, key] = [draft.take('Secret', draft.short(given)), keyOf(draft.short(given))]
     const origin = draft.input.origins?.[kind].get(given)
@@ -139,7 +139,7 @@ export class Payloads {
     return origin !== undefined && 'file' in origin ? origin.file : `path/to/${this.#draft.short(name)}`
   }
 
-  #config(app: App, given: string, target: string): PayloadPlace {
+  #config(app: App, given: string, target: string): PayloadLocation {
     const draft = this.#draft
     const data = draft.input.configs.get(given)
     if (data !== undefined && this.#isSecret(data)) {

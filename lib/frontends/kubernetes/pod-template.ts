@@ -41,7 +41,7 @@ export function podTemplateOf(parts: Parts, app: App, restartPolicy?: string, ow
   } = podSpecOf(task, {
     name: app.name,
     needsLowPorts: !app.isJob,
-    placeOf: (kind, { id, target }) => payloads.placeOf(app, kind, id, target),
+    locationOf: (kind, { id, target }) => payloads.locationOf(app, kind, id, target),
   })
   const [{ name, image = '', command, args, workingDir, env, volumeMounts = [], ...rest }] = containers
   const mounted = storage.mountsOf(

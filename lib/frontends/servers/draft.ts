@@ -29,13 +29,13 @@ export interface Situation extends NodeOptions {
   readonly switchesVersion?: boolean
 }
 
-interface Place {
+interface NodeIdentity {
   readonly name: string
   /** Undefined for a worker that only dials out. */
   readonly address: HostPort | undefined
 }
 
-export interface Draft extends Place {
+export interface Draft extends NodeIdentity {
   readonly facts: Facts
   /** Whether the server becomes a new node. */
   readonly isNew: boolean
@@ -79,20 +79,22 @@ export function draftServers(situation: Situation): Draft[] {
   const names = new Set([...realNodes(situation), ...members.flatMap(({ identity }) => identity ?? [])].map(({ name }) => name))
   return servers.map((facts) => {
     const { name = '', address = '' } = facts.identity ?? {}
-    const place = members.includes(facts) ? { name, address: parseHostPort(address) } : newPlace(facts, situation, model, names)
-    names.add(place.name)
-    return draft(facts, place, situation, model)
+    const identity = members.includes(facts)
+      ? { name, address: parseHostPort(address) }
+      : newIdentity(facts, situation, model, names)
+    names.add(identity.name)
+    return draft(facts, identity, situation, model)
   })
 }
 
-function draft(facts: Facts, place: Place, situation: Situation, model: Facts | undefined): Draft {
+function draft(facts: Facts, nodeIdentity: NodeIdentity, situation: Situation, model: Facts | undefined): Draft {
   const { build, cluster } = situation
   const { unit, identity, current } = facts
   const isNew = !isMember(facts, cluster)
   const isInstalled = !isNew && unit !== undefined
   const { flags, envText, expanded, isChanged } = settingsOf(
     facts,
-    isInstalled ? undefined : { place, model },
+    isInstalled ? undefined : { identity: nodeIdentity, model },
     situation.settings,
   )
   const adoptAs = isInstalled && current === undefined ? `${unit.manual?.version}-adopted` : undefined
@@ -108,7 +110,7 @@ function draft(facts: Facts, place: Place, situation: Situation, model: Facts | 
     return isChanged || facts.isRestartDue || folder !== present ? 'restart' : undefined
   }
   return {
-    ...place,
+    ...nodeIdentity,
     facts,
     isNew,
     flags: expanded,
@@ -130,10 +132,14 @@ function hasExpired({ identity }: Facts, { cluster, wallMs }: Situation): boolea
 }
 
 /** The given settings apply to every server. Only a server that is set up now also takes over those of the model. */
-function settingsOf(facts: Facts, fresh: { place: Place; model: Facts | undefined } | undefined, given: ServerSettings) {
+function settingsOf(
+  facts: Facts,
+  fresh: { identity: NodeIdentity; model: Facts | undefined } | undefined,
+  given: ServerSettings,
+) {
   const { unit, hostname, files } = facts
   const shared = inherited(fresh?.model?.unit?.expanded.flags ?? [], fresh?.model?.unit?.expanded.env ?? {})
-  const own = fresh === undefined ? (unit?.flags ?? []) : firstFlags(facts, fresh.place)
+  const own = fresh === undefined ? (unit?.flags ?? []) : firstFlags(facts, fresh.identity)
   const flags = changeFlags(changeFlags(own, shared.flags ?? {}), given.flags ?? {})
   const envText = changeEnv(files[paths.env] ?? '', { ...shared.env, ...given.env, ...(fresh && { SKEIN_JOIN: null }) })
   const env = { ...unit?.expanded.env, ...readEnv(envText) }
@@ -143,7 +149,7 @@ function settingsOf(facts: Facts, fresh: { place: Place; model: Facts | undefine
   return { flags, envText, expanded, isChanged }
 }
 
-function firstFlags({ unit, dir, addresses, routedAddress }: Facts, { name, address }: Place): readonly string[] {
+function firstFlags({ unit, dir, addresses, routedAddress }: Facts, { name, address }: NodeIdentity): readonly string[] {
   // The socket is named, so that a peer that starts while the engine restarts waits for it.
   const flags = unit?.flags ?? ['--dir', literal(dir), '--docker', '/var/run/docker.sock', '--keep-tasks']
   // Without `--advertise`, a peer follows a change of its only address.
@@ -152,7 +158,12 @@ function firstFlags({ unit, dir, addresses, routedAddress }: Facts, { name, addr
   return changeFlags(flags, { listen: `[::]:${address?.port ?? defaultPort}`, advertise, name })
 }
 
-function newPlace(facts: Facts, { chosen, cluster }: Situation, model: Facts | undefined, names: ReadonlySet<string>): Place {
+function newIdentity(
+  facts: Facts,
+  { chosen, cluster }: Situation,
+  model: Facts | undefined,
+  names: ReadonlySet<string>,
+): NodeIdentity {
   const given = chosen[facts.target]
   const flag = (name: string) => flagValue(facts.unit?.expanded.flags ?? [], name)
   // An interrupted join may have been admitted already.

@@ -42,13 +42,13 @@ export function packSkein(root = dirname(createRequire(import.meta.url).resolve(
 
 function pack(root: string, parts: readonly string[]): Parcel {
   const files = new Map<string, Buffer>()
-  const add = (from: string, path: string, place: string): void => {
+  const add = (from: string, path: string, location: string): void => {
     const source = join(from, path)
     if (unneeded.test(path) || path === 'node_modules') return
-    if (!statSync(source).isDirectory()) files.set(posix.join(place, path), readFileSync(source))
-    else for (const name of readdirSync(source).sort()) add(from, posix.join(path, name), place)
+    if (!statSync(source).isDirectory()) files.set(posix.join(location, path), readFileSync(source))
+    else for (const name of readdirSync(source).sort()) add(from, posix.join(path, name), location)
   }
-  for (const [place, from] of layOut(root)) for (const part of place === '.' ? parts : ['']) add(from, part, place)
+  for (const [location, from] of layOut(root)) for (const part of location === '.' ? parts : ['']) add(from, part, location)
   const blocks = [...files].flatMap(([path, bytes]) => {
     const entry = { path: Buffer.from(path).toString('latin1'), mode: 0o644, sizeBytes: bytes.length, modifiedMs: 0 }
     return [headerOf({ ...entry, type: 'file' }), bytes, paddingOf(bytes.length)]
@@ -59,23 +59,23 @@ function pack(root: string, parts: readonly string[]): Parcel {
   return { name, archive: () => (archive ??= gzipSync(tar)) }
 }
 
-/** By its place in the parcel, the folder of each package. Optional dependencies stay behind, because they hold native code. */
+/** By its location in the parcel, the folder of each package. Optional dependencies stay behind, because they hold native code. */
 function layOut(root: string): ReadonlyMap<string, string> {
-  const places = new Map([['.', root]])
-  for (const [place, from] of places)
+  const locations = new Map([['.', root]])
+  for (const [location, from] of locations)
     for (const name of Object.keys(manifestOf(from).dependencies ?? {})) {
       if (name in (manifestOf(from).optionalDependencies ?? {})) continue
       const found = findPackage(from, name)
       const message = `${name}, which ${from} needs, is not installed; install skein again`
       if (found === undefined) throw new SkeinError('ERR_SKEIN_MODULE_MISSING', message, { module: name })
       const within = (folder: string) => posix.join(folder, 'node_modules', name)
-      let nearest = place
-      while (nearest !== '.' && !places.has(within(nearest))) nearest = posix.dirname(nearest)
-      const visible = places.get(within(nearest))
-      if (visible === undefined) places.set(within('.'), found)
-      else if (manifestOf(visible).version !== manifestOf(found).version) places.set(within(place), found)
+      let nearest = location
+      while (nearest !== '.' && !locations.has(within(nearest))) nearest = posix.dirname(nearest)
+      const visible = locations.get(within(nearest))
+      if (visible === undefined) locations.set(within('.'), found)
+      else if (manifestOf(visible).version !== manifestOf(found).version) locations.set(within(location), found)
     }
-  return places
+  return locations
 }
 
 /** Searches as `import` does, but also finds a package that does not export its package.json. */

@@ -60,7 +60,7 @@ class SshTransport implements Transport {
   readonly entries: readonly string[]
   readonly #targets: readonly string[]
   /** Where a server may find a manager: its own peer, and then the addresses of the key. */
-  readonly #places: readonly string[]
+  readonly #destinations: readonly string[]
   readonly #ssh: SshOptions
   readonly #ws = new WsTransport({ clock: systemClock })
   #failure: { readonly error: unknown; readonly untilMs: number } | undefined
@@ -69,17 +69,17 @@ class SshTransport implements Transport {
     const { port } = parseAddress(addresses[0] ?? '')
     this.entries = targets.slice(0, entriesMax).map((_, index) => `127.0.0.${index + 1}:${port}`)
     this.#targets = targets
-    this.#places = [...new Set([`127.0.0.1:${port}`, ...addresses])]
+    this.#destinations = [...new Set([`127.0.0.1:${port}`, ...addresses])]
     this.#ssh = ssh
   }
 
   async dial(address: string, credentials: Credentials, signal: AbortSignal): Promise<Connection> {
     const entry = this.entries.indexOf(address)
     if (entry >= 0 && this.#failure !== undefined && systemClock.now() < this.#failure.untilMs) throw this.#failure.error
-    const [first, places] = entry < 0 ? [0, [address]] : [entry, this.#places]
+    const [first, destinations] = entry < 0 ? [0, [address]] : [entry, this.#destinations]
     const targets = [...this.#targets.slice(first), ...this.#targets.slice(0, first)]
     const through = (target: string, mayPrompt: boolean, signal: AbortSignal) =>
-      this.#through(target, places, credentials, { ...this.#ssh, mayPrompt, signal })
+      this.#through(target, destinations, credentials, { ...this.#ssh, mayPrompt, signal })
     try {
       return await firstOf(targets, (target, signal) => through(target, false, signal), signal)
     } catch (failures) {
@@ -100,17 +100,17 @@ class SshTransport implements Transport {
     throw invalidOption('listen', 'listen: a client listens nowhere', undefined)
   }
 
-  /** Tries the places from one server, until one answers or the login fails. */
-  async #through(target: string, places: readonly string[], credentials: Credentials, ssh: SshOptions): Promise<Connection> {
+  /** Tries the targets from one server, until one answers or the login fails. */
+  async #through(target: string, targets: readonly string[], credentials: Credentials, ssh: SshOptions): Promise<Connection> {
     const errors: unknown[] = []
-    for (const place of places) {
+    for (const destination of targets) {
       ssh.signal?.throwIfAborted()
-      const { stream, stderr } = forward(target, place, ssh)
+      const { stream, stderr } = forward(target, destination, ssh)
       const giveUp = new AbortController()
       const forget = whenAborted(ssh.signal, () => giveUp.abort())
       const cancel = systemClock.after(ssh.mayPrompt ? promptMs : 2 * answerMs, () => giveUp.abort())
       try {
-        return await this.#ws.dial(place, credentials, giveUp.signal, stream)
+        return await this.#ws.dial(destination, credentials, giveUp.signal, stream)
       } catch (error) {
         stream.destroy()
         const output = await stderr
@@ -124,18 +124,18 @@ class SshTransport implements Transport {
         cancel()
       }
     }
-    const message = `${target}: no manager responds there at ${places.join(', ')}; skein server ls shows whether the peers run`
+    const message = `${target}: no manager responds there at ${targets.join(', ')}; skein server ls shows whether the peers run`
     throw errors[0] ?? new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address: target })
   }
 }
 
 /** Starts `ssh -W`, which ends with the stream or with this process. `stderr` resolves once it has ended. */
-function forward(target: string, place: string, ssh: SshOptions): { stream: Duplex; stderr: Promise<string> } {
+function forward(target: string, destination: string, ssh: SshOptions): { stream: Duplex; stderr: Promise<string> } {
   // A refused forwarding is logged at INFO. As a master, this ssh would take the user's other sessions with it.
   const settings = ['LogLevel=INFO', 'ControlMaster=no', `ConnectTimeout=${answerMs / 1_000}`].flatMap((each) => ['-o', each])
   // A group of its own spares ssh a Ctrl-C, after which a command still needs its connection. But it cannot prompt there.
   const detached = !ssh.mayPrompt && process.platform !== 'win32'
-  const child = spawn('ssh', sshArguments(target, ssh, ['-W', place, ...settings]), { detached })
+  const child = spawn('ssh', sshArguments(target, ssh, ['-W', destination, ...settings]), { detached })
   const kill = (): void => {
     if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return
     try {

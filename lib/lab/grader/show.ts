@@ -55,7 +55,7 @@ export function showState(sources: readonly unknown[]): string {
   }
 }
 
-/** The error's text, and its first places in the file whose URL is `source`. */
+/** The error's text, and its first locations in the file whose URL is `source`. */
 export function showError(error: unknown, source: string): string {
   if (!(error instanceof Error)) return show(error)
   const name = source.slice(source.lastIndexOf('/') + 1)

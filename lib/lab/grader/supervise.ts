@@ -18,25 +18,25 @@ export function supervise(program: URL, job: Job): Promise<StageResult> {
   const stageCpuMs = limits.stageCpuMs * Math.max(1, job.seeds.count / seedsDefault)
   return new Promise((resolve) => {
     let unshrunk: StageResult | undefined
-    const fail = (property: Property, describe: (place: string) => string): void => {
+    const fail = (property: Property, describe: (location: string) => string): void => {
       const [seed, server, activity] = [progressSlots.seed, progressSlots.server, progressSlots.activity].map(
         (at) => progress[at],
       )
-      const place = `${activities[activity ?? 0]}${server ? ` on S${server}` : ''}`
-      resolve(unshrunk ?? failedWith(job.stage, { property, message: describe(place) }, seed || null))
+      const location = `${activities[activity ?? 0]}${server ? ` on S${server}` : ''}`
+      resolve(unshrunk ?? failedWith(job.stage, { property, message: describe(location) }, seed || null))
     }
     const outOfMemory = (megabytes: number): void =>
-      fail('memory', (place) => `more than ${megabytes} MB are in use, in ${place}`)
+      fail('memory', (location) => `more than ${megabytes} MB are in use, in ${location}`)
     worker.on('message', ({ result, isFinal }: JobUpdate) => {
       if (isFinal) resolve(result)
       else unshrunk = result
     })
     worker.on('error', (error: Error & { code?: string }) => {
       if (error?.code === 'ERR_WORKER_OUT_OF_MEMORY') outOfMemory(limits.heapMb)
-      else fail('error', (place) => `an error was not caught after ${place}: ${showError(error, job.path)}`)
+      else fail('error', (location) => `an error was not caught after ${location}: ${showError(error, job.path)}`)
     })
     worker.on('exit', () =>
-      fail('exit', (place) => `the program has ended, or waits for something that never comes, in ${place}`),
+      fail('exit', (location) => `the program has ended, or waits for something that never comes, in ${location}`),
     )
 
     // Polls are counted, and not the wall clock, so that a busy or suspended machine fails no file.
@@ -50,7 +50,11 @@ export function supervise(program: URL, job: Job): Promise<StageResult> {
       else if (cpuMs - call.cpuMs > limits.callCpuMs || call.polls * pollMs > limits.callWaitMs) {
         // The collector of a nearly full heap is slow enough to reach the limit on time first.
         if (process.memoryUsage.rss() > limits.heapMb * 2 ** 20) outOfMemory(limits.heapMb)
-        else fail('time', (place) => `${place} has not returned within ${limits.callCpuMs / 1_000} s. Is there an endless loop?`)
+        else
+          fail(
+            'time',
+            (location) => `${location} has not returned within ${limits.callCpuMs / 1_000} s. Is there an endless loop?`,
+          )
       } else if (cpuMs > stageCpuMs) fail('time', () => `the stage has used more than ${stageCpuMs / 1_000} s of processor time`)
     }, pollMs)
   })

@@ -2,7 +2,7 @@ import type { Explanation } from './explain.js'
 import type { Safety } from './safety.js'
 import { type Cell, type ConfirmedRead, commonLength, isWrite, type ServerView } from './server.js'
 
-/** A write with its place in the log. */
+/** A write with its position in the log. */
 interface Written {
   readonly index: number
   readonly text: string

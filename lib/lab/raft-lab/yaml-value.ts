@@ -28,7 +28,7 @@ export function parseYaml(text: string, refuse: Refuse): YamlValue {
   return new YamlValue(document.contents, 'the file', 0, (offset, why) => refuse(lineAt(offset), why))
 }
 
-/** A value with its name and place. Each method returns the value in one form, or refuses it. */
+/** A value with its name and location. Each method returns the value in one form, or refuses it. */
 export class YamlValue {
   readonly #node: unknown
   readonly #name: string
@@ -89,7 +89,7 @@ export class YamlValue {
     return choice ?? this.refuse(`expected one of ${choices.join(', ')}, got "${text.slice(0, 40)}"`)
   }
 
-  #child(node: unknown, name: string, place: unknown): YamlValue {
-    return new YamlValue(node, name, (isNode(place) ? place.range?.[0] : undefined) ?? this.#offset, this.#refuseAt)
+  #child(node: unknown, name: string, positionNode: unknown): YamlValue {
+    return new YamlValue(node, name, (isNode(positionNode) ? positionNode.range?.[0] : undefined) ?? this.#offset, this.#refuseAt)
   }
 }

@@ -29,7 +29,7 @@ export class EventQueue<Event> {
       this.#move(parent, hole)
       hole = parent
     }
-    this.#place(hole, at, order, event)
+    this.#insert(hole, at, order, event)
   }
 
   /** Takes the next event and moves time to it; undefined when nothing is scheduled. */
@@ -47,7 +47,7 @@ export class EventQueue<Event> {
   /** Brings everything that is due later than `delayMax` units from now forward to then; the order stays. */
   hasten(delayMax: number): void {
     const latest = this.#now + delayMax
-    const places = this.#events.map((event, slot) => {
+    const entries = this.#events.map((event, slot) => {
       return {
         event,
         at: Math.min(this.#times[slot] as number, latest),
@@ -55,9 +55,9 @@ export class EventQueue<Event> {
         order: this.#orders[slot] as number,
       }
     })
-    places.sort((one, other) => one.due - other.due || one.order - other.order)
-    this.#scheduled += places.length
-    for (const [slot, { at, event }] of places.entries()) this.#place(slot, at, this.#scheduled - places.length + slot, event)
+    entries.sort((one, other) => one.due - other.due || one.order - other.order)
+    this.#scheduled += entries.length
+    for (const [slot, { at, event }] of entries.entries()) this.#insert(slot, at, this.#scheduled - entries.length + slot, event)
   }
 
   #sink(at: number, order: number, event: Event): void {
@@ -72,7 +72,7 @@ export class EventQueue<Event> {
       this.#move(child, hole)
       hole = child
     }
-    this.#place(hole, at, order, event)
+    this.#insert(hole, at, order, event)
   }
 
   #isLater(slot: number, at: number, order: number): boolean {
@@ -81,10 +81,10 @@ export class EventQueue<Event> {
   }
 
   #move(from: number, to: number): void {
-    this.#place(to, this.#times[from] as number, this.#orders[from] as number, this.#events[from] as Event)
+    this.#insert(to, this.#times[from] as number, this.#orders[from] as number, this.#events[from] as Event)
   }
 
-  #place(slot: number, at: number, order: number, event: Event): void {
+  #insert(slot: number, at: number, order: number, event: Event): void {
     this.#times[slot] = at
     this.#orders[slot] = order
     this.#events[slot] = event

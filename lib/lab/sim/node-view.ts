@@ -46,7 +46,7 @@ export class NodeView {
   }
 }
 
-/** Terms of a log by index, with the places of its configuration changes. */
+/** Terms of a log by index, with the positions of its configuration changes. */
 export class LogView {
   #offset = 0
   #terms: number[] = [0]

@@ -363,13 +363,13 @@ export class SimNode {
 
   /** Simulates power loss at a random point in `#carryOut`. */
   #crashInside(ready: Ready): void {
-    const place = below(this.#random, 4)
-    this.#sim.trace?.(`      ${this.id} dies inside a Ready, place ${place}`)
-    if (place === 1) this.disk.tear([recordOf(ready)])
-    if (place >= 2) {
+    const crashPoint = below(this.#random, 4)
+    this.#sim.trace?.(`      ${this.id} dies inside a Ready, place ${crashPoint}`)
+    if (crashPoint === 1) this.disk.tear([recordOf(ready)])
+    if (crashPoint >= 2) {
       this.disk.writeNow(recordOf(ready))
       this.#sim.checks.synced(this.view)
-      const sent = place === 2 ? below(this.#random, ready.messages.length + 1) : ready.messages.length
+      const sent = crashPoint === 2 ? below(this.#random, ready.messages.length + 1) : ready.messages.length
       for (const message of ready.messages.slice(0, sent)) this.#send(message)
     }
     this.crash()

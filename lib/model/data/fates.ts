@@ -1,6 +1,6 @@
-/** The one table of what each operation does to each kind of place. A new kind or operation does not compile without its cells. */
+/** The one table of what each operation does to each kind of location. A new kind or operation does not compile without its cells. */
 
-import type { Place, PlaceKind } from './places.js'
+import type { PlaceKind, StorageLocation } from './storage-locations.js'
 
 /** The operations whose effect on data `volumes.plan` can preview. */
 export const dataOperations = [
@@ -37,7 +37,7 @@ export type DataOperation = (typeof dataOperations)[number]
  */
 export type Fate = 'kept' | 'moved' | 'waits' | 'named' | 'retired' | 'erased'
 
-/** What an operation does to one place of one slot. */
+/** What an operation does to one location of one slot. */
 export interface DataFate {
   /** The service's namespace. Absent in `default`. */
   readonly namespace?: string
@@ -126,7 +126,7 @@ const fates: Readonly<Record<PlaceKind, Row>> = {
 
 export const placeKinds = Object.keys(fates) as readonly PlaceKind[]
 
-export function fateOf({ kind }: Pick<Place, 'kind'>, operation: DataOperation): Fate {
+export function fateOf({ kind }: Pick<StorageLocation, 'kind'>, operation: DataOperation): Fate {
   return fates[kind][operation]
 }
 

@@ -54,7 +54,7 @@ export function loginIdOf(namespace: string | undefined, registry: string): stri
   return inNamespace(namespace) === undefined ? registry : `${namespace}/${registry}`
 }
 
-export function loginPlaceOf({ id }: Pick<RegistryLogin, 'id'>): InNamespace & { readonly registry: string } {
+export function loginScopeOf({ id }: Pick<RegistryLogin, 'id'>): InNamespace & { readonly registry: string } {
   const at = id.indexOf('/')
   return { registry: id.slice(at + 1), ...(at >= 0 && { namespace: id.slice(0, at) }) }
 }

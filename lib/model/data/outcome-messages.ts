@@ -1,18 +1,18 @@
-/** Tells a user what becomes of the data at a place, and the way back. Pure. */
+/** Tells a user what becomes of the data at a location, and the way back. Pure. */
 
 import type { ResolvedServiceSpec } from '../spec/service.js'
 import { type Fate, fateOf } from './fates.js'
-import { type Place, type PlaceKind, placesOf } from './places.js'
+import { type PlaceKind, type StorageLocation, storageLocationsOf } from './storage-locations.js'
 import { bindCommand } from './volume.js'
 
-/** Nothing that a user would miss lies at such a place. */
+/** Nothing that a user would miss lies at such a location. */
 const unreported: readonly PlaceKind[] = ['system', 'scratch', 'upload']
 
-export function isReported({ kind }: Place): boolean {
+export function isReported({ kind }: StorageLocation): boolean {
   return !unreported.includes(kind)
 }
 
-export function describeLocation({ kind, target, source }: Place): string {
+export function describeLocation({ kind, target, source }: StorageLocation): string {
   if (kind === 'anonymous' || kind === 'compose-anonymous') return `the anonymous volume at ${target}`
   return kind === 'process' || kind === 'unknown' || source.endsWith(` ${target}`) ? source : `${source} at ${target}`
 }
@@ -20,32 +20,32 @@ export function describeLocation({ kind, target, source }: Place): string {
 const list = '`skein volume snapshot ls --retired` lists it'
 
 /** @param node The name of the node that has the data. */
-export function dataOutcomeMessage(place: Place, fate: Exclude<Fate, 'kept'>, node: string): string {
-  const what = describeLocation(place)
+export function dataOutcomeMessage(location: StorageLocation, fate: Exclude<Fate, 'kept'>, node: string): string {
+  const what = describeLocation(location)
   const messages: Record<typeof fate, string> = {
     moved: `${what} moves off ${node} with its task`,
-    waits: `${what} stays on ${node}, and its task waits for that node${waitAdvice(place)}`,
-    named: `${what} stays on ${node}, and the next task starts without its data; ${place.data ? list : wayBackOf(place, node)}`,
+    waits: `${what} stays on ${node}, and its task waits for that node${waitAdvice(location)}`,
+    named: `${what} stays on ${node}, and the next task starts without its data; ${location.data ? list : wayBackOf(location, node)}`,
     retired: `${what} is kept on ${node} for 7 days, unless it is empty or disk space is short; ${list}`,
     erased: `${what} on ${node} is deleted`,
   }
   return messages[fate]
 }
 
-export function idleJobMessage(place: Place, node: string): string {
-  return `${describeLocation(place)} stays on ${node}, and a later run of the job would need that node${waitAdvice(place)}`
+export function idleJobMessage(location: StorageLocation, node: string): string {
+  return `${describeLocation(location)} stays on ${node}, and a later run of the job would need that node${waitAdvice(location)}`
 }
 
-export function shortRetirementMessage(place: Place, node: string): string {
-  return `${describeLocation(place)} is kept on ${node} for one day at most, because it is larger than a tenth of its disk; ${list}`
+export function shortRetirementMessage(location: StorageLocation, node: string): string {
+  return `${describeLocation(location)} is kept on ${node} for one day at most, because it is larger than a tenth of its disk; ${list}`
 }
 
-function waitAdvice({ kind, data }: Place): string {
+function waitAdvice({ kind, data }: StorageLocation): string {
   if (kind !== 'database' || data === undefined) return ''
   return `; drain with --move-volumes, or start empty with \`${bindCommand(data.name)} --empty\``
 }
 
-function wayBackOf({ kind }: Place, node: string): string {
+function wayBackOf({ kind }: StorageLocation, node: string): string {
   return kind === 'process'
     ? 'the node saves what it has written under tasks/code/written'
     : `copy it, or run the task on ${node} again`
@@ -55,9 +55,12 @@ function wayBackOf({ kind }: Place, node: string): string {
  * The warning of a deploy about the image's VOLUME paths, if any deserves one.
  * @param isHeld Other data, or the service's mode, keeps the tasks on their nodes.
  */
-export function imageWarning(places: readonly Place[], { isHeld }: { readonly isHeld: boolean }): string | undefined {
+export function imageWarning(
+  locations: readonly StorageLocation[],
+  { isHeld }: { readonly isHeld: boolean },
+): string | undefined {
   const warningFor = (kind: PlaceKind, fate: string): string | undefined => {
-    const paths = places.flatMap((place) => (place.kind === kind ? place.target : []))
+    const paths = locations.flatMap((location) => (location.kind === kind ? location.target : []))
     const advice = 'mount a named volume there to keep its data'
     return paths.length === 0 ? undefined : `the image's VOLUME ${paths.slice(0, 5).join(', ')} ${fate}; ${advice}`
   }
@@ -73,8 +76,8 @@ export function remountWarnings(
   to: ResolvedServiceSpec,
   declared: readonly string[] = [],
 ): readonly string[] {
-  const next = placesOf(to, declared)
-  return placesOf(from, declared).flatMap((was) => {
+  const next = storageLocationsOf(to, declared)
+  return storageLocationsOf(from, declared).flatMap((was) => {
     const isWritten = was.mount?.readOnly !== true && isReported(was) && fateOf(was, 'remount') !== 'retired'
     if (!isWritten || was.kind === 'process' || next.some(({ source }) => source === was.source)) return []
     const now = next.find(({ target }) => target === was.target)

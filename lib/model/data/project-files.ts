@@ -2,10 +2,10 @@
 
 import { posix } from 'node:path'
 import type { ResolvedServiceSpec } from '../spec/service.js'
-import { placesOf } from './places.js'
+import { storageLocationsOf } from './storage-locations.js'
 
 export function projectFilesOf(spec: ResolvedServiceSpec): readonly { readonly source: string; readonly target: string }[] {
-  return placesOf(spec).flatMap(({ kind, mount, target }) =>
+  return storageLocationsOf(spec).flatMap(({ kind, mount, target }) =>
     kind === 'project' && mount?.type === 'bind' ? { source: posix.resolve(mount.source), target } : [],
   )
 }

@@ -37,7 +37,7 @@ export interface VolumeBinding {
   readonly acceptsWriters?: true
   /** Of a copy of sent files: at its node's last check, no task had changed it. The binding then ends with the node's loss. */
   readonly isUnchanged?: true
-  /** The slot that had this data when its service was removed, and its place in the order in which the slots return. */
+  /** The slot that had this data when its service was removed, and its position in the order in which the slots return. */
   readonly leftBy?: { readonly slot: number; readonly turn: number }
   /** Set for a slot's own volume that nobody has bound. Backups, scheduled snapshots and quotas of bindings leave it out. */
   readonly automatic?: AutomaticBinding

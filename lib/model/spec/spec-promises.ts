@@ -1,7 +1,7 @@
 /** What a spec promises about data and access. Docker's socket and the export keep these promises, or say what differs. Pure. */
 
 import type { Mount } from '../data/mount.js'
-import { describeMountSource } from '../data/places.js'
+import { describeMountSource } from '../data/storage-locations.js'
 import { dataOf } from '../data/volume.js'
 import { hasTemplate } from '../tasks/task-templates.js'
 import { routeKey } from '../traffic/http-route.js'

@@ -1,4 +1,4 @@
-/** A message about a place in a stack file. */
+/** A message about a location in a stack file. */
 import type { Route } from '../traffic/http-route.js'
 
 /** A message about one location in a stack file. */

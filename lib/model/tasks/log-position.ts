@@ -12,7 +12,7 @@ interface Reached {
   repeats: number | undefined
 }
 
-interface Place {
+interface LineOrigin {
   readonly task: string
   /** In an access log, several nodes have lines about one task. */
   readonly node?: string
@@ -40,7 +40,7 @@ export class LogPosition<Request extends { readonly tail?: number; readonly sinc
   }
 
   /** False for a line that the reader has already received. */
-  isNew({ task, node, stream, at }: Place): boolean {
+  isNew({ task, node, stream, at }: LineOrigin): boolean {
     const atMs = at.getTime()
     const key = `${task} ${node} ${stream}`
     const reached = this.#reached.get(key)

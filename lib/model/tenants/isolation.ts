@@ -68,7 +68,7 @@ export function objectionsToSpec(tenant: Tenant, spec: ServiceSpec, resolved: Re
   return [...settings, ...ungranted(tenant, resolved, portIndexes(spec))]
 }
 
-/** For each resolved port, its place in the spec. A short form may stand for several ports. */
+/** For each resolved port, its position in the spec. A short form may stand for several ports. */
 export function portIndexes({ ports = [] }: ServiceSpec): readonly number[] {
   return ports.flatMap((port, at) => (typeof port === 'object' ? at : parsePorts(port, '').map(() => at)))
 }
@@ -106,7 +106,7 @@ export function closed({ name, allow }: Tenant, guarded: Iterable<GuardedSetting
 
 /**
  * The hosts and ports of a spec that were not given to its namespace.
- * @param indexes For each resolved port, its place in the user's list.
+ * @param indexes For each resolved port, its position in the user's list.
  */
 export function ungranted(tenant: Tenant, spec: ResolvedServiceSpec, indexes?: readonly number[]): readonly Objection[] {
   const { name, hosts = [], ports = [] } = tenant

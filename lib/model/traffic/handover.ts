@@ -131,7 +131,7 @@ export function chosenReplicas(spec: ServiceSpec): number | undefined {
   return isSetAside(spec) ? Number.parseInt(spec.labels?.[setAsideLabel] ?? '', 10) || 0 : spec.mode?.replicas
 }
 
-/** Lists, by their places in `ports`, the ports to which routes will lead once the service has taken them over. */
+/** Lists, by their positions in `ports`, the ports to which routes will lead once the service has taken them over. */
 const awaitedRoutesLabel = 'skein.awaited-routes'
 
 /** Like `yielding`, for the service that will take over. It must accept connections before it gets a route. */

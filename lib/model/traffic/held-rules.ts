@@ -10,20 +10,20 @@ export function withHeldRules(routes: readonly ResolvedRoute[], earlier: readonl
   const old = [...earlier, ...renamed(routes, earlier)]
   const [present, before] = [new RouteIndex(routes), new RouteIndex(old)]
   const hosts = [...new Set(routes.map(({ host }) => host))]
-  const places = old
+  const locations = old
     .filter(isGuarded)
     .flatMap(({ host, path }) =>
       [host, ...hosts.filter((each) => hostPatterns(each).includes(host))].map((each) => ({ host: each, path })),
     )
   const result = new Map(routes.map((route) => [routeKey(route), route]))
-  for (const { host, path } of [...routes, ...places]) {
+  for (const { host, path } of [...routes, ...locations]) {
     const [now, was] = [present.find(host, path), before.find(host, path)]
     if (now === undefined || was === undefined || !isGuarded(was)) continue
-    const isSamePlace = now.host === host && now.path === path
+    const isSameLocation = now.host === host && now.path === path
     // A wider route's login is no edit of this path's login, and may admit more users.
-    const rules = isSamePlace ? { ...rulesOf(was), ...rulesOf(now) } : { ...rulesOf(now), ...rulesOf(was) }
+    const rules = isSameLocation ? { ...rulesOf(was), ...rulesOf(now) } : { ...rulesOf(now), ...rulesOf(was) }
     if (isDeepStrictEqual(rules, rulesOf(now))) continue
-    const { tls: _tls, ...settings } = isSamePlace ? now : was
+    const { tls: _tls, ...settings } = isSameLocation ? now : was
     const staysSecure = hasLogin(was) && before.redirects(host, was)
     const tls =
       (now.host === host && now.tls) || (staysSecure && before.ofHost(host).find((each) => each.host === host && each.tls)?.tls)

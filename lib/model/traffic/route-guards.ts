@@ -125,9 +125,9 @@ function guardChanges(was: readonly Route[] = [], now: readonly Route[] = []): r
 
 /** Finds the route that takes the requests for a route's key. */
 export function finderOf(routes: readonly Route[]): (key: string) => Route | undefined {
-  const placeOf = (key: string) => ({ host: '*', path: '/', ...shortRoute(key) })
-  const index = new RouteIndex(routes.map((route) => ({ ...placeOf(routeKey(route)), route })))
-  return (key) => index.find(placeOf(key).host, placeOf(key).path)?.route
+  const locationOf = (key: string) => ({ host: '*', path: '/', ...shortRoute(key) })
+  const index = new RouteIndex(routes.map((route) => ({ ...locationOf(routeKey(route)), route })))
+  return (key) => index.find(locationOf(key).host, locationOf(key).path)?.route
 }
 
 export function guardsOf(route: Route): readonly Guard[] {

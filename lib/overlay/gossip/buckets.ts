@@ -51,10 +51,10 @@ export function differing(a: Uint8Array, b: Uint8Array): number[] {
   return found
 }
 
-function sums(owners: Iterable<Hashed>, count: number, placeOf: (owner: string) => number): Uint8Array {
+function sums(owners: Iterable<Hashed>, count: number, positionOf: (owner: string) => number): Uint8Array {
   const words = new Uint32Array(count * 2)
   for (const { owner, hash } of owners) {
-    const at = placeOf(owner) * 2
+    const at = positionOf(owner) * 2
     words[at] = (words[at] ?? 0) ^ hash.high
     words[at + 1] = (words[at + 1] ?? 0) ^ hash.low
   }

@@ -177,7 +177,7 @@ export class Keyspace {
     this.#forgetAll(epoch)
     for (const row of live) {
       this.#max++
-      this.#place({ ...row, version: this.#max })
+      this.#insert({ ...row, version: this.#max })
     }
   }
 
@@ -266,13 +266,13 @@ export class Keyspace {
   #put(row: Row): void {
     const name = nameOf(row.table, row.key)
     const prev = this.#visible(name)?.value
-    this.#place(row)
+    this.#insert(row)
     this.#believe(name)
     this.#max = Math.max(this.#max, row.version)
     this.#tell(row, prev, row.value)
   }
 
-  #place(row: Row): void {
+  #insert(row: Row): void {
     const name = nameOf(row.table, row.key)
     const before = this.#rows.get(name)
     this.#bytes += rowBytes(row) - (before === undefined ? 0 : rowBytes(before))

@@ -128,7 +128,7 @@ export class Sync {
     this.#asked.set(to, { atMs: nowMs, owed })
     const [oldest] = this.#asked.keys()
     if (this.#asked.size > askedMax && oldest !== undefined) this.#asked.delete(oldest)
-    const count = Math.min(bucketCount, 2 ** Math.ceil(Math.log2(Math.max(1, table.places / 4))))
+    const count = Math.min(bucketCount, 2 ** Math.ceil(Math.log2(Math.max(1, table.positionCount / 4))))
     this.#local.send(to, { type: 'sync', buckets: foldBuckets(table.buckets, count) }, { lane: this.#lane(to), records: [self] })
   }
 

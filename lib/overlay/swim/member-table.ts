@@ -35,13 +35,13 @@ export class Roster {
 
   constructor(records: readonly MemberRecord[]) {
     this.records = [...records].sort((one, other) => (one.id < other.id ? -1 : 1))
-    const shelved = this.records.map((record, place) => ({ record, place, bucket: bucketOf(record.id) }))
-    shelved.sort((one, other) => one.bucket - other.bucket || one.place - other.place)
+    const shelved = this.records.map((record, position) => ({ record, position, bucket: bucketOf(record.id) }))
+    shelved.sort((one, other) => one.bucket - other.bucket || one.position - other.position)
     this.#slots = new Map(shelved.map(({ record }, slot) => [record.id, slot]))
     this.ring = new Uint32Array(shelved.length)
     this.shelves = new Uint32Array(bucketCount + 1)
-    for (const [slot, { place, bucket }] of shelved.entries()) {
-      this.ring[place] = slot
+    for (const [slot, { position, bucket }] of shelved.entries()) {
+      this.ring[position] = slot
       this.shelves[bucket + 1] = slot + 1
     }
     for (let at = 1; at <= bucketCount; at++)
@@ -67,8 +67,8 @@ export class Roster {
     return this.#slots.get(id)
   }
 
-  /** The first place on the ring that is not before this id. */
-  placeOf(id: NodeId): number {
+  /** The first position on the ring that is not before this id. */
+  positionOf(id: NodeId): number {
     return firstFrom(this.records, id, (record) => record.id)
   }
 
@@ -79,7 +79,7 @@ export class Roster {
 }
 
 /**
- * One member's view of the group: a roster plus later changes and additions. A place is an index for random selection, with
+ * One member's view of the group: a roster plus later changes and additions. A position is an index for random selection, with
  * roster members in ring order first and additions after them. The ring is sorted by id. Ids are random, so ring neighbours are
  * unrelated.
  */
@@ -110,8 +110,8 @@ export class MemberTable {
     this.#deadCount = roster.deadCount
   }
 
-  /** The number of places, including empty places. */
-  get places(): number {
+  /** The number of positions, including empty positions. */
+  get positionCount(): number {
     return this.#slotCount
   }
 
@@ -143,9 +143,9 @@ export class MemberTable {
     return slot === undefined ? undefined : this.#in(slot)
   }
 
-  at(place: number): MemberRecord | undefined {
-    // For members added after the roster, place and slot are equal.
-    return this.#in(this.#roster.ring[place] ?? place)
+  at(position: number): MemberRecord | undefined {
+    // For members added after the roster, position and slot are equal.
+    return this.#in(this.#roster.ring[position] ?? position)
   }
 
   /** Adds a member or replaces what was known of it. */
@@ -172,23 +172,23 @@ export class MemberTable {
   }
 
   *[Symbol.iterator](): Iterator<MemberRecord> {
-    for (let place = 0; place < this.places; place++) {
-      const record = this.at(place)
+    for (let position = 0; position < this.positionCount; position++) {
+      const record = this.at(position)
       if (record !== undefined) yield record
     }
   }
 
   /** A random member that passes, found without looking at all of them unless few pass. */
   random(random: Random, passes: (record: MemberRecord) => boolean): MemberRecord | undefined {
-    const { places } = this
-    if (places === 0) return undefined
+    const { positionCount } = this
+    if (positionCount === 0) return undefined
     for (let tries = 0; tries < 16; tries++) {
-      const record = this.at(below(random, places))
+      const record = this.at(below(random, positionCount))
       if (record !== undefined && passes(record)) return record
     }
-    const start = below(random, places)
-    for (let step = 0; step < places; step++) {
-      const record = this.at((start + step) % places)
+    const start = below(random, positionCount)
+    for (let step = 0; step < positionCount; step++) {
+      const record = this.at((start + step) % positionCount)
       if (record !== undefined && passes(record)) return record
     }
     return undefined
@@ -236,10 +236,10 @@ export class MemberTable {
 
   #neighbours(stretch: Stretch): MemberRecord[] {
     const { id, count, step } = stretch
-    const found = nearest(this.#roster.records.length, this.#roster.placeOf(id), stretch, (place) => this.at(place))
+    const found = nearest(this.#roster.records.length, this.#roster.positionOf(id), stretch, (position) => this.at(position))
     const ring = this.#addedRing
     if (ring.length === 0) return found
-    const added = nearest(ring.length, firstFrom(ring, id), stretch, (place) => this.get(ring[place] as NodeId))
+    const added = nearest(ring.length, firstFrom(ring, id), stretch, (position) => this.get(ring[position] as NodeId))
     const isWrapped = (other: NodeId): boolean => (step === 1 ? other < id : other > id)
     const inOrder = (one: MemberRecord, other: MemberRecord): number =>
       Number(isWrapped(one.id)) - Number(isWrapped(other.id)) || (one.id < other.id ? -step : step)
@@ -291,19 +291,19 @@ interface Stretch {
   readonly passes: (record: MemberRecord) => boolean
 }
 
-/** Walks a ring of `size` places from where `id` is, or would be, until it has met `count` others that pass. */
+/** Walks a ring of `size` positions from where `id` is, or would be, until it has met `count` others that pass. */
 function nearest(
   size: number,
   first: number,
   { id, count, step, passes }: Stretch,
-  recordAt: (place: number) => MemberRecord | undefined,
+  recordAt: (position: number) => MemberRecord | undefined,
 ): MemberRecord[] {
   const found: MemberRecord[] = []
-  let place = step === 1 ? first : first - 1
-  for (let walked = 0; walked < size && found.length < count; walked++, place += step) {
-    if (place >= size) place -= size
-    else if (place < 0) place += size
-    const record = recordAt(place)
+  let position = step === 1 ? first : first - 1
+  for (let walked = 0; walked < size && found.length < count; walked++, position += step) {
+    if (position >= size) position -= size
+    else if (position < 0) position += size
+    const record = recordAt(position)
     if (record !== undefined && record.id !== id && passes(record)) found.push(record)
   }
   return found

@@ -1,8 +1,8 @@
 import { below, type Random } from '../../base/random.js'
 
 /**
- * Every place once per round, in a fresh random order each round: no member waits longer than two rounds for a probe. The
- * shuffle is done as far as it is used, so that a round of 10,000 costs only what was drawn; a place that is added meanwhile
+ * Every position once per round, in a fresh random order each round: no member waits longer than two rounds for a probe. The
+ * shuffle is done as far as it is used, so that a round of 10,000 costs only what was drawn; a position that is added meanwhile
  * is as likely next as any other that is left.
  * @see SWIM §4.3
  */
@@ -16,7 +16,7 @@ export class ProbeOrder {
     this.#random = random
   }
 
-  /** The next of `size` places; undefined when there are none. */
+  /** The next of `size` positions; undefined when there are none. */
   next(size: number): number | undefined {
     if (size === 0) return undefined
     if (this.#drawn >= size) {
@@ -25,9 +25,9 @@ export class ProbeOrder {
     }
     const at = this.#drawn++
     const other = at + below(this.#random, size - at)
-    const place = this.#moved.get(other) ?? other
+    const position = this.#moved.get(other) ?? other
     this.#moved.set(other, this.#moved.get(at) ?? at)
     this.#moved.delete(at)
-    return place
+    return position
   }
 }

@@ -266,9 +266,9 @@ export class Prober {
       const [next] = table.successors(id, 1, isAlive)
       if (fits(next)) return next
     }
-    for (let tries = 0; tries < table.places; tries++) {
-      const place = this.#order.next(table.places)
-      const member = place === undefined ? undefined : table.at(place)
+    for (let tries = 0; tries < table.positionCount; tries++) {
+      const position = this.#order.next(table.positionCount)
+      const member = position === undefined ? undefined : table.at(position)
       if (fits(member)) return member
     }
     return undefined

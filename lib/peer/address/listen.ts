@@ -44,8 +44,8 @@ export async function openPool(listen: string, role: NodeRole, host: LinkHost, g
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'listen', got: listen })
 }
 
-/** What a peer knows of its host's place in the network. */
-export interface NetworkPlace {
+/** What a peer knows of its host's location in the network. */
+export interface NetworkLocation {
   readonly interfaces: readonly InterfaceAddress[]
   /** The local source address for packets to `host`; undefined if there is no route. */
   sourceTo(host: string): Promise<string | undefined>
@@ -63,7 +63,7 @@ export interface NetworkPlace {
 export async function advertisedAddress(
   { address: bound }: Pick<LinkPool, 'address'>,
   advertise: string | undefined,
-  { interfaces: all, sourceTo, others, last = '' }: NetworkPlace,
+  { interfaces: all, sourceTo, others, last = '' }: NetworkLocation,
 ): Promise<string> {
   if (bound === '') return ''
   const interfaces = heardAt(bound, all)

@@ -26,12 +26,12 @@ export async function isControlFileLost(dir: StateDir): Promise<boolean> {
 }
 
 /** Writes the URL by which CLI commands reach this running peer. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE */
-export async function writeControlFile(dir: StateDir, url: string, place: 'disk' | 'memory'): Promise<void> {
+export async function writeControlFile(dir: StateDir, url: string, location: 'disk' | 'memory'): Promise<void> {
   const file = join(dir.path, controlFile)
   const write = (to: string): Promise<void> => writeFile(to, textOf(url), { mode: 0o600, flag: 'wx' })
   try {
     const before = await memoryOf(dir, await prefixOf(dir))
-    if (place === 'disk') await replace(file, write)
+    if (location === 'disk') await replace(file, write)
     else {
       await removeEnded()
       await inMemory(await prefixOf(dir), write, (memory) => replace(file, (link) => symlink(memory, link)))

@@ -30,7 +30,7 @@ export interface ThreadData {
   readonly nodeOptions: string | undefined
 }
 
-/** Places in shared memory. `beatMs` is the thread's clock, cut to 32 bits. The others count answers, changes and the app's turns. */
+/** Offsets in shared memory. `beatMs` is the thread's clock, cut to 32 bits. The others count answers, changes and the app's turns. */
 export const cell = { answers: 0, beatMs: 1, catalog: 2, endpoints: 3, turns: 4 } as const
 
 /** `to` is the number that the app gave a lease, or a stream under a lease. */

@@ -139,8 +139,20 @@ export function watchAddress(peer: PeerState): void {
     peer.keyWork?.renewControlFile()
     await kept
   }
-  const place = { interfaces: hostAddresses, sourceTo: hostSourceTo }
-  followAddress({ node, bound, advertise, told, awaited: peer.awaitedAddress, clock, logger, signal, managers, moved, ...place })
+  const location = { interfaces: hostAddresses, sourceTo: hostSourceTo }
+  followAddress({
+    node,
+    bound,
+    advertise,
+    told,
+    awaited: peer.awaitedAddress,
+    clock,
+    logger,
+    signal,
+    managers,
+    moved,
+    ...location,
+  })
 }
 
 export function startGossip(peer: PeerState): void {

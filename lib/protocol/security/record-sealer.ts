@@ -65,14 +65,14 @@ export class RecordSealer {
     this.#key = deriveKey(sealing, purpose, salt)
   }
 
-  /** @param place The record's location, as associated data. `open` needs the same value. Default: empty. */
-  seal(plain: Uint8Array, place: Uint8Array = nowhere): Uint8Array {
+  /** @param location The record's location, as associated data. `open` needs the same value. Default: empty. */
+  seal(plain: Uint8Array, location: Uint8Array = nowhere): Uint8Array {
     const whole = this.#slab.take(sealedExtraBytes + plain.length)
     whole[0] = sealMark
     whole.set(this.#salt, 1)
     writeCounter(whole, this.#sealed++)
     const cipher = createCipheriv(algorithm, this.#key, nonceOf(whole))
-    if (place.length > 0) cipher.setAAD(place)
+    if (location.length > 0) cipher.setAAD(location)
     whole.set(cipher.update(plain), headBytes)
     cipher.final() // GCM holds no bytes back
     whole.set(cipher.getAuthTag(), headBytes + plain.length)
@@ -81,15 +81,15 @@ export class RecordSealer {
 
   /**
    * @param what Describes the record in the error message.
-   * @throws {SkeinError} ERR_SKEIN_CORRUPT if the record is damaged, or the place, purpose or key is wrong
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT if the record is damaged, or the location, purpose or key is wrong
    */
-  open(sealed: Uint8Array, what: string, place: Uint8Array = nowhere): Uint8Array {
+  open(sealed: Uint8Array, what: string, location: Uint8Array = nowhere): Uint8Array {
     if (sealed.length < sealedExtraBytes || !isSealed(sealed)) throw corrupt(what, 'it is cut short')
     const key = this.#keyFor(sealed)
     const tagAt = sealed.length - tagBytes
     try {
       const decipher = createDecipheriv(algorithm, key, nonceOf(sealed), wholeTag)
-      if (place.length > 0) decipher.setAAD(place)
+      if (location.length > 0) decipher.setAAD(location)
       decipher.setAuthTag(sealed.subarray(tagAt))
       const plain = decipher.update(sealed.subarray(headBytes, tagAt))
       decipher.final() // checks the tag; GCM holds no bytes back

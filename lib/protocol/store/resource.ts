@@ -1,4 +1,4 @@
-/** How a resource declares its rows: their stored form, their place in a backup, and the tables that hold them. */
+/** How a resource declares its rows: their stored form, their position in a backup, and the tables that hold them. */
 
 import type { Read, Reader } from '../../base/wire/decode.js'
 import type { EventFacts, EventKind } from '../../model/event.js'

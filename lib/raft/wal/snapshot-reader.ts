@@ -14,7 +14,7 @@ const endRecordBytes = paddedBytes(endPayloadBytes)
 const consequence = 'The snapshot is unavailable, but the log is unaffected. Check the disk'
 /** Small records are read together. */
 const readAheadBytes = 256 * 1024
-const placesApartBytes = 64 * 1024
+const positionsApartBytes = 64 * 1024
 
 /** What identifies a snapshot's file. */
 export interface SnapshotId {
@@ -38,7 +38,7 @@ type Part =
   | { readonly type: 'end'; readonly crc: number }
 
 /** Where a record starts, and the checksum it continues. */
-interface Place {
+interface RecordPosition {
   readonly offset: number
   readonly crc: number
 }
@@ -49,7 +49,7 @@ export class SnapshotReader {
   readonly #id: SnapshotId
   /** Reads never go past this offset. */
   readonly #sizeBytes: number
-  #next: Place = { offset: 0, crc: 0 }
+  #next: RecordPosition = { offset: 0, crc: 0 }
   #chunks = 0
   #chunkBytes = 0
   /** Buffered file contents, starting at offset `#heldAt`. */
@@ -58,7 +58,7 @@ export class SnapshotReader {
   /** A reusable read buffer. Undefined when chunks are handed to callers, which may keep them. */
   #own: Buffer | undefined
   /** A sparse index of verified records, from which `into` can seek. */
-  readonly #places: Place[] = []
+  readonly #positions: RecordPosition[] = []
   #isAtEnd = false
 
   private constructor(path: string, file: WalFile, id: SnapshotId, sizeBytes: number) {
@@ -141,15 +141,15 @@ export class SnapshotReader {
       target.set(snapshotMagic.subarray(at, end))
       at = Math.min(end, snapshotMagic.length)
     }
-    let place = this.#placeBefore(at)
+    let position = this.#positionBefore(at)
     while (at < end && !(this.#isAtEnd && at === this.#next.offset)) {
-      const record = await (place.offset === this.#next.offset ? this.#mustAdvance() : this.#again(place))
-      const next = place.offset + record.nextOffset
+      const record = await (position.offset === this.#next.offset ? this.#mustAdvance() : this.#again(position))
+      const next = position.offset + record.nextOffset
       if (next > at) {
         target.set(this.#held.subarray(at - this.#heldAt, Math.min(end, next) - this.#heldAt), at - offset)
         at = Math.min(end, next)
       }
-      place = { offset: next, crc: record.crc }
+      position = { offset: next, crc: record.crc }
     }
     return at - offset
   }
@@ -165,12 +165,13 @@ export class SnapshotReader {
 
   async #advance(limitBytes: number): Promise<{ readonly record: WalRecord; readonly part: Part } | undefined> {
     if (this.#next.offset === 0 && !(await this.#readMagic(limitBytes))) return undefined
-    const place = this.#next
-    const record = await this.#record(place, limitBytes)
+    const position = this.#next
+    const record = await this.#record(position, limitBytes)
     if (record === undefined) return undefined
-    const part = this.#partOf(record, place.offset)
-    if (place.offset - (this.#places.at(-1)?.offset ?? Number.NEGATIVE_INFINITY) >= placesApartBytes) this.#places.push(place)
-    this.#next = { offset: place.offset + record.nextOffset, crc: record.crc }
+    const part = this.#partOf(record, position.offset)
+    if (position.offset - (this.#positions.at(-1)?.offset ?? Number.NEGATIVE_INFINITY) >= positionsApartBytes)
+      this.#positions.push(position)
+    this.#next = { offset: position.offset + record.nextOffset, crc: record.crc }
     this.#isAtEnd = part.type === 'end'
     return { record, part }
   }
@@ -182,15 +183,15 @@ export class SnapshotReader {
   }
 
   /** Rereads and verifies a record, because the disk may return different bytes. */
-  async #again(place: Place): Promise<WalRecord> {
-    const record = await this.#record(place, this.#sizeBytes)
-    if (record === undefined) throw this.#damaged(place.offset)
+  async #again(position: RecordPosition): Promise<WalRecord> {
+    const record = await this.#record(position, this.#sizeBytes)
+    if (record === undefined) throw this.#damaged(position.offset)
     return record
   }
 
   /** The nearest indexed record at or before `offset`. */
-  #placeBefore(offset: number): Place {
-    return this.#places.findLast((place) => place.offset <= offset) ?? { offset: snapshotMagic.length, crc: 0 }
+  #positionBefore(offset: number): RecordPosition {
+    return this.#positions.findLast((position) => position.offset <= offset) ?? { offset: snapshotMagic.length, crc: 0 }
   }
 
   #damaged(offset: number): SkeinError {
@@ -205,7 +206,7 @@ export class SnapshotReader {
     return true
   }
 
-  async #record({ offset, crc }: Place, limitBytes: number): Promise<WalRecord | undefined> {
+  async #record({ offset, crc }: RecordPosition, limitBytes: number): Promise<WalRecord | undefined> {
     if (offset + recordHeaderBytes > limitBytes) return undefined
     const head = await this.#hold(offset, recordHeaderBytes, limitBytes)
     if (head.length < recordHeaderBytes) return undefined

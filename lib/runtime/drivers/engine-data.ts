@@ -21,7 +21,7 @@ export interface DataPlace {
   readonly overwrites?: boolean | undefined
 }
 
-/** An image's own VOLUME that a slot sees inside a place. Its data is read and written as a part of that place. */
+/** An image's own VOLUME that a slot sees inside a location. Its data is read and written as a part of that location. */
 export interface InnerVolume extends Scoped {
   /** `SERVICE.SLOT` */
   readonly slot: string
@@ -29,7 +29,7 @@ export interface InnerVolume extends Scoped {
   readonly path: string
   /** The slot's retired volumes, which its next task does not get. */
   readonly retired?: readonly string[]
-  /** Relative to the place. */
+  /** Relative to the location. */
   readonly below: string
 }
 
@@ -70,13 +70,13 @@ export interface DiskRoom {
 
 /** What a restore has to know of a node before it begins. */
 export interface DataSurvey {
-  /** For each place, the space that it takes. Null if it is missing. */
+  /** For each location, the space that it takes. Null if it is missing. */
   readonly places: readonly ({ readonly usedBytes: number; readonly disk: DiskRoom } | null)[]
   /** The disk of new volumes. */
   readonly engineDisk: DiskRoom
   /** The node starts no task unless `engineDisk` has this much of `freeBytes`. */
   readonly startBytes?: number
-  /** A running container that mounts a place, and is not a task of this node. */
+  /** A running container that mounts a location, and is not a task of this node. */
   readonly stranger?: string
 }
 

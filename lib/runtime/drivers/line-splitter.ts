@@ -45,7 +45,7 @@ export class LineSplitter {
   }
 }
 
-/** The last place at or before `at` that does not cut a UTF-8 character; `at` itself when the bytes are no UTF-8. */
+/** The last position at or before `at` that does not cut a UTF-8 character; `at` itself when the bytes are no UTF-8. */
 function cutBefore(bytes: Uint8Array, at: number, from: number): number {
   for (let cut = at; cut > at - 4 && cut > from; cut--) {
     const isContinuation = ((bytes[cut] ?? 0) & 0xc0) === 0x80

@@ -113,7 +113,7 @@ export class FileSegment implements LogSegment {
     await (await handle)?.close()
   }
 
-  /** All of the record or none: after a refused write the next one starts at the same place. */
+  /** All of the record or none: after a refused write the next one starts at the same position. */
   async #write(record: Uint8Array): Promise<void> {
     try {
       const file = await this.#open()

@@ -28,7 +28,7 @@ const goesOn = 0x2b
  */
 export class TaskLog {
   readonly #options: TaskLogOptions
-  /** Oldest first; the segment at place i has number `#first + i`. */
+  /** Oldest first; the segment at position i has number `#first + i`. */
   #segments: LogSegment[] = []
   #first = 1
   /** Segments up to this number were written by an earlier process: nothing is added to them. */
@@ -259,7 +259,7 @@ function* groupsOf(lines: readonly Uint8Array[], extraBytes: number, bytesMax: n
   yield lines.slice(from)
 }
 
-/** One reader's place in a log that grows at one end and is dropped at the other. */
+/** One reader's position in a log that grows at one end and is dropped at the other. */
 class Reader {
   readonly #segments: () => readonly LogSegment[]
   readonly #first: () => number

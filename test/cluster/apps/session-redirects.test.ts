@@ -5,7 +5,7 @@ import { silentLogger } from '../../../lib/base/logger.js'
 import { systemClock } from '../../../lib/base/system.js'
 import { sessionStore } from '../../../lib/frontends/adapters/express-session.js'
 import { Switchboard } from '../../../lib/overlay/transport/index.js'
-import { found, realNetwork } from '../places.js'
+import { found, realNetwork } from '../test-nodes.js'
 import { visit } from './adapters/sessions.js'
 import { serve } from './adapters/support.js'
 

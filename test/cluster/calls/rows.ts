@@ -1,11 +1,11 @@
-/** One row for each public method. Rows run in this order, each from every place before the next begins. */
+/** One row for each public method. Rows run in this order, each from every caller before the next begins. */
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { pathToFileURL } from 'node:url'
 import type { ErrorCode, Peer, Service } from '../../../lib/index.js'
 
 export interface Context {
-  /** The name of the place, which is also the name of the objects that its rows create. */
+  /** The name of the caller, which is also the name of the objects that its rows create. */
   readonly name: string
   readonly dir: string
   readonly leader: Peer
@@ -16,11 +16,11 @@ export interface Context {
 export interface Row {
   /** The arguments. */
   readonly input: (context: Context) => unknown[] | Promise<unknown[]>
-  /** The call changes nothing, and every place gets the same value. */
+  /** The call changes nothing, and every caller gets the same value. */
   readonly isRead?: boolean
   /** A worker's key sees less of the result. */
   readonly isHiddenFromWorker?: boolean
-  /** The error of every place. Calls that need a container engine or a backup target are tested up to their refusal. */
+  /** The error of every caller. Calls that need a container engine or a backup target are tested up to their refusal. */
   readonly fails?: ErrorCode
   /** Resolves with `given` if the call stored its input as it was. */
   readonly readBack?: (context: Context) => Promise<unknown>
@@ -49,7 +49,7 @@ const target = ({ dir, name }: Context) => ({ url: pathToFileURL(join(dir, name)
 
 const call = (...args: unknown[]): Row => ({ input: () => args })
 const read = (...args: unknown[]): Row => ({ ...call(...args), isRead: true })
-/** A call whose first argument is the place's own name. */
+/** A call whose first argument is the caller's own name. */
 const own = (...args: unknown[]): Row => ({ input: ({ name }) => [name, ...args] })
 const onWeb = (...args: unknown[]): Row => ({ input: ({ web }) => [web, ...args], isRead: true })
 const onOwnService = (...args: unknown[]): Row => ({

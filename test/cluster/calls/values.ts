@@ -38,7 +38,7 @@ export function overwrite(value: unknown): void {
     }
 }
 
-/** The ways in which equal data can differ between places: keys with `undefined`, and the class of bytes. */
+/** The ways in which equal data can differ between callers: keys with `undefined`, and the class of bytes. */
 export function formOf(value: unknown, path = ''): readonly string[] {
   if (value === undefined) return [`${path}: undefined`]
   if (value instanceof Uint8Array) return [`${path}: ${value.constructor.name}`]

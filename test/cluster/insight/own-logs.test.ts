@@ -4,8 +4,8 @@ import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
 import type { LogLine } from '../../../lib/protocol/contract/insight/logs.js'
 import { type InlineFunction, inlineDriver } from '../../../lib/runtime/drivers/inline/inline-driver.js'
-import { found, type Place, realNetwork } from '../places.js'
 import { eventually } from '../support.js'
+import { found, realNetwork, type TestNode } from '../test-nodes.js'
 
 const writers = new Map<string | undefined, (line: string) => void>()
 const talk: InlineFunction = async ({ log, args, signal }) => {
@@ -24,7 +24,7 @@ async function texts(lines: AsyncIterable<LogLine>): Promise<string[]> {
 t.test('an answer says what it leaves out, and a worker gives its own lines without a manager', async (t) => {
   const options = { drivers: [inlineDriver({ functions: { talk } })], logs: { bytesMax: 1024 ** 2 } }
   const { managers, workers } = await found(t, 1, 1, { network: realNetwork(systemClock), options })
-  const [manager, worker] = [managers[0] as Place, (workers[0] as Place).peer]
+  const [manager, worker] = [managers[0] as TestNode, (workers[0] as TestNode).peer]
   const client = manager.peer
   await client.nodes.drain('m1')
   await client.namespaces.create({ name: 'shop', allow: ['process'] })

@@ -10,8 +10,8 @@ import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { type Cluster, connect, type Problem, restoreBackup, writeBackup } from '../../../lib/index.js'
 import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { HurriedClock } from '../hurried-clock.js'
-import { found, leaderOf, type Place, realNetwork, split } from '../places.js'
 import { eventually, freshDir, startPeer } from '../support.js'
+import { found, leaderOf, realNetwork, split, type TestNode } from '../test-nodes.js'
 
 t.setTimeout(600_000)
 const slow = { timeout: 200_000 }
@@ -34,7 +34,7 @@ const eventsOf = (id: string) => events.filter((each) => each.includes(` ${id} `
 const timing = { tickMs: 600, electionTicks: 10 }
 const options = { timing, logger: silentLogger }
 const town = await found(t, 3, 1, { network: realNetwork(new HurriedClock(6)), options })
-const [m1, m2, m3, w1] = town.places as [Place, Place, Place, Place]
+const [m1, m2, m3, w1] = town.nodes as [TestNode, TestNode, TestNode, TestNode]
 const invitation = await m1.peer.invite('manager')
 
 /** The machine's own disk and load are not this test's business. */

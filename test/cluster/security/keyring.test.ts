@@ -11,8 +11,8 @@ import { createPeerOver } from '../../../lib/peer/peer.js'
 import { readTrustUpdate } from '../../../lib/protocol/contract/peers/join.js'
 import { Credentials, makeKeyPair, parseJoinString, trustOfToken } from '../../../lib/protocol/security/index.js'
 import { JumpingClock } from '../jumping-clock.js'
-import { realNetwork, withFaults } from '../places.js'
 import { eventually, type Teardown } from '../support.js'
+import { realNetwork, withFaults } from '../test-nodes.js'
 
 t.setTimeout(240_000)
 

@@ -24,13 +24,13 @@ const reading: InlineFunction = async ({ signal, secrets, configs, log }) => {
 const idle: InlineFunction = ({ signal }) =>
   new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }))
 
-interface Place {
+interface RecordedPeer {
   readonly peer: Peer
   readonly recorder: Recorder
 }
 
 /** A peer whose link traffic is all recorded. */
-async function heardPeer(t: Teardown, options: PeerOptions): Promise<Place> {
+async function heardPeer(t: Teardown, options: PeerOptions): Promise<RecordedPeer> {
   const recorder = new Recorder()
   const transport = recorder.over(new WsTransport({ clock: systemClock }))
   const drivers = [inlineDriver({ functions: { reading, idle } })]

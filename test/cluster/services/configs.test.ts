@@ -34,12 +34,12 @@ t.test(
     })
     await t.rejects(manager.services.create(specWith(['large', 'typo'])), { code: 'ERR_SKEIN_NOT_FOUND', message: /config typo/ })
     await manager.services.create(specWith([{ config: 'app.conf', target: '/etc/app/app.conf' }, 'large']))
-    const place = await eventually('its line', async () => {
+    const path = await eventually('its line', async () => {
       for await (const { text } of manager.services.logs('web')) if (text.startsWith('/')) return text
       return undefined
     })
-    t.equal(readFileSync(join(place, 'etc/app/app.conf'), 'utf8'), 'listen 80;')
-    t.ok(readFileSync(join(place, 'large')).equals(large))
+    t.equal(readFileSync(join(path, 'etc/app/app.conf'), 'utf8'), 'listen 80;')
+    t.ok(readFileSync(join(path, 'large')).equals(large))
 
     await t.rejects(manager.configs.remove('large'), { code: 'ERR_SKEIN_PRECONDITION', message: /large is used by web/ })
     const asks: readonly (() => Promise<unknown>)[] = [
@@ -52,7 +52,7 @@ t.test(
     for (const ask of asks) await t.rejects(ask(), { code: 'ERR_SKEIN_FORBIDDEN' })
     await manager.services.remove('web')
     await eventually('the task is gone', async () => (await manager.tasks.list()).items.length === 0)
-    t.notOk(existsSync(place), 'its files went with it')
+    t.notOk(existsSync(path), 'its files went with it')
     await manager.configs.remove('large')
     t.match(await manager.configs.update('app.conf', { labels: { of: null, tier: 'front' } }), { labels: { tier: 'front' } })
 

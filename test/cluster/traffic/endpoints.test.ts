@@ -6,8 +6,8 @@ import { type Endpoint, inlineDriver, type Peer } from '../../../lib/index.js'
 import { everybody, LinkFaults } from '../../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../../lib/peer/index.js'
 import { openFleet } from '../../support/fleet.js'
-import { realNetwork, withFaults } from '../places.js'
 import { eventually, freshDir, startPeer } from '../support.js'
+import { realNetwork, withFaults } from '../test-nodes.js'
 
 const command = ['sh', '-c', 'exec sleep 1000']
 

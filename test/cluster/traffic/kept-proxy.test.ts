@@ -28,10 +28,12 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
     deploy(manager, { name: 'web', placement, routes: [{ host: 'web' }], task: { command: [process.execPath, '-e', page] } }),
   ])
   const program = install(`${home}/software`)
-  const place = ['--dir', `${home}/door`, '--listen', `${door}:${await freePort()}`, '--http-port', String(httpPort)]
+  const nodeFlags = ['--dir', `${home}/door`, '--listen', `${door}:${await freePort()}`, '--http-port', String(httpPort)]
   const join = ['--join', await manager.invite('worker'), '--no-docker']
   const up = async (...flags: string[]) => {
-    const child = spawn(process.execPath, [program, 'up', ...place, ...join, ...flags], { stdio: ['ignore', 'pipe', 'inherit'] })
+    const child = spawn(process.execPath, [program, 'up', ...nodeFlags, ...join, ...flags], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    })
     t.teardown(() => child.kill('SIGKILL'))
     await once(child.stdout, 'data')
     return (signal: NodeJS.Signals) => {

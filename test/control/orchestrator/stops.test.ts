@@ -121,15 +121,15 @@ t.test('a service that an operator has scaled to zero starts with its new versio
 t.test('slots with data return to their nodes, the last to go first', async (t) => {
   const sim = simWith({ autoscale })
   const { id, tables } = sim
-  const places = () => sim.running(id).map(({ slot, node }) => `${slot} ${node}`)
-  const [before, isLost] = [places(), (slot: number) => hasLostItsSlot(tables, { service: id, slot })]
+  const placements = () => sim.running(id).map(({ slot, node }) => `${slot} ${node}`)
+  const [before, isLost] = [placements(), (slot: number) => hasLostItsSlot(tables, { service: id, slot })]
   withData(sim)
   scaled(scaled(unready(sim, 1, 2), 1), 0)
-  t.same([places(), [1, 2, 3].filter(isLost)], [[], []])
+  t.same([placements(), [1, 2, 3].filter(isLost)], [[], []])
   scaled(sim, 1)
-  t.same(places(), before.slice(2))
+  t.same(placements(), before.slice(2))
   scaled(sim, 3)
-  t.same([places(), sim.web.parked], [before, undefined])
+  t.same([placements(), sim.web.parked], [before, undefined])
 })
 
 t.test('a restore starts the slot that ran, and not a parked one', async (t) => {

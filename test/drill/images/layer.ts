@@ -29,7 +29,7 @@ export async function packLayer(files: Files, scratchDir: string): Promise<Buffe
   const root = await mkdtemp(join(scratchDir, 'layer-'))
   const archive = `${root}.tar`
   try {
-    await Promise.all(Object.entries(files).map(([path, entry]) => place(join(root, path), entry)))
+    await Promise.all(Object.entries(files).map(([path, entry]) => writeEntry(join(root, path), entry)))
     // The mode makes the files readable by a service's user, whatever the umask is.
     const uniform = ['--sort=name', '--mtime=2026-01-01 00:00Z', '--owner=0', '--group=0', '--numeric-owner', '--mode=a+rX']
     await run('tar', [...uniform, '--blocking-factor=128', '-C', root, '-cf', archive, '.'])
@@ -39,7 +39,7 @@ export async function packLayer(files: Files, scratchDir: string): Promise<Buffe
   }
 }
 
-export async function place(path: string, entry: Entry): Promise<void> {
+export async function writeEntry(path: string, entry: Entry): Promise<void> {
   await mkdir(dirname(path), { recursive: true })
   if ('copy' in entry) return cp(entry.copy, path, { recursive: true, dereference: true })
   if ('text' in entry) return writeFile(path, entry.text, { mode: entry.mode ?? 0o644 })

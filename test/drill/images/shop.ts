@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parse } from 'yaml'
 import { projectDir } from '../site/software.js'
-import { type Files, place } from './layer.js'
+import { type Files, writeEntry } from './layer.js'
 import { node } from './node.js'
 import type { Settings } from './registry.js'
 
@@ -87,7 +87,7 @@ export async function writeSources(name: string, behaviour: Behaviour, dir: stri
   const Dockerfile = { text: steps.replace(/^CMD .*/m, `CMD ${JSON.stringify(settings.Cmd)}`) }
   const hasPackages = existsSync(join(dir, 'packages'))
   for (const [path, entry] of Object.entries({ ...(hasPackages ? {} : appFiles()), ...files, '/app/Dockerfile': Dockerfile }))
-    await place(join(dir, path.replace('/app/', '').replace(/^node_modules/, 'packages')), entry)
+    await writeEntry(join(dir, path.replace('/app/', '').replace(/^node_modules/, 'packages')), entry)
 }
 
 /** Leaves out the packages in the directory's own node_modules, which are copied with it. */

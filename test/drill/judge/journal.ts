@@ -56,10 +56,10 @@ export class Journal implements Circumstances {
 
   see(running: readonly Placement[]): void {
     this.#running = running
-    for (const { role, host } of running) this.place(role, host)
+    for (const { role, host } of running) this.recordHost(role, host)
   }
 
-  place(role: string, host: HostName): void {
+  recordHost(role: string, host: HostName): void {
     this.hosts.set(role, (this.hosts.get(role) ?? new Set<HostName>()).add(host))
   }
 

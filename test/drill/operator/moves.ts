@@ -21,7 +21,7 @@ export async function moveData(
   const { homes, targets } = judge.data
   const to = hostAfter(homes[errand])
   targets[errand] = to
-  judge.journal.place(service, to)
+  judge.journal.recordHost(service, to)
   const repaired = judge.journal.disturb(service)
   const output = await operator.skein(['volume', 'move', service === 'db' ? database : `${shopDir}/data`, '--to', to])
   if (output.code === 0) {

@@ -25,7 +25,7 @@ export class DataJudge {
   /** Called just before the container starts. */
   mounted({ host }: Engine, { program: { role } }: Container, data: Data): void {
     const { judge } = this.#sim
-    judge.journal.place(role, host)
+    judge.journal.recordHost(role, host)
     const home = this.#homes.get(role) ?? { host, data, isDestroyed: false }
     this.#homes.set(role, home.data === data ? home : { host, data, isDestroyed: false })
     if (home.data.content !== data.content)

@@ -17,9 +17,9 @@ export class Mailroom {
   readonly #app: Coordinator
   readonly #queue: Queue<number>
   /** The attempt that last began in each group. */
-  readonly #running = new Map<string | undefined, { readonly place: number; readonly signal: AbortSignal; isOver: boolean }>()
+  readonly #running = new Map<string | undefined, { readonly position: number; readonly signal: AbortSignal; isOver: boolean }>()
   #isWorking = false
-  #places = 0
+  #lastPosition = 0
 
   constructor(operator: Operator) {
     const [{ caller, cluster }, { clock, random }] = [operator.terminal, operator.sim.time]
@@ -35,16 +35,23 @@ export class Mailroom {
     this.#startWork()
     const startMs = sim.time.nowMs
     const jobs = Array.from({ length: jobsPerStep }, (_, at) => {
-      const place = ++this.#places
-      return { id: `mail${place}`, data: place, group: groups[at % groups.length], attemptsMax: 10 }
+      const position = ++this.#lastPosition
+      return { id: `mail${position}`, data: position, group: groups[at % groups.length], attemptsMax: 10 }
     })
     // Each draft runs until it is aborted, and stands before the jobs of its group.
-    const [dropped, edited] = groups.map((group) => ({ id: `draft${this.#places}${group}`, data: draft, group, attemptsMax: 10 }))
+    const [dropped, edited] = groups.map((group) => ({
+      id: `draft${this.#lastPosition}${group}`,
+      data: draft,
+      group,
+      attemptsMax: 10,
+    }))
     const untilDone = (call: () => Promise<unknown>) => operator.until(() => call().then(() => undefined, String))
     await untilDone(() => this.#queue.addMany([dropped!, edited!, ...jobs]))
     await pause(sim.time.clock, 200)
     await untilDone(() => this.#queue.cancel(dropped!.id))
-    await untilDone(() => this.#queue.add(this.#places, { id: edited!.id, group: edited!.group, attemptsMax: 10, replace: true }))
+    await untilDone(() =>
+      this.#queue.add(this.#lastPosition, { id: edited!.id, group: edited!.group, attemptsMax: 10, replace: true }),
+    )
     await this.#promote(untilDone)
     await play()
     await operator.until(() => this.#unrest().catch(String))
@@ -60,10 +67,10 @@ export class Mailroom {
   /** The delay is short, because a restore may bring it back. */
   async #promote(untilDone: (call: () => Promise<unknown>) => Promise<unknown>): Promise<void> {
     const { sim, terminal } = this.#operator
-    const id = `reminder${this.#places}`
+    const id = `reminder${this.#lastPosition}`
     await untilDone(async () => {
       if (((await terminal.cluster.clusterStatus()).level ?? 1) < handBackLevel) return
-      await this.#queue.add(this.#places, { id, delayMs: 20_000, attemptsMax: 10 })
+      await this.#queue.add(this.#lastPosition, { id, delayMs: 20_000, attemptsMax: 10 })
       await this.#queue.promote(id)
       const job = await this.#queue.get(id)
       if (job?.state === 'delayed' && job.attempts === 0) sim.judge.breaks('data', `the promoted job ${id} is still delayed`)
@@ -85,13 +92,13 @@ export class Mailroom {
     const { sim, spareKeys } = this.#operator
     const restoresLeft = spareKeys.length
     this.#queue.work(
-      async ({ id, data: place, group, signal, commit }) => {
-        if (place === draft) return await pause(sim.time.clock, 3_600_000, signal)
-        const [last, own] = [this.#running.get(group), { place, signal, isOver: false }]
+      async ({ id, data: position, group, signal, commit }) => {
+        if (position === draft) return await pause(sim.time.clock, 3_600_000, signal)
+        const [last, own] = [this.#running.get(group), { position, signal, isOver: false }]
         // After a restore, the jobs of the backup run again.
         if (last !== undefined && spareKeys.length === restoresLeft) {
           if (!last.isOver && !last.signal.aborted) sim.judge.breaks('data', `the job ${id} began beside another of its group`)
-          if (place < last.place) sim.judge.breaks('data', `the job ${id} began after a later job of its group`)
+          if (position < last.position) sim.judge.breaks('data', `the job ${id} began after a later job of its group`)
         }
         this.#running.set(group, own)
         await pause(sim.time.clock, jobMs, signal)

@@ -10,7 +10,7 @@ export async function moveData(operator: Operator, role: 'db' | 'cache'): Promis
   const { terminal, sim } = operator
   const { data, journal } = sim.judge
   const [to, startMs] = [hostAfter(data.homeOf(role)?.host), sim.time.nowMs]
-  journal.place(role, to)
+  journal.recordHost(role, to)
   const { isDone } = await operator.disturbing([role], () => terminal.run(`volume move ${names[role]} --to ${to}`))
   if (isDone && data.homeOf(role)?.host !== to && !journal.excuse('wrong containers', { hosts: [to], startMs }))
     sim.judge.breaks('truth', `the move succeeded, but ${role} has not started on ${to}`)

@@ -28,7 +28,7 @@ export function dataCallsOf(sim: Site, host: Host, { node, cluster, clock, confi
   offers.set(sim, offered)
   const passes = new Map<string, { readonly pass: number; readonly ending: AbortController; report: PassReport }>()
 
-  async function copy({ id, pass, from, places: [place] }: DataCalls['startPass'][0], signal: AbortSignal): Promise<void> {
+  async function copy({ id, pass, from, places: [location] }: DataCalls['startPass'][0], signal: AbortSignal): Promise<void> {
     if (!(await confirm(id, pass, signal))) throw new Error('the pass is no longer wanted')
     const sender = sim.host(from.address as HostName)
     const read = (): number => {
@@ -38,7 +38,7 @@ export function dataCallsOf(sim: Site, host: Host, { node, cluster, clock, confi
       if (!engine.isUp || host.isFull) throw new Error(`${host.name} cannot write`)
       return data.content
     }
-    const [content, { source = '', labels } = {}] = [read(), place]
+    const [content, { source = '', labels } = {}] = [read(), location]
     const data = engine.data.get(source) ?? {
       id: sim.serial(),
       cluster,
@@ -68,9 +68,9 @@ export function dataCallsOf(sim: Site, host: Host, { node, cluster, clock, confi
       return { places: places.map(({ source }) => (engine.data.has(source) ? { usedBytes: 1e6, disk } : null)), engineDisk: disk }
     },
     checkCopy: async () => null,
-    offerPass: async ({ places: [place] }) => {
+    offerPass: async ({ places: [location] }) => {
       const [ticket, { peer }] = [String(sim.serial()), host]
-      offered.set(ticket, () => (host.peer === peer ? place?.source : undefined))
+      offered.set(ticket, () => (host.peer === peer ? location?.source : undefined))
       return offerExport({ node, address: host.name, ticket }, () => {
         const data = engine.data.get(offered.get(ticket)?.() ?? '')
         if (data === undefined || !engine.isUp) throw new Error(`${host.name} does not send`)
@@ -104,9 +104,9 @@ export function dataCallsOf(sim: Site, host: Host, { node, cluster, clock, confi
       for (const { source } of places) if (!engine.removeVolume(source)) throw new Error(`a container uses ${source}`)
       return null
     },
-    offerUpload: async ({ id, places: [place] }) =>
+    offerUpload: async ({ id, places: [location] }) =>
       offerUpload({ node, address: host.name, ticket: id }, (content) =>
-        engine.data.set(place?.source ?? '', { id: sim.serial(), cluster, isEmpty: false, content }),
+        engine.data.set(location?.source ?? '', { id: sim.serial(), cluster, isEmpty: false, content }),
       ),
   }
 }

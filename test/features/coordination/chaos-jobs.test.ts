@@ -67,13 +67,13 @@ t.test('the judge finds each kind of fault', async (t) => {
     jobViolations(history, { ...tally, counters: { ...tally.counters, [`job/${job}`]: 2 } }).join('\n'),
     /committed 2 times/,
   )
-  const act = (place: number, atMs: number): JobAct => ({
+  const act = (position: number, atMs: number): JobAct => ({
     type: 'act',
-    job: `j${place}`,
+    job: `j${position}`,
     line: 'g',
-    place,
+    position,
     attempt: 1,
-    run: `r${place}`,
+    run: `r${position}`,
     atMs,
   })
   t.match(jobViolations([act(2, 1), act(1, 2)], tally), ['j1 ran at 2, after j2 of its group'])

@@ -9,8 +9,8 @@ export interface JobAct {
   readonly job: string
   /** The job's group, or else its id. */
   readonly line: string
-  /** The job's place in that line. */
-  readonly place: number
+  /** The job's position in that line. */
+  readonly position: number
   readonly attempt: number
   /** Names one call of a handler. */
   readonly run: string
@@ -39,25 +39,31 @@ export async function runJobs(queue: Queue<number>, recorder: JobRecorder): Prom
   const { self, clock, leaseMs, stopped, nowMs, record } = recorder
   let runs = 0
   queue.work(
-    async ({ id: job, data: place, group, attempt, signal, commit }) => {
+    async ({ id: job, data: position, group, attempt, signal, commit }) => {
       const run = `${self}#${runs++}`
       // Staged first, so that every attempt that does not complete has writes to drop.
       commit([], [increment('completed'), increment(`job/${job}`)])
-      const steps = attempt === 1 && place % 11 === 10 ? Number.POSITIVE_INFINITY : 4
+      const steps = attempt === 1 && position % 11 === 10 ? Number.POSITIVE_INFINITY : 4
       await actInSteps(recorder, signal, steps, (atMs) =>
-        record({ type: 'act', job, line: group ?? job, place, attempt, run, atMs }),
+        record({ type: 'act', job, line: group ?? job, position, attempt, run, atMs }),
       )
-      if (attempt === 1 && place % 5 === 4) throw new Error('the first attempt fails')
+      if (attempt === 1 && position % 5 === 4) throw new Error('the first attempt fails')
     },
     { concurrency: 3, leaseMs, stopMs: 200 },
   )
-  for (let place = 0; !stopped.aborted; place++) {
-    const [id, group] = [`${self}.${place}`, place % 3 === 0 ? undefined : `${self}/${place % 2}`]
-    const policy = { attemptsMax: 100, backoffMs: 100, timeoutMs: 1_000, delayMs: place % 7 === 6 ? 700 : 0, priority: place % 4 }
-    const add = () => queue.add(place, { id, group, ...policy, writes: [increment('added')], deadlineMs: 2_000 })
+  for (let position = 0; !stopped.aborted; position++) {
+    const [id, group] = [`${self}.${position}`, position % 3 === 0 ? undefined : `${self}/${position % 2}`]
+    const policy = {
+      attemptsMax: 100,
+      backoffMs: 100,
+      timeoutMs: 1_000,
+      delayMs: position % 7 === 6 ? 700 : 0,
+      priority: position % 4,
+    }
+    const add = () => queue.add(position, { id, group, ...policy, writes: [increment('added')], deadlineMs: 2_000 })
     // The next job of a group may be added only after this one, so an open outcome is repeated.
     while (!stopped.aborted && (await add().catch(() => undefined)) === undefined) await pause(clock, 100, stopped)
-    if (!stopped.aborted) record({ type: 'added', job: id, line: group ?? id, place, attempt: 0, run: self, atMs: nowMs() })
+    if (!stopped.aborted) record({ type: 'added', job: id, line: group ?? id, position, attempt: 0, run: self, atMs: nowMs() })
     await pause(clock, 500, stopped)
   }
 }
@@ -68,13 +74,13 @@ export function jobViolations(history: readonly JobAct[], { counters, completed 
   const newest = new Map<string, JobAct>()
   const [done, ran] = [new Set(completed), new Set<string>()]
   for (const act of [...history].sort((a, b) => a.atMs - b.atMs)) {
-    const { type, job, line, place, attempt, run, atMs } = act
+    const { type, job, line, position, attempt, run, atMs } = act
     if (type === 'added' && !done.has(job)) found.push(`${job} was acknowledged, and is lost`)
     if (type === 'added') continue
     const last = newest.get(line) ?? act
     ran.add(job)
-    if (place < last.place) found.push(`${job} ran at ${atMs}, after ${last.job} of its group`)
-    else if (place === last.place && run !== last.run && attempt <= last.attempt)
+    if (position < last.position) found.push(`${job} ran at ${atMs}, after ${last.job} of its group`)
+    else if (position === last.position && run !== last.run && attempt <= last.attempt)
       found.push(`${job} had two workers at ${atMs}: attempt ${attempt} in ${run}, and ${last.attempt} in ${last.run}`)
     else newest.set(line, act)
   }

@@ -6,7 +6,7 @@ import { resultOf } from '../../../lib/features/machines/results.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { found, node, openHarness } from '../../protocol/store/harness.js'
 
-/** Each copy is its version and the first letter of its state, or `c` for closing. Nodes are named by their place. */
+/** Each copy is its version and the first letter of its state, or `c` for closing. Nodes are named by their position. */
 function copiesOf(text: string): readonly Candidate[] {
   const states = { w: 'working', c: 'working', r: 'restoring', b: 'waiting', s: 'stopped' } as const
   return text.split(' ').map(([version, letter], at) => ({

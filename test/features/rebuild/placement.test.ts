@@ -38,11 +38,11 @@ function rebuilt({ nodes, services = {}, lost, archives: special = {}, started }
     special[binding] === null ? [] : { binding, nodeName, sizeBytes: 100, isUnchanged: false, ...special[binding] },
   )
   const plan = () => planRebuild(tables, archives, machines)
-  const places = () =>
+  const placements = () =>
     Object.fromEntries(plan().volumes.map(({ name, to, why, isShared }) => [name, isShared ? `shared on ${to}` : (to ?? why)]))
   const arrive = (name: string, node: string) =>
     cluster.apply({ op: 'volume.bind', name, node: node.padEnd(12, '0'), hasData: true })
-  return { cluster, machines, plan, places, arrive }
+  return { cluster, machines, plan, placements, arrive }
 }
 
 const two = { n1: {}, n2: {} }
@@ -135,21 +135,21 @@ const cases: readonly (readonly [string, Scene, Readonly<Record<string, string |
 
 for (const [name, scene, expected] of cases)
   t.test(name, async (t) => {
-    const places = rebuilt(scene).places()
-    t.strictSame(Object.keys(places).sort(), Object.keys(expected).sort())
-    for (const [volume, place] of Object.entries(expected))
-      if (typeof place === 'string') t.equal(places[volume], place, volume)
-      else t.match(places[volume], place, volume)
+    const placements = rebuilt(scene).placements()
+    t.strictSame(Object.keys(placements).sort(), Object.keys(expected).sort())
+    for (const [volume, expectedNode] of Object.entries(expected))
+      if (typeof expectedNode === 'string') t.equal(placements[volume], expectedNode, volume)
+      else t.match(placements[volume], expectedNode, volume)
   })
 
 t.test('a volume follows the one of its task that has returned', async (t) => {
-  const { places, arrive } = rebuilt({
+  const { placements, arrive } = rebuilt({
     nodes: { h1: {}, n2: {} },
     services: { db: mounting(2, ['va{{.Task.Slot}}', 'vb{{.Task.Slot}}']) },
     lost: { va2: 'h1', vb2: 'h1' },
   })
   arrive('va2', 'n2')
-  t.strictSame(places(), { vb2: 'n2' })
+  t.strictSame(placements(), { vb2: 'n2' })
 })
 
 t.test('the plan names the constraints that no node meets', async (t) => {
@@ -237,10 +237,14 @@ t.test('a plan respects space and paths, and every task runs once all its data i
 t.test('only the directory of a slot that was scaled away holds up neither the rebuild nor later backups', async (t) => {
   for (const replicas of [0, 1, 2]) {
     const lost = { '/d@db.1': 'h1', '/d@db.2': 'h2' }
-    const { cluster, plan, places, arrive } = rebuilt({ nodes: { n1: {} }, services: { db: mounting(replicas, ['/d']) }, lost })
+    const { cluster, plan, placements, arrive } = rebuilt({
+      nodes: { n1: {} },
+      services: { db: mounting(replicas, ['/d']) },
+      lost,
+    })
     arrive('/d@db.1', 'n1')
     cluster.plan()
-    t.equal(places()['/d@db.2']?.startsWith('its slot was removed, so no task waits for it; '), replicas === 1)
+    t.equal(placements()['/d@db.2']?.startsWith('its slot was removed, so no task waits for it; '), replicas === 1)
     t.strictSame(
       plan().volumes.map(({ name, isLeftOver = false }) => [name, isLeftOver]),
       [['/d@db.2', replicas === 1]],
@@ -251,9 +255,9 @@ t.test('only the directory of a slot that was scaled away holds up neither the r
 
 t.test('the directory that a removed service had in use is placed before its outdated one', async (t) => {
   const inFirst = rebuilt({ nodes: { h2: {} }, lost: { '/d@db.1': 'h1', '/d@db.2': 'h2' } })
-  t.equal(inFirst.places()['/d@db.1'], 'h2')
-  const { cluster, places } = rebuilt({ nodes: { h1: {} }, lost: { '/d@db.1': 'h1', '/d@db.2': 'h2' } })
+  t.equal(inFirst.placements()['/d@db.1'], 'h2')
+  const { cluster, placements } = rebuilt({ nodes: { h1: {} }, lost: { '/d@db.1': 'h1', '/d@db.2': 'h2' } })
   const record = { ...lostBinding('/d@db.2', 'h2'), leftBy: { slot: 2, turn: 0 } }
   cluster.tables.write({ kind: 'volume', key: record.name, record })
-  t.equal(places()['/d@db.2'], 'h1')
+  t.equal(placements()['/d@db.2'], 'h1')
 })

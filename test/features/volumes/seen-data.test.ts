@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { TransferDeps } from '../../../lib/features/volumes/transfers/begin.js'
-import { seenPlaces, sparingUncopied, withInnerVolumes } from '../../../lib/features/volumes/transfers/seen-data.js'
+import { sparingUncopied, visibleLocations, withInnerVolumes } from '../../../lib/features/volumes/transfers/seen-data.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { clusterOfThree } from '../../scheduler/data-cluster.js'
 
@@ -28,7 +28,7 @@ t.test('a VOLUME with the backup mode skip causes no warning', async (t) => {
     store: { view: () => cluster.tables },
     engines: { ask: async () => ['/cache/', '/logs'] },
   } as unknown as TransferDeps
-  const { warnings } = await seenPlaces(deps, { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
+  const { warnings } = await visibleLocations(deps, { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
   t.same(warnings, ["db: the image's VOLUME /logs is left out; mount a named volume there to keep its data"])
 })
 
@@ -41,7 +41,7 @@ t.test('a VOLUME is found before the first task and without the image, and outla
     return { store: { view: () => cluster.tables }, engines: { ask } } as unknown as TransferDeps
   }
   const written = (answers: Record<string, unknown>) =>
-    seenPlaces(depsOf(answers), { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
+    visibleLocations(depsOf(answers), { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
   const found = await written({ fetchImage: ['/db/data'] })
   t.equal(found.places[0]?.inner?.[0]?.below, 'data')
   cluster.apply({ op: 'service.imageVolumes', id: service, specVersion: 1 })

@@ -34,17 +34,22 @@ async function batchesOf(present: readonly LogLine[], query: string, followed = 
 }
 
 t.test('pages in either direction hold each line once and in order, however many lines share a millisecond', async (t) => {
-  const places = fc.array(fc.tuple(fc.nat(12), fc.constantFrom('a', 'b')), { maxLength: 60, size: 'max' })
-  const property = fc.asyncProperty(places, fc.integer({ min: 1, max: 9 }), fc.boolean(), async (places, count, isForward) => {
-    const all = places.map(([atMs, task], n) => lineOf(`${n}`, atMs, task))
-    const found: LogRow[] = []
-    for (let ms: number | undefined = isForward ? 0 : 99; ms !== undefined; ) {
-      const [batch] = await batchesOf(all, `lines=${count}&${isForward ? 'forward&since' : 'until'}=${ms}`)
-      found[isForward ? 'push' : 'unshift'](...(batch?.rows ?? []))
-      ms = batch?.page?.nextMs
-    }
-    return String(textsOf(found)) === String(textsOf(all.toSorted((a, b) => +a.at - +b.at || a.task.localeCompare(b.task))))
-  })
+  const positions = fc.array(fc.tuple(fc.nat(12), fc.constantFrom('a', 'b')), { maxLength: 60, size: 'max' })
+  const property = fc.asyncProperty(
+    positions,
+    fc.integer({ min: 1, max: 9 }),
+    fc.boolean(),
+    async (positions, count, isForward) => {
+      const all = positions.map(([atMs, task], n) => lineOf(`${n}`, atMs, task))
+      const found: LogRow[] = []
+      for (let ms: number | undefined = isForward ? 0 : 99; ms !== undefined; ) {
+        const [batch] = await batchesOf(all, `lines=${count}&${isForward ? 'forward&since' : 'until'}=${ms}`)
+        found[isForward ? 'push' : 'unshift'](...(batch?.rows ?? []))
+        ms = batch?.page?.nextMs
+      }
+      return String(textsOf(found)) === String(textsOf(all.toSorted((a, b) => +a.at - +b.at || a.task.localeCompare(b.task))))
+    },
+  )
   await t.resolves(fc.assert(property, seeded))
 })
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { copyRequestOf, placeOf } from '../../../lib/frontends/cli/commands/services/copy-rules.js'
+import { copyModeOf, copyRequestOf } from '../../../lib/frontends/cli/commands/services/copy-rules.js'
 
 t.test('exactly one argument of cp is in a container', async (t) => {
   t.strictSame(copyRequestOf('db.1:etc/.', './a:b'), { direction: 'out', ref: 'db.1', remote: '/etc/.', local: './a:b' })
@@ -31,8 +31,8 @@ t.test('a copy lands where docker cp puts it', async (t) => {
     ['a', 'missing', 'b', 'directory', /a does not exist/],
   ] as const
   for (const [from, fromType, to, toType, wanted] of rows) {
-    const place = () => placeOf({ path: from, type: fromType }, { path: to, type: toType })
-    if (typeof wanted === 'string') t.equal(place(), wanted, `${from} to ${to}`)
-    else t.throws(place, wanted)
+    const location = () => copyModeOf({ path: from, type: fromType }, { path: to, type: toType })
+    if (typeof wanted === 'string') t.equal(location(), wanted, `${from} to ${to}`)
+    else t.throws(location, wanted)
   }
 })

@@ -13,8 +13,8 @@ export interface Exported {
   get(id: string): Json
 }
 
-export async function exportIn(place: string | FakeDeps, ...args: string[]): Promise<Exported> {
-  const deps = typeof place === 'string' ? fakeDeps({ cwd: place, env: { HOME: '/home/me' } }) : place
+export async function exportIn(cwdOrDeps: string | FakeDeps, ...args: string[]): Promise<Exported> {
+  const deps = typeof cwdOrDeps === 'string' ? fakeDeps({ cwd: cwdOrDeps, env: { HOME: '/home/me' } }) : cwdOrDeps
   const code = await run(deps, 'stack export --kubernetes', ...args)
   const objects: Json[] = parseAllDocuments(deps.out(), { version: '1.1' }).map((document) => document.toJS())
   const ids = objects.map(({ kind, metadata }) => `${kind}/${metadata?.name}`)

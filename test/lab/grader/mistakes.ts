@@ -29,9 +29,9 @@ const ownSnapshot = 'this.compact(index, this.termAt(index), data)'
 const installs = 'this.compact(args.lastIncludedIndex, args.lastIncludedTerm, args.data)'
 const without = (method: string, call: string): string =>
   `((result) => (delete this.${method}, result))((this.${method} = () => {}, ${call}))`
-const followsWithout = (place: string, method: string): Edit => [
-  place,
-  place.replace('this.follow(args.term)', without(method, 'this.follow(args.term)')),
+const followsWithout = (snippet: string, method: string): Edit => [
+  snippet,
+  snippet.replace('this.follow(args.term)', without(method, 'this.follow(args.term)')),
 ]
 const thenStores = (call: string, fields: string): Edit => [call, `${call}; this.host.store({ ...this.host.load(), ${fields} })`]
 

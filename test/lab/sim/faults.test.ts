@@ -188,10 +188,10 @@ function cutBefore(start: MemoryStorageStart, index: number): MemoryStorageStart
   return { ...start, entries, hardState: { term, vote, commit: Math.max(first, Math.min(commit, first + entries.length)) } }
 }
 
-function misread(start: MemoryStorageStart, index: number, place: number): MemoryStorageStart {
+function misread(start: MemoryStorageStart, index: number, position: number): MemoryStorageStart {
   const found = start.entries?.find((entry) => entry.index === index)
   const kept = cutBefore(start, index)
-  const entries = kept.entries?.map((entry) => (entry.index === place && found ? { ...found, index: place } : entry)) ?? []
+  const entries = kept.entries?.map((entry) => (entry.index === position && found ? { ...found, index: position } : entry)) ?? []
   return { ...kept, entries }
 }
 

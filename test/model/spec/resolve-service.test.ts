@@ -173,9 +173,9 @@ t.test('a config target cannot escape the config directory or collide with anoth
       const found = targetsOf({ ...minimal, task: { ...minimal.task, configs } })
       if (found === undefined) return true
       accepted++
-      const places = found.map((each) => posix.resolve('/told', each))
-      const isAlone = (place: string) => places.filter((other) => `${other}/`.startsWith(`${place}/`)).length === 1
-      return places.every((place) => place.startsWith('/told/') && isAlone(place))
+      const paths = found.map((each) => posix.resolve('/told', each))
+      const isAlone = (path: string) => paths.filter((other) => `${other}/`.startsWith(`${path}/`)).length === 1
+      return paths.every((path) => path.startsWith('/told/') && isAlone(path))
     }),
     { numRuns: 2_000 },
   )

@@ -245,12 +245,12 @@ t.test('a table built on a roster has the same records, counts and digest as a t
 
 t.test('coordinates learn the round trips of a plane', async (t) => {
   const random = seededRandom(5)
-  const places = Array.from({ length: 12 }, () => [random() * 50, random() * 50] as const)
+  const positions = Array.from({ length: 12 }, () => [random() * 50, random() * 50] as const)
   const trip = (a: number, b: number): number => {
-    const [[ax, ay], [bx, by]] = [places[a] as readonly [number, number], places[b] as readonly [number, number]]
+    const [[ax, ay], [bx, by]] = [positions[a] as readonly [number, number], positions[b] as readonly [number, number]]
     return 2 + Math.hypot(ax - bx, ay - by)
   }
-  const at = places.map(() => origin)
+  const at = positions.map(() => origin)
   for (let round = 0; round < 4000; round++) {
     const [a, b] = [Math.floor(random() * 12), Math.floor(random() * 12)]
     if (a !== b) at[a] = moved(at[a] ?? origin, at[b] ?? origin, trip(a, b), random)

@@ -236,8 +236,8 @@ t.test('random bytes or a changed byte at any step: nobody throws, and nobody ta
         shake(self(), acceptorSelf(), (message, index) => {
           if (index !== which) return message
           const changed = Uint8Array.from(message)
-          const place = at % changed.length
-          changed[place] = (changed[place] as number) ^ flip
+          const position = at % changed.length
+          changed[position] = (changed[position] as number) ^ flip
           return changed
         }),
       )

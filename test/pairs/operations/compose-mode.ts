@@ -39,11 +39,11 @@ async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   const give = async (label: string, command: () => Promise<unknown>): Promise<void> => {
     sim.tell(`$ stack ${label} ${stack}, in Compose mode on ${home}`)
     await operator.insist(command, stack)
-    const places = sim.hosts.flatMap(({ name, engine }) =>
+    const locations = sim.hosts.flatMap(({ name, engine }) =>
       [...engine.data.keys()].filter((path) => path.includes(`/${stack}/`)).map((path) => `${name}:${path}`),
     )
-    if (places.some((place) => place !== `${home}:/checkout-1/${stack}/data`))
-      judge.finds({ promise: 'data', text: `${stack} has its data in ${places.join(' and ')}` })
+    if (locations.some((location) => location !== `${home}:/checkout-1/${stack}/data`))
+      judge.finds({ promise: 'data', text: `${stack} has its data in ${locations.join(' and ')}` })
     if ((await labels())?.[modeLabels.node] !== home)
       judge.finds({ promise: 'settings', text: `${stack} forgets its mode or its node` })
   }

@@ -7,8 +7,8 @@ import { counts } from './counts.js'
 import { faults } from './faults.js'
 import { migrations } from './migrations.js'
 import type { Operation } from './operation.js'
-import { places } from './places.js'
 import { releases } from './releases.js'
+import { relocations } from './relocations.js'
 import { restores } from './restores.js'
 import { rollouts } from './rollouts.js'
 import { routes } from './routes.js'
@@ -30,7 +30,7 @@ const operations = {
   ...streams,
   ...settings,
   ...routes,
-  ...places,
+  ...relocations,
   ...restores,
   ...backups,
   ...surroundings,

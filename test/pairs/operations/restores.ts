@@ -6,7 +6,7 @@ import type { Given } from '../simulation/operator.js'
 import { names } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import { follow, type Operation } from './operation.js'
-import { transfer } from './places.js'
+import { transfer } from './relocations.js'
 
 export const restores = {
   restore: {

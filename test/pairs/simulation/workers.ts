@@ -60,10 +60,10 @@ export class Workers {
     })
   }
 
-  #connect(place: { readonly task?: string }) {
+  #connect(location: { readonly task?: string }) {
     const [{ caller, cluster }, { clock, random }] = [this.#sim.terminal, this.#sim.time]
     const node = `app${this.#sim.serial()}`
-    const app = new Coordinator({ caller, clock, random, logger: { warn: () => undefined }, self: () => ({ node }), ...place })
+    const app = new Coordinator({ caller, clock, random, logger: { warn: () => undefined }, self: () => ({ node }), ...location })
     return { app, queue: createQueue({ duties: app.api.duties, queues: cluster.queues }, names.queue) }
   }
 }

@@ -5,7 +5,7 @@ import { isSealed, LogSealing, makeSealKey, RecordSealer, sealedExtraBytes } fro
 
 const sealing = { cluster: 'cluster00001', dataKey: makeSealKey() }
 const refused = { code: 'ERR_SKEIN_CORRUPT', message: /^a test cannot be opened: .*join again as a new node/ }
-const place = Buffer.from('here')
+const location = Buffer.from('here')
 
 t.test('any process with the data key opens a sealed record, and sealing adds 41 bytes', (t) => {
   const [ours, theirs] = [new RecordSealer('raft log', sealing), new RecordSealer('raft log', sealing)]
@@ -22,16 +22,16 @@ t.test('any process with the data key opens a sealed record, and sealing adds 41
 
 t.test('a record fails to open if altered or truncated, or with the wrong place, purpose, cluster or key', (t) => {
   const sealer = new RecordSealer('raft log', sealing)
-  const sealed = sealer.seal(Buffer.from('a command of some length'), place)
+  const sealed = sealer.seal(Buffer.from('a command of some length'), location)
   fc.assert(
     fc.property(fc.nat(sealed.length * 8 - 1), (bit) => {
       const spoilt = Uint8Array.from(sealed, (byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte))
-      t.throws(() => sealer.open(spoilt, 'a test', place), refused, `bit ${bit}`)
+      t.throws(() => sealer.open(spoilt, 'a test', location), refused, `bit ${bit}`)
     }),
     { numRuns: 500 },
   )
   for (let length = 0; length < sealed.length; length++)
-    t.throws(() => sealer.open(sealed.subarray(0, length), 'a test', place), refused, `${length} bytes`)
+    t.throws(() => sealer.open(sealed.subarray(0, length), 'a test', location), refused, `${length} bytes`)
   t.throws(() => sealer.open(sealed, 'a test', Buffer.from('there')), refused)
   t.throws(() => sealer.open(sealed, 'a test'), refused)
   for (const other of [
@@ -39,8 +39,8 @@ t.test('a record fails to open if altered or truncated, or with the wrong place,
     new RecordSealer('raft log', { ...sealing, cluster: 'cluster00002' }),
     new RecordSealer('raft log', { ...sealing, dataKey: makeSealKey() }),
   ])
-    t.throws(() => other.open(sealed, 'a test', place), refused)
-  t.same(Buffer.from(sealer.open(sealed, 'a test', place)).toString(), 'a command of some length')
+    t.throws(() => other.open(sealed, 'a test', location), refused)
+  t.same(Buffer.from(sealer.open(sealed, 'a test', location)).toString(), 'a command of some length')
   t.end()
 })
 
@@ -48,7 +48,7 @@ t.test('no two seals share salt and counter: not in one process, not in two', (t
   const nonces = new Set<string>()
   for (let process = 0; process < 20; process++) {
     const sealer = new RecordSealer('tables', sealing)
-    for (let n = 0; n < 100; n++) nonces.add(Buffer.from(sealer.seal(place).subarray(1, 25)).toString('hex'))
+    for (let n = 0; n < 100; n++) nonces.add(Buffer.from(sealer.seal(location).subarray(1, 25)).toString('hex'))
   }
   t.equal(nonces.size, 2_000)
   t.end()

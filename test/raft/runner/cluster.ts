@@ -23,7 +23,7 @@ export function voters(...ids: RaftId[]): ConfState {
   return { voters: ids, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 }
 
-/** A list of texts; `apply` answers with the text's place in it. */
+/** A list of texts; `apply` answers with the text's position in it. */
 export class ListMachine implements StateMachine {
   texts: string[] = []
   appliedIndex = 0

@@ -1,11 +1,11 @@
-/** A sample of `test/task-data` on real engines: one task has every kind of place, each with a token. */
+/** A sample of `test/task-data` on real engines: one task has every kind of location, each with a token. */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
 import t from 'tap'
 import { createPeer, type DataOperation, dockerDriver, type Mount, type ServiceSpec } from '../../../lib/index.js'
 import { fateOf } from '../../../lib/model/data/fates.js'
-import { placesOf } from '../../../lib/model/data/places.js'
+import { storageLocationsOf } from '../../../lib/model/data/storage-locations.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { modeLabels } from '../../../lib/model/stacks/stack-mode.js'
 import { enterLab, eventually, type TestEngine } from '../../support/engine.js'
@@ -60,22 +60,22 @@ t.test('each operation does to each place what the table says', async (t) => {
     { type: 'tmpfs', target: '/scratch' },
   ]
   const spec = { ...specOf('all', mounts), labels: { [modeLabels.mode]: 'compose' } }
-  const places = placesOf(resolveServiceSpec(spec).resolved, declared)
+  const locations = storageLocationsOf(resolveServiceSpec(spec).resolved, declared)
   await createOn('m', spec)
   const [container] = await near.docker.listContainers({ filters: { label: ['skein.service.name=all'] } })
   const mounted = container?.Mounts.map(({ Destination }) => Destination).filter((path) => !path.startsWith('/run/'))
-  t.same(mounted?.sort(), places.map(({ target }) => target).sort(), 'every mount of the engine appears once')
+  t.same(mounted?.sort(), locations.map(({ target }) => target).sort(), 'every mount of the engine appears once')
   const steps: Partial<Record<DataOperation, () => Promise<unknown>>> = {
     stop: () => services.scale('all', 0, wait).then(() => services.scale('all', 1, wait)),
     move: () => nodes.drain('m', { moveVolumes: true, wait: true }).then(() => nodes.activate('m')),
     update: () => services.update('all', (now) => ({ ...now, task: { ...now.task, env: { V: '2' } } }), wait),
   }
   for (const [operation, play] of Object.entries(steps)) {
-    await sh('all', places.map(({ target }) => `echo ${operation} > ${target}/token`).join(';'))
+    await sh('all', locations.map(({ target }) => `echo ${operation} > ${target}/token`).join(';'))
     await play()
-    for (const place of places) {
-      const isSeen = (await sh('all', `grep -qx ${operation} ${place.target}/token`)) === 0
-      t.equal(isSeen, ['kept', 'moved'].includes(fateOf(place, operation as DataOperation)), `${operation}: ${place.kind}`)
+    for (const location of locations) {
+      const isSeen = (await sh('all', `grep -qx ${operation} ${location.target}/token`)) === 0
+      t.equal(isSeen, ['kept', 'moved'].includes(fateOf(location, operation as DataOperation)), `${operation}: ${location.kind}`)
     }
   }
   await services.remove('all')

@@ -31,8 +31,8 @@ export function startUp(
   input = passphrase,
 ) {
   const { machine, dir, socket } = engine
-  const place = ['--name', name, '--dir', join(dir, name), '--listen', `${machine.address}:7946`]
-  const child = machine.spawn(process.execPath, [cliFile, 'up', ...place, ...flags.split(' ')], {
+  const nodeFlags = ['--name', name, '--dir', join(dir, name), '--listen', `${machine.address}:7946`]
+  const child = machine.spawn(process.execPath, [cliFile, 'up', ...nodeFlags, ...flags.split(' ')], {
     env: { ...process.env, ...env, DOCKER_HOST: `unix://${socket}` },
   })
   child.stdin?.on('error', () => {}).end(`${input}\n`)

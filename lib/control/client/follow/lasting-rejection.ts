@@ -22,12 +22,12 @@ export function lastingRejectionOf({ specVersion }: Service, tasks: readonly Tas
       return new SkeinError('ERR_SKEIN_TASK_REJECTED', `${task.name} cannot start: ${task.why}`, { task: task.id })
     if (task.observed !== 'rejected' || started.has(task.slot)) continue
     if (!hasReason(task, 'image-unavailable', 'mount-missing', 'port-unavailable', 'node-unfit')) continue
-    const place = `${task.slot} ${task.node}`
-    if (seen.has(place))
+    const slotKey = `${task.slot} ${task.node}`
+    if (seen.has(slotKey))
       return new SkeinError('ERR_SKEIN_TASK_REJECTED', `${task.name} was rejected on ${task.nodeName}: ${task.why}`, {
         task: task.id,
       })
-    seen.add(place)
+    seen.add(slotKey)
   }
   return undefined
 }

@@ -73,7 +73,7 @@ export interface ControlDeps extends LiveFacts {
   /** Throws when demoting this manager would risk the quorum. */
   checkDemotable(node: NodeRecord): void
   placement(task: TaskRecord): Why['placement']
-  /** A pending task's place among those that wait for capacity. */
+  /** A pending task's position among those that wait for capacity. */
   turn(task: TaskRecord): Turn | undefined
   /** Why a runnable task has not been started yet. Only the leader knows. */
   waitsFor(task: TaskRecord): string | undefined

@@ -119,7 +119,7 @@ export function pageOfTasks(
   after: string,
   tasksMax = pageTasks,
 ): { readonly tasks: readonly TaskRecord[]; readonly next: string | undefined } {
-  const from = readPlace(after)
+  const from = parseCursor(after)
   const tasks: TaskRecord[] = []
   let last: Group | undefined
   for (const group of groupsFor(view, filter)) {
@@ -127,7 +127,7 @@ export function pageOfTasks(
     const isBegun = from !== undefined && byName(group, from) === 0
     for (const task of newestFirst(group.tasksFrom(isBegun ? from.slot : 1))) {
       if (isBegun && (task.slot - from.slot || from.generation - task.generation) <= 0) continue
-      if (tasks.length === tasksMax) return { tasks, next: placeOf(last as Group, tasks.at(-1) as TaskRecord) }
+      if (tasks.length === tasksMax) return { tasks, next: cursorOf(last as Group, tasks.at(-1) as TaskRecord) }
       tasks.push(task)
       last = group
     }
@@ -204,26 +204,26 @@ function* newestFirst(tasks: Iterable<TaskRecord>): Generator<TaskRecord> {
   yield* slot.reverse()
 }
 
-interface Place {
+interface Cursor {
   readonly name: string
   readonly service: string
   readonly slot: number
   readonly generation: number
 }
 
-function placeOf({ name }: Group, task: TaskRecord): string {
+function cursorOf({ name }: Group, task: TaskRecord): string {
   return `${name} ${taskId(task)}`
 }
 
 /** Parses a cursor. Undefined means the start of the list. */
-function readPlace(text: string): Place | undefined {
+function parseCursor(text: string): Cursor | undefined {
   const parts = /^(.*) (\S+)\.(\d+)\.(\d+)$/.exec(text)
   if (parts === null) return undefined
   const [, name = '', service = '', slot, generation] = parts
   return { name, service, slot: Number(slot), generation: Number(generation) }
 }
 
-function byName(a: Pick<Place, 'name' | 'service'>, b: Pick<Place, 'name' | 'service'>): number {
+function byName(a: Pick<Cursor, 'name' | 'service'>, b: Pick<Cursor, 'name' | 'service'>): number {
   return compare(a.name, b.name) || compare(a.service, b.service)
 }
 

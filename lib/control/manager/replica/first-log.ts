@@ -17,10 +17,10 @@ export interface FirstLogOptions {
  * Creates the log of a single-member Raft group. The tables become its first snapshot, with their version as the index.
  * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_DIR_IN_USE
  */
-export async function writeFirstLog(tables: Tables, { raftId, sealing, ...place }: FirstLogOptions): Promise<void> {
+export async function writeFirstLog(tables: Tables, { raftId, sealing, ...location }: FirstLogOptions): Promise<void> {
   const [index, term] = [tables.version, 1]
   const confState = { voters: [raftId], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
-  const { disk } = await RaftDisk.open({ ...place, clusterId: sealing.cluster, nodeId: raftId })
+  const { disk } = await RaftDisk.open({ ...location, clusterId: sealing.cluster, nodeId: raftId })
   try {
     await disk.saveSnapshot({ index, term, confState }, sealEach(snapshotChunks(tables), new RecordSealer('snapshots', sealing)))
     await disk.append([{ snapshot: { kind: 'installed', index, term, confState }, hardState: { term, vote: 0, commit: index } }])

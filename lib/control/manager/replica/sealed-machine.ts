@@ -54,7 +54,7 @@ export async function* sealEach(
   sealer: RecordSealer,
 ): AsyncGenerator<Uint8Array> {
   let number = 0
-  for await (const chunk of chunks) yield sealer.seal(chunk, placeOf(number++))
+  for await (const chunk of chunks) yield sealer.seal(chunk, positionOf(number++))
 }
 
 /** The first chunk decides whether the snapshot is encrypted. Later plaintext chunks may begin with any byte. */
@@ -63,14 +63,14 @@ async function* openEach(chunks: AsyncIterable<Uint8Array>, sealer: RecordSealer
   let areSealed = false
   for await (const chunk of chunks) {
     if (number === 0) areSealed = isSealed(chunk)
-    yield areSealed ? sealer.open(chunk, `chunk ${number} of the snapshot at ${index}`, placeOf(number)) : chunk
+    yield areSealed ? sealer.open(chunk, `chunk ${number} of the snapshot at ${index}`, positionOf(number)) : chunk
     number++
   }
 }
 
 /** The associated data for a chunk. A chunk that is out of order fails to decrypt. */
-function placeOf(number: number): Uint8Array {
-  const place = Buffer.alloc(4)
-  place.writeUInt32BE(number)
-  return place
+function positionOf(number: number): Uint8Array {
+  const position = Buffer.alloc(4)
+  position.writeUInt32BE(number)
+  return position
 }

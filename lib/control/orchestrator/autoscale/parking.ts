@@ -12,7 +12,7 @@ import { returnsToItsNode } from '../../../protocol/store/resources/volume/slot-
 import type { View } from '../../../protocol/store/view.js'
 import type { RolloutContext } from '../rollout/context.js'
 import { slotsOf } from '../slots.js'
-import type { Place } from '../update.js'
+import type { SlotState } from '../update.js'
 
 export function hasSlotData({ id, imageVolumesVersion }: Service, spec: ResolvedServiceSpec): boolean {
   return imageVolumesVersion !== undefined || dataOf(spec, id, 1).length > 0
@@ -73,9 +73,9 @@ function stopsWithGaps(service: string, spec: ResolvedServiceSpec, surplus: read
   return surplus.some(({ slot }) => slot > count) && !isDeepStrictEqual(boundBy(1), boundBy(2))
 }
 
-/** The numbers of the parked slots that are not among `places`, in the order of their return. */
-export function parkedBeside({ parked }: Service, places: readonly Place[]): readonly number[] {
+/** The numbers of the parked slots that are not among `slotStates`, in the order of their return. */
+export function parkedBeside({ parked }: Service, slotStates: readonly SlotState[]): readonly number[] {
   if (parked === undefined) return []
-  const taken = new Set(places.map(({ slot }) => slot.number))
+  const taken = new Set(slotStates.map(({ slot }) => slot.number))
   return parked.map(({ slot }) => slot).filter((slot) => !taken.has(slot))
 }

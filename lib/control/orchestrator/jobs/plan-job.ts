@@ -10,9 +10,9 @@ import { inSteps, nothing, type PlanStep, TaskChanges } from '../plan.js'
 import { startsAtMs } from '../restart.js'
 import { gateOf } from '../start-conditions.js'
 import { isAway, isMeantToRun, isOver, nodeIsGone } from '../task-facts.js'
-import type { Place } from '../update.js'
+import type { SlotState } from '../update.js'
 import { runningMigrationOf } from './migration.js'
-import { isSkipped, nextPlaces, type Run, readRun, settledRunOf } from './run.js'
+import { isSkipped, nextSlots, type Run, readRun, settledRunOf } from './run.js'
 
 /** The last step carries all operations, as in `planService`. */
 export function* planJob(view: View, job: Service, nowMs: number, silence: Silence): Generator<PlanStep, void> {
@@ -33,20 +33,22 @@ export function* planJob(view: View, job: Service, nowMs: number, silence: Silen
   for (const { slot } of run.waiting)
     for (const task of slot.tasks) if (isMeantToRun(task) && !spared?.tasks.has(task)) changes.shutdown(task)
   let wakeAtMs = spared?.untilMs
-  for (const place of run.active) stopReplaced(view, place, changes)
-  for (const place of [...(job.starting ? [] : run.active), ...beginning(view, run)]) {
-    wakeAtMs = earlier(wakeAtMs, advance(view, place, changes, nowMs, silence))
+  for (const slotState of run.active) stopReplaced(view, slotState, changes)
+  for (const slotState of [...(job.starting ? [] : run.active), ...beginning(view, run)]) {
+    wakeAtMs = earlier(wakeAtMs, advance(view, slotState, changes, nowMs, silence))
   }
   yield { ops: changes.ops(job.id, run.service.specVersion), wakeAtMs }
 }
 
 /** The slots that begin with this plan. Two runs never overlap, so the tasks of an earlier run must end first. */
-function beginning(view: View, run: Run): readonly Place[] {
-  const places = nextPlaces(run)
+function beginning(view: View, run: Run): readonly SlotState[] {
+  const slotStates = nextSlots(run)
   const mayStillRun = (task: Task): boolean => task.node !== undefined && !isOver(task) && !nodeIsGone(view, task)
-  if (places.length === 0 || isSkipped(run.service) || run.waiting.some(({ slot }) => slot.tasks.some(mayStillRun))) return []
+  if (slotStates.length === 0 || isSkipped(run.service) || run.waiting.some(({ slot }) => slot.tasks.some(mayStillRun))) return []
   if (gateOf(view, run.service, run.spec).state !== 'open') return []
-  return places.map((place) => (place.occupancy.state === 'filled' ? { ...place, occupancy: { state: 'vacant' } } : place))
+  return slotStates.map((slotState) =>
+    slotState.occupancy.state === 'filled' ? { ...slotState, occupancy: { state: 'vacant' } } : slotState,
+  )
 }
 
 /** A replacement is dropped if the original task turns out to have finished while its node was unreachable. */
@@ -59,7 +61,7 @@ function closeSlot(view: View, last: Task, changes: TaskChanges): void {
 }
 
 /** A task on a down node may still finish the work, so it is stopped only once its replacement runs. */
-function stopReplaced(view: View, { slot, occupancy }: Place, changes: TaskChanges): void {
+function stopReplaced(view: View, { slot, occupancy }: SlotState, changes: TaskChanges): void {
   const present = occupancy.state === 'filled' ? occupancy.task : undefined
   for (const task of slot.tasks) {
     if (task === present || !isMeantToRun(task)) continue
@@ -69,8 +71,8 @@ function stopReplaced(view: View, { slot, occupancy }: Place, changes: TaskChang
 }
 
 /** Creates or starts the slot's task. Returns when to check again. */
-function advance(view: View, place: Place, changes: TaskChanges, nowMs: number, silence: Silence): number | undefined {
-  const { slot, occupancy, node } = place
+function advance(view: View, slotState: SlotState, changes: TaskChanges, nowMs: number, silence: Silence): number | undefined {
+  const { slot, occupancy, node } = slotState
   const waiting = occupancy.state === 'filled' ? occupancy.task : undefined
   const retry = occupancy.state === 'empty' ? occupancy : undefined
   if (waiting?.desired === 'running') return undefined

@@ -9,12 +9,12 @@ import type { Task } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { TaskCounts } from '../../../protocol/store/resources/task/task-counts.js'
 import type { View } from '../../../protocol/store/view.js'
-import { globalPlaces } from '../global.js'
+import { globalSlots } from '../global.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { isSameProgram } from '../program.js'
 import { occupancyOf, slotsOf } from '../slots.js'
 import { isLingering, isMeantToRun, isOver, nodeIsGone } from '../task-facts.js'
-import type { Place } from '../update.js'
+import type { SlotState } from '../update.js'
 
 /** The version of a service that its slots follow. */
 export interface RunVersion {
@@ -24,9 +24,9 @@ export interface RunVersion {
 
 export interface Run extends RunVersion {
   /** Slots that have not begun this run. Slots that never had a task are listed only as far as they could start at once. */
-  readonly waiting: readonly Place[]
+  readonly waiting: readonly SlotState[]
   /** Slots whose task is on its way, runs, or will be retried. */
-  readonly active: readonly Place[]
+  readonly active: readonly SlotState[]
   /** The final tasks of the slots that have ended. */
   readonly succeeded: readonly Task[]
   readonly failed: readonly Task[]
@@ -85,7 +85,7 @@ export function* readRun(view: View, job: Service, nowMs: number): Generator<Pla
   const { service, spec } = version
   const taskCounts = view.taskCounts(job.id)
   const { revision } = taskCounts
-  const all: Place[] = []
+  const all: SlotState[] = []
   yield* inSteps(slotsOf(view, job.id), (slot) => all.push({ slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }))
   const run = sortedRun(view, version, all)
   if (isSettled(run, all)) settledRuns.set(taskCounts, { job, revision, run })
@@ -93,22 +93,22 @@ export function* readRun(view: View, job: Service, nowMs: number): Generator<Pla
 }
 
 /** A global run or a failed run is never settled, because it also depends on the nodes. */
-function isSettled({ spec: { mode }, succeeded, surplus }: Run, all: readonly Place[]): boolean {
+function isSettled({ spec: { mode }, succeeded, surplus }: Run, all: readonly SlotState[]): boolean {
   if (mode.isGlobal || all.length === 0 || succeeded.length < mode.replicas || surplus.length > 0) return false
   return !all.some(({ slot }) => slot.tasks.some(isMeantToRun))
 }
 
-function sortedRun(view: View, version: RunVersion, all: readonly Place[]): Run {
+function sortedRun(view: View, version: RunVersion, all: readonly SlotState[]): Run {
   const { spec } = version
-  const { places, surplus } = spec.mode.isGlobal ? globalPlaces(view, spec, all) : numberedPlaces(spec, all)
-  // A global job's slot on a drained node is not among the places, but its task may still finish.
-  const isFinishing = ({ occupancy }: Place): boolean => occupancy.state === 'filled' && isLingering(view, occupancy.task)
+  const { slotStates, surplus } = spec.mode.isGlobal ? globalSlots(view, spec, all) : numberedSlots(spec, all)
+  // A global job's slot on a drained node is not among `slotStates`, but its task may still finish.
+  const isFinishing = ({ occupancy }: SlotState): boolean => occupancy.state === 'filled' && isLingering(view, occupancy.task)
   const finishing = spec.mode.isGlobal && spec.mode.job ? all.filter(isFinishing) : []
-  const run = { waiting: [] as Place[], active: finishing, succeeded: [] as Task[], failed: [] as Task[] }
-  for (const place of places) {
-    const { occupancy } = place
+  const run = { waiting: [] as SlotState[], active: finishing, succeeded: [] as Task[], failed: [] as Task[] }
+  for (const slotState of slotStates) {
+    const { occupancy } = slotState
     if (occupancy.state === 'ended') run[occupancy.verdict.kind === 'finished' ? 'succeeded' : 'failed'].push(occupancy.last)
-    else run[hasBegun(view, version, place) ? 'active' : 'waiting'].push(place)
+    else run[hasBegun(view, version, slotState) ? 'active' : 'waiting'].push(slotState)
   }
   const overdue = overdueOf(version.service)
   if (overdue !== undefined) return { ...version, ...run, waiting: [...run.waiting, ...run.active], active: [], surplus, overdue }
@@ -116,7 +116,7 @@ function sortedRun(view: View, version: RunVersion, all: readonly Place[]): Run 
   const isLive = (task: Task): boolean => isMeantToRun(task) || !(isOver(task) || nodeIsGone(view, task))
   if (isSkipped(version.service)) run.waiting = run.waiting.filter(({ slot }) => slot.tasks.some(isLive))
   // A node that joins between two scheduled runs waits for the next run.
-  const isClosed = spec.mode.isGlobal && spec.mode.schedule && run.active.length === 0 && run.waiting.length < places.length
+  const isClosed = spec.mode.isGlobal && spec.mode.schedule && run.active.length === 0 && run.waiting.length < slotStates.length
   return { ...version, ...run, ...(isClosed && { waiting: [] }), surplus }
 }
 
@@ -124,7 +124,7 @@ function sortedRun(view: View, version: RunVersion, all: readonly Place[]): Run 
 export function outcomeOf(run: Run): RunOutcome {
   const { service, active, succeeded, failed, overdue } = run
   if (overdue !== undefined) return { state: 'failed', endedAtMs: overdue.endedAtMs ?? 0, why: overdue.why ?? '', exitCode: 1 }
-  if (active.length > 0 || nextPlaces(run).length > 0) return { state: 'running' }
+  if (active.length > 0 || nextSlots(run).length > 0) return { state: 'running' }
   const endedAtMs = [...succeeded, ...failed].reduce((latest, task) => Math.max(latest, task.observedAtMs), service.updatedAtMs)
   const [task] = failed
   if (task === undefined) return { state: 'succeeded', endedAtMs }
@@ -132,12 +132,12 @@ export function outcomeOf(run: Run): RunOutcome {
 }
 
 /** The slots that may begin now. After a slot has failed for good, the job cannot succeed, so only a global job continues. */
-export function nextPlaces({ spec: { mode }, waiting, active, failed, overdue }: Run): readonly Place[] {
+export function nextSlots({ spec: { mode }, waiting, active, failed, overdue }: Run): readonly SlotState[] {
   if (overdue !== undefined || (failed.length > 0 && !mode.isGlobal)) return []
   return waiting.slice(0, Math.max(0, (mode.job?.parallel ?? mode.replicas) - active.length))
 }
 
-function hasBegun(view: View, { service, spec }: RunVersion, { occupancy }: Place): boolean {
+function hasBegun(view: View, { service, spec }: RunVersion, { occupancy }: SlotState): boolean {
   if (occupancy.state === 'vacant') return false
   const task = occupancy.state === 'filled' ? occupancy.task : occupancy.last
   if (task.specVersion === service.specVersion) return true
@@ -146,13 +146,13 @@ function hasBegun(view: View, { service, spec }: RunVersion, { occupancy }: Plac
   return isUnderWay && isSameProgram(view, service, spec, task.specVersion)
 }
 
-function numberedPlaces({ mode }: ResolvedServiceSpec, all: readonly Place[]): ReturnType<typeof globalPlaces> {
-  const places = all.filter(({ slot }) => slot.number <= mode.replicas)
-  const surplus = all.slice(places.length).flatMap(({ slot }) => slot.tasks.filter(({ desired }) => desired !== 'remove'))
-  const taken = new Set(places.map(({ slot }) => slot.number))
-  const placesMax = Math.min(mode.replicas, places.length + (mode.job?.parallel ?? mode.replicas))
-  for (let number = 1; places.length < placesMax; number++) {
-    if (!taken.has(number)) places.push({ slot: { number, tasks: [] }, occupancy: { state: 'vacant' } })
+function numberedSlots({ mode }: ResolvedServiceSpec, all: readonly SlotState[]): ReturnType<typeof globalSlots> {
+  const slotStates = all.filter(({ slot }) => slot.number <= mode.replicas)
+  const surplus = all.slice(slotStates.length).flatMap(({ slot }) => slot.tasks.filter(({ desired }) => desired !== 'remove'))
+  const taken = new Set(slotStates.map(({ slot }) => slot.number))
+  const slotsMax = Math.min(mode.replicas, slotStates.length + (mode.job?.parallel ?? mode.replicas))
+  for (let number = 1; slotStates.length < slotsMax; number++) {
+    if (!taken.has(number)) slotStates.push({ slot: { number, tasks: [] }, occupancy: { state: 'vacant' } })
   }
-  return { places, surplus }
+  return { slotStates, surplus }
 }

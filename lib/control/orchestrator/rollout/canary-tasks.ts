@@ -7,7 +7,7 @@ import { endedByOwnFault, type Task } from '../../../model/tasks/task.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { ableTasks } from '../slots.js'
 import { isMeantToRun, isOver, isServing, mustLeave } from '../task-facts.js'
-import type { Place } from '../update.js'
+import type { SlotState } from '../update.js'
 import { hasCanariesBeside, isStopped, type RolloutContext } from './context.js'
 import { retryAtMs } from './failure.js'
 import { attemptEndMs } from './next-version.js'
@@ -16,7 +16,7 @@ import type { Tally } from './tally.js'
 
 export interface Canaries {
   /** The chosen slots, each with its canary if it has one. */
-  readonly slots: readonly { readonly place: Place; readonly task: Task | undefined }[]
+  readonly slots: readonly { readonly slotState: SlotState; readonly task: Task | undefined }[]
   readonly begun: Moves['begun']
   readonly takenOver?: Moves['takenOver']
   readonly stopped: readonly Task[]
@@ -24,11 +24,11 @@ export interface Canaries {
   readonly surplus: readonly Task[]
 }
 
-/** Adds the canaries' failures to the tally, and takes all other slots out of its `outdated`. @param places All slots. */
+/** Adds the canaries' failures to the tally, and takes all other slots out of its `outdated`. @param slotStates All slots. */
 export function* canariesOf(
   context: RolloutContext,
   canary: OpenCanary,
-  places: readonly Place[],
+  slotStates: readonly SlotState[],
   tally: Tally,
 ): Generator<PlanStep, Canaries> {
   const { view, service, freshness } = context
@@ -37,45 +37,46 @@ export function* canariesOf(
     if (task.specVersion >= canary.fromVersion && task.desired !== 'remove')
       bySlot.set(task.slot, [...(bySlot.get(task.slot) ?? []), task])
   })
-  const ownOf = ({ slot }: Place): readonly Task[] => bySlot.get(slot.number) ?? []
+  const ownOf = ({ slot }: SlotState): readonly Task[] => bySlot.get(slot.number) ?? []
   const isBeside = hasCanariesBeside(context)
   const canStay = (task: Task): boolean => freshness.isCurrent(task) && !(isBeside && mustLeave(view, task))
   // A container outlives a restart of its peer, and is waited for as an old task is.
   const isAwaited = (task: Task): boolean =>
     isServing(task) && tally.waitsUntil(awaitedUntilMs(task, context.spec.task, view.node(task.node ?? '')) ?? 0)
-  const canaryIn = (place: Place): Task | undefined => {
-    const able = ableTasks(view, ownOf(place)).filter(canStay)
-    return able.find(isServing) ?? able.at(-1) ?? ownOf(place).find((task) => canStay(task) && isAwaited(task))
+  const canaryIn = (slotState: SlotState): Task | undefined => {
+    const able = ableTasks(view, ownOf(slotState)).filter(canStay)
+    return able.find(isServing) ?? able.at(-1) ?? ownOf(slotState).find((task) => canStay(task) && isAwaited(task))
   }
   // With stop-first, a canary replaces the task that is missed least. A slot that is merely starting is left alone.
-  const rankOf = (place: Place): number => {
-    if (ownOf(place).some(isMeantToRun)) return -2
-    if (!isBeside && isBroken(context, canary, place)) return -1
-    const task = ableTasks(view, place.slot.tasks).find(isServing)
+  const rankOf = (slotState: SlotState): number => {
+    if (ownOf(slotState).some(isMeantToRun)) return -2
+    if (!isBeside && isBroken(context, canary, slotState)) return -1
+    const task = ableTasks(view, slotState.slot.tasks).find(isServing)
     return isBeside ? 0 : task === undefined ? Number.MAX_SAFE_INTEGER : context.standings.worthOf(task)
   }
-  const chosen = places.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, countOf(context, canary, places))
-  const slots = chosen.map((place) => ({ place, task: canaryIn(place) }))
+  const chosen = slotStates.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, countOf(context, canary, slotStates))
+  const slots = chosen.map((slotState) => ({ slotState, task: canaryIn(slotState) }))
   if (!isBeside) {
     const numbers = new Set(chosen.map(({ slot }) => slot.number))
     tally.outdated = tally.outdated.filter(({ task }) => numbers.has(task.slot) || task.specVersion >= canary.fromVersion)
-    const broken = isStopped(context) ? [] : chosen.filter((place) => isBroken(context, canary, place))
+    const broken = isStopped(context) ? [] : chosen.filter((slotState) => isBroken(context, canary, slotState))
     return { slots, begun: [], takenOver: new Set(broken.map(({ slot }) => slot.number)), stopped: [], surplus: [] }
   }
   for (const [number, tasks] of bySlot) tally.noteCrash({ number, tasks })
   const kept = new Set(slots.flatMap(({ task }) => (task === undefined || tally.isOverdue(task) ? [] : [task])))
-  const present = new Set(places.map(({ slot }) => slot.number))
+  const present = new Set(slotStates.map(({ slot }) => slot.number))
   const others = [...bySlot.values()].flat().filter((task) => !kept.has(task))
-  const isDue = (place: Place): boolean => {
-    const [tasks, last] = [ownOf(place), ownOf(place).at(-1)]
-    const own = last && ({ slot: { ...place.slot, tasks }, occupancy: { state: 'filled', task: last } } as const)
+  const isDue = (slotState: SlotState): boolean => {
+    const [tasks, last] = [ownOf(slotState), ownOf(slotState).at(-1)]
+    const own = last && ({ slot: { ...slotState.slot, tasks }, occupancy: { state: 'filled', task: last } } as const)
     return own === undefined || !tally.waitsUntil(retryAtMs(context, own, service.specVersion))
   }
-  const mustWait = isStopped(context) || (tally.serving === 0 && places.some((place) => isWaking(context, place, tally)))
-  const empty = mustWait ? [] : slots.filter(({ place, task }) => !(task && kept.has(task)) && isDue(place))
+  const mustWait =
+    isStopped(context) || (tally.serving === 0 && slotStates.some((slotState) => isWaking(context, slotState, tally)))
+  const empty = mustWait ? [] : slots.filter(({ slotState, task }) => !(task && kept.has(task)) && isDue(slotState))
   return {
     slots,
-    begun: empty.map(({ place }) => ({ place, specVersion: service.specVersion })),
+    begun: empty.map(({ slotState }) => ({ slotState, specVersion: service.specVersion })),
     stopped: others.filter((task) => present.has(task.slot) && isMeantToRun(task)),
     surplus: others.filter((task) => !present.has(task.slot)),
   }
@@ -85,7 +86,7 @@ export function* canariesOf(
  * True if the slot is down because its old version crashes, or has never worked. Such a slot uses up the budget for interruptions,
  * so a canary with the fix could start nowhere else.
  */
-function isBroken({ standings, freshness }: RolloutContext, canary: OpenCanary, { slot }: Place): boolean {
+function isBroken({ standings, freshness }: RolloutContext, canary: OpenCanary, { slot }: SlotState): boolean {
   const tasks = slot.tasks.filter(({ desired }) => desired !== 'remove')
   const [last, ended] = [tasks.at(-1), tasks.findLast(isOver)]
   if (last === undefined || last.specVersion >= canary.fromVersion || tasks.some(isServing)) return false
@@ -96,19 +97,20 @@ function isBroken({ standings, freshness }: RolloutContext, canary: OpenCanary, 
 }
 
 /** True during the first start of a slot's old version. A canary that was ready sooner would get all the waiting clients. */
-function isWaking(context: RolloutContext, { slot }: Place, tally: Tally): boolean {
+function isWaking(context: RolloutContext, { slot }: SlotState, tally: Tally): boolean {
   const [first, second] = slot.tasks.filter(({ desired }) => desired !== 'remove')
   return first === undefined || (second === undefined && !isOver(first) && tally.waitsUntil(attemptEndMs(context, first)))
 }
 
 /** Canaries that replace old tasks leave one of them, unless a lone canary may take the requests. */
-function countOf(context: RolloutContext, canary: OpenCanary, places: readonly Place[]): number {
-  if (hasCanariesBeside(context)) return canaryCountOf(canary, places.length)
-  if (places.length !== 1) return canaryCountOf(canary, Math.max(0, places.length - 1))
+function countOf(context: RolloutContext, canary: OpenCanary, slotStates: readonly SlotState[]): number {
+  if (hasCanariesBeside(context)) return canaryCountOf(canary, slotStates.length)
+  if (slotStates.length !== 1) return canaryCountOf(canary, Math.max(0, slotStates.length - 1))
   // If a scale has taken the canary away, the last old task serves until the promotion.
   const { previous, rollout, updatedAtMs } = context.service
   const wasScaled = updatedAtMs > (rollout?.startedAtMs ?? 0) && previous !== undefined && (givenReplicas(previous) ?? 1) > 1
   const isTried =
-    (canary.stage === 'starting' && !wasScaled) || places[0]?.slot.tasks.some((task) => task.specVersion >= canary.fromVersion)
+    (canary.stage === 'starting' && !wasScaled) ||
+    slotStates[0]?.slot.tasks.some((task) => task.specVersion >= canary.fromVersion)
   return Number(isTried === true && canary.percent !== 0)
 }

@@ -112,8 +112,9 @@ export function canaryVerdict(
 }
 
 /** True if the slot will get a ready canary or a failure without further help. */
-function isUnderWayIn(context: RolloutContext, { place, task }: Canaries['slots'][number], tally: Tally): boolean {
-  if (place.slot.tasks.some((other) => !isMeantToRun(other) && !isOver(other) && !nodeIsGone(context.view, other))) return true
+function isUnderWayIn(context: RolloutContext, { slotState, task }: Canaries['slots'][number], tally: Tally): boolean {
+  if (slotState.slot.tasks.some((other) => !isMeantToRun(other) && !isOver(other) && !nodeIsGone(context.view, other)))
+    return true
   if (task === undefined) return hasCanariesBeside(context)
   if (tally.isUnplaced(task)) return false
   if (isServing(task)) return !mayFailForever(context.view, task)

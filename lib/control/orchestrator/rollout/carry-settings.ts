@@ -53,12 +53,15 @@ function mergedField({ spec, from, targets }: Merge, field: string, paths: reado
   return target || field === 'dependsOn' ? entries.map(([, item]) => item) : Object.fromEntries(entries)
 }
 
-/** A port that is published under another number keeps its place, because the first port is the default of routes and checks. */
+/** A port that is published under another number keeps its position, because the first port is the default of routes and checks. */
 function inOrderOf(spec: ServiceSpec, ports: ReadonlyMap<string, unknown>): readonly (readonly [string, unknown])[] {
   const old = [...itemsOf(spec, 'ports')]
-  const places = new Map<unknown, number>(old.map(([key, port], index) => [ports.has(key) ? key : (port as Item).target, index]))
-  const placeOf = ([key, port]: [string, unknown]): number => places.get(key) ?? places.get((port as Item).target) ?? old.length
-  return [...ports].sort((a, b) => placeOf(a) - placeOf(b))
+  const positions = new Map<unknown, number>(
+    old.map(([key, port], index) => [ports.has(key) ? key : (port as Item).target, index]),
+  )
+  const positionOf = ([key, port]: [string, unknown]): number =>
+    positions.get(key) ?? positions.get((port as Item).target) ?? old.length
+  return [...ports].sort((a, b) => positionOf(a) - positionOf(b))
 }
 
 /** Maps each port to which a later version has moved the task to the port on which `spec` listens. */

@@ -12,7 +12,7 @@ import { nextNode } from '../elsewhere.js'
 import { delayAfterDeathsMs } from '../node-death.js'
 import type { Slot } from '../slots.js'
 import { endedByItself, isMeantToRun } from '../task-facts.js'
-import type { Place } from '../update.js'
+import type { SlotState } from '../update.js'
 import type { RolloutContext } from './context.js'
 import { timeToHealthMs } from './policy.js'
 
@@ -117,7 +117,7 @@ export function missedDeadline(context: RolloutContext, task: Task): Failure {
 }
 
 /** The time before which a slot gets no further successor of this version, because the last successor has just failed. */
-export function retryAtMs({ view, service, spec }: RolloutContext, { slot, occupancy }: Place, specVersion: number): number {
+export function retryAtMs({ view, service, spec }: RolloutContext, { slot, occupancy }: SlotState, specVersion: number): number {
   const last = slot.tasks.at(-1)
   const hasFailed = occupancy.state === 'filled' && last?.specVersion === specVersion && endedByItself(last)
   if (!hasFailed || nextNode(view, service, spec, last) === 'now') return Number.NEGATIVE_INFINITY

@@ -12,7 +12,7 @@ import { hasCapacityFor, hasCapacityToReplace, volumeGiverOf } from '../../../sc
 import { waitsForDisk } from '../stalled-nodes.js'
 import { inOrderOfGoing, judgeStops } from '../stops/judge.js'
 import { isServing, leavesAtShutdown, mustLeave } from '../task-facts.js'
-import type { Place } from '../update.js'
+import type { SlotState } from '../update.js'
 import { awaitedPortsOf } from './arrivals.js'
 import { awaitsNetwork, isHeld, type RolloutContext } from './context.js'
 import { retryAtMs } from './failure.js'
@@ -23,7 +23,7 @@ import type { Replacement, Tally } from './tally.js'
 
 export interface Moves {
   /** Slots that get a successor. With `startsFirst`, it starts beside the task whatever the policy's order. */
-  readonly begun: readonly { readonly place: Place; readonly specVersion: number; readonly startsFirst?: boolean }[]
+  readonly begun: readonly { readonly slotState: SlotState; readonly specVersion: number; readonly startsFirst?: boolean }[]
   /** Tasks that stop while the other task of their replacement stays. */
   readonly stopped: readonly Task[]
   /** The tasks in `stopped` that leave their node although no other node can take them. */
@@ -121,11 +121,11 @@ function beginMoves(context: RolloutContext, tally: Tally, { isFull }: { readonl
   const allowed = movesAllowed(context.policy, tally)
   const begun = tally.leaving
     .toSorted((a, b) => worthOf(a.task) - worthOf(b.task))
-    .map(({ place, task }) => {
+    .map(({ slotState, task }) => {
       const specVersion = versionForMove(context, task)
-      return { place, specVersion, startsFirst: mayOverlap && leavesAtShutdown(context.view, task) }
+      return { slotState, specVersion, startsFirst: mayOverlap && leavesAtShutdown(context.view, task) }
     })
-    .filter(({ place, specVersion }) => !tally.waitsUntil(retryAtMs(context, place, specVersion)))
+    .filter(({ slotState, specVersion }) => !tally.waitsUntil(retryAtMs(context, slotState, specVersion)))
     // Without capacity no successor starts, so there is nothing to pace. A shutdown has no time for pacing.
     .filter(({ startsFirst }, index) => isFull || startsFirst || index < allowed)
   tally.doubled += begun.length
@@ -141,23 +141,23 @@ function beginUpdates(context: RolloutContext, tally: Tally, resting: Resting): 
   if (count === 0) return []
   const { specVersion } = context.service
   const { worthOf, busyCount } = context.standings
-  const worthIn = ({ occupancy }: Place): number => (occupancy.state === 'filled' ? worthOf(occupancy.task) : 0)
-  const lowest = (excluded: ReadonlySet<number>): readonly Place[] => {
-    const accepts = (place: Place): boolean =>
-      !excluded.has(place.slot.number) &&
-      place.occupancy.state === 'filled' &&
-      context.freshness.canReplace(place.occupancy.task) &&
-      !tally.waitsUntil(retryAtMs(context, place, specVersion))
-    const places = [
-      ...tally.outdated.map(({ place }) => place).filter(accepts),
+  const worthIn = ({ occupancy }: SlotState): number => (occupancy.state === 'filled' ? worthOf(occupancy.task) : 0)
+  const lowest = (excluded: ReadonlySet<number>): readonly SlotState[] => {
+    const accepts = (slotState: SlotState): boolean =>
+      !excluded.has(slotState.slot.number) &&
+      slotState.occupancy.state === 'filled' &&
+      context.freshness.canReplace(slotState.occupancy.task) &&
+      !tally.waitsUntil(retryAtMs(context, slotState, specVersion))
+    const slotStates = [
+      ...tally.outdated.map(({ slotState }) => slotState).filter(accepts),
       ...restingOutdated(context, resting, count + busyCount, accepts),
     ]
     // A slot is in both lists if it came to rest between two steps of this plan.
-    const bySlot = new Map(places.map((place) => [place.slot.number, place]))
+    const bySlot = new Map(slotStates.map((slotState) => [slotState.slot.number, slotState]))
     return [...bySlot.values()].sort((a, b) => worthIn(a) - worthIn(b) || a.slot.number - b.slot.number).slice(0, count)
   }
   const untried = lowest(tally.failed)
   const hasCapacity = untried.length < count && tally.failed.size > 0
   const retried = hasCapacity ? lowest(new Set([...tally.failedAgain, ...untried.map(({ slot }) => slot.number)])) : []
-  return [...untried, ...retried].slice(0, count).map((place) => ({ place, specVersion }))
+  return [...untried, ...retried].slice(0, count).map((slotState) => ({ slotState, specVersion }))
 }

@@ -5,7 +5,7 @@ import { type Share, sharesOf, steadyTaskOf, type TaskCounts } from '../../../pr
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { slotAt } from '../slots.js'
 import { mustLeave } from '../task-facts.js'
-import type { Place } from '../update.js'
+import type { SlotState } from '../update.js'
 import { restoresSingleRun } from './completed-runs.js'
 import type { RolloutContext } from './context.js'
 
@@ -104,18 +104,18 @@ export function* restingOutdated(
   { view, service }: RolloutContext,
   { outdated }: Resting,
   count: number,
-  accepts: (place: Place) => boolean,
-): Generator<Place> {
+  accepts: (slotState: SlotState) => boolean,
+): Generator<SlotState> {
   for (const { steady } of outdated) {
     let left = count
     for (const number of steady) {
       if (left <= 0) break
       const slot = slotAt(view, service.id, number)
       const task = steadyTaskOf(slot.tasks)
-      const place = task && ({ slot, occupancy: { state: 'filled', task } } as const)
-      if (place === undefined || !accepts(place)) continue
+      const slotState = task && ({ slot, occupancy: { state: 'filled', task } } as const)
+      if (slotState === undefined || !accepts(slotState)) continue
       left--
-      yield place
+      yield slotState
     }
   }
 }

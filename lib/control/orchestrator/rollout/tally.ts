@@ -16,7 +16,7 @@ import type { Slot } from '../slots.js'
 import type { StopVerdict } from '../stops/judge.js'
 import { waitText } from '../stops/uncertainty.js'
 import { endedByItself, isMeantToRun, isServing, mayFailForever, mustLeave } from '../task-facts.js'
-import type { Place } from '../update.js'
+import type { SlotState } from '../update.js'
 import { hasRunPeriodically } from './completed-runs.js'
 import { isHeld, type RolloutContext } from './context.js'
 import { crashIn, deadlineOf, type Failure, isRepeating, missedDeadline, nameOf } from './failure.js'
@@ -29,7 +29,7 @@ const reportMs = 3_000
 
 /** A slot with a running task, and that task. */
 export interface Serving {
-  readonly place: Place
+  readonly slotState: SlotState
   readonly task: Task
 }
 
@@ -110,17 +110,17 @@ export class Tally implements Counts {
         awaitsReport(context.reports, { node }, trialFromMs(context.service, sinceMs), context.policy.monitorMs)
   }
 
-  add(place: Place): void {
-    const { slot, occupancy, successor } = place
+  add(slotState: SlotState): void {
+    const { slot, occupancy, successor } = slotState
     this.total++
     this.noteCrash(slot)
     this.#noteDraining(slot)
     const task = occupancy.state === 'filled' ? occupancy.task : undefined
     if (task !== undefined && this.#rollout !== undefined) this.#noteStopping(slot, task)
     if (occupancy.state === 'ended') this.done += occupancy.verdict.kind === 'finished' ? 1 : 0
-    else if (task === undefined || !isServing(task)) this.#addDown(place, task)
-    else if (successor === undefined) this.#addServing({ place, task })
-    else this.#addReplacement({ place, task }, successor)
+    else if (task === undefined || !isServing(task)) this.#addDown(slotState, task)
+    else if (successor === undefined) this.#addServing({ slotState, task })
+    else this.#addReplacement({ slotState, task }, successor)
   }
 
   noteCrash(slot: Slot): void {
@@ -187,17 +187,17 @@ export class Tally implements Counts {
 
   #addServing(serving: Serving): void {
     const { view, freshness, port } = this.#context
-    const { place, task } = serving
+    const { slotState, task } = serving
     const isCurrent = freshness.isCurrent(task)
     // A task from before the rollout has been ready, and no step of the rollout depends on it, unless it has to be probed.
     const isExcused = port === undefined && mayFailForever(view, task) && task.specVersion < (this.#rollout?.specVersion ?? 0)
     if (isCurrent && isFailing(task) && !isExcused && !mustLeave(view, task)) {
       // The task either recovers or is ended by its node. Until then the slot has proved nothing.
-      this.#addDown(place, task)
+      this.#addDown(slotState, task)
       return
     }
     this.serving++
-    if (this.#waitsForStop(place, task)) {
+    if (this.#waitsForStop(slotState, task)) {
       this.doubled++
       this.open++
       return
@@ -235,9 +235,9 @@ export class Tally implements Counts {
     else this.replacements.push({ ...serving, successor, isUnplaced })
   }
 
-  #addDown(place: Place, task: Task | undefined): void {
+  #addDown(slotState: SlotState, task: Task | undefined): void {
     const { freshness, standings } = this.#context
-    const { slot } = place
+    const { slot } = slotState
     this.#rebooting ??= slot.tasks.find((each) => standings.returnsAfterReboot(each))
     if (task !== undefined && !freshness.isCurrent(task)) {
       if (versionFor(this.#context, slot) !== task.specVersion) this.idle.push(task)
@@ -245,17 +245,17 @@ export class Tally implements Counts {
         this.waitsUntil(attemptEndMs(this.#context, task))
         this.noteUnknown(task)
         // The slot keeps its version until another has tried the new one, so it must not use up the budget for that trial.
-        if (this.#findsNoNode(place, task) && this.#wasUnplacedAnyway(place)) {
+        if (this.#findsNoNode(slotState, task) && this.#wasUnplacedAnyway(slotState)) {
           this.open++
           return
         }
       }
-    } else if (this.failed.has(slot.number) || this.#hasRepeated(place)) return
+    } else if (this.failed.has(slot.number) || this.#hasRepeated(slotState)) return
     else if (task === undefined) this.isMoving = true
     else if (this.isOverdue(task)) return
     else if (isServing(task) && mayFailForever(this.#context.view, task)) this.unready ??= task
-    else if (!this.#findsNoNode(place, task)) this.isMoving = true
-    else if (this.#wasUnplacedAnyway(place)) return
+    else if (!this.#findsNoNode(slotState, task)) this.isMoving = true
+    else if (this.#wasUnplacedAnyway(slotState)) return
     // The scheduler needs a moment to use the port or capacity that the predecessor has released.
     else this.waitsUntil((slot.tasks.findLast(({ observed }) => isTerminal(observed))?.observedAtMs ?? -Infinity) + placementMs)
     this.down++
@@ -263,7 +263,7 @@ export class Tally implements Counts {
   }
 
   /** A task that repeats may never run for `monitorMs`. Its slot is done after one complete run. */
-  #hasRepeated({ slot }: Place): boolean {
+  #hasRepeated({ slot }: SlotState): boolean {
     const rollout = this.#rollout
     const { view, service, spec } = this.#context
     const hasRun =
@@ -276,13 +276,13 @@ export class Tally implements Counts {
   }
 
   /** True if the task is pending, and neither a stop nor a transfer that is under way can change that. */
-  #findsNoNode(place: Place, task: Task): boolean {
-    if (!this.isUnplaced(task) || this.#waitsForStop(place, task) || this.waitsUntil(this.drainedAtMs)) return false
+  #findsNoNode(slotState: SlotState, task: Task): boolean {
+    if (!this.isUnplaced(task) || this.#waitsForStop(slotState, task) || this.waitsUntil(this.drainedAtMs)) return false
     return transferHolding(this.#context.view, task) === undefined
   }
 
   /** True if the slot lacks a node for another reason than this rollout. Such a slot holds nothing up. */
-  #wasUnplacedAnyway({ slot }: Place): boolean {
+  #wasUnplacedAnyway({ slot }: SlotState): boolean {
     const { view } = this.#context
     if (this.#rollout === undefined || isHomeless(view, slot.tasks) || lostCapacityEarlier(view, slot.tasks)) return true
     // Another slot's successor may have taken the capacity of a crashed task, and then lost the node that it would have freed.
@@ -296,7 +296,7 @@ export class Tally implements Counts {
   }
 
   /** True while another task of the slot has yet to end, or to free the slot. */
-  #waitsForStop({ slot }: Place, task: Task): boolean {
+  #waitsForStop({ slot }: SlotState, task: Task): boolean {
     const { view, nowMs } = this.#context
     const others = slot.tasks.filter((other) => other !== task)
     return this.waitsUntil(startsAtMs(view, others, undefined, others.some(isMeantToRun) ? nowMs : task.createdAtMs))

@@ -6,7 +6,7 @@ import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import { closureOf } from '../../../protocol/store/resources/transfer/queries.js'
-import { placesOfSlot } from '../../../protocol/store/resources/volume/places.js'
+import { locationsOfSlot } from '../../../protocol/store/resources/volume/locations.js'
 import { homeOf, namespaceOfData, type SlotRef, slotsInUse } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
@@ -65,7 +65,7 @@ export function commandTasksOf(view: View, { service, binding }: ModeChoice): re
 
 /** The bindings of a slot for which its service names a mode. A tenant has no say over the data of another namespace. */
 function choicesOfSlot(view: View, service: Service, { specVersion, slot }: Omit<SlotRef, 'service'>): readonly ModeChoice[] {
-  return placesOfSlot(view, { service: service.id, specVersion, slot }).flatMap(({ target, data }) => {
+  return locationsOfSlot(view, { service: service.id, specVersion, slot }).flatMap(({ target, data }) => {
     const [setting, binding] = [mountBackupAt(service.spec, target), view.volume(data?.name ?? '')]
     if (setting === undefined || binding === undefined || binding.automatic !== undefined) return []
     return namespaceOfData(view, binding.name) === namespaceOf(service) ? { service, binding: binding.name, setting } : []

@@ -1,17 +1,17 @@
-/** Names the places that no backup holds, by the table of fates. Pure. */
+/** Names the locations that no backup holds, by the table of fates. Pure. */
 
 import { posix } from 'node:path'
 import { fateOf } from '../../../model/data/fates.js'
-import type { Place, PlaceKind } from '../../../model/data/places.js'
+import type { PlaceKind, StorageLocation } from '../../../model/data/storage-locations.js'
 import { isWithin } from '../../../model/data/transfer.js'
 import { sourceOf } from '../../../model/data/volume.js'
 import type { Service } from '../../../model/spec/service.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { LeftOut } from '../../../protocol/contract/data/off-site.js'
-import { declaredPathsOf, placesOfSlot } from '../../../protocol/store/resources/volume/places.js'
+import { declaredPathsOf, locationsOfSlot } from '../../../protocol/store/resources/volume/locations.js'
 import { slotsInUse } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { notablePlacesOf, wasEmpty } from '../../volumes/fates.js'
+import { notableLocationsOf, wasEmpty } from '../../volumes/fates.js'
 import { savedBindings } from './plan.js'
 
 type Reason = Pick<LeftOut, 'why' | 'cure'>
@@ -50,12 +50,12 @@ export function omissionsOf(
     const found = new Map<string, Reason & { isWritten: boolean }>()
     // Slots differ only in the volumes that skein has created for them.
     for (const task of service.imageVolumesVersion === undefined ? tasks.slice(0, 1) : tasks)
-      for (const place of notablePlacesOf(view, service, task, declared(service))) {
+      for (const location of notableLocationsOf(view, service, task, declared(service))) {
         // A one-off job, or a task that only reads, follows the bindings of other services.
-        const isHeld = place.data !== undefined && saved.some((source) => isWithin(place.data?.source ?? '', source))
-        const isWritten = place.mount?.readOnly !== true && place.kind !== 'process' && !wasEmpty(view, place)
-        if (fateOf(place, 'backup') === 'named' && !isHeld && !found.get(place.target)?.isWritten)
-          found.set(place.target, { ...reasonOf(place, spec.mode === 'global'), isWritten })
+        const isHeld = location.data !== undefined && saved.some((source) => isWithin(location.data?.source ?? '', source))
+        const isWritten = location.mount?.readOnly !== true && location.kind !== 'process' && !wasEmpty(view, location)
+        if (fateOf(location, 'backup') === 'named' && !isHeld && !found.get(location.target)?.isWritten)
+          found.set(location.target, { ...reasonOf(location, spec.mode === 'global'), isWritten })
       }
     for (const target of idleModesOf(view, service, declared(service)))
       found.set(target, {
@@ -67,7 +67,7 @@ export function omissionsOf(
   })
 }
 
-function reasonOf({ kind, mount }: Place, isGlobal: boolean): Reason {
+function reasonOf({ kind, mount }: StorageLocation, isGlobal: boolean): Reason {
   const known = reasons[kind]
   if (known !== undefined) return known
   if (isGlobal)
@@ -84,7 +84,7 @@ function reasonOf({ kind, mount }: Place, isGlobal: boolean): Reason {
 function idleModesOf(view: View, service: Service, declared: readonly string[] | 'unknown'): readonly string[] {
   const { id, specVersion, spec } = service
   if (declared === 'unknown') return []
-  const places = placesOfSlot(view, { service: id, specVersion, slot: slotsInUse(view, service)[0] ?? 1 }, declared)
+  const locations = locationsOfSlot(view, { service: id, specVersion, slot: slotsInUse(view, service)[0] ?? 1 }, declared)
   const targets = (spec.backupModes ?? []).flatMap(({ target, mode }) => (mode === 'skip' ? [] : posix.resolve('/', target)))
-  return targets.filter((target) => !places.some((place) => place.target === target))
+  return targets.filter((target) => !locations.some((location) => location.target === target))
 }

@@ -23,18 +23,18 @@ export function scheduleHandlers(
   // Each change builds on the one before it. None waits for a target during its turn, because a target may hang.
   const changes = new Semaphore(1)
   const markInTurn = markingInTurn(deps)
-  const mark = (place: BackupTarget, context: CallContext) =>
-    askInTime(deps, place.url, context, (signal) => markInTurn(place, signal))
+  const mark = (location: BackupTarget, context: CallContext) =>
+    askInTime(deps, location.url, context, (signal) => markInTurn(location, signal))
   return {
     'backups.schedule': ({ url, s3, salt, key, ...named }, context) =>
       once(context, async () => {
         refuseBadTimes(rulesAfter(named, undefined))
         await atLevel(context)
-        const place = resolveTarget({ url, s3 }, {})
+        const location = resolveTarget({ url, s3 }, {})
         const targetBefore = store.view().backupSchedule()?.target
-        const sealed = sealTarget(deps, { ...place, salt, key, marker: await mark(place, context) })
+        const sealed = sealTarget(deps, { ...location, salt, key, marker: await mark(location, context) })
         await changes.pass(() => {
-          const [was, target, updatedAtMs] = [store.view().backupSchedule(), idOfTarget(place), clock.wallMs()]
+          const [was, target, updatedAtMs] = [store.view().backupSchedule(), idOfTarget(location), clock.wallMs()]
           if (was?.target !== targetBefore && was?.target !== target) throw scheduleOvertaken()
           const rules = rulesAfter(named, was)
           // An app may set its schedule at each start. A missed run stays due then.
@@ -76,14 +76,15 @@ function refuseBadTimes({ cron, timezone }: Pick<ScheduleRecord, Rule>): void {
 }
 
 /** Calls for one directory take turns, or each would give a new directory a marker of its own. */
-function markingInTurn(deps: FeatureDeps): (place: BackupTarget, signal: AbortSignal) => Promise<string> {
+function markingInTurn(deps: FeatureDeps): (location: BackupTarget, signal: AbortSignal) => Promise<string> {
   const turns = new Map<string, Semaphore>()
-  return async (place, signal) => {
-    const [was, id] = [deps.store.view().backupSchedule(), idOfTarget(place)]
+  return async (location, signal) => {
+    const [was, id] = [deps.store.view().backupSchedule(), idOfTarget(location)]
     // The scheduled directory must get no new marker while its mount is missing.
-    const target = was?.target === id ? guardedTarget(deps, { ...unsealTarget(deps, was), ...place }) : targetOf(deps, place)
+    const target =
+      was?.target === id ? guardedTarget(deps, { ...unsealTarget(deps, was), ...location }) : targetOf(deps, location)
     const mark = () => markTarget(deps, target, { isInUse: was?.target === id && !was.isPaused, signal })
-    if (!isDirectory(place.url)) return await mark()
+    if (!isDirectory(location.url)) return await mark()
     const turn = turns.get(id) ?? new Semaphore(1)
     turns.set(id, turn)
     try {

@@ -40,12 +40,12 @@ export async function run(deps: ClientDeps, given: SealedTarget, options?: Backu
   refuseNonFlags('backups.run', { pin })
   const flow = new Workflow<BackupEvent>(deps, 'backups.run', o as LongCall<unknown>)
   refuseUnknown(flow.name, given, ['url', 's3', 'passphrase'])
-  const [{ caller, clock, call }, place, late] = [deps, resolveTarget(given), new AbortController()]
-  const { key, warnings } = await keyFor(deps, { ...place, passphrase: given.passphrase }, o)
+  const [{ caller, clock, call }, location, late] = [deps, resolveTarget(given), new AbortController()]
+  const { key, warnings } = await keyFor(deps, { ...location, passphrase: given.passphrase }, o)
   const signal = anySignal([late.signal, o.signal ?? [], caller.stopping ?? []].flat())
   const cancel = flow.remainingMs && clock.after(Math.min(flow.remainingMs, timerMaxMs), () => late.abort())
   try {
-    const target = openTarget(place, clock)
+    const target = openTarget(location, clock)
     const { manifest, sizeBytes } = await writeRun({
       caller,
       clock,
@@ -58,7 +58,7 @@ export async function run(deps: ClientDeps, given: SealedTarget, options?: Backu
     })
     const report = {
       name: manifest.run,
-      target: idOfTarget(place),
+      target: idOfTarget(location),
       atMs: manifest.startedAtMs,
       sizeBytes,
       ...contentsOf(manifest),
@@ -72,7 +72,7 @@ export async function run(deps: ClientDeps, given: SealedTarget, options?: Backu
     const done = completeRun({ ...manifest, warnings: all }, sizeBytes)
     if (pin) return { ...done, isPinned: true }
     // The backup is complete, so a failure here must not fail the call.
-    const retention = await forecast(deps, place, done, signal).catch(() => undefined)
+    const retention = await forecast(deps, location, done, signal).catch(() => undefined)
     return { ...done, ...(retention && { retention }) }
   } catch (cause) {
     if (!late.signal.aborted) throw cause
@@ -83,11 +83,11 @@ export async function run(deps: ClientDeps, given: SealedTarget, options?: Backu
   }
 }
 
-/** Undefined unless the schedule deletes old backups at this place. */
-async function forecast({ call, clock }: ClientDeps, place: BackupTarget, done: BackupRun, signal: AbortSignal) {
+/** Undefined unless the schedule deletes old backups at this location. */
+async function forecast({ call, clock }: ClientDeps, location: BackupTarget, done: BackupRun, signal: AbortSignal) {
   const { schedule } = await call('backups.status', {}, { signal })
-  if (schedule?.url !== place.url || schedule.prune === false) return undefined
-  return retentionOf(await listRuns(openTarget(place, clock), signal), done, schedule)
+  if (schedule?.url !== location.url || schedule.prune === false) return undefined
+  return retentionOf(await listRuns(openTarget(location, clock), signal), done, schedule)
 }
 
 /** Resolves with warnings. */
@@ -104,12 +104,12 @@ export async function schedule(deps: ClientDeps, spec: BackupScheduleSpec, o: Ca
 }
 
 /** A passphrase is typed only once, so it is tried on the cluster's last run. If it fits, that run's key serves again. */
-async function keyFor({ call, clock }: ClientDeps, { passphrase, ...place }: SealedTarget, o: Call | undefined) {
+async function keyFor({ call, clock }: ClientDeps, { passphrase, ...location }: SealedTarget, o: Call | undefined) {
   const [{ cluster }, late] = [await call('status', {}, signalOf(o)), new AbortController()]
   const cancel = clock.after(inspectTimeoutMs, () => late.abort())
   const signal = anySignal([late.signal, o?.signal ?? []].flat())
   // The first write reports a fault of the target.
-  const findKey = async () => earlierKey(openTarget(place, clock), cluster, { passphrase, signal })
+  const findKey = async () => earlierKey(openTarget(location, clock), cluster, { passphrase, signal })
   const earlier = await findKey().catch(() => undefined)
   cancel()
   const warning = "this passphrase does not decrypt the cluster's last backup there; if it is mistyped, repeat the command"

@@ -67,8 +67,8 @@ export function headLine(head: RunHead): string {
 }
 
 /** Undefined if the line is damaged. @throws {SkeinError} ERR_SKEIN_PRECONDITION (of a newer release) */
-export function headIn(line: string, place: string): RunHead | undefined {
-  if (Number(/^skein run (\d{1,9}) /.exec(line)?.[1]) > newestFormat) throw ofNewerRelease(place, undefined)
+export function headIn(line: string, location: string): RunHead | undefined {
+  if (Number(/^skein run (\d{1,9}) /.exec(line)?.[1]) > newestFormat) throw ofNewerRelease(location, undefined)
   const [, crc, facts = ''] = /^skein run [12] ([0-9a-f]{8}) (\{.*\})\n$/.exec(line) ?? []
   let head: RunHead | undefined
   try {
@@ -76,7 +76,7 @@ export function headIn(line: string, place: string): RunHead | undefined {
   } catch {
     return undefined // the caller names the object
   }
-  if (head !== undefined && head.level > releaseLevel) throw ofNewerRelease(place, head.release)
+  if (head !== undefined && head.level > releaseLevel) throw ofNewerRelease(location, head.release)
   return head
 }
 

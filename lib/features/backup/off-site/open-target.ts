@@ -55,7 +55,7 @@ export function resolveTarget(given: BackupTarget, env: Env = process.env): { re
   return { url, s3 }
 }
 
-/** Equal for the same place with other credentials. */
+/** Equal for the same location with other credentials. */
 export function idOfTarget({ url, s3 }: BackupTarget): string {
   return createHash('sha256').update(`${url} ${s3?.endpoint}`).digest('hex').slice(0, 16)
 }

@@ -38,13 +38,13 @@ const firstAttempts = 3
 /** The regional endpoints of Alibaba OSS and Tencent COS reject a bucket in the path. */
 const virtualHostsOnly = /^https?:\/\/(?:(?:s3\.)?oss-[-\w]+\.aliyuncs|cos\.[-\w]+\.myqcloud)\.com\/*$/
 
-export function s3Target(place: Bucket, clock: Clock, limits = usualLimits): Target {
-  const { url, bucket, prefix, endpoint, accessKeyId = '', secretAccessKey = '', sessionToken } = place
+export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLimits): Target {
+  const { url, bucket, prefix, endpoint, accessKeyId = '', secretAccessKey = '', sessionToken } = bucketLocation
   // Viewers and webhooks see the errors of a schedule, and must not learn where the backups are.
   const location = [url, bucket, prefix.slice(0, -1), encodeURI(prefix.slice(0, -1)), endpoint && new URL(endpoint).hostname]
   const secrets = [accessKeyId, secretAccessKey, sessionToken, ...location]
   /** What the server's answers have taught. */
-  const known = { region: place.region ?? 'us-east-1', skewMs: 0, hasAnswered: false }
+  const known = { region: bucketLocation.region ?? 'us-east-1', skewMs: 0, hasAnswered: false }
 
   async function send({ method, path, parts = [], digest, into, signal }: Request): Promise<Answer> {
     const { region, skewMs } = known

@@ -89,10 +89,10 @@ function withStacks(errors: readonly JobError[]): readonly JobError[] {
   )
 }
 
-/** A client of 0.5.0 accepts only the states up to 5 in a place, so state 6 is written as 5 with zeros before the time. */
+/** A client of 0.5.0 accepts only the states up to 5 in a cursor, so state 6 is written as 5 with zeros before the time. */
 const sixthState = '5:00'
 
-/** `after` is the place of the page's first job: the number of its state, its time and its `seq`. */
+/** `after` is the cursor of the page's first job: the number of its state, its time and its `seq`. */
 export function pageOfJobs(
   store: Source,
   key: string,

@@ -6,7 +6,7 @@ import type { Mount } from '../../../model/data/mount.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Note } from '../../../model/stacks/note.js'
 import { originFrom, type ParsedFiles } from './load-from.js'
-import type { Setting } from './places.js'
+import type { Setting } from './locations.js'
 import { keyPathOf } from './service/check-spec.js'
 
 export interface Difference {
@@ -64,9 +64,9 @@ export function notesOn(
   }
   const notes = [...groups.values()].map((group) => {
     const [first] = group as [Difference]
-    const { file, ...place } = origin.placeOf(first.setting)
+    const { file, ...location } = origin.locationOf(first.setting)
     const why = shown.named(first.setting.path === 'task.env' ? describeVariables(group) : describeDifference(first))
-    return { ...place, why: `Compose ${why}`, ...(file !== shown.named(shown.files[0] ?? '') && { file }) }
+    return { ...location, why: `Compose ${why}`, ...(file !== shown.named(shown.files[0] ?? '') && { file }) }
   })
   if (notes.length === 0 || isDeepStrictEqual(swarm.files, compose.files)) return notes
   const listed = ({ files }: ParsedFiles): string => files.map((file) => relative(origin.dir, file)).join(', ')

@@ -17,8 +17,8 @@ import type { Stack, StackConfig, StackOutline } from '../../../model/stacks/loa
 import type { Note } from '../../../model/stacks/note.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
 import { type Enclosure, notEnclosed } from './enclosure.js'
+import { type Setting, sourceLocationOf } from './locations.js'
 import { type Findings, noFindings } from './notes.js'
-import { placeOf, type Setting } from './places.js'
 import { containersAmong, type Destination, undecidedIn } from './service/built-containers.js'
 import { askModel } from './service/check-spec.js'
 import { readStackNetworks, type StackNetworks } from './service/networks.js'
@@ -110,7 +110,7 @@ export interface Origin {
   networks(): StackNetworks
   /** A service as the merged files have it, by its name there. */
   service(key: string): Source | undefined
-  placeOf(setting: Setting): Omit<Problem, 'why'>
+  locationOf(setting: Setting): Omit<Problem, 'why'>
 }
 
 /** A stack is plain data. The key is a part of it that changed copies still share. */
@@ -130,8 +130,8 @@ export function originFrom({ name, source, services, files, lines, named }: Pars
       const section = entryOf(source as SourceMap, 'services')
       return section && entryOf(section.value, key)?.value
     },
-    placeOf(setting) {
-      const found = placeOf(source as SourceMap, name, services, setting)
+    locationOf(setting) {
+      const found = sourceLocationOf(source as SourceMap, name, services, setting)
       const { file, line } = lines.placeOf(found.line)
       return { path: found.path, line, file: named(file) }
     },
@@ -202,8 +202,8 @@ export function accepted({
   named,
 }: ParsedFiles): StackOutline {
   const located = (note: Note): Problem => {
-    const place = note.file === undefined ? lines.placeOf(note.line) : { file: note.file, line: note.line }
-    return { ...note, why: named(note.why), line: place.line, file: named(place.file) }
+    const location = note.file === undefined ? lines.placeOf(note.line) : { file: note.file, line: note.line }
+    return { ...note, why: named(note.why), line: location.line, file: named(location.file) }
   }
   if (findings.problems.length > 0)
     throw refusalOfStack(files, [...findings.problems].sort((a, b) => a.line - b.line).map(located))

@@ -114,7 +114,7 @@ export function readStack(texts: readonly StackText[], given: StackContext): Par
   } catch (error) {
     if (!(error instanceof OverBudget)) throw error
     given.contents.wanted.clear()
-    return { ...unread, findings: { ...noFindings(), problems: [{ ...error.place, why: error.message }] } }
+    return { ...unread, findings: { ...noFindings(), problems: [{ ...error.location, why: error.message }] } }
   }
 }
 

@@ -26,7 +26,7 @@ export interface StackSurvey {
   /** The entries of `expose`, by service. */
   readonly exposed: ReadonlyMap<string, readonly string[]>
   /** Finds the key and line of a path in a service's spec. */
-  placeOf(service: string, path: string): Omit<Note, 'why'>
+  locationOf(service: string, path: string): Omit<Note, 'why'>
 }
 
 /** Keys that an export names, but that no error of a spec does. The first that the service has applies. */
@@ -62,12 +62,12 @@ export async function surveyStack(supply: Supply, wishes: Wishes): Promise<Stack
     origins: { secret: originsOf(parsed.secrets), config: originsOf(parsed.configs) },
     secretTexts: parsed.secrets.flatMap(({ from }) => (from.type === 'text' ? from.text : [])),
     exposed: new Map([...services].map(([name, { source }]) => [name, textsOf(entryOf(source, 'expose')?.value)])),
-    placeOf(name, path) {
+    locationOf(name, path) {
       const service = services.get(name) ?? section
       const keys = path.startsWith('autoscale') ? ['deploy.x-skein-autoscale'] : (keysOfPath[path] ?? [])
       const found = keys.map((key) => within(service, key.split('.'))).find((field) => field !== undefined)
       return found === undefined
-        ? origin.placeOf({ kind: 'service', name, path })
+        ? origin.locationOf({ kind: 'service', name, path })
         : { path: found.path, ...parsed.lines.placeOf(found.line) }
     },
   }

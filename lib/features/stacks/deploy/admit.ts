@@ -14,7 +14,7 @@ import type { ClosedSetting } from '../../../protocol/contract/namespaces.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { type DeployPlan, namespaceLabel } from '../compose/deploy-plan.js'
 import { originOf, refusalOfStack } from '../compose/load-from.js'
-import type { Setting } from '../compose/places.js'
+import type { Setting } from '../compose/locations.js'
 import type { PayloadPlan } from './payloads.js'
 import { isInside, writablePaths } from './travel.js'
 
@@ -47,7 +47,7 @@ export async function admitDeploy(flow: Workflow, namespace: string | undefined,
     throw refusalOfStack(
       origin.files,
       problems
-        .map((problem) => ({ ...origin.placeOf(problem), why: adviceOn(problem, writes, origin) }))
+        .map((problem) => ({ ...origin.locationOf(problem), why: adviceOn(problem, writes, origin) }))
         .sort((a, b) => a.line - b.line),
     )
 }
@@ -59,7 +59,7 @@ function adviceOn(
   origin: NonNullable<ReturnType<typeof originOf>>,
 ): string {
   const isBuilt =
-    kind === 'service' && path === 'task.driver' && origin.placeOf({ kind: 'build', name, path: '' }).path.endsWith('.build')
+    kind === 'service' && path === 'task.driver' && origin.locationOf({ kind: 'build', name, path: '' }).path.endsWith('.build')
   return isBuilt && stack.services.some((spec) => spec.name === name && groupsOfSpec(spec).includes('process'))
     ? '`build` with `command` and no `image` is read as a process; add `x-skein-driver: docker` or an `image` to build and run a container'
     : why
@@ -90,8 +90,8 @@ async function problemsInNamespace(flow: Workflow, writes: Writes): Promise<read
   return await flow.cluster.namespaces.check(change, flow.call).catch((error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) throw error
     const [kind, name = ''] = error.detail.subject.split(' ')
-    const place = origin?.placeOf({ kind: kind as Setting['kind'], name, path: '' })
-    const where = place === undefined ? '' : `${basename(place.file)}:${place.line}  `
+    const location = origin?.locationOf({ kind: kind as Setting['kind'], name, path: '' })
+    const where = location === undefined ? '' : `${basename(location.file)}:${location.line}  `
     const hint = kind === 'secret' || kind === 'config' ? earlierValues(kind, writes[`${kind}s`]) : ''
     throw new SkeinError(error.code, `${where}${error.message}${hint}; nothing was changed`, error.detail)
   })

@@ -22,7 +22,7 @@ import { withImagesBuilt } from '../images/resolve.js'
 import { prepareImages } from '../memory.js'
 import { leaderRunsReleases, releasesOver } from '../releases.js'
 import { OpenRelease } from '../run/open-release.js'
-import { isOutdated, takePlace } from '../run/place.js'
+import { isOutdated, takePlaceInLine } from '../run/place-in-line.js'
 import { serviceChangesOf } from './admit.js'
 import { runInClient } from './client-run.js'
 import { DeployRecord } from './deploy-record.js'
@@ -52,7 +52,7 @@ export async function deployStack(deps: ClientDeps, source: StackSource, o: Depl
     'allowEmpty',
   ])
   const options = checkDeployOptions(flow, o)
-  const place = takePlace(flow)
+  const place = takePlaceInLine(flow)
   // A mistake in the files is reported first, and without a wait for the cluster.
   place.catch(() => undefined)
   return await deployLoaded(flow, await loadSource(flow, source, { enable: options.services, mode: options.mode }), {

@@ -12,7 +12,7 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import { type ConfigPlan, configPlan } from '../compose/config-plan.js'
 import { asGeneration, generationsOf, namesUsed, nextName } from '../compose/generations.js'
 import { releasesOver, withoutHistory } from '../releases.js'
-import { isOvertaken } from '../run/place.js'
+import { isOvertaken } from '../run/place-in-line.js'
 
 type Stored = Pick<Secret, 'id' | 'name' | 'labels'>
 

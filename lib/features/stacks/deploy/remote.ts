@@ -30,7 +30,7 @@ export async function refuseRemoteLacks(flow: Workflow, stack: Stack, owner?: In
   if (first === undefined) return
   const origin = originOf(stack)
   if (origin === undefined) throw invalid(first.path, `${first.name}: ${first.why}`, undefined)
-  const placed = problems.map((problem) => ({ ...origin.placeOf(problem), why: problem.why }))
+  const placed = problems.map((problem) => ({ ...origin.locationOf(problem), why: problem.why }))
   throw refusalOfStack(
     origin.files,
     placed.sort((a, b) => a.line - b.line),

@@ -19,7 +19,7 @@ import type {
   StackRollbackOptions,
 } from '../../../protocol/contract/stacks.js'
 import { leaderRunsReleases, releasesOver, requestOf } from '../releases.js'
-import { takePlace } from '../run/place.js'
+import { takePlaceInLine } from '../run/place-in-line.js'
 import { deployLoaded } from './deploy.js'
 import { followRelease } from './follow.js'
 import { checkDeployOptions } from './options.js'
@@ -30,7 +30,7 @@ const wholly = { prune: true, build: false, isRollback: true }
 export async function rollBackStack(deps: ClientDeps, name: string, o: StackRollbackOptions | undefined): Promise<DeployResult> {
   const flow = new Workflow<StackEvent>(deps, 'stacks.rollback', o, ['to', 'wait', 'ifVersion', 'confirm', 'start'])
   const options = checkDeployOptions(flow, o)
-  const place = await takePlace(flow)
+  const place = await takePlaceInLine(flow)
   const request = o?.requestId !== undefined && (await leaderRunsReleases(flow)) ? requestOf(flow.name, o, name, o.to) : undefined
   const { rollback: earlier } =
     request === undefined ? {} : await releasesOver(flow.calls).recall({ stack: name, request }, flow.call)

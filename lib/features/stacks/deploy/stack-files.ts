@@ -226,8 +226,8 @@ class FilesPlan {
     }
     if (sent === undefined || !group.isWritten || !isOnNode(group, around)) return
     const [earlier = path] = otherCheckoutsOf(group, around)
-    const place = isInVolume(group, around) ? `the volume ${group.volume}` : `${earlier} on their nodes`
-    this.#report('warn', `what tasks have written to ${place} stays there; they now get a copy of this machine's ${source}`)
+    const location = isInVolume(group, around) ? `the volume ${group.volume}` : `${earlier} on their nodes`
+    this.#report('warn', `what tasks have written to ${location} stays there; they now get a copy of this machine's ${source}`)
   }
 
   /** A relative path starts at the checkout. Tasks must not lose sight of their data because a deploy is typed in another one. */

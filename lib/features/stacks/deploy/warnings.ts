@@ -43,8 +43,8 @@ export function warningsSoFar(
   const [origin, names] = [originOf(stack), new Set(stack.services?.map(({ name }) => name))]
   const emitted = flow.warnings.map(({ about, text, details = [] }): Note => {
     const name = text.match(/[\w-]+/g)?.find((word) => names.has(word))
-    const place = name === undefined ? undefined : origin?.placeOf({ kind: 'service', name, path: '' })
-    return { path: '', line: 1, ...place, about, why: [text, ...details].join('\n') }
+    const location = name === undefined ? undefined : origin?.locationOf({ kind: 'service', name, path: '' })
+    return { path: '', line: 1, ...location, about, why: [text, ...details].join('\n') }
   })
   return [...stack.warnings, ...emitted]
 }

@@ -1,7 +1,7 @@
 /** Warns when a service with data would get another image that its file does not ask for. */
 
 import type { Workflow } from '../../../control/client/workflow.js'
-import { type PlaceKind, placesOf } from '../../../model/data/places.js'
+import { type PlaceKind, storageLocationsOf } from '../../../model/data/storage-locations.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
@@ -53,7 +53,7 @@ export async function outdatedTagWarnings(flow: Workflow, removed: readonly Serv
 }
 
 async function hasData({ cluster, call }: Workflow, { id, spec }: Service): Promise<boolean> {
-  if (placesOf(resolveServiceSpec(spec).resolved).some(({ kind }) => !withoutData.includes(kind))) return true
+  if (storageLocationsOf(resolveServiceSpec(spec).resolved).some(({ kind }) => !withoutData.includes(kind))) return true
   // Only the cluster knows of a database in the image's VOLUME, and only from feature level 8.
   const fates = await cluster.volumes.plan('remove', { ...call, services: [id] }).catch(() => [])
   return fates.some(({ kind }) => kind === 'database')

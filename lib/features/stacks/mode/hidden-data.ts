@@ -2,7 +2,7 @@
 
 import { copyPathOf } from '../../../model/data/files.js'
 import type { Mount } from '../../../model/data/mount.js'
-import { describeMountSource, isSystemPath } from '../../../model/data/places.js'
+import { describeMountSource, isSystemPath } from '../../../model/data/storage-locations.js'
 import { dataOf, namedSourceOf, shellName } from '../../../model/data/volume.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'

@@ -3,7 +3,7 @@
 import { basename } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
 import { isCopyPath } from '../../../model/data/files.js'
-import { type PlaceKind, placesOf } from '../../../model/data/places.js'
+import { type PlaceKind, storageLocationsOf } from '../../../model/data/storage-locations.js'
 import { describeData, isPath, namedSourceOf, shellName } from '../../../model/data/volume.js'
 import { invalidOption } from '../../../model/options.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
@@ -19,7 +19,7 @@ const writtenOnNode: readonly PlaceKind[] = ['directory', 'host', 'per-node']
 interface Anchor {
   readonly what: string
   readonly hosts: readonly Host[]
-  /** The cluster has recorded this place, for example after a move. */
+  /** The cluster has recorded this location, for example after a move. */
   readonly isBound?: true
   remedy(to: string): string
 }
@@ -92,15 +92,16 @@ function rememberedBy({ services }: Stack, running: readonly ServiceSpec[]): Ser
 }
 
 function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: Site): readonly Anchor[] {
-  const orPlace = `or keep ${spec.name} there with \`deploy.placement.constraints\``
-  const places = placesOf(resolveServiceSpec(spec).resolved, [], { service: '', slot: 1 })
-  const named = places.flatMap(({ data }) => (data === undefined || isPath(data.name) ? [] : data.name))
+  const constraintHint = `or keep ${spec.name} there with \`deploy.placement.constraints\``
+  const locations = storageLocationsOf(resolveServiceSpec(spec).resolved, [], { service: '', slot: 1 })
+  const named = locations.flatMap(({ data }) => (data === undefined || isPath(data.name) ? [] : data.name))
   const bound = [...volumes.filter(({ name }) => named.includes(name)), ...boundPathsOf(spec, volumes)].map(
     ({ name, nodeName }) => ({
       what: `the ${describeData(name)}`,
       hosts: hosts.filter((host) => host.name === nodeName),
       isBound: true as const,
-      remedy: (to: string) => `deploy on that node, move it with \`skein volume move ${shellName(name)} --to ${to}\`, ${orPlace}`,
+      remedy: (to: string) =>
+        `deploy on that node, move it with \`skein volume move ${shellName(name)} --to ${to}\`, ${constraintHint}`,
     }),
   )
   const unbound = named
@@ -108,22 +109,22 @@ function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: Site): readon
     .map((name) => ({
       what: `the volume ${name}`,
       hosts: hosts.filter(({ present }) => present.includes(name)),
-      remedy: (to: string) => `deploy on that node, copy the volume to ${to}, ${orPlace}`,
+      remedy: (to: string) => `deploy on that node, copy the volume to ${to}, ${constraintHint}`,
     }))
   const runs = hosts.flatMap((host) => host.ran.filter(({ service }) => service === spec.name).map((run) => ({ ...run, host })))
   const mounted = running.filter(({ name }) => name === spec.name).flatMap(bindsOf)
-  const paths = places
+  const paths = locations
     .flatMap(({ kind, mount }) => (mount?.type === 'bind' && writtenOnNode.includes(kind) ? mount : []))
     .filter(({ source }) => mounted.some((each) => each.source === source && !each.createSource))
     .map(({ source }) => ({
       what: `the directory ${source}`,
       hosts: runs.map(({ host }) => host),
-      remedy: (to: string) => `remove the service and copy the directory to ${to}, ${orPlace}`,
+      remedy: (to: string) => `remove the service and copy the directory to ${to}, ${constraintHint}`,
     }))
   const ofImage = {
     what: `the data in the image's VOLUME of ${spec.name}`,
     hosts: runs.flatMap(({ host, hasImageData }) => (hasImageData ? host : [])),
-    remedy: () => `copy it into a named volume, ${orPlace}`,
+    remedy: () => `copy it into a named volume, ${constraintHint}`,
   }
   return [...bound, ...unbound, ...paths, ofImage]
 }

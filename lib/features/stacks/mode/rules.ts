@@ -5,7 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { BindMount } from '../../../model/data/mount.js'
-import { isSystemPath } from '../../../model/data/places.js'
+import { isSystemPath } from '../../../model/data/storage-locations.js'
 import { abilitiesOf, driverOf, isContainer } from '../../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'

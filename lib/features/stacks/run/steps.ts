@@ -28,7 +28,7 @@ import type { Call } from '../../../protocol/contract/call.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { heldWrite } from './held-write.js'
 import type { OpenRelease } from './open-release.js'
-import { isOutdated, isOvertaken } from './place.js'
+import { isOutdated, isOvertaken } from './place-in-line.js'
 import { storedError } from './stored-error.js'
 
 export interface StepContext {

@@ -160,23 +160,23 @@ function isSwarmJob({ spec: { mode }, written }: Member): boolean {
 }
 
 function taskTemplates({ spec, key }: Member): readonly string[] {
-  const places = placesWith(/\{\{\s*\.Task\.(?:Name|ID)\s*\}\}/, spec)
-  if (places === '') return []
+  const locations = fieldsWith(/\{\{\s*\.Task\.(?:Name|ID)\s*\}\}/, spec)
+  if (locations === '') return []
   const [part, more] = spec.mode === 'global' ? ['{{.Node.ID}}', ', and deploy with --routed'] : ['{{.Task.Slot}}', '']
   return [
-    `{{.Task.Name}} and {{.Task.ID}} end in numbers such as .1.1, so ${places} may not work as a host name or in a URL; for that, use ${key}-${part} there and as \`hostname\`${more}`,
+    `{{.Task.Name}} and {{.Task.ID}} end in numbers such as .1.1, so ${locations} may not work as a host name or in a URL; for that, use ${key}-${part} there and as \`hostname\`${more}`,
   ]
 }
 
 /** Such text cannot be refused, because it may be meant for the program's own templates. */
 function escapedTemplates({ spec }: Member): readonly string[] {
-  const places = placesWith(/\{\{-?\s*(?:["`]|print|\/\*)/, spec)
-  return places === ''
+  const locations = fieldsWith(/\{\{-?\s*(?:["`]|print|\/\*)/, spec)
+  return locations === ''
     ? []
-    : [`Swarm expands escapes such as {{"{{"}} in ${places}, and skein does not; write the resulting text`]
+    : [`Swarm expands escapes such as {{"{{"}} in ${locations}, and skein does not; write the resulting text`]
 }
 
-function placesWith(template: RegExp, { task: { env = {}, container } }: ServiceSpec): string {
+function fieldsWith(template: RegExp, { task: { env = {}, container } }: ServiceSpec): string {
   const texts = [...Object.entries(env), ['hostname', container?.hostname ?? ''] as const]
   return texts.flatMap(([name, text]) => (template.test(text) ? name : [])).join(', ')
 }

@@ -14,7 +14,7 @@ export function refuseNewTemplates(stack: Stack, deployed: readonly ServiceSpec[
     return unsupportedIn(spec)
       .filter(({ template }) => !kept.some((each) => each.template === template))
       .map(({ path, template }) => ({
-        ...origin.placeOf({ kind: 'service', name: spec.name, path }),
+        ...origin.locationOf({ kind: 'service', name: spec.name, path }),
         why: `${template} is not filled in by this version; ${templateAdvice}`,
       }))
   })

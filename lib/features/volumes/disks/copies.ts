@@ -17,7 +17,7 @@ import { isInUse, nodeOfSpare } from '../../../protocol/store/resources/transfer
 import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { EngineVolume } from '../../../runtime/drivers/engine-store.js'
-import { placesOf } from '../transfers/places.js'
+import { snapshotLocationsOf } from '../transfers/locations.js'
 
 /** An engine's answer. It says nothing about records that were written or deleted since the question. */
 export interface Inventory {
@@ -53,13 +53,15 @@ export function goneSpares(view: View, inventory: Inventory): readonly Spare[] {
   const names = new Set(inventory.volumes.map(({ name }) => name))
   const settled = settledIn(view, inventory)
   const hasItsDisk = (): boolean =>
-    settled.flatMap(placesOf).some(({ source }) => names.has(source)) ||
+    settled.flatMap(snapshotLocationsOf).some(({ source }) => names.has(source)) ||
     inventory.volumes.some(({ name }) => homeOf(view, name)?.node === inventory.node)
   return settled.filter((spare) => {
-    const places = placesOf(spare)
+    const locations = snapshotLocationsOf(spare)
     // The list of volumes leaves out the slots' own.
     const isMissing =
-      places.length > 0 && !spare.names.some(isSlotVolume) && places.every(({ source }) => !isPath(source) && !names.has(source))
+      locations.length > 0 &&
+      !spare.names.some(isSlotVolume) &&
+      locations.every(({ source }) => !isPath(source) && !names.has(source))
     return isMissing && !isInUse(view, spare) && (spare.kind === 'copy' || hasItsDisk())
   })
 }

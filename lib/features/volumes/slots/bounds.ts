@@ -40,7 +40,7 @@ export function evictionsOf(view: View, nowMs: number): readonly Eviction[] {
   }
   // The largest stays, so that a crash loop cannot displace the real data.
   const besidesNewestAndLargest = (group: readonly Spare[]) => group.slice(0, -1).filter((spare) => spare !== largestOf(group))
-  evict(placeOf, besidesNewestAndLargest, 'only the newest and the largest of a slot and path are kept')
+  evict(slotKeyOf, besidesNewestAndLargest, 'only the newest and the largest of a slot and path are kept')
   evict(
     ({ namespace }) => namespace,
     (group) => beyond(group, quotaOf(view, group[0]?.namespace, 'volumeBytes')),
@@ -68,7 +68,7 @@ export function boundExceededBy(
 
 /** At each step, the namespace with the most bytes gives up one. It keeps the largest of each slot and path until last. */
 export function inOrderOfEviction(spares: readonly Spare[]): readonly Spare[] {
-  const largest = new Set(groupsOf(spares, placeOf).map(largestOf))
+  const largest = new Set(groupsOf(spares, slotKeyOf).map(largestOf))
   const ranked = groupsOf(spares, ({ namespace }) => namespace).flatMap((group) => {
     let heldBytes = bytesOf(group)
     return group
@@ -95,7 +95,7 @@ function beyond(group: readonly Spare[], limitBytes = Number.POSITIVE_INFINITY):
 }
 
 /** A global service has a slot on each node. */
-function placeOf({ names: [name = ''], node }: Spare): string {
+function slotKeyOf({ names: [name = ''], node }: Spare): string {
   return withoutEngineName(name) + (slotOf(name) === 0 ? node : '')
 }
 

@@ -5,7 +5,7 @@ import type { Spare } from '../../../model/data/transfer.js'
 import { shellName, unscopedData } from '../../../model/data/volume.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { placesOfSlot } from '../../../protocol/store/resources/volume/places.js'
+import { locationsOfSlot } from '../../../protocol/store/resources/volume/locations.js'
 import { namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
@@ -23,8 +23,8 @@ export function restoreCommand(view: View, { id, name, service }: Pick<Retired, 
   const scope = namespace === defaultNamespace ? '' : ` --namespace ${namespace}`
   // A global service's tasks cannot be stopped on one node for a restore.
   if (slot === 0) return `skein volume export ${shellName(name)} FILE --copy ${id}${scope}`
-  const places = placesOfSlot(view, { service, specVersion: view.service(service)?.specVersion ?? 0, slot })
-  const target = places.find((place) => place.target === path)?.data?.name ?? name
+  const locations = locationsOfSlot(view, { service, specVersion: view.service(service)?.specVersion ?? 0, slot })
+  const target = locations.find((location) => location.target === path)?.data?.name ?? name
   return `skein volume restore ${shellName(target)} --copy ${id} --force${scope}`
 }
 

@@ -6,7 +6,7 @@ import { commandText } from '../../../base/text/command-text.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
-import { type Place, placesOf } from '../../../model/data/places.js'
+import { type StorageLocation, storageLocationsOf } from '../../../model/data/storage-locations.js'
 import { isWithin } from '../../../model/data/transfer.js'
 import { isPath, sourceOf, unscopedData, type VolumeBinding } from '../../../model/data/volume.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
@@ -31,10 +31,10 @@ export async function refuseHiddenDatabase(deps: Deps, service: Service | undefi
   )
   if (bindings.length === 0) return
   const { resolved } = resolveServiceSpec(next)
-  const known = placesOf(present).map(({ target }) => target)
+  const known = storageLocationsOf(present).map(({ target }) => target)
   for (const binding of bindings) {
     const path = pathOf(binding.name)
-    const added = placesOf(resolved, [path], { service: service.id, slot: slotOf(binding.name) }).filter(
+    const added = storageLocationsOf(resolved, [path], { service: service.id, slot: slotOf(binding.name) }).filter(
       ({ mount, target }) => mount && isWithin(target, path) && (target === path || !known.includes(target)),
     )
     const database =
@@ -54,8 +54,8 @@ export async function databaseIn({ store, engines }: Deps, { name, automatic }: 
   return answered === undefined && automatic?.hold === 'database' ? '' : answered?.answer[0]?.database
 }
 
-/** The engine's name of the volume, or the path. Undefined if the place cannot be examined. */
-function sourceOfCover({ kind, mount, data }: Place, scope: string): string | undefined {
+/** The engine's name of the volume, or the path. Undefined if the location cannot be examined. */
+function sourceOfCover({ kind, mount, data }: StorageLocation, scope: string): string | undefined {
   if (mount?.type === 'bind') return kind === 'directory' || kind === 'host' ? mount.source : undefined
   return mount?.type === 'volume' && data !== undefined ? (mount.external ? '' : scope) + data.source : undefined
 }
@@ -82,7 +82,7 @@ function refusal(
   { store }: Deps,
   { spec, namespace }: Service,
   { name }: VolumeBinding,
-  { cover, source, state }: { readonly cover: Place; readonly source: string; readonly state: 'missing' | 'empty' },
+  { cover, source, state }: { readonly cover: StorageLocation; readonly source: string; readonly state: 'missing' | 'empty' },
 ): SkeinError {
   const [path, node] = [pathOf(name), homeOf(store.view(), name)?.nodeName ?? 'NODE']
   const skein = (...args: string[]): string => commandText(['skein', ...args, ...(namespace ? ['--namespace', namespace] : [])])

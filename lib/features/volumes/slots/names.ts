@@ -7,7 +7,7 @@ import { volumeNameForm } from '../../../model/data/mount.js'
 import { isSlotVolume, isSlotVolumeShown, newSlotBinding, withoutEngineName } from '../../../model/data/slot-volume.js'
 import type { Spare } from '../../../model/data/transfer.js'
 import { isCalled, isPath, ownerOfData, sourceOf, unscopedData } from '../../../model/data/volume.js'
-import { currentAmong } from '../../../protocol/store/resources/volume/places.js'
+import { currentAmong } from '../../../protocol/store/resources/volume/locations.js'
 import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { slotOf } from './facts.js'
@@ -27,15 +27,15 @@ export function slotBindingNamed(view: View, namespace: string, name: string, gi
       (each.automatic === undefined || view.service(each.automatic.service) !== undefined),
   )
   // A global service has a volume of this name on each node, so only its full name tells them apart.
-  const places = [
+  const labels = [
     ...new Set(
       matches.map((each) =>
         slotOf(each.name) === 0 ? `${unscopedData(each.name)} on ${homeOf(view, each.name)?.nodeName}` : unscopedData(each.name),
       ),
     ),
   ]
-  if (places.length <= 1) return currentAmong(matches)?.name ?? newSlotBinding(name, ownerOfData(name))
-  const candidates = places.slice(0, 10)
+  if (labels.length <= 1) return currentAmong(matches)?.name ?? newSlotBinding(name, ownerOfData(name))
+  const candidates = labels.slice(0, 10)
   throw new SkeinError('ERR_SKEIN_AMBIGUOUS', `${given} stands for several volumes: ${candidates.join(', ')}`, {
     kind: 'volume',
     ref: given,

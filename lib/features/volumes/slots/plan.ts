@@ -10,7 +10,7 @@ import { hasEnded } from '../../../model/tasks/rollout.js'
 import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { activeTransferOf, isInUse, nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
-import { currentAmong, placesOfSlot } from '../../../protocol/store/resources/volume/places.js'
+import { currentAmong, locationsOfSlot } from '../../../protocol/store/resources/volume/locations.js'
 import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
 import { isInner, ownVolumesOfTask, pathOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -116,7 +116,7 @@ function mayRollBackTo(view: View, service: Service, { template }: AutomaticBind
  * A deploy that mounts a volume or a directory over a database is accepted only if that holds data.
  */
 function wasCopied(view: View, { binding, automatic }: Subject, successor: Task): boolean {
-  const cover = placesOfSlot(view, successor).find(({ mount, target }) => mount && target === pathOf(binding.name))
+  const cover = locationsOfSlot(view, successor).find(({ mount, target }) => mount && target === pathOf(binding.name))
   if (cover?.kind !== 'volume' && cover?.kind !== 'directory' && cover?.kind !== 'host') return false
   const isImport = ({ kind, names, phase, startedAtMs }: Transfer): boolean =>
     kind === 'restore' && phase === 'done' && names.includes(cover.data?.name ?? '') && startedAtMs >= automatic.usedAtMs

@@ -1,7 +1,7 @@
 /** What a stack's move leaves on its node. */
 
 import { posix } from 'node:path'
-import { type PlaceKind, placesOf } from '../../../model/data/places.js'
+import { type PlaceKind, storageLocationsOf } from '../../../model/data/storage-locations.js'
 import { isWithin } from '../../../model/data/transfer.js'
 import { sourceOf } from '../../../model/data/volume.js'
 import { type StackNode, stackConstraintOf } from '../../../model/stacks/stack-node.js'
@@ -16,7 +16,7 @@ export function hostPathsOf(view: View, stack: StackNode) {
   return membersOf(view, stack).flatMap(({ id, specVersion }) => {
     const spec = view.spec(id, specVersion)
     if (spec === undefined || stackConstraintOf(spec) === undefined) return []
-    return placesOf(spec).flatMap(({ kind, mount }) => {
+    return storageLocationsOf(spec).flatMap(({ kind, mount }) => {
       if ((kind !== 'host' && kind !== 'read-only-host') || mount?.type !== 'bind') return []
       const source = posix.resolve(mount.source)
       return moved.some((each) => isWithin(source, each)) ? [] : { service: spec.name, source, isWritten: kind === 'host' }

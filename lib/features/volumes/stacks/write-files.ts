@@ -6,7 +6,7 @@ import { type Change, frameOf, framesOf } from '../../../runtime/files/mirror/ch
 import { refusal } from '../transfers/begin.js'
 import { askWithinMs, type FilesDeps, markerOf } from './read-files.js'
 
-/** The second place of a write. */
+/** The second location of a write. */
 const marker = {
   path: '1',
   type: 'file',

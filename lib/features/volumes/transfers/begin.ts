@@ -162,7 +162,7 @@ export async function checkTarget({ store, engines }: TransferDeps, plan: Transf
   if (kind === 'move' || spare !== undefined) checkPlan(view, plan)
   const places = parts.filter(({ overwrites }) => !overwrites).map(({ source }) => ({ source }))
   const inspections = await engines.ask(target.id, 'lookAtData', { places }, inspectTimeoutMs)
-  const full = places.find((_place, index) => inspections[index]?.state !== 'missing' && inspections[index]?.state !== 'empty')
+  const full = places.find((_location, index) => inspections[index]?.state !== 'missing' && inspections[index]?.state !== 'empty')
   if (full !== undefined) throw taken(full.source, target.name)
   return inspections
 }

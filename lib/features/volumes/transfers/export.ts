@@ -7,9 +7,9 @@ import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.
 import type { View } from '../../../protocol/store/view.js'
 import { frameOf } from '../../../runtime/files/mirror/changes.js'
 import { faultOfData, refusal, senderOf, type TransferDeps } from './begin.js'
-import { placesOf } from './places.js'
+import { snapshotLocationsOf } from './locations.js'
 import { damageOf } from './safeguards.js'
-import { seenPlaces } from './seen-data.js'
+import { visibleLocations } from './seen-data.js'
 
 interface Export {
   readonly name: string
@@ -30,15 +30,15 @@ export async function* exportFrames(
   const [{ engines, bulk }, view] = [deps, () => deps.store.view()]
   const node = spare === undefined ? senderOf(view(), name).id : (nodeOfSpare(view(), spare)?.id ?? spare.node)
   const [source, earlier] = [sourceOf(name), writingRestoresOf(view(), name)]
-  const place = spare === undefined ? { source } : placesOf(spare)[spare.sources.indexOf(source)]
+  const location = spare === undefined ? { source } : snapshotLocationsOf(spare)[spare.sources.indexOf(source)]
   const fault = spare === undefined ? await faultOfData(deps, [name], node, false) : undefined
-  if (place === undefined || fault !== undefined)
+  if (location === undefined || fault !== undefined)
     throw refusal(fault ?? `the ${describeData(name)} is inside another directory of the snapshot; export that`)
-  const damage = spare && (await damageOf(deps, spare, [place], signal))
+  const damage = spare && (await damageOf(deps, spare, [location], signal))
   if (damage !== undefined && mustBeIntact) throw refusal(`${damage}; to export what is left, name it with --copy`)
   if (damage !== undefined) yield frameOf({ type: 'warning', text: damage })
   const [id, stillness] = [randomUUID(), (spare === undefined && !live) || spare?.retired ? 'stopped' : 'running'] as const
-  const { places, warnings } = await seenPlaces(deps, { node, names: spare ? [] : [name] }, [place], signal)
+  const { places, warnings } = await visibleLocations(deps, { node, names: spare ? [] : [name] }, [location], signal)
   for (const text of warnings) yield frameOf({ type: 'warning', text })
   try {
     const offer = await engines.ask(node, 'offerPass', { id, places, pass: 0, stillness }, askWithinMs)

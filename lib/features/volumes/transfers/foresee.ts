@@ -3,7 +3,7 @@
 import type { Engines } from '../../../control/manager/engines/engines.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { imageWarning } from '../../../model/data/outcome-messages.js'
-import { placesOf } from '../../../model/data/places.js'
+import { storageLocationsOf } from '../../../model/data/storage-locations.js'
 import { driverOf } from '../../../model/nodes/driver-abilities.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -23,13 +23,14 @@ export async function imageVolumeWarning(
   const { image, mounts } = spec.task
   if (image === undefined || spec.mode?.job !== undefined) return undefined
   const { resolved } = resolveServiceSpec(spec)
-  const isHeld = resolved.mode.isGlobal || modeOfService(spec) === 'compose' || placesOf(resolved).some(({ data }) => data?.binds)
+  const isHeld =
+    resolved.mode.isGlobal || modeOfService(spec) === 'compose' || storageLocationsOf(resolved).some(({ data }) => data?.binds)
   if (isHeld && mounts === undefined) return undefined
   const asked = engines.nodes(spec.placement?.constraints, driverOf(spec.task), owner).slice(0, enginesAskedMax)
   const found = await engines.askAll(asked, 'findImage', { image, ...owner }, withinMs)
   const declared = found.flatMap(({ answer }) => answer.volumes ?? [])
   // A backup mode binds the volume, or says that its data does not matter.
-  const places = placesOf(resolved, declared).filter(({ target }) => mountBackupAt(spec, target) === undefined)
-  const warning = imageWarning(places, { isHeld })
+  const locations = storageLocationsOf(resolved, declared).filter(({ target }) => mountBackupAt(spec, target) === undefined)
+  const warning = imageWarning(locations, { isHeld })
   return warning && `${spec.name}: ${warning}`
 }

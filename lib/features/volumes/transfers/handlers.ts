@@ -51,9 +51,9 @@ import { faultOfData, movePlan, refusal, returnPlan, sameNamespace, senderOf } f
 import { exportFrames } from './export.js'
 import type { FinishedTransfers } from './finished.js'
 import { newerBackupMessage } from './homes-note.js'
-import { arrivalOps, placesInPlace } from './in-place.js'
+import { arrivalOps, inPlaceLocations } from './in-place.js'
 import { leavingData } from './leaving.js'
-import { bytesLeftIn, placesOf } from './places.js'
+import { bytesLeftIn, snapshotLocationsOf } from './locations.js'
 import { restorePlan } from './restore-plan.js'
 import { shownRetention } from './retention-note.js'
 import { destinationOf } from './seen-data.js'
@@ -88,10 +88,11 @@ export function transferHandlers(
     const spare = spareNamed(view(), visibility, id)
     if (spare.kind !== 'upload' || isInUse(view(), spare)) missing('upload', id)
     const bytesMax = spare.isInPlace ? undefined : bytesLeftIn(view(), spare.namespace, [spare])
-    // The inventory begins the node's session, so only its places count.
+    // The inventory begins the node's session, so only its locations count.
     return {
       spare,
-      offer: (places = placesOf(spare)) => engines.ask(spare.node, 'offerUpload', { id, places, bytesMax }, askWithinMs),
+      offer: (places = snapshotLocationsOf(spare)) =>
+        engines.ask(spare.node, 'offerUpload', { id, places, bytesMax }, askWithinMs),
     }
   }
   /** An upload that does not fit must not keep the disk full beside the running tasks. */
@@ -277,7 +278,7 @@ export function transferHandlers(
       await awaitDeletions(name, context)
       const earlier = [...view().spares()].find((each) => each.kind === 'upload' && !each.isDropped && each.names[0] === name)
       const request = { name, to: nodeNamed(to), force }
-      // An upload in place has taken the very place that a plan would check.
+      // An upload in place has taken the very location that a plan would check.
       const goesOn =
         earlier?.isInPlace && isLost(view().volume(name)) && (request.to ?? view().node(earlier.node))?.id === earlier.node
       const plan = goesOn
@@ -293,8 +294,8 @@ export function transferHandlers(
       const { spare, offer } = openUpload(context, id)
       await engines.ask(spare.node, 'endData', { id }, askWithinMs)
       yield frameOf({ type: 'destination', ...(await destinationOf(deps, spare.names[0] ?? '')) })
-      const places = spare.isInPlace ? await placesInPlace(deps, spare, context.signal) : undefined
-      yield* bulk.read(await offer(places), null, context.signal ?? never)
+      const locations = spare.isInPlace ? await inPlaceLocations(deps, spare, context.signal) : undefined
+      yield* bulk.read(await offer(locations), null, context.signal ?? never)
     },
     'volumes.feed': ({ id, offset, data }, context) =>
       once(context, async () => {

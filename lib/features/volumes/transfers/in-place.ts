@@ -13,13 +13,14 @@ import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
 import { warningsOfFollowers } from '../stacks/present-files.js'
 import { inspectTimeoutMs, refusal, type TransferDeps } from './begin.js'
 import { labelsOf } from './restore-plan.js'
-import { seenPlaces } from './seen-data.js'
+import { visibleLocations } from './seen-data.js'
 
-/** The upload's place, with the images' own volumes inside it. */
-export async function placesInPlace(deps: TransferDeps, spare: Spare, signal?: AbortSignal): Promise<readonly DataPlace[]> {
+/** The upload's location, with the images' own volumes inside it. */
+export async function inPlaceLocations(deps: TransferDeps, spare: Spare, signal?: AbortSignal): Promise<readonly DataPlace[]> {
   const view = deps.store.view()
-  const places = spare.sources.map((source) => ({ source, labels: labelsOf(view, source) }))
-  return (await seenPlaces(deps, { node: spare.node, names: namesIn(view, spare), isWritten: true }, places, signal)).places
+  const locations = spare.sources.map((source) => ({ source, labels: labelsOf(view, source) }))
+  return (await visibleLocations(deps, { node: spare.node, names: namesIn(view, spare), isWritten: true }, locations, signal))
+    .places
 }
 
 /** A restore whose only pass was the upload. One command records it and switches the bindings. */

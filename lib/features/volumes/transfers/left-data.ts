@@ -14,7 +14,7 @@ import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { boundVolumesOfTask, homeOf, lastRunOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { notablePlacesOf, wasEmpty } from '../fates.js'
+import { notableLocationsOf, wasEmpty } from '../fates.js'
 
 /** Once for each version of a service, and whenever a task has changed its node. */
 export function leftDataOps(view: View, task: Task, node: Node, imagePaths: readonly string[]): readonly Op[] {
@@ -44,11 +44,11 @@ function leftOn(
   task: Task,
   o: { lastNode: string; imagePaths: readonly string[] },
 ): readonly string[] {
-  return notablePlacesOf(view, service, task, o.imagePaths).flatMap((place) => {
-    const hasMoved = place.data !== undefined && homeOf(view, place.data.name)?.node === task.node
-    return hasMoved || wasEmpty(view, place) || fateOf(place, 'failover') !== 'named'
+  return notableLocationsOf(view, service, task, o.imagePaths).flatMap((location) => {
+    const hasMoved = location.data !== undefined && homeOf(view, location.data.name)?.node === task.node
+    return hasMoved || wasEmpty(view, location) || fateOf(location, 'failover') !== 'named'
       ? []
-      : dataOutcomeMessage(place, 'named', o.lastNode)
+      : dataOutcomeMessage(location, 'named', o.lastNode)
   })
 }
 
@@ -61,15 +61,15 @@ function ofVersion(
   const [before, after] = [o.last, task].map((each) => each && view.spec(each.service, each.specVersion))
   const isHeld =
     task.pinnedNode !== undefined || modeOfService(service.spec) === 'compose' || boundVolumesOfTask(view, task).length > 0
-  const places = notablePlacesOf(view, service, task, o.imagePaths)
+  const locations = notableLocationsOf(view, service, task, o.imagePaths)
   const warning =
     service.spec.mode?.job === undefined
       ? imageWarning(
-          places.filter(({ target }) => !mountBackupAt(service.spec, target)),
+          locations.filter(({ target }) => !mountBackupAt(service.spec, target)),
           { isHeld },
         )
       : undefined
-  const hidden = places.some(({ kind }) => kind === 'inner') ? hiddenDataMessage(view, task, service.createdAtMs) : ''
+  const hidden = locations.some(({ kind }) => kind === 'inner') ? hiddenDataMessage(view, task, service.createdAtMs) : ''
   return [
     ...(warning === undefined ? [] : [warning + hidden]),
     ...(before && after ? remountWarnings(before, after, service.imagePaths?.paths) : []),

@@ -7,7 +7,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import type { DiskRoom } from '../../../runtime/drivers/engine-data.js'
 import { reserveOf } from '../../../runtime/files/mirror/disk.js'
 import { faultOfData } from './begin.js'
-import { routeOf } from './places.js'
+import { routeOf } from './locations.js'
 import { survey } from './safeguards.js'
 import { awaitDeletions, dropOps, expectedBytes, marginBytes, shortageOp } from './snapshot-costs.js'
 
@@ -29,7 +29,7 @@ export async function lackBeforeCopy(deps: Deps, transfer: Transfer, signal: Abo
   signal.throwIfAborted()
   if (found === undefined)
     return (await faultOfData(deps, names, from.node, false)) ?? `${from.nodeName} cannot measure the data and its disk`
-  const ownBytes = found.places.reduce((sum, place) => sum + (place?.usedBytes ?? 0), marginBytes)
+  const ownBytes = found.places.reduce((sum, location) => sum + (location?.usedBytes ?? 0), marginBytes)
   const othersBytes = [...store.view().transfers()]
     .filter((other) => other.id !== transfer.id && isLocalSnapshot(other) && isActive(other) && other.phase !== 'preparing')
     .reduce((sum, other) => sum + Math.max(0, expectedBytes(deps, other) - other.copiedBytes), 0)

@@ -20,9 +20,9 @@ import type { View } from '../../../protocol/store/view.js'
 import type { DataPlace, Stillness } from '../../../runtime/drivers/engine-data.js'
 import { faultOfData } from './begin.js'
 import { finishLocal, isLocalSnapshot, lackBeforeCopy } from './local-snapshots.js'
-import { bytesLeftIn, originOf, routeOf } from './places.js'
+import { bytesLeftIn, originOf, routeOf } from './locations.js'
 import { damageOf, lackWithoutUndo } from './safeguards.js'
-import { fetchWithinMs, seenPlaces, sparingUncopied } from './seen-data.js'
+import { fetchWithinMs, sparingUncopied, visibleLocations } from './seen-data.js'
 import { leavingSpace, makeSpace, recordPause } from './snapshot-costs.js'
 import { mayBeSame } from './verdict.js'
 
@@ -103,8 +103,8 @@ export async function runPass(
   const fault = kind === 'restore' ? undefined : await faultOfData(deps, names, from.node, false)
   if (fault !== undefined) throw new PermanentError(fault)
   const stillness = stillnessOf(transfer, route.sent)
-  const sent = await seenPlaces(deps, { ...from, names }, route.sent, signal)
-  const seen = await seenPlaces(deps, { ...to, names, isWritten: true }, route.received, signal)
+  const sent = await visibleLocations(deps, { ...from, names }, route.sent, signal)
+  const seen = await visibleLocations(deps, { ...to, names, isWritten: true }, route.received, signal)
   const received = mayLackInner(store.view(), transfer)
     ? await sparingUncopied(deps, seen, { ...from, places: route.sent }, signal)
     : seen

@@ -13,8 +13,8 @@ import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.
 import type { DataPlace, DataSurvey } from '../../../runtime/drivers/engine-data.js'
 import { rootName } from '../../../runtime/files/sent-archive.js'
 import { inspectTimeoutMs, refusal, type TransferDeps } from './begin.js'
-import { originOf, routeOf } from './places.js'
-import { seenPlaces } from './seen-data.js'
+import { originOf, routeOf } from './locations.js'
+import { visibleLocations } from './seen-data.js'
 
 /** @param present The sources whose data the restore overwrites. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export async function safeguarded(deps: TransferDeps, plan: TransferPlan, present: readonly string[]): Promise<TransferPlan> {
@@ -54,8 +54,8 @@ export async function safeguarded(deps: TransferDeps, plan: TransferPlan, presen
  */
 export async function lackWithoutUndo(deps: TransferDeps, transfer: Transfer, signal: AbortSignal): Promise<string | undefined> {
   const [save, write] = [routeOf(transfer), routeOf({ ...transfer, leg: 'write' })]
-  const walk = (node: string, places: readonly DataPlace[]) =>
-    survey(deps, node, transfer, places, { withinMs: timerMaxMs, signal })
+  const walk = (node: string, locations: readonly DataPlace[]) =>
+    survey(deps, node, transfer, locations, { withinMs: timerMaxMs, signal })
   const { to, safeguards: { saved = [] } = {} } = transfer
   const [copy, target, undo] = await Promise.all([
     walk(write.from.node, write.sent),
@@ -63,7 +63,7 @@ export async function lackWithoutUndo(deps: TransferDeps, transfer: Transfer, si
     walk(to.node, save.received),
   ])
   const { fits, lackingBytes = 0 } = restoreSpaceOf(deps, transfer, saved, [copy, target]) ?? {}
-  const moreBytes = (undo?.places ?? []).reduce((left, place) => left - (place?.usedBytes ?? 0), lackingBytes)
+  const moreBytes = (undo?.places ?? []).reduce((left, location) => left - (location?.usedBytes ?? 0), lackingBytes)
   if (fits !== 'nothing' || moreBytes <= 0) return undefined
   return `${to.nodeName} needs ${memory(moreBytes)} more disk space for the new data; free some space there`
 }
@@ -78,7 +78,7 @@ async function refuseUnseenUpload({ engines }: TransferDeps, plan: TransferPlan)
     )
 }
 
-/** Why a copy is not as it was taken. This reads all of its places. Retired volumes and copies that expire have no checksum. */
+/** Why a copy is not as it was taken. This reads all of its locations. Retired volumes and copies that expire have no checksum. */
 export async function damageOf(
   { store, engines }: TransferDeps,
   spare: Spare,
@@ -105,7 +105,7 @@ export async function survey(
 ): Promise<DataSurvey | undefined> {
   if (!canCheck(deps.store.view().node(id))) return undefined
   const ask = async (overdue: AbortSignal): Promise<DataSurvey> => {
-    const { places } = await seenPlaces(deps, { node: id, names }, given, signal ?? overdue)
+    const { places } = await visibleLocations(deps, { node: id, names }, given, signal ?? overdue)
     return await deps.engines.ask(id, 'surveyData', { places }, withinMs, signal ?? overdue)
   }
   return await deps.engines.within(withinMs, ask).catch(() => undefined)

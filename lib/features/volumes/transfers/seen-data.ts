@@ -18,7 +18,7 @@ import { rootName } from '../../../runtime/files/sent-archive.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
-export interface SeenPlaces {
+export interface VisibleLocations {
   readonly places: readonly DataPlace[]
   /** Name the VOLUME paths that are left out. */
   readonly warnings: readonly string[]
@@ -47,8 +47,13 @@ export const fetchWithinMs = 3_600_000
 /** An inspection starts a container. */
 const inspectTimeoutMs = 90_000
 
-/** The places on a node, with the images' volumes inside them. The places of a spare copy hold everything themselves. */
-export async function seenPlaces(deps: Deps, end: End, places: readonly DataPlace[], signal?: AbortSignal): Promise<SeenPlaces> {
+/** The locations on a node, with the images' volumes inside them. The locations of a spare copy hold everything themselves. */
+export async function visibleLocations(
+  deps: Deps,
+  end: End,
+  places: readonly DataPlace[],
+  signal?: AbortSignal,
+): Promise<VisibleLocations> {
   const view = deps.store.view()
   const users: ImageUser[] = []
   const isSeen = ({ part, source }: DataPlace) => part === undefined && end.names.some((name) => isWithin(sourceOf(name), source))
@@ -103,31 +108,34 @@ async function declaredBy(
 
 /**
  * Copies and exports of 0.5.0 have an empty directory in the place of an image's VOLUME. Their restore leaves that VOLUME alone.
- * @param copy The places of the new data, in the order of `seen.places`.
+ * @param copy The locations of the new data, in the order of `seen.places`.
  */
 export async function sparingUncopied(
   { engines }: Deps,
-  seen: SeenPlaces,
+  seen: VisibleLocations,
   copy: { readonly node: string; readonly places: readonly DataPlace[] },
   signal?: AbortSignal,
-): Promise<SeenPlaces> {
+): Promise<VisibleLocations> {
   const all = copy.places.flatMap(({ source, part }, at) =>
     (seen.places[at]?.inner ?? []).map((inner) => ({
       inner,
-      place: { source, folder: posix.join(String(part ?? ''), inner.below) },
+      location: { source, folder: posix.join(String(part ?? ''), inner.below) },
     })),
   )
   if (all.length === 0) return seen
   const inspections = await engines.ask(
     copy.node,
     'lookAtData',
-    { places: all.map(({ place }) => place) },
+    { places: all.map(({ location }) => location) },
     inspectTimeoutMs,
     signal,
   )
   const spared = all.flatMap(({ inner }, at) => (inspections[at]?.state === 'data' ? [] : inner))
   return {
-    places: seen.places.map(({ inner = [], ...place }) => ({ ...place, inner: inner.filter((each) => !spared.includes(each)) })),
+    places: seen.places.map(({ inner = [], ...location }) => ({
+      ...location,
+      inner: inner.filter((each) => !spared.includes(each)),
+    })),
     warnings: [
       ...seen.warnings,
       ...spared.map(({ path }) => `the image's VOLUME ${path} is unchanged, because the new data has no files for it`),
@@ -136,7 +144,7 @@ export async function sparingUncopied(
 }
 
 /** A VOLUME is left out if no bound data lies around it, or if several slots see different data at its path. Pure. */
-export function withInnerVolumes(places: readonly DataPlace[], users: readonly ImageUser[]): SeenPlaces {
+export function withInnerVolumes(locations: readonly DataPlace[], users: readonly ImageUser[]): VisibleLocations {
   const all = users.flatMap((user) =>
     imagePathsOf(user.declared, user.spec.task.mounts).map((path) => ({ ...user, path, at: locationOf(user, path) })),
   )
@@ -161,7 +169,7 @@ export function withInnerVolumes(places: readonly DataPlace[], users: readonly I
       : `${spec.name}: the image's VOLUME ${path} is left out; mount a named volume there to keep its data`,
   )
   return {
-    places: all.length === 0 ? places : places.map((place) => ({ ...place, inner: innerOf(place) })),
+    places: all.length === 0 ? locations : locations.map((location) => ({ ...location, inner: innerOf(location) })),
     warnings: [...new Set(warnings)],
   }
 }

@@ -11,7 +11,7 @@ import { recordsRestorePoints } from '../../../protocol/store/resources/backup/r
 import { sizesByName } from '../../../protocol/store/resources/disk/queries.js'
 import { copiesOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { inspectTimeoutMs } from './begin.js'
-import { routeOf } from './places.js'
+import { routeOf } from './locations.js'
 
 type Deps = Pick<ControlDeps, 'clock' | 'engines' | 'store'>
 
@@ -74,7 +74,7 @@ async function surveyTarget({ store, engines }: Deps, transfer: Transfer, signal
   const places = routeOf(transfer).received
   const survey = await engines.ask(transfer.to.node, 'surveyData', { places }, inspectTimeoutMs, signal).catch(() => undefined)
   if (survey === undefined) return undefined
-  const usedBytes = survey.places.reduce((sum, place) => sum + (place?.usedBytes ?? 0), 0)
+  const usedBytes = survey.places.reduce((sum, location) => sum + (location?.usedBytes ?? 0), 0)
   return { usedBytes, freeBytes: survey.engineDisk.freeBytes - marginBytes, startBytes: Math.max(0, survey.startBytes ?? 0) }
 }
 

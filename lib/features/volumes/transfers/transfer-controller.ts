@@ -12,8 +12,8 @@ import { legIdsOf } from '../../../model/data/restore.js'
 import { isActive, type Spare, type Transfer } from '../../../model/data/transfer.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
 import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
+import { snapshotLocationsOf } from './locations.js'
 import { askWithinMs, finish, type PassDeps, PermanentError, prepare, runPass, submitAll } from './passes.js'
-import { placesOf } from './places.js'
 import { mayBeSame } from './verdict.js'
 
 /** Between the passes of a transfer whose tasks may not stop yet. */
@@ -106,7 +106,9 @@ export class TransferController {
       if (node === undefined || node.state === 'down') return
       try {
         const findings = marks && (await engines.ask(node.id, 'inspectData', { sources }, askWithinMs, signal))
-        const places = placesOf(spare).filter(({ source }, index) => mayBeSame(marks?.[source], findings?.[index]?.mark ?? ''))
+        const places = snapshotLocationsOf(spare).filter(({ source }, index) =>
+          mayBeSame(marks?.[source], findings?.[index]?.mark ?? ''),
+        )
         await engines.ask(
           node.id,
           'discardData',

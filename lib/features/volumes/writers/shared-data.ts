@@ -4,7 +4,7 @@ import { posix } from 'node:path'
 import { isKnownServer } from '../../../model/data/database-servers.js'
 import { copyPathOf, filesVolumeOf } from '../../../model/data/files.js'
 import type { Mount } from '../../../model/data/mount.js'
-import { isSystemPath } from '../../../model/data/places.js'
+import { isSystemPath } from '../../../model/data/storage-locations.js'
 import { fillForSlot, isDatabasePath } from '../../../model/data/volume.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { isMeantToRun, isTerminal, type Task } from '../../../model/tasks/task.js'
@@ -56,10 +56,10 @@ function writtenBy(view: View, service: Service, task: Task): readonly Omit<Shar
     const name = fill(nameOf(mount))
     const source = mount.type === 'files' ? filesVolumeOf(spec.task, name) : name
     const part = fill((mount.type === 'files' && mount.subpath) || ownFolderOf(spec, target))
-    const place = isOnNetwork(mount) && !name.includes('{{') ? 'all' : node
+    const scope = isOnNetwork(mount) && !name.includes('{{') ? 'all' : node
     const isDatabase = isDatabasePath(target) || (target === '/data' && isKnownServer(service.spec))
     return {
-      key: posix.join(namespaceOf(service), place, source, part),
+      key: posix.join(namespaceOf(service), scope, source, part),
       node,
       source,
       name,

@@ -39,10 +39,10 @@ export function trimmed(stretch: Stretch, reading: LogRow | undefined, limit = h
   }
 }
 
-/** The place of a row, or else of its time. Without a row, the last place. */
+/** The position of a row, or else of its time. Without a row, the last position. */
 export function indexOf(rows: readonly LogRow[], row: LogRow | undefined): number {
-  const places = row ? [rows.indexOf(row), rows.findIndex(({ atMs }) => atMs >= row.atMs)] : []
-  return places.find((place) => place >= 0) ?? rows.length - 1
+  const positions = row ? [rows.indexOf(row), rows.findIndex(({ atMs }) => atMs >= row.atMs)] : []
+  return positions.find((position) => position >= 0) ?? rows.length - 1
 }
 
 /** Groups each line with its stack trace, which lines of other tasks may have interrupted. */

@@ -104,7 +104,7 @@ export interface TaskRow {
 
 export interface ProblemRow {
   readonly id: string
-  /** The place in the cluster's list, which has the worst first. */
+  /** The position in the cluster's list, which has the worst first. */
   readonly rank: number
   readonly tone: Tone
   readonly title: string

@@ -34,20 +34,24 @@ interface Flags {
 
 async function serve(session: Session, path: string, flags: Flags): Promise<ExitCode> {
   const { deps, output, signal } = session
-  const place = await placeOf(deps.cwd, path, flags)
+  const listenOptions = await listenOptionsOf(deps.cwd, path, flags)
   const cluster = await session.cluster({ discover: true })
   // This also fails at once for a key that may not read, and for a namespace that does not exist.
   const { items } = await cluster.nodes.list(session.call)
   const node = flags.node === undefined ? await localNode(session, items) : (await cluster.nodes.get(flags.node, session.call)).id
   const { serveDockerApi } = await import('../../docker-api/index.js')
-  await using api = await serveDockerApi(cluster, { ...place, node, logger: stderrLogger((text) => deps.stderr.write(text)) })
+  await using api = await serveDockerApi(cluster, {
+    ...listenOptions,
+    node,
+    logger: stderrLogger((text) => deps.stderr.write(text)),
+  })
   if (node === undefined)
     output.print(
       'warning: no node of the cluster was found on this host, so tasks are reported without addresses; for Traefik or Prometheus, run this on a node, if need be with --node',
     )
   // A client cannot dial the address that stands for all interfaces.
   const host = api.host.replace(/^tcp:\/\/(?:0\.0\.0\.0|\[::\]):/, `tcp://${hostname()}:`)
-  const endpoint = `host=${host}${place.tls ? ',ca=ca.pem,cert=cert.pem,key=key.pem' : ''}`
+  const endpoint = `host=${host}${listenOptions.tls ? ',ca=ca.pem,cert=cert.pem,key=key.pem' : ''}`
   const command = `docker context create skein --docker ${commandText([endpoint])}`
   if (output.options.format === 'table') output.value({ host, command }, command, host)
   else deps.stdout.write(`${JSON.stringify({ host, command })}\n`)
@@ -55,7 +59,11 @@ async function serve(session: Session, path: string, flags: Flags): Promise<Exit
   return exitCodes.done
 }
 
-async function placeOf(cwd: string, path: string, { tlsCert, tlsKey = tlsCert, tlsCa }: Flags): Promise<DockerApiOptions> {
+async function listenOptionsOf(
+  cwd: string,
+  path: string,
+  { tlsCert, tlsKey = tlsCert, tlsCa }: Flags,
+): Promise<DockerApiOptions> {
   const refusal = (option: string, message: string, cause?: unknown) =>
     new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option }, { cause })
   const listen = /^tcp:\/\/(.*)$/.exec(path)?.[1] ?? (/^[^/]*:\d+$/.test(path) ? path : undefined)

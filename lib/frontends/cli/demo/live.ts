@@ -4,7 +4,7 @@ import type { Status } from '../../../protocol/contract/status.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { type DemoPeer, Fleet } from './fleet.js'
 import { rollOutBad, rollOutGood } from './rollouts.js'
-import { drawPicture, type Place, paint } from './screen.js'
+import { type DemoProcess, drawPicture, paint } from './screen.js'
 import type { DemoCluster } from './stage.js'
 import { deployWeb, foundCluster } from './story.js'
 import { describeCounts, Traffic } from './traffic.js'
@@ -86,9 +86,9 @@ function setStage(out: NodeJS.WriteStream, fleet: Fleet, ending: AbortController
     if (!interactive) return
     const { status, nodes, tasks, traffic } = scene
     const requests = traffic && `${traffic.url} · ${describeCounts(traffic.total)}`
-    const places = fleet.peers.map((peer) => placeOf(fleet, peer))
+    const processes = fleet.peers.map((peer) => processOf(fleet, peer))
     const size = { width: out.columns ?? 100, height: out.rows ?? 30 }
-    out.write(paint(drawPicture({ status, places, nodes, tasks, events, requests, nowMs: Date.now(), ...size })))
+    out.write(paint(drawPicture({ status, processes, nodes, tasks, events, requests, nowMs: Date.now(), ...size })))
   }
   const print = (text: string): void => {
     // Stopping the peers fails the calls in progress, which is no news to someone who has quit.
@@ -102,7 +102,7 @@ function setStage(out: NodeJS.WriteStream, fleet: Fleet, ending: AbortController
   return { fleet, scene, ending, print, draw }
 }
 
-function placeOf(fleet: Fleet, peer: DemoPeer): Place {
+function processOf(fleet: Fleet, peer: DemoPeer): DemoProcess {
   const { name, role, ready } = peer
   const pid = peer.process?.pid
   const gossip = fleet.sightings.of(name)

@@ -6,7 +6,7 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 import type { Liveness } from './sightings.js'
 
 /** One process of the demo at this moment. */
-export interface Place {
+export interface DemoProcess {
   readonly name: string
   readonly role: 'manager' | 'worker'
   /** What the other peers' failure detectors believe of it. */
@@ -20,7 +20,7 @@ export interface Picture {
   readonly status:
     | { readonly cluster: string; readonly term: number; readonly stale: boolean; readonly quorum: Quorum }
     | undefined
-  readonly places: readonly Place[]
+  readonly processes: readonly DemoProcess[]
   readonly nodes: readonly Node[]
   readonly tasks: readonly Task[]
   readonly events: readonly { readonly atMs: number; readonly text: string }[]
@@ -77,16 +77,16 @@ export function paint(lines: readonly string[]): string {
   return `\u001b[H${coloured.map((line) => `${line}\u001b[K`).join('\n')}\u001b[J`
 }
 
-function headline({ status, places }: Picture): string {
-  const managers = places.filter(({ role }) => role === 'manager').length
+function headline({ status, processes }: Picture): string {
+  const managers = processes.filter(({ role }) => role === 'manager').length
   const cluster = status === undefined ? 'bootstrapping a cluster' : `cluster ${status.cluster.slice(0, 4)}…`
-  const head = `skein demo · ${cluster} · ${managers} managers, ${places.length - managers} workers`
+  const head = `skein demo · ${cluster} · ${managers} managers, ${processes.length - managers} workers`
   if (status === undefined || !status.stale) return head
   return `${head} · no leader: ${status.quorum.reachable} of ${status.quorum.voters} managers`
 }
 
-function nodeLines({ places, nodes, status, width }: Picture): readonly string[] {
-  const rows = places.map(({ name, role, gossip, life }) => {
+function nodeLines({ processes, nodes, status, width }: Picture): readonly string[] {
+  const rows = processes.map(({ name, role, gossip, life }) => {
     const node = nodes.find((each) => each.name === name)
     const raft = node === undefined || life.state !== 'running' ? '–' : node.leader ? `★ leader t${status?.term}` : node.raft
     const tasks = life.state === 'dead' ? 0 : (node?.tasks ?? 0)
@@ -96,10 +96,10 @@ function nodeLines({ places, nodes, status, width }: Picture): readonly string[]
   return columns([head, ...rows].map((row) => row.filter((_, at) => width >= roleWidthMin || head[at] !== 'ROLE')))
 }
 
-function taskLines({ tasks, places, nowMs }: Picture): readonly string[] {
+function taskLines({ tasks, processes, nowMs }: Picture): readonly string[] {
   // A task dies with its peer. The record says so only later, and never while there is no quorum.
   const isLost = ({ nodeName, observed }: Task): boolean =>
-    !isTerminal(observed) && places.some(({ name, life }) => name === nodeName && life.state === 'dead')
+    !isTerminal(observed) && processes.some(({ name, life }) => name === nodeName && life.state === 'dead')
   // A slot shows its live tasks, which are two during an exchange, or else its newest task.
   const isLive = ({ desired, observed, away }: Task): boolean =>
     (desired === 'running' || desired === 'ready') && !isTerminal(observed) && !away

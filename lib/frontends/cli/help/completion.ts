@@ -3,10 +3,10 @@ import { Argument, type Command } from 'commander'
 import type { CliDeps } from '../deps.js'
 
 /**
- * What may follow a place in the command line. The places are a command (`skein node`), its flags (`skein node ls -`), and a flag
+ * What may follow a position in the command line. The positions are a command (`skein node`), its flags (`skein node ls -`), and a flag
  * that takes a value (`skein node ls --format`). Without words, the shell offers files.
  */
-type Row = readonly [place: string, words: readonly string[]]
+type Row = readonly [position: string, words: readonly string[]]
 
 const scripts = { bash, zsh, fish }
 
@@ -18,18 +18,18 @@ export function addCompletionCommand(program: Command, deps: CliDeps): void {
     .action((shell: keyof typeof scripts) => deps.stdout.write(scripts[shell](rowsOf(program, 'skein'))))
 }
 
-function rowsOf(command: Command, place: string): readonly Row[] {
+function rowsOf(command: Command, position: string): readonly Row[] {
   const help = command.createHelp()
   const [commands, options] = [help.visibleCommands(command), help.visibleOptions(command)]
   return [
-    [place, [...commands.map((each) => each.name()), ...(command.registeredArguments[0]?.argChoices ?? [])]],
-    [`${place} -`, options.flatMap(({ long }) => long ?? [])],
+    [position, [...commands.map((each) => each.name()), ...(command.registeredArguments[0]?.argChoices ?? [])]],
+    [`${position} -`, options.flatMap(({ long }) => long ?? [])],
     ...options
       .filter(({ required }) => required)
       .flatMap(({ long, short, argChoices = [] }) =>
-        [long, short].filter(Boolean).map((flag): Row => [`${place} ${flag}`, argChoices]),
+        [long, short].filter(Boolean).map((flag): Row => [`${position} ${flag}`, argChoices]),
       ),
-    ...commands.flatMap((each) => [each.name(), ...each.aliases()].flatMap((name) => rowsOf(each, `${place} ${name}`))),
+    ...commands.flatMap((each) => [each.name(), ...each.aliases()].flatMap((name) => rowsOf(each, `${position} ${name}`))),
   ]
 }
 
@@ -37,7 +37,7 @@ function rowsOf(command: Command, place: string): readonly Row[] {
 function sharedFunctions(rows: readonly Row[]): string {
   return `_skein_after() {
   case $1 in
-${rows.map(([place, words]) => `    '${place}') offer='${words.join(' ')}' ;;`).join('\n')}
+${rows.map(([position, words]) => `    '${position}') offer='${words.join(' ')}' ;;`).join('\n')}
     *) offer=; return 1 ;;
   esac
 }
@@ -90,7 +90,7 @@ fi
 function fish(rows: readonly Row[]): string {
   return `function __skein_after
   switch $argv[1]
-${rows.map(([place, words]) => `    case '${place}'; echo '${words.join(' ')}'`).join('\n')}
+${rows.map(([position, words]) => `    case '${position}'; echo '${words.join(' ')}'`).join('\n')}
     case '*'; return 1
   end
 end

@@ -50,10 +50,10 @@ export function chosen(containers: readonly Container[], { filters, all, limit, 
   const sorted = containers.toSorted(
     (a, b) => b.task.createdAt.getTime() - a.task.createdAt.getTime() || b.task.slot - a.task.slot,
   )
-  const places = (term: 'before' | 'since') => filters.values(term).map((ref) => sorted.indexOf(meant(sorted, ref)))
+  const positionsOf = (term: 'before' | 'since') => filters.values(term).map((ref) => sorted.indexOf(meant(sorted, ref)))
   const showsAll = all || limit > 0 || filters.values('status').length > 0
   const found = sorted
-    .slice(Math.max(-1, ...places('before')) + 1, Math.min(sorted.length, ...places('since')))
+    .slice(Math.max(-1, ...positionsOf('before')) + 1, Math.min(sorted.length, ...positionsOf('since')))
     .filter((container) => (showsAll || container.state === 'running') && passes(container, filters, networks))
   return limit > 0 ? found.slice(0, limit) : found
 }

@@ -5,7 +5,7 @@
 import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { Mount } from '../../../model/data/mount.js'
-import { describeMountSource } from '../../../model/data/places.js'
+import { describeMountSource } from '../../../model/data/storage-locations.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { type Objections, withValue } from './field.js'
 

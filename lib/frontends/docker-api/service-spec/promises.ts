@@ -1,6 +1,6 @@
 /** Compares what a service promises before and after a write by one of Docker's clients. Pure. */
 import { parseRule } from '../../../features/stacks/compose/traefik/traefik-labels.js'
-import { describeMountSource } from '../../../model/data/places.js'
+import { describeMountSource } from '../../../model/data/storage-locations.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { promisesOf } from '../../../model/spec/spec-promises.js'
 import { routeKey } from '../../../model/traffic/http-route.js'

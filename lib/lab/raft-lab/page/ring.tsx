@@ -20,7 +20,7 @@ interface Place extends Point {
 /** The picture of the cluster. Everything that a pointer can do here also has a button elsewhere. */
 export function Ring({ player }: Props) {
   const servers = [...player.timeline.cluster.servers.values()]
-  const places = servers.map((server, at) => ({ id: server.id, server, ...onCircle(at / servers.length, ringRadius) }))
+  const locations = servers.map((server, at) => ({ id: server.id, server, ...onCircle(at / servers.length, ringRadius) }))
   const dragStart = useRef<Point | undefined>(undefined)
   const [stroke, setStroke] = useState<string>()
   const endDrag = () => {
@@ -29,7 +29,7 @@ export function Ring({ player }: Props) {
   }
   return (
     <svg
-      viewBox={player.timeline.link.isPresenting ? presentingBoxOf(player, places) : '-290 -226 580 452'}
+      viewBox={player.timeline.link.isPresenting ? presentingBoxOf(player, locations) : '-290 -226 580 452'}
       role="img"
       aria-label={servers.map((server) => `S${server.id}: ${stateOf(server)}`).join(', ')}
       onPointerDown={(event) => {
@@ -39,19 +39,19 @@ export function Ring({ player }: Props) {
       }}
       onPointerMove={(event) => setStroke(dragStart.current && pathThrough(dragStart.current, pointOf(event)))}
       onPointerUp={(event) => {
-        if (dragStart.current) applyDrag(player, places, dragStart.current, pointOf(event))
+        if (dragStart.current) applyDrag(player, locations, dragStart.current, pointOf(event))
         endDrag()
       }}
       onPointerCancel={endDrag}
     >
-      {pairsOf(places).map(([a, b]) => (
+      {pairsOf(locations).map(([a, b]) => (
         <Line key={`${a.id}-${b.id}`} player={player} a={a} b={b} />
       ))}
-      {places.map((place) => (
-        <ServerMark key={place.id} player={player} place={place} />
+      {locations.map((location) => (
+        <ServerMark key={location.id} player={player} place={location} />
       ))}
       {flightsOf(player).map((flight) => (
-        <Disc key={flight.id} player={player} flight={flight} places={places} />
+        <Disc key={flight.id} player={player} flight={flight} places={locations} />
       ))}
       {stroke && <path class="stroke" d={stroke} />}
     </svg>
@@ -125,7 +125,7 @@ function ServerMark({ player, place: { x, y, id, server } }: Props & { place: Pl
 
 function Disc({ player, flight, places }: Props & { flight: Flight; places: readonly Place[] }) {
   const { id, message } = flight
-  const [from, to] = [message.from, message.to].map((end) => places.find((place) => place.id === end))
+  const [from, to] = [message.from, message.to].map((end) => places.find((location) => location.id === end))
   if (from === undefined || to === undefined) return null
   const progress = player.motionMs === undefined ? 0.4 : progressOf(flight, player.motionMs)
   const margin = serverRadius * scaleOf(player)
@@ -154,25 +154,25 @@ function Disc({ player, flight, places }: Props & { flight: Flight; places: read
   )
 }
 
-function applyDrag(player: Player, places: readonly Place[], start: Point, end: Point): void {
+function applyDrag(player: Player, locations: readonly Place[], start: Point, end: Point): void {
   const { network } = player.timeline.cluster
-  const [from, to] = [start, end].map((point) => places.find((place) => distance(place, point) <= serverRadius)?.id)
+  const [from, to] = [start, end].map((point) => locations.find((location) => distance(location, point) <= serverRadius)?.id)
   if (from !== undefined && to !== undefined && from !== to) player.act(network.isBlocked(from, to) ? 'mend' : 'block', from, to)
   else if (from !== undefined) player.selectServer(from)
   else if (distance(start, end) >= dragMin) {
-    const crossed = pairsOf(places).filter(([a, b]) => crosses(a, b, start, end))
+    const crossed = pairsOf(locations).filter(([a, b]) => crosses(a, b, start, end))
     const areAllCut = crossed.every(([a, b]) => network.isBlocked(a.id, b.id) && network.isBlocked(b.id, a.id))
-    const group = places.filter((place) => side(start, end, place) > 0).map(({ id }) => id)
+    const group = locations.filter((location) => side(start, end, location) > 0).map(({ id }) => id)
     // A stroke through the whole ring is one partition, and so counts as one action in a challenge.
-    if (!areAllCut && crossed.length === group.length * (places.length - group.length)) player.act('split', ...group)
+    if (!areAllCut && crossed.length === group.length * (locations.length - group.length)) player.act('split', ...group)
     else for (const [a, b] of crossed) player.act(areAllCut ? 'mend' : 'cut', a.id, b.id)
   }
 }
 
 /** Leaves room for the ballots below the lowest server, and for the word "pre-candidate" at the sides. */
-function presentingBoxOf({ timeline }: Player, places: readonly Place[]): string {
-  const width = timeline.link.preVote && places.length > 3 ? 780 : 690
-  return `${-width / 2} -236 ${width} ${236 + Math.max(...places.map(({ y }) => y)) + 78}`
+function presentingBoxOf({ timeline }: Player, locations: readonly Place[]): string {
+  const width = timeline.link.preVote && locations.length > 3 ? 780 : 690
+  return `${-width / 2} -236 ${width} ${236 + Math.max(...locations.map(({ y }) => y)) + 78}`
 }
 
 function scaleOf({ timeline }: Player): number {
@@ -180,8 +180,8 @@ function scaleOf({ timeline }: Player): number {
   return timeline.cluster.servers.size > 5 ? 1.2 : 1.45
 }
 
-function pairsOf(places: readonly Place[]): (readonly [Place, Place])[] {
-  return places.flatMap((a, at) => places.slice(at + 1).map((b) => [a, b] as const))
+function pairsOf(locations: readonly Place[]): (readonly [Place, Place])[] {
+  return locations.flatMap((a, at) => locations.slice(at + 1).map((b) => [a, b] as const))
 }
 
 function stateOf(server: Server): string {

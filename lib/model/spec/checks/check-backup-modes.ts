@@ -2,7 +2,7 @@
 
 import { posix } from 'node:path'
 import { type MountBackup, mountBackupAt } from '../../data/backup-mode.js'
-import { placesOf } from '../../data/places.js'
+import { storageLocationsOf } from '../../data/storage-locations.js'
 import { isDatabasePath, mountAround } from '../../data/volume.js'
 import { driverOf, runsOnHost } from '../../nodes/driver-abilities.js'
 import { invalid } from '../../validate.js'
@@ -40,9 +40,9 @@ function faultOfMount({ target, mode }: MountBackup, resolved: ResolvedServiceSp
     return 'it is a part of an uploaded folder; set the mode of that folder'
   if (mode === 'skip') return undefined
   // Only the nodes know the image's VOLUME paths, so any path without a mount may be one.
-  const place = placesOf(resolved, [target]).find((each) => each.target === posix.resolve(target))
-  const isOfSlot = place?.kind === 'image' || place?.kind === 'anonymous' || place?.kind === 'compose-anonymous'
-  if (place === undefined || (isOfSlot ? resolved.mode.isGlobal : place.kind !== 'volume' && place.kind !== 'directory'))
+  const location = storageLocationsOf(resolved, [target]).find((each) => each.target === posix.resolve(target))
+  const isOfSlot = location?.kind === 'image' || location?.kind === 'anonymous' || location?.kind === 'compose-anonymous'
+  if (location === undefined || (isOfSlot ? resolved.mode.isGlobal : location.kind !== 'volume' && location.kind !== 'directory'))
     return 'backups hold only data that is bound to a node; mount a named volume in a replicated service, or use the mode skip'
   return mode === 'command' && resolved.mode.job !== undefined
     ? 'a backup command needs a task that keeps running, and this service is a job; choose another mode'

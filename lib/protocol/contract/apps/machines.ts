@@ -163,7 +163,7 @@ const message = v.pipe(bytes, v.maxLength(messageBytesMax))
 
 /** @internal */
 export const machineMethods = {
-  /** `index` is the command's place in the log. */
+  /** `index` is the command's position in the log. */
   'machines.propose': defineMethod({
     params: v.strictObject({
       name,

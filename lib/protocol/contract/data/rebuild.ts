@@ -47,7 +47,7 @@ export interface StackPlacement extends Omit<VolumePlacement, 'name' | 'isShared
   readonly files: readonly string[]
 }
 
-/** The places of the data that has not returned yet. */
+/** The locations of the data that has not returned yet. */
 export interface RebuildPlan {
   /** Data that lies inside another directory of the list is not named. */
   readonly volumes: readonly VolumePlacement[]

@@ -32,7 +32,7 @@ export type LogFilter = Pick<LogRequest, 'grep' | 'ignoreCase' | 'sinceMs' | 'un
  * The search is for plain text, so its time is linear whatever a user types.
  */
 export function textTest({ grep = '', ignoreCase }: LogFilter, of: 'line' | 'lines'): (text: string) => boolean {
-  // Upper case, because the lower case of a Greek sigma depends on its place in the word.
+  // Upper case, because the lower case of a Greek sigma depends on its position in the word.
   const folded = (text: string): string => (ignoreCase ? text.toUpperCase() : text)
   const wanted = folded(grep)
   const words = (grep.match(/\w+/g) ?? []).map((word) => mayShow(folded(word)))

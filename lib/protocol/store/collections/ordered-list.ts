@@ -3,14 +3,14 @@
 /** Larger chunks make each write slower; smaller chunks lengthen the chunk list. */
 const chunkItemsMax = 256
 
-export class OrderedList<Item extends Place, Place = Item> {
-  readonly #compare: (a: Place, b: Place) => number
+export class OrderedList<Item extends Key, Key = Item> {
+  readonly #compare: (a: Key, b: Key) => number
   /** No chunk is empty. */
   readonly #chunks: Item[][] = []
   #size = 0
 
   /** @param compare Must tell all items apart. */
-  constructor(compare: (a: Place, b: Place) => number) {
+  constructor(compare: (a: Key, b: Key) => number) {
     this.#compare = compare
   }
 
@@ -32,7 +32,7 @@ export class OrderedList<Item extends Place, Place = Item> {
     }
     const at = this.#chunkOf(item)
     const chunk = this.#chunks[at] as Item[]
-    chunk.splice(this.#placeIn(chunk, item), 0, item)
+    chunk.splice(this.#indexIn(chunk, item), 0, item)
     if (chunk.length > chunkItemsMax) this.#chunks.splice(at + 1, 0, chunk.splice(chunkItemsMax / 2))
   }
 
@@ -42,39 +42,39 @@ export class OrderedList<Item extends Place, Place = Item> {
     const at = item === this.first ? 0 : this.#chunkOf(item)
     const chunk = this.#chunks[at] as Item[]
     if (chunk[0] === item) chunk.shift()
-    else chunk.splice(this.#placeIn(chunk, item), 1)
+    else chunk.splice(this.#indexIn(chunk, item), 1)
     if (chunk.length === 0) this.#chunks.splice(at, 1)
   }
 
-  /** A copy of at most `count` items, from the first that is not before `place`. */
-  slice(count: number, place?: Place): Item[] {
+  /** A copy of at most `count` items, from the first that is not before `key`. */
+  slice(count: number, key?: Key): Item[] {
     const items: Item[] = []
-    const first = place === undefined ? 0 : this.#chunkOf(place)
+    const first = key === undefined ? 0 : this.#chunkOf(key)
     for (let at = first; at < this.#chunks.length && items.length < count; at++) {
       const chunk = this.#chunks[at] as Item[]
-      const from = at === first && place !== undefined ? this.#placeIn(chunk, place) : 0
+      const from = at === first && key !== undefined ? this.#indexIn(chunk, key) : 0
       items.push(...chunk.slice(from, from + count - items.length))
     }
     return items
   }
 
-  /** The first chunk whose last item is not before `place`. */
-  #chunkOf(place: Place): number {
+  /** The first chunk whose last item is not before `key`. */
+  #chunkOf(key: Key): number {
     let low = 0
     for (let high = this.#chunks.length; low < high; ) {
       const middle = (low + high) >>> 1
       const chunk = this.#chunks[middle] as Item[]
-      if (this.#compare(chunk[chunk.length - 1] as Item, place) < 0) low = middle + 1
+      if (this.#compare(chunk[chunk.length - 1] as Item, key) < 0) low = middle + 1
       else high = middle
     }
     return low
   }
 
-  #placeIn(chunk: readonly Item[], place: Place): number {
+  #indexIn(chunk: readonly Item[], key: Key): number {
     let low = 0
     for (let high = chunk.length; low < high; ) {
       const middle = (low + high) >>> 1
-      if (this.#compare(chunk[middle] as Item, place) < 0) low = middle + 1
+      if (this.#compare(chunk[middle] as Item, key) < 0) low = middle + 1
       else high = middle
     }
     return low

@@ -31,16 +31,16 @@ export class SortedTable<T> {
       return
     }
     const chunk = this.#changeable(at)
-    const place = firstFrom(chunk.keys, key)
+    const position = firstFrom(chunk.keys, key)
     if (!isNew) {
-      chunk.items[place] = item
+      chunk.items[position] = item
       return
     }
-    chunk.keys.splice(place, 0, key)
-    chunk.items.splice(place, 0, item)
+    chunk.keys.splice(position, 0, key)
+    chunk.items.splice(position, 0, item)
     if (chunk.keys.length <= chunkKeysMax) return
     // Split at the end when keys arrive in order, which leaves full chunks. Otherwise split in the middle.
-    const cut = place === chunkKeysMax ? chunkKeysMax : chunkKeysMax / 2
+    const cut = position === chunkKeysMax ? chunkKeysMax : chunkKeysMax / 2
     this.#replace(at + 1, 0, { keys: chunk.keys.splice(cut), items: chunk.items.splice(cut), age: this.#age })
   }
 
@@ -48,9 +48,9 @@ export class SortedTable<T> {
     if (!this.#items.delete(key)) return
     const at = chunkOf(this.#chunks, key)
     const chunk = this.#changeable(at)
-    const place = firstFrom(chunk.keys, key)
-    chunk.keys.splice(place, 1)
-    chunk.items.splice(place, 1)
+    const position = firstFrom(chunk.keys, key)
+    chunk.keys.splice(position, 1)
+    chunk.items.splice(position, 1)
     if (chunk.keys.length === 0) this.#replace(at, 1)
   }
 
@@ -62,15 +62,15 @@ export class SortedTable<T> {
 
   /** The entries as rows of the store. */
   rows<Kind>(kind: Kind): Generator<{ readonly kind: Kind; readonly key: string; readonly record: T }> {
-    return entriesFrom(this.#read(), '', (chunk, place) => ({
+    return entriesFrom(this.#read(), '', (chunk, position) => ({
       kind,
-      key: chunk.keys[place] as string,
-      record: itemAt(chunk, place),
+      key: chunk.keys[position] as string,
+      record: itemAt(chunk, position),
     }))
   }
 
   keys(): Generator<string> {
-    return entriesFrom(this.#read(), '', ({ keys }, place) => keys[place] as string)
+    return entriesFrom(this.#read(), '', ({ keys }, position) => keys[position] as string)
   }
 
   values(): Generator<T> {
@@ -113,20 +113,20 @@ interface Chunk<T> {
 /** Larger chunks make each write slower; smaller chunks lengthen the chunk list. Sizes from 64 to 512 perform about the same. */
 const chunkKeysMax = 256
 
-function itemAt<T>({ items }: Chunk<T>, place: number): T {
-  return items[place] as T
+function itemAt<T>({ items }: Chunk<T>, position: number): T {
+  return items[position] as T
 }
 
 function* entriesFrom<T, Entry>(
   chunks: readonly Chunk<T>[],
   start: string,
-  entryAt: (chunk: Chunk<T>, place: number) => Entry,
+  entryAt: (chunk: Chunk<T>, position: number) => Entry,
 ): Generator<Entry> {
   const first = chunkOf(chunks, start)
   for (let at = first; at < chunks.length; at++) {
     const chunk = chunks[at] as Chunk<T>
-    for (let place = at === first ? firstFrom(chunk.keys, start) : 0; place < chunk.keys.length; place++) {
-      yield entryAt(chunk, place)
+    for (let position = at === first ? firstFrom(chunk.keys, start) : 0; position < chunk.keys.length; position++) {
+      yield entryAt(chunk, position)
     }
   }
 }
@@ -136,7 +136,7 @@ function* withPrefix<T>(chunks: readonly Chunk<T>[], prefix: string, after: stri
   for (const [key, item] of entriesFrom(
     chunks,
     start,
-    ({ keys, items }, place) => [keys[place] as string, items[place] as T] as const,
+    ({ keys, items }, position) => [keys[position] as string, items[position] as T] as const,
   )) {
     if (!key.startsWith(prefix)) return
     if (after === '' || key !== after) yield item

@@ -64,7 +64,7 @@ export class Watchers {
       return readers
     }
     let run: { readonly window: string; readonly kind: ChangeKind; readonly readers: readonly Watcher[] } | undefined
-    for (const change of withPlaces(unpublished)) {
+    for (const change of withFractionalVersions(unpublished)) {
       const window = windowOf(change)
       if (run?.window !== window || run.kind !== change.kind)
         run = { window, kind: change.kind, readers: readersOf(window, change.kind) }
@@ -236,7 +236,7 @@ class Watcher {
  * command's version v. Earlier changes get fractions between v - 1 and v - 0.5, so a reader that rounds them sees duplicates but
  * misses nothing.
  */
-function withPlaces(changes: readonly Change[]): readonly Change[] {
+function withFractionalVersions(changes: readonly Change[]): readonly Change[] {
   const placed: Change[] = []
   for (let from = 0, to = 0; from < changes.length; from = to) {
     const { version } = changes[from] as Change

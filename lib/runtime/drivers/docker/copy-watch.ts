@@ -1,13 +1,13 @@
 /** Checks a copy of sent files while tasks may write it. The leader lets tasks leave a lost node only with an unchanged copy. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isMeantForData } from '../../files/merge.js'
-import { type CopyPlace, type CopyState, isUnchanged, stateOf } from './files-copy.js'
+import { type CopyLocation, type CopyState, isUnchanged, stateOf } from './files-copy.js'
 
 export interface WatchedCopy {
   /** The path as the stack file has it. */
   readonly source: string
   /** Runs `work` while no merge does. */
-  open(work: (place: CopyPlace) => Promise<void>): Promise<void>
+  open(work: (location: CopyLocation) => Promise<void>): Promise<void>
   /** Resolves with false if the report may be lost. */
   report(isData: boolean): Promise<boolean>
 }
@@ -21,13 +21,13 @@ export async function watchCopy({ source, open, report }: WatchedCopy, signal: A
   for (let pauseMs = pause.minMs; reported !== true; ) {
     await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined) // aborted
     if (signal.aborted) return
-    const check = async (place: CopyPlace): Promise<void> => {
+    const check = async (location: CopyLocation): Promise<void> => {
       const startMs = performance.now()
-      if (state !== undefined && (await isUnchanged(place, state))) isData = false
+      if (state !== undefined && (await isUnchanged(location, state))) isData = false
       else {
         // A merge may have changed the copy since the state was read.
-        state = await stateOf(place)
-        isData = isMeantForData(source, new Map(state.base)) || !(await isUnchanged(place, state))
+        state = await stateOf(location)
+        isData = isMeantForData(source, new Map(state.base)) || !(await isUnchanged(location, state))
       }
       pauseMs = Math.min(pause.maxMs, Math.max(pause.minMs, pause.factor * (performance.now() - startMs)))
     }

@@ -13,7 +13,7 @@ import { type ReadEntry, readTar } from '../../files/tar-reader.js'
 import { type Engine, ignoring } from './engine.js'
 
 /** A container that has the volume at `at`. It need not run. */
-export interface CopyPlace {
+export interface CopyLocation {
   readonly engine: Engine
   readonly container: string
   readonly at: string
@@ -33,10 +33,10 @@ const noState: CopyState = { serial: 0, base: [], pending: [] }
 /** A copy that tasks have made larger than this is not read as a whole. */
 const listingLimit = { bytes: 2 * filesLimits.mount.bytesMax, entries: 2 * filesLimits.mount.entriesMax }
 
-export async function stateOf(place: CopyPlace): Promise<CopyState> {
+export async function stateOf(location: CopyLocation): Promise<CopyState> {
   let newest = noState
   for (const serial of [0, 1]) {
-    for await (const { content } of entriesAt(place, stateFile(serial))) {
+    for await (const { content } of entriesAt(location, stateFile(serial))) {
       const state = parseState(String(await buffer(content)))
       if (state !== undefined && state.serial > newest.serial) newest = state
     }
@@ -49,7 +49,7 @@ export async function stateOf(place: CopyPlace): Promise<CopyState> {
  * @param archive Is read twice.
  */
 export async function mergeInto(
-  place: CopyPlace,
+  location: CopyLocation,
   state: CopyState,
   version: { readonly name: string; readonly digest: string; readonly archive: () => AsyncIterable<Uint8Array> },
 ): Promise<readonly string[]> {
@@ -57,9 +57,9 @@ export async function mergeInto(
   const next = new Map<string, Shape>()
   for await (const entry of entries()) next.set(entry.path, await shapeOf(entry))
   const [base, pending] = [new Map(state.base), new Set(state.pending)]
-  const merge = planMerge({ base, next, pending, ...(await listCopy(place, base, next, pending)) })
+  const merge = planMerge({ base, next, pending, ...(await listCopy(location, base, next, pending)) })
   const touched = [...merge.write.keys(), ...merge.remove]
-  await writeState(place, { serial: state.serial + 1, base: state.base, pending: [...new Set([...pending, ...touched])] })
+  await writeState(location, { serial: state.serial + 1, base: state.base, pending: [...new Set([...pending, ...touched])] })
   const modifiedMs = Date.now()
   async function* written(): AsyncGenerator<Uint8Array> {
     for await (const { path, type, link, sizeBytes, content } of entries()) {
@@ -70,38 +70,38 @@ export async function mergeInto(
       yield paddingOf(sizeBytes)
     }
   }
-  if (merge.write.size > 0) await put(place, written())
-  for (const path of merge.remove) await remove(place, path)
-  await writeState(place, { serial: state.serial + 2, digest: version.digest, base: [...merge.base], pending: [] })
+  if (merge.write.size > 0) await put(location, written())
+  for (const path of merge.remove) await remove(location, path)
+  await writeState(location, { serial: state.serial + 2, digest: version.digest, base: [...merge.base], pending: [] })
   return merge.kept.map(shownPath)
 }
 
 /** Whether the copy holds exactly what skein has put there. Stops at the first difference. */
-export async function isUnchanged(place: CopyPlace, state?: CopyState): Promise<boolean> {
-  const { digest, base: listed } = state ?? (await stateOf(place))
+export async function isUnchanged(location: CopyLocation, state?: CopyState): Promise<boolean> {
+  const { digest, base: listed } = state ?? (await stateOf(location))
   const base = new Map(listed)
   let count = 0
-  for await (const entry of entriesAt(place, rootName)) {
+  for await (const entry of entriesAt(location, rootName)) {
     if (!isSame(await shapeOf(entry, [base]), base.get(entry.path))) return false
     count++
   }
   return digest !== undefined && count === base.size
 }
 
-export async function rootTypeOf(place: CopyPlace): Promise<Shape['type'] | undefined> {
-  for await (const { type } of entriesAt(place, rootName)) return type
+export async function rootTypeOf(location: CopyLocation): Promise<Shape['type'] | undefined> {
+  for await (const { type } of entriesAt(location, rootName)) return type
   return undefined
 }
 
 async function listCopy(
-  place: CopyPlace,
+  location: CopyLocation,
   base: Listing,
   next: Listing,
   pending: ReadonlySet<string>,
 ): Promise<{ readonly now: Listing; readonly isComplete: boolean }> {
   const seen = new Map<string, Shape>()
   let [bytes, isComplete] = [0, true]
-  for await (const entry of entriesAt(place, rootName)) {
+  for await (const entry of entriesAt(location, rootName)) {
     seen.set(entry.path, await shapeOf(entry, [base, next]))
     bytes += entry.sizeBytes
     isComplete = bytes <= listingLimit.bytes && seen.size <= listingLimit.entries
@@ -113,7 +113,7 @@ async function listCopy(
   for (const path of pathsToInspect(base, next, pending).filter((each) => !seen.has(each))) {
     now.delete(path)
     if (path !== rootName && now.get(parentOf(path))?.type !== 'directory') continue
-    for await (const entry of entriesAt(place, path)) {
+    for await (const entry of entriesAt(location, path)) {
       now.set(path, await shapeOf({ ...entry, path }, [base, next]))
       break
     }
@@ -132,7 +132,7 @@ async function shapeOf(entry: ReadEntry, known?: readonly Listing[]): Promise<Sh
 }
 
 /** The entry at a path and those below it. Nothing if the path does not exist. */
-async function* entriesAt({ engine, container, at, signal }: CopyPlace, path: string): AsyncGenerator<ReadEntry, void> {
+async function* entriesAt({ engine, container, at, signal }: CopyLocation, path: string): AsyncGenerator<ReadEntry, void> {
   const query = { path: `${at}/${Buffer.from(path, 'latin1').toString()}` }
   const response = await engine.stream('GET', `/containers/${container}/archive`, { query, signal }).catch(ignoring(404))
   if (response === undefined) return
@@ -143,7 +143,7 @@ async function* entriesAt({ engine, container, at, signal }: CopyPlace, path: st
   }
 }
 
-async function put({ engine, container, at, signal }: CopyPlace, entries: AsyncIterable<Uint8Array> | Iterable<Uint8Array>) {
+async function put({ engine, container, at, signal }: CopyLocation, entries: AsyncIterable<Uint8Array> | Iterable<Uint8Array>) {
   async function* archive(): AsyncGenerator<Uint8Array> {
     yield* entries
     yield archiveEnd
@@ -160,16 +160,16 @@ async function put({ engine, container, at, signal }: CopyPlace, entries: AsyncI
  * The engine has no call that deletes a file, and the image may have no `rm`. But the engine clears a path before it unpacks an
  * entry there, and a hard link to nothing then creates nothing. The request fails, so the result is checked instead.
  */
-async function remove(place: CopyPlace, path: string): Promise<void> {
+async function remove(location: CopyLocation, path: string): Promise<void> {
   const entry = { path, type: 'hard-link', link: 'nothing', mode: 0, sizeBytes: 0, modifiedMs: 0 } as const
-  await put(place, [headerOf(entry)]).catch(ignoring(404, 500))
-  for await (const _entry of entriesAt(place, path)) throw new Error(`the engine did not remove ${shownPath(path)}`)
+  await put(location, [headerOf(entry)]).catch(ignoring(404, 500))
+  for await (const _entry of entriesAt(location, path)) throw new Error(`the engine did not remove ${shownPath(path)}`)
 }
 
-async function writeState(place: CopyPlace, state: CopyState): Promise<void> {
+async function writeState(location: CopyLocation, state: CopyState): Promise<void> {
   const data = Buffer.from(JSON.stringify(state))
   const header = headerOf({ path: stateFile(state.serial), type: 'file', mode: 0o600, sizeBytes: data.length, modifiedMs: 0 })
-  await put(place, [header, data, paddingOf(data.length)])
+  await put(location, [header, data, paddingOf(data.length)])
 }
 
 /** Undefined for a file whose write was cut off. */

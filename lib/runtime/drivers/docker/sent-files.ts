@@ -15,7 +15,7 @@ import { rootName } from '../../files/sent-archive.js'
 import type { Assigned, DriverHost } from '../driver.js'
 import type { WatchedCopy } from './copy-watch.js'
 import { type Engine, ignoring, statusOf } from './engine.js'
-import type { CopyPlace } from './files-copy.js'
+import type { CopyLocation } from './files-copy.js'
 import { label, volumeLabel } from './labels.js'
 import { type EngineMounts, readVolumes } from './volume-mounts.js'
 
@@ -188,9 +188,9 @@ export class SentFiles {
     const { source, digest, copy } = mount
     const volume = this.#volume(use)
     const isHeld = (): boolean => when === 'always' || [...volume.uses].some(isStarted)
-    const merge = async (place: CopyPlace): Promise<void> => {
+    const merge = async (location: CopyLocation): Promise<void> => {
       const { stateOf, mergeInto } = await import('./files-copy.js')
-      const state = await stateOf(place)
+      const state = await stateOf(location)
       volume.digest = state.digest
       if (digest === undefined || state.digest === digest) return
       if (when === 'if-new' && copy !== undefined && state.base.length > 0) return
@@ -199,7 +199,7 @@ export class SentFiles {
       if (blobs === undefined) throw new Error('this driver has no peer from which to get files')
       const file = await blobs.file(task.id, digest, signal ?? AbortSignal.timeout(othersTurn.maxMs))
       try {
-        const kept = await mergeInto(place, state, { name: source, digest, archive: () => createReadStream(file.path) })
+        const kept = await mergeInto(location, state, { name: source, digest, archive: () => createReadStream(file.path) })
         volume.digest = digest
         const report = { type: 'kept', source, paths: kept.slice(0, reportedPathsMax), count: kept.length } as const
         if (kept.length > 0) void this.#parts.reportFiles?.(task.id, report)
@@ -219,7 +219,7 @@ export class SentFiles {
   }
 
   /** Runs `work` with a container that has the volume and never starts. Its name keeps other peers of this engine out. */
-  async #opened(use: Use, work: (place: CopyPlace) => Promise<void>, signal?: AbortSignal): Promise<void> {
+  async #opened(use: Use, work: (location: CopyLocation) => Promise<void>, signal?: AbortSignal): Promise<void> {
     const { engine, node } = this.#parts
     const name = `${use.volume}-open`
     const body = {

@@ -14,7 +14,7 @@ import { containerSecurity, podSecurity } from './pod-security.js'
 import type { Container, EnvVar, PodSpec, Volume, VolumeMount } from './pod-types.js'
 
 /** The key of a Secret or a ConfigMap that holds a payload. */
-export interface PayloadPlace {
+export interface PayloadLocation {
   readonly kind: 'Secret' | 'ConfigMap'
   readonly name: string
   readonly key: string
@@ -26,7 +26,7 @@ export interface PodSetting {
   /** Any user may listen below port 1024, as in Docker. Default: true if the task declares such a port. */
   readonly needsLowPorts?: boolean
   /** `index` counts within the task's list of that kind. */
-  placeOf(kind: PayloadKind, ref: PayloadRef, index: number): PayloadPlace
+  locationOf(kind: PayloadKind, ref: PayloadRef, index: number): PayloadLocation
 }
 
 export const variableNameForm = /^[ -<>-~]+$/
@@ -126,20 +126,20 @@ function filesOf(task: ResolvedTask, setting: PodSetting): { volumes: Volume[]; 
   const mounts: VolumeMount[] = []
   for (const kind of ['secret', 'config'] as const) {
     for (const [index, ref] of task[`${kind}s`].entries()) {
-      const place = setting.placeOf(kind, ref, index)
+      const location = setting.locationOf(kind, ref, index)
       const defaultMode = modeOf(ref)
       const source =
-        place.kind === 'Secret'
-          ? { secret: { secretName: place.name, defaultMode } }
-          : { configMap: { name: place.name, defaultMode } }
-      const near = plainName(`${kind}-${place.name}`, 58)
+        location.kind === 'Secret'
+          ? { secret: { secretName: location.name, defaultMode } }
+          : { configMap: { name: location.name, defaultMode } }
+      const near = plainName(`${kind}-${location.name}`, 58)
       const volume = volumes.get(JSON.stringify(source)) ?? {
         name: names.has(near) ? `${near}-${mounts.length}` : near,
         ...source,
       }
       volumes.set(JSON.stringify(source), volume)
       names.add(volume.name)
-      mounts.push({ name: volume.name, mountPath: posix.resolve(bases[kind], ref.target), subPath: place.key, readOnly: true })
+      mounts.push({ name: volume.name, mountPath: posix.resolve(bases[kind], ref.target), subPath: location.key, readOnly: true })
     }
   }
   const shmBytes = task.container?.shmBytes

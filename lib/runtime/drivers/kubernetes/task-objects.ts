@@ -23,7 +23,7 @@ export function podOf({ id, service, slot, spec }: Assigned, where: Container, p
   const env = { ...spec.env, SKEIN_TASK: id, SKEIN_SERVICE: service, SKEIN_SLOT: slot }
   const pod = podSpecOf(
     { ...spec, env },
-    { name: where.container, placeOf: (kind, _, index) => ({ kind: 'Secret', name: where.pod, key: `${kind}-${index}` }) },
+    { name: where.container, locationOf: (kind, _, index) => ({ kind: 'Secret', name: where.pod, key: `${kind}-${index}` }) },
   )
   const [container] = pod.containers
   const tmpfs = (spec.mounts ?? []).filter((mount) => mount.type === 'tmpfs')

@@ -228,10 +228,10 @@ class ProcessDriver implements RuntimeDriver {
       // An existing directory keeps its mode, because it may be shared or a volume. The task directories in it are private.
       await mkdir(dir, { recursive: true, mode: privateMode })
       const units = (await readdir(dir)).filter((name) => name.startsWith(unitPrefix)).map((name) => join(dir, name))
-      const place = await placeOf(dir)
-      const [mark = '', markedPlace, owner = ''] = (await readText(join(dir, markFile)))?.split('\n') ?? []
+      const dirId = await dirIdOf(dir)
+      const [mark = '', markedDirId, owner = ''] = (await readText(join(dir, markFile)))?.split('\n') ?? []
       // In a copy of a running peer's directory, the records refer to that peer's live tasks.
-      const isOthers = markedPlace !== place && mayRun(owner)
+      const isOthers = markedDirId !== dirId && mayRun(owner)
       if (mark !== '' && !isOthers) {
         for (const unit of units) await killRecorded(unit)
         await killMarked(mark, () => true)
@@ -244,7 +244,7 @@ class ProcessDriver implements RuntimeDriver {
       }
       // The mark reveals the path of the secrets. Remove the old file, because overwriting would keep its mode.
       await rm(join(dir, markFile), { force: true })
-      await writeFile(join(dir, markFile), [this.#mark, place, ownerHere()].join('\n'), { mode: 0o600 })
+      await writeFile(join(dir, markFile), [this.#mark, dirId, ownerHere()].join('\n'), { mode: 0o600 })
     } catch (error) {
       throw new SkeinError(
         'ERR_SKEIN_DIR_UNUSABLE',
@@ -278,7 +278,7 @@ async function cleanUpDeadPeers(): Promise<void> {
 }
 
 /** Identifies a directory by device and inode. A move keeps both, and a copy gets a new inode. */
-async function placeOf(dir: string): Promise<string> {
+async function dirIdOf(dir: string): Promise<string> {
   const { dev, ino } = await stat(dir, { bigint: true }) // inode numbers can exceed 2^53
   return `${dev}:${ino}`
 }

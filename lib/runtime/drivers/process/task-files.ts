@@ -112,12 +112,12 @@ function isFull(error: unknown): boolean {
 }
 
 function noSpaceMessage(root: string, files: readonly Uint8Array[]): string {
-  const place = dirname(root)
-  const { bavail, bsize } = statfsSync(place)
+  const parent = dirname(root)
+  const { bavail, bsize } = statfsSync(parent)
   const inMiB = (bytes: number): string => `${(bytes / 1024 ** 2).toFixed(1)} MiB`
   const neededBytes = files.reduce((sum, { length }) => sum + length, 0)
-  const advice = place === sharedMemory ? '; a container gets more by docker run --shm-size, or shm_size in a stack file' : ''
-  return `secrets and configs of the task take ${inMiB(neededBytes)}, and ${place} has room for ${inMiB(bavail * bsize)}${advice}`
+  const advice = parent === sharedMemory ? '; a container gets more by docker run --shm-size, or shm_size in a stack file' : ''
+  return `secrets and configs of the task take ${inMiB(neededBytes)}, and ${parent} has room for ${inMiB(bavail * bsize)}${advice}`
 }
 
 function writeEach(dir: string, files: ReadonlyMap<string, Uint8Array>, mode: number): readonly string[] {

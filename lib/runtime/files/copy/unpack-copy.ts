@@ -41,7 +41,7 @@ class Destination {
 
   async add(entry: ReadEntry): Promise<void> {
     const { type, mode, modifiedMs } = entry
-    const path = await this.#placeOf(entry.path)
+    const path = await this.#destinationOf(entry.path)
     this.#isEmpty = false
     if (type === 'directory') {
       if (await this.#ensureDirectory(path, entry.path, 0o700)) this.#created.push({ path, mode, modifiedMs })
@@ -71,7 +71,7 @@ class Destination {
   }
 
   async #link({ path, link: original }: ReadEntry, temporary: Buffer): Promise<void> {
-    const file = bytes(await this.#placeOf(original))
+    const file = bytes(await this.#destinationOf(original))
     // Some systems follow a symbolic link here.
     if (!(await lstat(file).catch(() => undefined))?.isFile())
       throw refusedEntry(path, 'is a hard link to something other than a file')
@@ -79,7 +79,7 @@ class Destination {
   }
 
   /** The path on this machine, whose parents are real directories from the target down. */
-  async #placeOf(inArchive: string): Promise<string> {
+  async #destinationOf(inArchive: string): Promise<string> {
     const parts = [...partsOf(inArchive)]
     if (this.#name !== '' && parts.shift() !== this.#name) throw refusedEntry(inArchive, 'was not asked for')
     if (process.platform === 'win32' && parts.some((part) => /[\\:]|[. ]$/.test(part)))

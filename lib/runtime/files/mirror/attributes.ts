@@ -15,7 +15,7 @@ const plainFlags = ['--numeric-owner', '--quoting-style=c']
 const escapes: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' }
 export const namedMax = 3
 
-/** @param tops Each path of the mirror that begins a tree, with its place on the disk. */
+/** @param tops Each path of the mirror that begins a tree, with its location on the disk. */
 export async function findAttributes(tops: Iterable<readonly [path: string, real: string]>): Promise<Attributes> {
   const masks = new Map<string, number>()
   for (const [top, real] of tops) {

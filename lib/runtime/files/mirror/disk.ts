@@ -78,8 +78,8 @@ export class Disk {
 export function survey(roots: readonly string[], grafts: ReadonlyMap<string, string>) {
   const places = roots.map((root) => (nearestOf(root) === root ? { usedBytes: 0, disk: diskSpaceAt(root) } : null))
   for (const { entry, stats } of walk(roots, grafts)) {
-    const place = places[Number.parseInt(entry.path, 10)]
-    if (place && entry.type !== 'hard-link') place.usedBytes += Number(stats.blocks) * 512
+    const location = places[Number.parseInt(entry.path, 10)]
+    if (location && entry.type !== 'hard-link') location.usedBytes += Number(stats.blocks) * 512
   }
   return { places, engineDisk: diskSpaceAt('/') }
 }

@@ -10,7 +10,7 @@ class Hosts extends RolloutSimulation {
     super(shape, { level: 7, ...options })
   }
 
-  get places(): readonly (string | undefined)[] {
+  get runningNodes(): readonly (string | undefined)[] {
     return this.running(this.id).map(({ node = '' }) => this.tables.node(node)?.name)
   }
 
@@ -49,14 +49,14 @@ t.test('stateless tasks all start elsewhere before they stop', async (t) => {
   for (const shape of [{}, served, { availability: { minRunning: 30 } }]) {
     const sim = new Hosts({ replicas: 30, ...shape })
     t.ok(sim.drainMs() <= 500)
-    t.strictSame([sim.places.includes('n1'), sim.leastServing], [false, 30])
+    t.strictSame([sim.runningNodes.includes('n1'), sim.leastServing], [false, 30])
   }
 })
 
 t.test('an explicit stop-first order still keeps two tasks of a slot apart', async (t) => {
   const sim = new Hosts({ update: { order: 'stop-first' } })
   t.ok(sim.drainMs() <= 500)
-  t.strictSame([sim.run().places, sim.mostStarted], [['n2'], 1])
+  t.strictSame([sim.run().runningNodes, sim.mostStarted], [['n2'], 1])
 })
 
 t.test('only a mount that the task can write keeps it on the host', async (t) => {
@@ -68,9 +68,9 @@ t.test('only a mount that the task can write keeps it on the host', async (t) =>
     [{ type: 'volume', source: 'data' }, 'n1'],
     [{ type: 'volume' }, 'n1'],
   ] as const
-  for (const [mount, place] of cases) {
+  for (const [mount, expectedNode] of cases) {
     const sim = new Hosts({ task: { image: 'app', mounts: [{ ...mount, target: '/data' }] } }, { drivers: ['docker'] })
-    t.strictSame([sim.drainMs() > 0, sim.run().places], [place !== 'n1', [place]], JSON.stringify(mount))
+    t.strictSame([sim.drainMs() > 0, sim.run().runningNodes], [expectedNode !== 'n1', [expectedNode]], JSON.stringify(mount))
   }
 })
 
@@ -83,8 +83,8 @@ t.test('the host does not wait for a task that cannot move, which serves to the 
     'all shut down': new Hosts({}).announce('n2').announce('n3'),
   }
   for (const [name, sim] of Object.entries(sims)) {
-    const before = sim.places
-    t.strictSame([sim.drainMs(), sim.run().places, sim.powerOff().boot().places], [0, before, before], name)
+    const before = sim.runningNodes
+    t.strictSame([sim.drainMs(), sim.run().runningNodes, sim.powerOff().boot().runningNodes], [0, before, before], name)
   }
   t.equal(new Hosts({ update: { order: 'stop-first' }, availability: { minRunning: 1 } }).drainMs(), 0, 'a budget')
 })
@@ -92,13 +92,13 @@ t.test('the host does not wait for a task that cannot move, which serves to the 
 t.test('the host gives up on a task whose successors keep failing', async (t) => {
   const sim = new Hosts({}, { first: 'missing n2 n3' })
   t.ok(sim.drainMs() < 10_000)
-  t.strictSame(sim.places, ['n1'])
+  t.strictSame(sim.runningNodes, ['n1'])
 })
 
 t.test('a successor whose own host shuts down starts on a third', async (t) => {
   const sim = new Hosts({}, { first: 'pulls n2' }).announce('n1').run(1_000).announce('n2')
   t.ok(sim.drainMs() <= 1_000)
-  t.strictSame([sim.places, sim.leastServing], [['n3'], 1])
+  t.strictSame([sim.runningNodes, sim.leastServing], [['n3'], 1])
 })
 
 t.test('a rollout goes on, and a move does not wait for an unproven version', async (t) => {
@@ -113,16 +113,16 @@ t.test("a task with an image's VOLUME waits for the boot, unless the node is dra
   const off = (availability: Availability): Hosts => {
     const sim = new Hosts({}).setTo(availability)
     sim.apply({ op: 'service.imageVolumes', id: sim.id, specVersion: 1 })
-    t.strictSame([sim.drainMs(), sim.run().places, sim.powerOff().places], [0, ['n1'], []])
+    t.strictSame([sim.drainMs(), sim.run().runningNodes, sim.powerOff().runningNodes], [0, ['n1'], []])
     return sim
   }
   const why = (sim: Hosts) => parkedText(sim.tables, sim.tasks(sim.id).at(-1) as Task)
   t.match(why(off('active')), /^waits for n1 to boot.*drain that node/)
-  t.strictSame(off('active').boot().places, ['n1'])
-  t.strictSame(off('active').drain('n1').run().places, ['n2'])
+  t.strictSame(off('active').boot().runningNodes, ['n1'])
+  t.strictSame(off('active').drain('n1').run().runningNodes, ['n2'])
   const paused = off('pause').boot()
   t.match(why(paused), /^waits for n1 to be activated/)
-  t.strictSame(paused.setTo('active').run().places, ['n1'])
+  t.strictSame(paused.setTo('active').run().runningNodes, ['n1'])
 })
 
 t.test('an update spares the last working replica while the host of the other reboots', async (t) => {

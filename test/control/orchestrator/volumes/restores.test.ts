@@ -6,7 +6,7 @@ import { planTransfers } from '../../../../lib/control/orchestrator/volumes/plan
 import { spaceForRestore } from '../../../../lib/control/orchestrator/volumes/restore-space.js'
 import { opsAfterSetback, workOf } from '../../../../lib/control/orchestrator/volumes/work.js'
 import type { TransferDeps } from '../../../../lib/features/volumes/transfers/begin.js'
-import { routeOf } from '../../../../lib/features/volumes/transfers/places.js'
+import { routeOf } from '../../../../lib/features/volumes/transfers/locations.js'
 import { restorePlan } from '../../../../lib/features/volumes/transfers/restore-plan.js'
 import { lackWithoutUndo, safeguarded } from '../../../../lib/features/volumes/transfers/safeguards.js'
 import { undoKeptMs, warnedMs } from '../../../../lib/model/data/restore.js'
@@ -59,8 +59,8 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
     const [kind, { sent, received }] = [workOf(tables, now()), routeOf(now())]
     if (kind === 'prepare') cluster.apply({ op: 'transfer.step', id, from: 'preparing', to: 'copying' })
     if (kind === undefined || kind === 'prepare') return
-    for (const [at, place] of received.entries())
-      data.set(keyOf(place), end === 'cut' ? 'mix' : String(data.get(keyOf(sent[at] as DataPlace))))
+    for (const [at, location] of received.entries())
+      data.set(keyOf(location), end === 'cut' ? 'mix' : String(data.get(keyOf(sent[at] as DataPlace))))
     if (end === 'cut') return
     if (leg === 'fetch' || (leg !== 'write' && kind === 'last-pass'))
       cluster.apply({ op: 'transfer.endLeg', id, pass, sizeBytes: 1 })
@@ -87,7 +87,7 @@ function enginesOver(data: ReadonlyMap<string, string>, freeMiB: number) {
   return {
     within: (_ms: number, work: () => unknown) => work(),
     async ask(_node: string, method: string, { places = [], sources = [] }: { places?: DataPlace[]; sources?: string[] }) {
-      if (method === 'lookAtData') return places.map((place) => ({ state: data.has(keyOf(place)) ? 'data' : 'missing' }))
+      if (method === 'lookAtData') return places.map((location) => ({ state: data.has(keyOf(location)) ? 'data' : 'missing' }))
       if (method === 'inspectData') return sources.map(() => ({ state: 'present', mark: '', writers: [] }))
       return { places: places.map(() => ({ usedBytes: 100 * mebibyte, disk })), engineDisk: disk }
     },

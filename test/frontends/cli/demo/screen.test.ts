@@ -1,11 +1,11 @@
 import t from 'tap'
-import { drawPicture, type Picture, type Place } from '../../../../lib/frontends/cli/demo/screen.js'
+import { type DemoProcess, drawPicture, type Picture } from '../../../../lib/frontends/cli/demo/screen.js'
 import type { Node } from '../../../../lib/protocol/contract/nodes.js'
 import type { Task } from '../../../../lib/protocol/contract/tasks.js'
 
 const nowMs = 100_000
 
-function place(name: string, life: Place['life'] = { state: 'running', pid: 12345 }): Place {
+function demoProcess(name: string, life: DemoProcess['life'] = { state: 'running', pid: 12345 }): DemoProcess {
   return { name, role: name.startsWith('m') ? 'manager' : 'worker', gossip: life.state === 'running' ? 'alive' : undefined, life }
 }
 
@@ -30,7 +30,7 @@ function task(slot: number, more: Partial<Task> = {}): Task {
 function picture(more: Partial<Picture> = {}): Picture {
   return {
     status: { cluster: 'abcdefghijkl', term: 7, stale: false, quorum: { voters: 3, reachable: 3 } },
-    places: ['m1', 'm2', 'm3', 'w1', 'w2'].map((name) => place(name)),
+    processes: ['m1', 'm2', 'm3', 'w1', 'w2'].map((name) => demoProcess(name)),
     nodes: [node('m1', true), node('m2')],
     tasks: Array.from({ length: 5 }, (_, at) => task(at + 1)),
     events: Array.from({ length: 20 }, (_, at) => ({ atMs: at * 1_000, text: `event ${at}` })),
@@ -76,8 +76,8 @@ t.test('tasks for which there is no room are counted, and the last events stay',
 })
 
 t.test('a new peer shows as starting and a killed peer as dead, both without a Raft role', async (t) => {
-  const places = [place('m1', { state: 'dead' }), place('m2', { state: 'starting' })]
-  const lines = drawPicture(picture({ places, tasks: [], status: undefined }))
+  const processes = [demoProcess('m1', { state: 'dead' }), demoProcess('m2', { state: 'starting' })]
+  const lines = drawPicture(picture({ processes, tasks: [], status: undefined }))
   t.equal(lines[0], 'skein demo · bootstrapping a cluster · 2 managers, 0 workers')
   t.match(lines[3], /^m1 +dead +manager +– +– +0$/)
   t.match(lines[4], /^m2 +starting +manager +– +– +1$/)
@@ -96,20 +96,20 @@ t.test('a cluster that lost its quorum says so in the head', async (t) => {
 })
 
 t.test('a member shows as suspect or dead, and 80 columns have room for both tables', async (t) => {
-  const places: Place[] = [
-    place('m1'),
-    { ...place('m2'), gossip: 'suspect' },
-    { ...place('w1', { state: 'dead' }), gossip: 'dead' },
+  const processes: DemoProcess[] = [
+    demoProcess('m1'),
+    { ...demoProcess('m2'), gossip: 'suspect' },
+    { ...demoProcess('w1', { state: 'dead' }), gossip: 'dead' },
   ]
-  const lines = drawPicture(picture({ places, width: 80 }))
+  const lines = drawPicture(picture({ processes, width: 80 }))
   t.match(lines[2], /^NODE +PID +RAFT +GOSSIP +TASKS +TASK +NODE +STATE +SINCE$/)
   t.match(lines[4], /^m2 +12345 +voter +suspect /)
   t.match(lines[5], /^w1 +dead +– +dead /)
 })
 
 t.test("a dead peer's task is lost, although its record still says running", async (t) => {
-  const places = [place('m1', { state: 'dead' }), place('m2')]
-  const lines = drawPicture(picture({ places, tasks: [task(1), task(2, { nodeName: 'm2' })] }))
+  const processes = [demoProcess('m1', { state: 'dead' }), demoProcess('m2')]
+  const lines = drawPicture(picture({ processes, tasks: [task(1), task(2, { nodeName: 'm2' })] }))
   t.match(lines[3], /demo_web\.1 +m1 +lost +–$/)
   t.match(lines[4], /demo_web\.2 +m2 +running +4s$/)
 })

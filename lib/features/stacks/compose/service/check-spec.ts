@@ -160,11 +160,11 @@ export function keyPathOf(specPath: string): string {
 }
 
 /** Runs one of the cluster's validations locally, so that the error can name the file and line. */
-export function askModel<Value>(place: Place, check: () => Value, findings: Findings): Value | undefined {
+export function askModel<Value>(location: Place, check: () => Value, findings: Findings): Value | undefined {
   try {
     return check()
   } catch (error) {
     if (!isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC') && !isSkeinError(error, 'ERR_SKEIN_TOO_LARGE')) throw error
-    return refuse(place, error.message, findings)
+    return refuse(location, error.message, findings)
   }
 }

@@ -22,7 +22,7 @@ export function readEnvFiles(field: Field, outside: LookUp, reading: Reading): r
   const { source, path } = field
   const items = source.kind === 'list' ? source.items : [source]
   const entries = new Map<string, Variable>()
-  // Compose reads a file that is listed again at its first place, with its last options.
+  // Compose reads a file that is listed again at its first position, with its last options.
   const keyOf = (item: Source, index: number) => (reading.dialect === 'compose' && pathKeyOf(item, reading)) || index
   for (const { index, item } of new Map(items.map((item, index) => [keyOf(item, index), { index, item }])).values()) {
     const at = source.kind === 'list' ? { path: pathTo(path, index), line: item.line, source: item } : field

@@ -14,11 +14,11 @@ export const depthMax = 64
 
 /** Ends the reading at once, because going on would take the time that the budget saves. */
 export class OverBudget extends Error {
-  readonly place: Place
+  readonly location: Place
 
   constructor({ path, line }: Place, why: string) {
     super(why)
-    this.place = { path, line }
+    this.location = { path, line }
   }
 }
 

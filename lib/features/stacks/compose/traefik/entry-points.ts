@@ -23,7 +23,7 @@ export function entrySettingsOf({ given, field }: FileService): readonly EntrySe
       entryPoint,
       key,
       value,
-      place: fieldAt(field, at),
+      location: fieldAt(field, at),
     })),
   )
 }
@@ -40,10 +40,10 @@ export function withEntryGuards(
     const named = itemsOf(labels.get(`${router}.entrypoints`)).map((name) => name.toLowerCase())
     const entryPoints = named.length > 0 ? named : publicEntryPoints
     for (const setting of settings.filter(({ entryPoint }) => entryPoints.includes(entryPoint))) {
-      const { key, place } = setting
-      const guards = itemsOf(setting).filter((value) => key === 'tls.options' || mayGuard({ value, place }))
+      const { key, location } = setting
+      const guards = itemsOf(setting).filter((value) => key === 'tls.options' || mayGuard({ value, location }))
       const value = [...new Set([...guards, ...itemsOf(result.get(`${router}.${key}`))])].join()
-      if (guards.length > 0) result.set(`${router}.${key}`, { value, place })
+      if (guards.length > 0) result.set(`${router}.${key}`, { value, location })
     }
   }
   return result

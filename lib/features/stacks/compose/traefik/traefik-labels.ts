@@ -8,7 +8,7 @@ import type { FileService } from '../service/service.js'
 
 export interface Label {
   readonly value: string
-  readonly place: Place
+  readonly location: Place
 }
 
 /** By name in lower case, because Traefik ignores the case. */
@@ -22,7 +22,7 @@ export function labelsOf({ given, field }: FileService): Labels {
       const name = key.toLowerCase().replace(/\[\d+\]$/, '')
       if (!name.startsWith('traefik.')) continue
       const before = name.length < key.length ? labels.get(name) : undefined
-      labels.set(name, { value: before ? `${before.value},${value}` : value, place: fieldAt(field, ...keys, key) })
+      labels.set(name, { value: before ? `${before.value},${value}` : value, location: fieldAt(field, ...keys, key) })
     }
   }
   add(given.labels, 'labels')

@@ -111,10 +111,10 @@ export class Middlewares {
     const fault = faultOf(options)
     if (fault !== undefined) {
       // Such a guard may be valid for a Traefik that runs in the stack, so it costs only the routes.
-      if (!isRestricted(options)) refuse(([...labels.values()] as [Label])[0].place, fault, this.#findings)
+      if (!isRestricted(options)) refuse(([...labels.values()] as [Label])[0].location, fault, this.#findings)
       return unusable(`the middleware ${name} cannot be used (${fault})`)
     }
-    for (const label of settings.unread.values()) report(label.place, 'routes do not use this Traefik label', this.#findings)
+    for (const label of settings.unread.values()) report(label.location, 'routes do not use this Traefik label', this.#findings)
     return { labels, options, ...(kindName === 'chain' && { members: settings.list('middlewares') ?? [] }) }
   }
 
@@ -137,7 +137,7 @@ export class Middlewares {
       const secret = `${stack}_${name.replace(/[^-\w]/g, '-')}`.slice(0, secretNameMax - suffix.length) + suffix
       const from = { type: 'text', text } as const
       if (taken.has(secret) || !isDeepStrictEqual(this.secrets.get(secret)?.from ?? from, from)) continue
-      const { path, line } = label.place
+      const { path, line } = label.location
       this.secrets.set(secret, { name: secret, labels: { [namespaceLabel]: stack }, from, at: { path, line } })
       return { secret }
     }

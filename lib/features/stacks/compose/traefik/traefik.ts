@@ -26,7 +26,7 @@ const matchesMax = 1_000
 
 /** Why a router gives no route, although its rule could be one. */
 interface Restriction {
-  readonly place: Place
+  readonly location: Place
   readonly why: string
   /** The requests that no other router of the service may serve either. */
   readonly guarded: readonly Route[]
@@ -40,7 +40,7 @@ interface Router {
   readonly redirect: Place | undefined
   readonly priority: number
   /** Its options that restrict access, and the requests to which Traefik applies them. */
-  readonly guard: { readonly place: Place; readonly options: RouteOptions; readonly matches: readonly Route[] } | undefined
+  readonly guard: { readonly location: Place; readonly options: RouteOptions; readonly matches: readonly Route[] } | undefined
 }
 
 interface Reading {
@@ -52,7 +52,7 @@ interface Reading {
 }
 
 /** Adds to the number of matches that the labels of one service describe. */
-type Count = (matches: number, place: Place) => void
+type Count = (matches: number, location: Place) => void
 
 export function traefikRoutes(service: FileService, middlewares: Middlewares, findings: Findings): readonly Route[] | undefined {
   const written = labelsOf(service)
@@ -74,12 +74,12 @@ export function traefikRoutes(service: FileService, middlewares: Middlewares, fi
     if (uses === undefined || obstacle === undefined) continue
     const { all } = merged(read(noFindings()))
     const message = `no routes are made, because ${obstacle}; write \`x-skein-routes\``
-    withhold(uses.place, message, { keys: all.map(routeKey), routes: all }, findings)
+    withhold(uses.location, message, { keys: all.map(routeKey), routes: all }, findings)
     return undefined
   }
-  for (const [name, { place, value }] of labels)
+  for (const [name, { location, value }] of labels)
     if (!portLabel.test(name) && !otherKnownLabel.test(name) && !isKnownMiddleware(name) && !knownScheme.test(`${name}=${value}`))
-      report(place, 'routes do not use this Traefik label; see `x-skein-routes`', findings)
+      report(location, 'routes do not use this Traefik label; see `x-skein-routes`', findings)
   const routers = read(findings)
   const { all, conflicts } = merged(routers)
   const withheld = new Set<string>()
@@ -92,7 +92,7 @@ export function traefikRoutes(service: FileService, middlewares: Middlewares, fi
     const keys = [...new Set([...routes, ...covering].map(routeKey))]
     for (const key of keys) withheld.add(key)
     const message = `${restriction.why}, so no route is made${keys.length > 0 ? ` for ${keys.join(', ')}` : ''}; write \`x-skein-routes\``
-    withhold(restriction.place, message, { keys, routes: all }, findings)
+    withhold(restriction.location, message, { keys, routes: all }, findings)
   }
   const open = all.filter((route) => !withheld.has(routeKey(route)))
   for (const router of routers) warnOfClearText(labels, router, open, findings)
@@ -101,11 +101,11 @@ export function traefikRoutes(service: FileService, middlewares: Middlewares, fi
 
 function counter(): Count {
   let total = 0
-  return (matches, place) => {
+  return (matches, location) => {
     total += matches
     if (total > matchesMax)
       throw new OverBudget(
-        place,
+        location,
         `the labels combine more than ${matchesMax} hosts, paths and prefixes; write \`x-skein-routes\``,
       )
   }
@@ -122,11 +122,11 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
   const options = optionsOf(reading, name)
   const hasGuard = middlewares.some((each) => isRestricted(each.options))
   const rule = labels.get(`${name}.rule`)
-  const matches = rule && parseRule(rule.value, (routes) => count(routes, rule.place))
+  const matches = rule && parseRule(rule.value, (routes) => count(routes, rule.location))
   const port = portOf(labels, name)
   const obstacle =
     matches === undefined ? 'only rules of Host and PathPrefix become routes' : obstacleOf(service, labels, name, port)
-  if (rule !== undefined && obstacle !== undefined) report(rule.place, `${obstacle}; write \`x-skein-routes\``, findings)
+  if (rule !== undefined && obstacle !== undefined) report(rule.location, `${obstacle}; write \`x-skein-routes\``, findings)
   const routes = (obstacle === undefined ? (matches ?? []) : []).map((match): Route => {
     const isAcme = labels.has(`${name}.tls.certresolver`) && /^[^*]*[a-z]$/.test(match.host ?? '')
     // Traefik's `PathPrefix` compares text, so its guard for `/admin` also covers `/administrator`.
@@ -154,12 +154,12 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
     routes: stripped ?? routes,
     restriction:
       privacyOf(labels, name, requests, redirect) ??
-      (uses && why ? { place: uses.place, why, guarded: hasGuard ? requests : [] } : undefined),
+      (uses && why ? { location: uses.location, why, guarded: hasGuard ? requests : [] } : undefined),
     redirect,
     priority,
     guard:
       uses && hasGuard
-        ? { place: uses.place, options: defined({ allow, rateLimit, basicAuth, forwardAuth }), matches: matches ?? [] }
+        ? { location: uses.location, options: defined({ allow, rateLimit, basicAuth, forwardAuth }), matches: matches ?? [] }
         : undefined,
   }
 }
@@ -174,7 +174,7 @@ function redirectOf(labels: Labels, router: string, middlewares: readonly Middle
   const uses = labels.get(`${router}.middlewares`)
   const redirects = middlewares.some((each) => each.labels.has('redirectscheme.scheme'))
   const isSecure = itemsOf(labels.get(`${router}.entrypoints`)).some((name) => secureEntryPoint.test(name))
-  return redirects && tlsOf(labels, router) === undefined && !isSecure ? uses?.place : undefined
+  return redirects && tlsOf(labels, router) === undefined && !isSecure ? uses?.location : undefined
 }
 
 /**
@@ -188,7 +188,11 @@ function withRedirectsRestricted(routers: readonly Router[]): readonly Router[] 
   return routers.map((router) => {
     const routes = router.routes.filter((route) => !served.has(routeKey(route)))
     if (router.redirect === undefined || router.restriction !== undefined || routes.length === 0) return router
-    return { ...router, routes, restriction: { place: router.redirect, why: 'this router only redirects to HTTPS', guarded: [] } }
+    return {
+      ...router,
+      routes,
+      restriction: { location: router.redirect, why: 'this router only redirects to HTTPS', guarded: [] },
+    }
   })
 }
 
@@ -202,18 +206,18 @@ function privacyOf(
   // Traefik applies TLS options in the handshake, so they guard every path of the host.
   if (options !== undefined) {
     const guarded = matches.map((match) => ({ ...match, path: anyPath }))
-    return { place: options.place, why: 'TLS options may demand a client certificate', guarded }
+    return { location: options.location, why: 'TLS options may demand a client certificate', guarded }
   }
   // A router to `noop@internal` is the usual way to close one path of a service, unless the router redirects.
   const service = labels.get(`${router}.service`)
   const closed = matches.filter(({ path = '/' }) => path !== '/')
   if (service !== undefined && leadsElsewhere(labels, service) && closed.length > 0 && redirect === undefined)
-    return { place: service.place, why: 'this router keeps requests from the service', guarded: closed }
+    return { location: service.location, why: 'this router keeps requests from the service', guarded: closed }
   const entryPoints = labels.get(`${router}.entrypoints`)
   const other = itemsOf(entryPoints).find((name) => !publicEntryPoints.includes(name.toLowerCase()))
   if (entryPoints === undefined || other === undefined) return undefined
   const why = `entry point ${other} may be private (only ${publicEntryPoints.join(', ')} count as public)`
-  return { place: entryPoints.place, why, guarded: matches }
+  return { location: entryPoints.location, why, guarded: matches }
 }
 
 /** A service from Traefik's files is unknown. Only if all routers name it must it be the labelled container. */
@@ -238,7 +242,7 @@ function merged(routers: readonly Router[]): { readonly all: readonly Route[]; r
       if (both !== undefined) byKey.set(routeKey(route), both)
       else if (router.guard !== undefined) {
         const why = 'another router applies different access rules to the same requests'
-        conflicts.push({ ...router, routes: [route], restriction: { place: router.guard.place, why, guarded: [route] } })
+        conflicts.push({ ...router, routes: [route], restriction: { location: router.guard.location, why, guarded: [route] } })
       }
     }
   return { all: [...byKey.values()], conflicts }
@@ -270,7 +274,7 @@ function withPrefixesStripped(
   if (first === undefined) return routes
   if (more.length > 0) return undefined
   const prefixes = itemsOf(first).map(plainPath)
-  count(routes.length * prefixes.length, first.place)
+  count(routes.length * prefixes.length, first.location)
   const result: Route[] = []
   for (const route of routes) {
     const path = plainPath(route.path ?? '/')
@@ -298,7 +302,7 @@ function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonl
   const clear = routes.find((route) => open.some((each) => routeKey(each) === routeKey(route)) && !hasCertificate(route))
   if (asks === undefined || clear === undefined) return
   const message = `${routeKey(clear)} is served over plain HTTP unless its host has a certificate; give \`tls\` in \`x-skein-routes\``
-  warn(asks.place, message, findings)
+  warn(asks.location, message, findings)
 }
 
 function wantedService(labels: Labels, router: string): string | undefined {
@@ -345,6 +349,6 @@ function optionsOf({ labels, used, findings }: Reading, router: string): RouteOp
   const [first] = settings.unread.values()
   const own = defined({ sticky: stickyOf(settings) })
   const fault = faultOf(own)
-  if (first !== undefined && fault !== undefined) refuse(first.place, fault, findings)
+  if (first !== undefined && fault !== undefined) refuse(first.location, fault, findings)
   return used(router).reduce<RouteOptions | undefined>((all, { options }) => all && combined(all, options), own)
 }

@@ -53,7 +53,7 @@ export function splitWords(line: string): Words {
   return { ok: true, words, operators }
 }
 
-/** Text up to the closing quote and the place after it; inside, a backslash escapes only \ " $ ` and a line's end. */
+/** Text up to the closing quote and the position after it; inside, a backslash escapes only \ " $ ` and a line's end. */
 function readDoubleQuoted(line: string, from: number): { readonly text: string; readonly end: number } | undefined {
   let text = ''
   for (let at = from; at < line.length; at++) {

@@ -70,7 +70,7 @@ export async function prepareRebuild(
 
 export async function foundFromStdin(
   { deps }: Session,
-  place: { readonly dir: string; readonly name: string },
+  location: { readonly dir: string; readonly name: string },
 ): Promise<ExitCode> {
   const input = stdinOf(deps)
   const start = await takeUntil(input, (bytes) => bytes.includes('\n'))
@@ -80,8 +80,8 @@ export async function foundFromStdin(
     yield start.subarray(start.indexOf('\n') + 1)
     yield* input
   }
-  const founding = { dir: place.dir, name: place.name, url, facts, skipCompletedJobs, key: Buffer.from(key, 'base64') }
-  if (await isFounded(place.dir, { url, ...facts, skipCompletedJobs })) return exitCodes.done
+  const founding = { dir: location.dir, name: location.name, url, facts, skipCompletedJobs, key: Buffer.from(key, 'base64') }
+  if (await isFounded(location.dir, { url, ...facts, skipCompletedJobs })) return exitCodes.done
   for (const text of (await foundFromRun(state(), founding)).warnings ?? []) deps.stdout.write(`${visible(text)}\n`)
   return exitCodes.done
 }

@@ -41,7 +41,7 @@ export function namesDirectory(path: string): boolean {
  * `inside`: the copy keeps its name inside the destination. `onto`: the destination is the copy.
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION
  */
-export function placeOf(source: Side, destination: Side): 'inside' | 'onto' {
+export function copyModeOf(source: Side, destination: Side): 'inside' | 'onto' {
   if (source.type === 'missing') throw missing(source.path)
   const isDirectory = source.type === 'directory'
   if (!isDirectory && namesDirectory(source.path)) throw refusal(`${source.path} is not a directory`)

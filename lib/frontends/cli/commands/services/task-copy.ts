@@ -8,7 +8,7 @@ import type { Task, Tasks } from '../../../../protocol/contract/tasks.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { printable } from '../../print/print.js'
 import type { Session } from '../../session.js'
-import { type CopyRequest, copyRequestOf, missing, namesDirectory, placeOf, refusal } from './copy-rules.js'
+import { type CopyRequest, copyModeOf, copyRequestOf, missing, namesDirectory, refusal } from './copy-rules.js'
 
 export interface CopyFlags {
   readonly followLink?: boolean
@@ -73,8 +73,8 @@ async function copyOut(copy: Copy): Promise<void> {
     return
   }
   const destination = await localAt(resolve(deps.cwd, local), 'follow')
-  const place = placeOf({ ...source, path: remote }, { ...destination, path: local })
-  const target = place === 'inside' ? join(destination.path, posix.basename(posix.resolve(remote))) : destination.path
+  const location = copyModeOf({ ...source, path: remote }, { ...destination, path: local })
+  const target = location === 'inside' ? join(destination.path, posix.basename(posix.resolve(remote))) : destination.path
   if ((await localAt(dirname(target), 'follow')).type !== 'directory') throw missing(dirname(target))
   const { unpackCopy } = await import('../../../../runtime/files/copy/index.js')
   for (const path of await unpackCopy(tasks.readArchive(ref, source.path, { signal }), posix.basename(source.path), target))
@@ -93,10 +93,10 @@ async function copyIn(copy: Copy): Promise<void> {
   } else {
     const given = resolve(deps.cwd, local)
     const source = await localAt(given, followLink || namesDirectory(local) ? 'follow' : 'keep')
-    const place = placeOf({ ...source, path: local }, { ...destination, path: remote })
-    if (place === 'inside') written = posix.join(destination.path, basename(given))
+    const location = copyModeOf({ ...source, path: local }, { ...destination, path: remote })
+    if (location === 'inside') written = posix.join(destination.path, basename(given))
     // A directory that only receives the contents of another keeps its mode and its owner.
-    const isFilled = place === 'onto' && destination.type === 'directory'
+    const isFilled = location === 'onto' && destination.type === 'directory'
     const [dir, name] = isFilled ? [written, ''] : [posix.dirname(written), posix.basename(written)]
     const { packCopy } = await import('../../../../runtime/files/copy/index.js')
     const archive = packCopy(source.path, name, (path) => warnOfLeftOut(session, path))

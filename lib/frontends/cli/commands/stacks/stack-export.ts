@@ -73,7 +73,7 @@ async function fromFiles(session: Session, name: string | undefined, flags: File
     },
     print(notes) {
       const inactive = stack.leftOut.map((service) => ({ service, path: '', why: 'left out, because no --profile names it' }))
-      const placed = [...notes, ...inactive].map(({ service, path, why }) => ({ ...survey.placeOf(service, path), why }))
+      const placed = [...notes, ...inactive].map(({ service, path, why }) => ({ ...survey.locationOf(service, path), why }))
       printDiagnostics(session, { ...stack, warnings: [...stack.warnings, ...placed] })
     },
   }

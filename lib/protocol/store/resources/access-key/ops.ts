@@ -74,9 +74,9 @@ export const accessKeyOps = {
 export function revokeKey(draft: Draft, key: AccessKey): void {
   const { tables, version, atMs } = draft
   draft.write({ kind: 'accessKey', key: key.id, record: undefined })
-  const place = `${String(version).padStart(16, '0')} ${key.id}`
-  draft.write({ kind: 'revokedKey', key: place, record: { ...holderOf(key), revokedAtMs: atMs } })
+  const rowKey = `${String(version).padStart(16, '0')} ${key.id}`
+  draft.write({ kind: 'revokedKey', key: rowKey, record: { ...holderOf(key), revokedAtMs: atMs } })
   if (tables.revokedKeyCount() <= revokedKeysKept) return
-  const [oldest = ''] = tables.revokedKeyPlaces()
+  const [oldest = ''] = tables.revokedKeyRowKeys()
   draft.write({ kind: 'revokedKey', key: oldest, record: undefined })
 }

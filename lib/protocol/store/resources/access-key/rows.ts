@@ -52,11 +52,11 @@ export const accessKeys = defineResource({
         accessKey,
         keyAnchor,
         revokedKey: {
-          get: (place) => revoked.get(place),
-          put(place, record) {
-            revokedById.delete(revoked.get(place)?.id ?? '')
+          get: (key) => revoked.get(key),
+          put(key, record) {
+            revokedById.delete(revoked.get(key)?.id ?? '')
             if (record !== undefined) revokedById.set(record.id, record)
-            revoked.put(place, record)
+            revoked.put(key, record)
           },
           rows: (kind) => revoked.rows(kind),
         },
@@ -71,7 +71,7 @@ export const accessKeys = defineResource({
         revokedKey: (id: string) => revokedById.get(id),
         revokedKeyCount: () => revoked.size,
         /** Oldest first. */
-        revokedKeyPlaces: (): Iterable<string> => revoked.keys(),
+        revokedKeyRowKeys: (): Iterable<string> => revoked.keys(),
         keyAnchor: (id: string) => keyAnchor.get(id),
         keyAnchors: (): Iterable<KeyAnchor> => keyAnchor.values(),
       },

@@ -46,8 +46,8 @@ export const kvOps = {
   /** The sum is the command's result. `ttlMs` applies only if the key is created. */
   'kv.increment': operationInNamespace(
     { level: 3, isAnonymous: true, fields: { key: string, by: integer, ttlMs: optional(natural) } },
-    (draft, { by, ttlMs, ...place }) => {
-      const { key, namespace } = place
+    (draft, { by, ttlMs, ...ref }) => {
+      const { key, namespace } = ref
       const found = draft.tables.key(key, namespace)
       // A count added to an expired key would be deleted with it a moment later.
       const was = found !== undefined && isExpired(found, draft) ? undefined : found
@@ -57,9 +57,9 @@ export const kvOps = {
         throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'counter', reason: 'wrong-value' })
       }
       const value = new TextEncoder().encode(String(sum))
-      putKey(draft, { ...place, value })
+      putKey(draft, { ...ref, value })
       if (was !== undefined) draft.write(keyRow(was, { ...was, value, version: draft.version }))
-      else if (ttlMs !== undefined) limitKey(draft, { ...place, ttlMs })
+      else if (ttlMs !== undefined) limitKey(draft, { ...ref, ttlMs })
       draft.result = sum
     },
   ),

@@ -26,7 +26,7 @@ export function refuseOthersGrants(view: View, spec: ResolvedServiceSpec): void 
   }
 }
 
-/** What `refuseOthersGrants` would refuse, with its place in the spec. Only a caller that sees all namespaces learns the holder. */
+/** What `refuseOthersGrants` would refuse, with its location in the spec. Only a caller that sees all namespaces learns the holder. */
 export function objectionsOfOthers(
   view: View,
   { spec, resolved }: { readonly spec: ServiceSpec; readonly resolved: ResolvedServiceSpec },

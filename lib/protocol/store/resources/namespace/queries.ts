@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { nameKey } from '../../../../model/apps/lease.js'
 import { plainName } from '../../../../model/apps/machine.js'
-import { loginPlaceOf } from '../../../../model/data/image.js'
+import { loginScopeOf } from '../../../../model/data/image.js'
 import { unscopedData } from '../../../../model/data/volume.js'
 import { isTerminal } from '../../../../model/tasks/task.js'
 import {
@@ -68,8 +68,8 @@ export function contentsOf(view: View, namespace: string) {
       .map(unscopedData),
     'copies of volumes': sparesIn(view, namespace).map(({ id }) => id),
     'registry logins': [...view.registries()]
-      .map(loginPlaceOf)
-      .flatMap((place) => (place.namespace === namespace ? place.registry : [])),
+      .map(loginScopeOf)
+      .flatMap((scope) => (scope.namespace === namespace ? scope.registry : [])),
     networks: names(view.networksIn(namespace)).filter((name) => name !== defaultNetwork.name),
     keys: Array.from(view.keys('', undefined, namespace), ({ key }) => JSON.stringify(key)),
     'locks and duties': [...new Set(names(view.leases.claimsIn(namespace)))],

@@ -9,8 +9,8 @@ import {
 } from '../../../../model/apps/queue.js'
 import { OrderedList } from '../../collections/ordered-list.js'
 
-export type TimePlace = Pick<JobRecord, 'atMs' | 'seq'>
-type GroupPlace = Pick<JobRecord, 'group' | 'seq'>
+export type TimePosition = Pick<JobRecord, 'atMs' | 'seq'>
+type GroupPosition = Pick<JobRecord, 'group' | 'seq'>
 export type JobIndexView = Omit<JobIndex, 'put'>
 
 /**
@@ -19,9 +19,9 @@ export type JobIndexView = Omit<JobIndex, 'put'>
  */
 const suspectLosses = 2
 
-const byTime = (a: TimePlace, b: TimePlace): number => a.atMs - b.atMs || a.seq - b.seq
+const byTime = (a: TimePosition, b: TimePosition): number => a.atMs - b.atMs || a.seq - b.seq
 const byPriority = (a: JobRecord, b: JobRecord): number => b.priority - a.priority || byTime(a, b)
-const byGroup = (a: GroupPlace, b: GroupPlace): number => (a.group === b.group ? a.seq - b.seq : a.group < b.group ? -1 : 1)
+const byGroup = (a: GroupPosition, b: GroupPosition): number => (a.group === b.group ? a.seq - b.seq : a.group < b.group ? -1 : 1)
 
 export class JobIndex {
   /** `keyIn(namespace, name)`. */
@@ -29,14 +29,14 @@ export class JobIndex {
   readonly #jobs = new Map<string, JobRecord>()
   readonly #states = Object.fromEntries(jobStates.map((state) => [state, new OrderedList(byTime)])) as Record<
     QueueJobState,
-    OrderedList<JobRecord, TimePlace>
+    OrderedList<JobRecord, TimePosition>
   >
   /** Each waiting job is in one of these two. */
   readonly #ready = new OrderedList<JobRecord>(byPriority)
   readonly #suspects = new OrderedList<JobRecord>(byPriority)
   readonly #leasesWithSuspect = new Map<string, number>()
   /** The unfinished jobs that have a group. */
-  readonly #grouped = new OrderedList<JobRecord, GroupPlace>(byGroup)
+  readonly #grouped = new OrderedList<JobRecord, GroupPosition>(byGroup)
   readonly #revoked = new Set<JobRecord>()
   readonly #revokedByGroup = new Map<string, JobRecord>()
   readonly #lostByGroup = new Map<string, JobRecord>()
@@ -80,7 +80,7 @@ export class JobIndex {
     return this.#states[state].first
   }
   /** Ordered by `atMs`. */
-  slice(state: QueueJobState, count: number, from?: TimePlace): readonly JobRecord[] {
+  slice(state: QueueJobState, count: number, from?: TimePosition): readonly JobRecord[] {
     return this.#states[state].slice(count, from)
   }
   /** The first delayed jobs that only wait for their time. */

@@ -59,7 +59,7 @@ export const queueOps = {
       if (fresh.length > 0) {
         if (keys !== undefined) changeKeys(draft, keys, namespace)
         const bytes = fresh.reduce((sum, [id, data, , , group]) => sum + id.length + data.length + group.length, 0)
-        const running = replace === undefined ? 0 : clearPlaces(draft, key, fresh)
+        const running = replace === undefined ? 0 : endReplacedJobs(draft, key, fresh)
         reclaimQueueCapacity(draft, namespace, name, { jobs: fresh.length - running, bytes })
       }
       const was = recordOf(draft, name, namespace)
@@ -182,7 +182,7 @@ export function addedInOf(draft: Draft, replaced?: JobRecord): number {
 }
 
 /** Ends the jobs that these jobs replace. Returns the number of running ones, whose records stay to pass on their holds. */
-function clearPlaces(draft: Draft, key: string, jobs: readonly NewJob[]): number {
+function endReplacedJobs(draft: Draft, key: string, jobs: readonly NewJob[]): number {
   const earlier = chosen(draft, key, jobStates, { ids: jobs.map(([id]) => id), count: 0 })
   for (const job of earlier) {
     if (isFinished(job)) draft.tables.queues.dropped.add(job, draft.atMs, draft.version - 1)

@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { bytes, string } from '../../../../base/wire/decode.js'
-import { loginPlaceOf } from '../../../../model/data/image.js'
+import { loginScopeOf } from '../../../../model/data/image.js'
 import { operation } from '../../operation.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 
@@ -11,13 +11,13 @@ export const registryOps = {
   'registry.login': operation(
     { level: 3, fields: { id: string, username: string, sealed: bytes } },
     (draft, { id, username, sealed }) => {
-      checkNamespace(draft.tables, loginPlaceOf({ id }).namespace)
+      checkNamespace(draft.tables, loginScopeOf({ id }).namespace)
       draft.write({ kind: 'registry', key: id, record: { id, username, sealed, updatedAtMs: draft.atMs } })
     },
-    (op) => needOfNamespace(loginPlaceOf(op)),
+    (op) => needOfNamespace(loginScopeOf(op)),
   ),
   'registry.logout': operation({ level: 3, fields: { id: string } }, (draft, { id }) => {
-    const { registry, namespace } = loginPlaceOf({ id })
+    const { registry, namespace } = loginScopeOf({ id })
     if (draft.tables.registry(registry, namespace) === undefined) {
       const message = `registry ${registry}: ${namespace === undefined ? 'the cluster' : `namespace ${namespace}`} is not logged in there`
       throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'registry', ref: registry })

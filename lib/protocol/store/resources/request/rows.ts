@@ -40,14 +40,14 @@ export const requests = defineResource({
     return {
       tables: {
         request: {
-          get: (place) => ring[place],
-          put(place, request) {
-            const was = ring[place]
+          get: (position) => ring[position],
+          put(position, request) {
+            const was = ring[position]
             if (was?.isRun) runs.delete(was)
             else if (was !== undefined) byId.delete(was.id)
             if (request?.isRun) runs.add(request)
             else if (request !== undefined) byId.set(request.id, request)
-            ring[place] = request
+            ring[position] = request
           },
           rows: () => requestRows(ring.slice(0, requestsKept)),
         },
@@ -63,7 +63,7 @@ export const requests = defineResource({
           for (let at = 0; at < count; at++) if (byId.has(numberedId(first.prefix, first.number + at))) return true
           return runs.overlap(first, count)
         },
-        hasRequestAt: (place: number): boolean => ring[place] !== undefined,
+        hasRequestAt: (position: number): boolean => ring[position] !== undefined,
       },
     }
   },

@@ -67,11 +67,11 @@ function refuseTaken(
 ): void {
   const was = view.service(id)
   const before = was === undefined ? [] : ownedAddresses(view, was)
-  const byPlace = new Map<string | number, OwnedAddress[]>()
-  const placeOf = ({ claim, key }: Address) => claim?.port ?? key
-  for (const other of others) byPlace.set(placeOf(other), [...(byPlace.get(placeOf(other)) ?? []), other])
+  const byPortOrKey = new Map<string | number, OwnedAddress[]>()
+  const portOrKeyOf = ({ claim, key }: Address) => claim?.port ?? key
+  for (const other of others) byPortOrKey.set(portOrKeyOf(other), [...(byPortOrKey.get(portOrKeyOf(other)) ?? []), other])
   const refused = addressesOf(spec).flatMap((address) => {
-    const rivals = byPlace.get(placeOf(address))?.filter((other) => clash(address, other)) ?? []
+    const rivals = byPortOrKey.get(portOrKeyOf(address))?.filter((other) => clash(address, other)) ?? []
     if (rivals.length === 0) return []
     const had = before.find(({ key, proxied }) => key === address.key && !proxied === !address.proxied)
     const mayShare = (rival: OwnedAddress): boolean => {

@@ -110,7 +110,7 @@ function protectedRoutes(view: View, service: Service, routes: readonly Resolved
 function standingIn(serving: ServedRoute, pending: OwnedRoute): ServedRoute {
   const { tls, service, portIndex } = serving
   const path = isBelow(serving.path, pending.path) ? serving.path : pending.path
-  const place = { host: pending.host, path, ...(tls && { tls, certificate: certificateOf(serving) }) }
+  const location = { host: pending.host, path, ...(tls && { tls, certificate: certificateOf(serving) }) }
   // The names of secrets are local to a namespace, and those of services to a stack.
   const isForeign =
     service.namespace !== pending.service.namespace ||
@@ -120,14 +120,14 @@ function standingIn(serving: ServedRoute, pending: OwnedRoute): ServedRoute {
   const rules = routeKey(serving) === routeKey(pending) ? rulesOf(pending) : rulesOfBoth(serving, pending)
   if (rules === undefined || serving.isClosed || isForeign || stripsOtherPrefix)
     return {
-      ...place,
+      ...location,
       service,
       portIndex,
       isClosed: true,
       basicAuth: { secret: closedSecret },
       ...(pending.guardPrefix && { guardPrefix: true }),
     }
-  return { ...serving, ...rules, ...place, ...(serving.stripPath && serving.path !== path && { stripPath: false }) }
+  return { ...serving, ...rules, ...location, ...(serving.stripPath && serving.path !== path && { stripPath: false }) }
 }
 
 /** Gives the route the certificate and the redirect that it will have after the switch. */

@@ -12,7 +12,7 @@ interface Slot {
   tasks: Task[]
 }
 
-interface Places {
+interface ServiceSlots {
   /** Index is slot - 1. */
   readonly slots: (Slot | undefined)[]
   used: number
@@ -35,7 +35,7 @@ interface NodeTasks {
 
 export class TaskIndex {
   readonly #byHandle = new Map<number, Task>()
-  readonly #byService = new SortedTable<Places>()
+  readonly #byService = new SortedTable<ServiceSlots>()
   readonly #byNode = new Map<string, NodeTasks>()
   readonly #shares = new Map<string, Set<Share>>()
   /** The ids of the services that have tasks. */
@@ -59,23 +59,23 @@ export class TaskIndex {
     const was = this.#byHandle.get(task.handle)
     if (was === task) return
     this.#byHandle.set(task.handle, task)
-    const places = this.#places(task.service)
-    const slot = this.#slot(places, task.slot)
-    places.taskCounts.before(slot.tasks)
+    const serviceSlots = this.#serviceSlots(task.service)
+    const slot = this.#slot(serviceSlots, task.slot)
+    serviceSlots.taskCounts.before(slot.tasks)
     // An array that grows reserves room for 16 more, and most slots never get a second task.
     if (slot.tasks.length === 0) slot.tasks = [task]
     const { tasks } = slot
     if (was === undefined) {
       const after = tasks.findIndex((other) => other.generation > task.generation)
       if (tasks[0] !== task) tasks.splice(after === -1 ? tasks.length : after, 0, task)
-      if (places.tasks++ === 0) this.#enterNamespace(task)
-      addTo(places.bySpec, task.specVersion, 1)
+      if (serviceSlots.tasks++ === 0) this.#enterNamespace(task)
+      addTo(serviceSlots.bySpec, task.specVersion, 1)
     } else {
       tasks[tasks.indexOf(was)] = task
     }
-    places.taskCounts.after(task.slot, tasks, was, task)
-    countRunning(places, was, -1)
-    countRunning(places, task, 1)
+    serviceSlots.taskCounts.after(task.slot, tasks, was, task)
+    countRunning(serviceSlots, was, -1)
+    countRunning(serviceSlots, task, 1)
     if (was?.node !== task.node) {
       this.#leaveNode(was)
       this.#enterNode(task)
@@ -86,16 +86,16 @@ export class TaskIndex {
     const task = this.#byHandle.get(handle)
     if (task === undefined) return
     this.#byHandle.delete(handle)
-    const places = this.#places(task.service)
-    const { tasks } = this.#slot(places, task.slot)
-    places.taskCounts.before(tasks)
+    const serviceSlots = this.#serviceSlots(task.service)
+    const { tasks } = this.#slot(serviceSlots, task.slot)
+    serviceSlots.taskCounts.before(tasks)
     tasks.splice(tasks.indexOf(task), 1)
-    places.taskCounts.after(task.slot, tasks, task, undefined)
-    if (--places.tasks === 0) this.#leaveNamespace(task)
-    addTo(places.bySpec, task.specVersion, -1)
-    countRunning(places, task, -1)
+    serviceSlots.taskCounts.after(task.slot, tasks, task, undefined)
+    if (--serviceSlots.tasks === 0) this.#leaveNamespace(task)
+    addTo(serviceSlots.bySpec, task.specVersion, -1)
+    countRunning(serviceSlots, task, -1)
     this.#leaveNode(task)
-    this.#dropIfEmpty(task.service, places, task.slot)
+    this.#dropIfEmpty(task.service, serviceSlots, task.slot)
   }
 
   lastGeneration(service: string, slot: number): number | undefined {
@@ -105,9 +105,9 @@ export class TaskIndex {
 
   /** A generation of undefined deletes the slot's counter. */
   setLastGeneration(service: string, slot: number, generation: number | undefined): void {
-    const places = this.#places(service)
-    this.#slot(places, slot).lastGeneration = generation ?? 0
-    this.#dropIfEmpty(service, places, slot)
+    const serviceSlots = this.#serviceSlots(service)
+    this.#slot(serviceSlots, slot).lastGeneration = generation ?? 0
+    this.#dropIfEmpty(service, serviceSlots, slot)
   }
 
   /** Ids of services that have a slot, ascending. Includes removed services that still have tasks. */
@@ -144,7 +144,7 @@ export class TaskIndex {
 
   /** A flat copy of each service's generations by slot - 1, with 0 for none. */
   copyGenerations(): ReadonlyMap<string, readonly number[]> {
-    const lastOf = (service: string) => this.#places(service).slots.map((slot) => slot?.lastGeneration ?? 0)
+    const lastOf = (service: string) => this.#serviceSlots(service).slots.map((slot) => slot?.lastGeneration ?? 0)
     return new Map(Array.from(this.#byService.keys(), (service) => [service, lastOf(service)]))
   }
 
@@ -157,12 +157,12 @@ export class TaskIndex {
   }
 
   *all(): Generator<Task> {
-    for (const places of this.#byService.values()) yield* tasksOf(places)
+    for (const serviceSlots of this.#byService.values()) yield* tasksOf(serviceSlots)
   }
 
   *ofService(service: string, fromSlot = 1): Generator<Task> {
-    const places = this.#byService.get(service)
-    if (places !== undefined) yield* tasksOf(places, fromSlot)
+    const serviceSlots = this.#byService.get(service)
+    if (serviceSlots !== undefined) yield* tasksOf(serviceSlots, fromSlot)
   }
 
   /** The number of running tasks per node. */
@@ -185,7 +185,7 @@ export class TaskIndex {
   *ofNode(node: string): Generator<Task> {
     const here = this.#byNode.get(node)
     if (here === undefined) return
-    here.ordered ??= [...here.handles].sort((a, b) => byPlace(this.#at(a), this.#at(b)))
+    here.ordered ??= [...here.handles].sort((a, b) => bySlotOrder(this.#at(a), this.#at(b)))
     for (const handle of here.ordered) yield this.#at(handle)
   }
 
@@ -193,10 +193,10 @@ export class TaskIndex {
     return this.#byHandle.get(handle) as Task
   }
 
-  #places(service: string): Places {
+  #serviceSlots(service: string): ServiceSlots {
     const known = this.#byService.get(service)
     if (known !== undefined) return known
-    const places: Places = {
+    const serviceSlots: ServiceSlots = {
       slots: [],
       used: 0,
       tasks: 0,
@@ -204,27 +204,27 @@ export class TaskIndex {
       running: new Map(),
       taskCounts: new TaskCounter(this.#shares),
     }
-    this.#byService.set(service, places)
-    return places
+    this.#byService.set(service, serviceSlots)
+    return serviceSlots
   }
 
-  #slot(places: Places, number: number): Slot {
-    const known = places.slots[number - 1]
+  #slot(serviceSlots: ServiceSlots, number: number): Slot {
+    const known = serviceSlots.slots[number - 1]
     if (known !== undefined) return known
     // Fill the gaps, because V8 turns a sparse array into a slow dictionary.
-    while (places.slots.length < number) places.slots.push(undefined)
+    while (serviceSlots.slots.length < number) serviceSlots.slots.push(undefined)
     const slot: Slot = { lastGeneration: 0, tasks: [] }
-    places.slots[number - 1] = slot
-    places.used++
+    serviceSlots.slots[number - 1] = slot
+    serviceSlots.used++
     return slot
   }
 
-  #dropIfEmpty(service: string, places: Places, number: number): void {
-    const slot = places.slots[number - 1]
+  #dropIfEmpty(service: string, serviceSlots: ServiceSlots, number: number): void {
+    const slot = serviceSlots.slots[number - 1]
     if (slot === undefined || slot.lastGeneration > 0 || slot.tasks.length > 0) return
-    places.slots[number - 1] = undefined
-    places.used--
-    if (places.used === 0) this.#byService.delete(service)
+    serviceSlots.slots[number - 1] = undefined
+    serviceSlots.used--
+    if (serviceSlots.used === 0) this.#byService.delete(service)
   }
 
   #enterNamespace(task: Task): void {
@@ -258,19 +258,19 @@ export class TaskIndex {
 const noTasks: TaskCounts = new TaskCounter(new Map())
 const none: ReadonlyMap<string, number> = new Map()
 
-function countRunning({ running }: Places, task: Task | undefined, by: 1 | -1): void {
+function countRunning({ running }: ServiceSlots, task: Task | undefined, by: 1 | -1): void {
   if (task?.node === undefined || task.observed !== 'running' || task.desired !== 'running') return
   addTo(running, task.node, by)
 }
 
-function* tasksOf({ slots }: Places, fromSlot = 1): Generator<Task> {
+function* tasksOf({ slots }: ServiceSlots, fromSlot = 1): Generator<Task> {
   for (let index = fromSlot - 1; index < slots.length; index++) {
     const tasks = slots[index]?.tasks ?? []
     for (const task of tasks) yield task
   }
 }
 
-function byPlace(a: Task, b: Task): number {
+function bySlotOrder(a: Task, b: Task): number {
   if (a.service !== b.service) return a.service < b.service ? -1 : 1
   return a.slot - b.slot || a.generation - b.generation
 }

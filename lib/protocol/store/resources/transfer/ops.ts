@@ -266,7 +266,7 @@ export function checkPlan(view: View, plan: TransferPlan): void {
   for (const { source, overwrites } of kind === 'copy' ? [] : parts) refuseTaken(view, to, source, overwrites ? names : [], spare)
 }
 
-/** @param besides The bindings that may have the place. @param own The spare copy that may have it. */
+/** @param besides The bindings that may have the location. @param own The spare copy that may have it. */
 function refuseTaken(view: View, to: NodeRef, source: string, besides: readonly string[] = [], own?: Spare): void {
   const occupant = occupantOf(view, to.node, source)
   const isBound = boundOn(view, to.node, source, besides) !== undefined

@@ -1,8 +1,8 @@
 /** Looks up the volumes that skein has created for slots. Pure. */
 
 import { fateOf } from '../../../../model/data/fates.js'
-import { type Place, placesOf } from '../../../../model/data/places.js'
 import { slotLabels, slotVolumeOf, slotVolumesLevel } from '../../../../model/data/slot-volume.js'
+import { type StorageLocation, storageLocationsOf } from '../../../../model/data/storage-locations.js'
 import { imagePathsOf, type VolumeBinding } from '../../../../model/data/volume.js'
 import { levelOf, nodeLevelOf } from '../../../../model/level.js'
 import type { Node } from '../../../../model/nodes/node.js'
@@ -57,7 +57,7 @@ export function movableVolumesOfTask(view: View, task: SlotRef): readonly Volume
 }
 
 export function isInner(spec: ResolvedServiceSpec, path: string): boolean {
-  return placesOf(spec, [path]).some(({ kind, target }) => kind === 'inner' && target === path)
+  return storageLocationsOf(spec, [path]).some(({ kind, target }) => kind === 'inner' && target === path)
 }
 
 export function anonymousPathsOf(spec: ResolvedServiceSpec): readonly string[] {
@@ -101,13 +101,13 @@ const mountFacts = new WeakMap<
 function mountFactsOf(spec: ResolvedServiceSpec) {
   const known = mountFacts.get(spec)
   if (known !== undefined) return known
-  const places = placesOf(spec).filter(({ mount }) => mount !== undefined)
-  const anonymous = places.filter(({ kind }) => kind === 'anonymous' || kind === 'compose-anonymous')
+  const locations = storageLocationsOf(spec).filter(({ mount }) => mount !== undefined)
+  const anonymous = locations.filter(({ kind }) => kind === 'anonymous' || kind === 'compose-anonymous')
   // A job's task and a global one begin anew wherever they run.
   const isReplica = spec.mode.job === undefined && !spec.mode.isGlobal
-  const isUnbound = (place: Place): boolean =>
-    place.kind === 'compose-anonymous' || (isReplica && fateOf(place, 'move') === 'named')
-  const facts = { anonymousPaths: anonymous.map(({ target }) => target), hasUnbound: places.some(isUnbound) }
+  const isUnbound = (location: StorageLocation): boolean =>
+    location.kind === 'compose-anonymous' || (isReplica && fateOf(location, 'move') === 'named')
+  const facts = { anonymousPaths: anonymous.map(({ target }) => target), hasUnbound: locations.some(isUnbound) }
   mountFacts.set(spec, facts)
   return facts
 }

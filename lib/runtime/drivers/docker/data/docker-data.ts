@@ -13,8 +13,8 @@ import { freeBytesMin } from '../engine-watch.js'
 import { label, volumeLabel } from '../labels.js'
 import { findVolume, removeVolume } from '../volume-mounts.js'
 import { Incoming } from './incoming.js'
+import { containersAt, nameOf, requireVolumes, volumeAt } from './locations.js'
 import { Outgoing } from './outgoing.js'
-import { containersAt, nameOf, requireVolumes, volumeAt } from './places.js'
 import { type DataSessionDeps, Session } from './session.js'
 import { Upload } from './upload.js'
 
@@ -71,8 +71,8 @@ export class DockerData {
 
   /** For a peer that cannot read the engine's files itself. The volumes must exist. */
   async peek(volumes: readonly string[], signal: AbortSignal): Promise<readonly Peek[]> {
-    const places = volumes.map((source) => ({ source }))
-    return JSON.parse(String(await this.#once('peek', places, signal))) as readonly Peek[]
+    const locations = volumes.map((source) => ({ source }))
+    return JSON.parse(String(await this.#once('peek', locations, signal))) as readonly Peek[]
   }
 
   #session<Kind extends Session>(key: string, make: () => Kind): Kind {
@@ -83,33 +83,35 @@ export class DockerData {
     return session
   }
 
-  async #inspect(places: readonly DataPlace[], signal: AbortSignal): Promise<readonly RootLook[]> {
-    const own = places.find(({ source }) => isWithin(this.#deps.dir ?? '', source))
+  async #inspect(locations: readonly DataPlace[], signal: AbortSignal): Promise<readonly RootLook[]> {
+    const own = locations.find(({ source }) => isWithin(this.#deps.dir ?? '', source))
     if (own !== undefined) throw new Error(`${own.source} holds the peer's own directory, and cannot be moved or replaced`)
-    const isThere = await Promise.all(places.map(async ({ source }) => isPath(source) || findVolume(this.#deps.engine, source)))
-    const opened = places.filter(({ source, folder }, index) => isThere[index] && (isPath(source) || folder !== undefined))
+    const isThere = await Promise.all(
+      locations.map(async ({ source }) => isPath(source) || findVolume(this.#deps.engine, source)),
+    )
+    const opened = locations.filter(({ source, folder }, index) => isThere[index] && (isPath(source) || folder !== undefined))
     const answer = opened.length === 0 ? undefined : await this.#once('look', opened, signal)
     const inspections = JSON.parse(answer?.toString() ?? '[]') as readonly RootLook[]
-    return places.map(
-      (place, index) => inspections[opened.indexOf(place)] ?? { state: isThere[index] ? 'data' : 'missing', identity: '' },
+    return locations.map(
+      (location, index) => inspections[opened.indexOf(location)] ?? { state: isThere[index] ? 'data' : 'missing', identity: '' },
     )
   }
 
-  async #survey(places: readonly DataPlace[], signal: AbortSignal): Promise<DataSurvey> {
+  async #survey(locations: readonly DataPlace[], signal: AbortSignal): Promise<DataSurvey> {
     const { engine, node } = this.#deps
-    await requireVolumes(engine, places)
-    const found = JSON.parse(String(await this.#once('survey', places, signal))) as DataSurvey
-    const stranger = (await containersAt(engine, places, 'any')).find(({ Labels }) => Labels?.[label.node] !== node)
+    await requireVolumes(engine, locations)
+    const found = JSON.parse(String(await this.#once('survey', locations, signal))) as DataSurvey
+    const stranger = (await containersAt(engine, locations, 'any')).find(({ Labels }) => Labels?.[label.node] !== node)
     // The engine's volumes may have a disk of their own.
-    const engineDisk = found.places[places.findIndex(({ source }) => volumeAt(source))]?.disk ?? found.engineDisk
+    const engineDisk = found.places[locations.findIndex(({ source }) => volumeAt(source))]?.disk ?? found.engineDisk
     const startBytes = engineDisk.sizeBytes === found.engineDisk.sizeBytes ? freeBytesMin - reserveOf(engineDisk.sizeBytes) : 0
     return { ...found, engineDisk, startBytes, ...(stranger && { stranger: nameOf(stranger) }) }
   }
 
-  async #check(places: readonly DataPlace[], signal: AbortSignal): Promise<string | null> {
+  async #check(locations: readonly DataPlace[], signal: AbortSignal): Promise<string | null> {
     try {
-      await requireVolumes(this.#deps.engine, places)
-      await this.#once('check', places, signal)
+      await requireVolumes(this.#deps.engine, locations)
+      await this.#once('check', locations, signal)
       return null
     } catch (error) {
       if (error instanceof Refusal) return error.message
@@ -137,10 +139,15 @@ export class DockerData {
 
   async #once(
     type: 'look' | 'peek' | 'survey' | 'check' | 'clear',
-    places: readonly DataPlace[],
+    locations: readonly DataPlace[],
     signal: AbortSignal,
   ): Promise<Buffer | undefined> {
-    const session = new Session(this.#deps, places, type === 'look' || type === 'clear' ? 'write' : 'read', async () => undefined)
+    const session = new Session(
+      this.#deps,
+      locations,
+      type === 'look' || type === 'clear' ? 'write' : 'read',
+      async () => undefined,
+    )
     try {
       let answer: Buffer | undefined
       for await (const change of changesIn(session.run(type === 'peek' ? { type, markers: databaseMarkers } : { type }, signal)))

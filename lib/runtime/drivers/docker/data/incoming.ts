@@ -4,7 +4,7 @@ import { messageOf } from '../../../../base/errors.js'
 import { withFailedNode } from '../../../../model/legacy-text/errors.js'
 import { changesIn, Refusal } from '../../../files/mirror/changes.js'
 import type { DataCalls, DataPlace, PassReport } from '../../engine-data.js'
-import { containersAt, createVolumes, nameOf } from './places.js'
+import { containersAt, createVolumes, nameOf } from './locations.js'
 import { type DataSessionDeps, Session } from './session.js'
 
 type Order = DataCalls['startPass'][0]
@@ -16,8 +16,8 @@ export class Incoming extends Session {
   /** The ticket of the sender that knows what is here. */
   #taught: string | undefined
 
-  constructor(deps: DataSessionDeps, id: string, places: readonly DataPlace[]) {
-    super(deps, places, 'write', () => createVolumes(deps.engine, deps.cluster, id, places))
+  constructor(deps: DataSessionDeps, id: string, locations: readonly DataPlace[]) {
+    super(deps, locations, 'write', () => createVolumes(deps.engine, deps.cluster, id, locations))
   }
 
   /** A pass that an earlier leader began goes on, and the new one then has little to do. */

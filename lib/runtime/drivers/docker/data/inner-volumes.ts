@@ -1,4 +1,4 @@
-/** Finds the slots' volumes that lie inside the places of a transfer. */
+/** Finds the slots' volumes that lie inside the locations of a transfer. */
 import { randomUUID } from 'node:crypto'
 import { scopedOf } from '../../../../model/tenants/scope.js'
 import type { DataPlace } from '../../engine-data.js'
@@ -11,13 +11,13 @@ import { chooseVolumes, volumesOfSlot } from '../slot-volumes.js'
  */
 export async function innerVolumesOf(
   { engine, node, cluster }: { readonly engine: Engine; readonly node: string; readonly cluster: string },
-  places: readonly DataPlace[],
+  locations: readonly DataPlace[],
   access: 'read' | 'write',
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, string>> {
   const volumes = new Map<string, string>()
-  for (const [index, place] of places.entries()) {
-    for (const inner of place.inner ?? []) {
+  for (const [index, location] of locations.entries()) {
+    for (const inner of location.inner ?? []) {
       const owner = { ...scopedOf(inner), cluster, node, slot: inner.slot }
       const all = await volumesOfSlot(engine, owner, signal)
       const ofSlot = all.filter(({ Name }) => !inner.retired?.includes(Name))

@@ -22,7 +22,7 @@ import { pathsOfNode } from '../host/probe.js'
 import { label, moverService } from '../labels.js'
 import { emptyImage } from './empty-image.js'
 import { innerVolumesOf } from './inner-volumes.js'
-import { volumeAt } from './places.js'
+import { volumeAt } from './locations.js'
 
 export interface MoverDeps {
   readonly engine: Engine
@@ -48,7 +48,7 @@ export class Mover {
   /** The volumes must exist. @throws {Refusal} if the engine's disk is full, or the engine cannot see the peer's files */
   static async start(
     { engine, node, cluster, reserve }: MoverDeps,
-    places: readonly DataPlace[],
+    locations: readonly DataPlace[],
     access: 'read' | 'write',
   ): Promise<Mover> {
     const name = `${moverService}-${randomUUID().slice(0, 13)}`
@@ -65,11 +65,11 @@ export class Mover {
     try {
       const signal = AbortSignal.timeout(startWithinMs)
       const Image = await emptyImage(engine, signal)
-      const inner = await innerVolumesOf({ engine, node, cluster }, places, access, signal)
+      const inner = await innerVolumesOf({ engine, node, cluster }, locations, access, signal)
       const Labels = { [label.node]: node, [label.task]: name, [label.container]: name, [label.serviceName]: moverService }
       await engine.call('POST', '/containers/create', {
         query: { name },
-        body: { ...(await bodyOf(places, inner, access, dir)), Image, Labels },
+        body: { ...(await bodyOf(locations, inner, access, dir)), Image, Labels },
       })
       await engine.call('POST', `/containers/${name}/start`)
       held = await firstConnection(engine, name, `${dir}/s`)
@@ -120,7 +120,7 @@ async function firstConnection(engine: Engine, name: string, path: string): Prom
 
 /** A path is reached through its parent, so that it can be missing, be a file, or be deleted. */
 async function bodyOf(
-  places: readonly DataPlace[],
+  locations: readonly DataPlace[],
   inner: ReadonlyMap<string, string>,
   access: 'read' | 'write',
   dir: string,
@@ -129,10 +129,10 @@ async function bodyOf(
   if (!existsSync(program)) throw new Refusal('skein is bundled without skein-mover.js, which copies the data')
   const bind = (Source: string, Target = Source, ReadOnly = true) => ({ Type: 'bind', Source, Target, ReadOnly })
   const isRead = access === 'read'
-  const sources = [...new Set([...places.map(({ source }) => source), ...inner.values()])]
+  const sources = [...new Set([...locations.map(({ source }) => source), ...inner.values()])]
   const targetOf = (source: string): string => `/skein/data/${sources.indexOf(source)}`
   const paths = sources.filter((source) => volumeAt(source) === undefined)
-  const roots = places.map(
+  const roots = locations.map(
     ({ source, part, folder }) =>
       `${targetOf(source)}/${paths.includes(source) ? posix.join(posix.basename(source), folder ?? '') : (part ?? folder ?? '')}`,
   )

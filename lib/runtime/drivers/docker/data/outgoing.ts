@@ -5,7 +5,7 @@ import { tarOf } from '../../../files/mirror-to-tar.js'
 import type { DataPlace, Stillness } from '../../engine-data.js'
 import { ignoring } from '../engine.js'
 import { label } from '../labels.js'
-import { containersAt, nameOf, requireVolumes } from './places.js'
+import { containersAt, nameOf, requireVolumes } from './locations.js'
 import { type DataSessionDeps, Session } from './session.js'
 
 /** A copy is given up before it keeps a task from its work for longer. */
@@ -17,8 +17,8 @@ export class Outgoing extends Session {
   readonly #stillness = new Map<number, Stillness>()
   #pause: { readonly startMs: number; endMs?: number } | undefined
 
-  constructor(deps: DataSessionDeps, places: readonly DataPlace[]) {
-    super(deps, places, 'read', () => requireVolumes(deps.engine, places))
+  constructor(deps: DataSessionDeps, locations: readonly DataPlace[]) {
+    super(deps, locations, 'read', () => requireVolumes(deps.engine, locations))
     this.offer = this.offered({
       read: (params, signal) => this.#read(params, signal),
       write: (_params, inventory, signal) => this.#learn(inventory, signal),
@@ -75,7 +75,7 @@ export class Outgoing extends Session {
         await this.deps.setPaused(Id, true).catch(ignoring(404, 409))
       }
       await this.#checkStill(stillness)
-      // Only the places of a snapshot have a `part`, and nothing writes those.
+      // Only the locations of a snapshot have a `part`, and nothing writes those.
       const isLive = isExport && stillness === 'running' && this.places.some(({ part }) => part === undefined)
       const frames = this.run(
         {

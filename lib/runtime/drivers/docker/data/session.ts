@@ -28,12 +28,12 @@ export class Session {
   #offer: Disposable | undefined
   #commands = 0
 
-  constructor(deps: DataSessionDeps, places: readonly DataPlace[], access: 'read' | 'write', prepare: () => Promise<void>) {
+  constructor(deps: DataSessionDeps, locations: readonly DataPlace[], access: 'read' | 'write', prepare: () => Promise<void>) {
     this.deps = deps
-    this.places = places
+    this.places = locations
     this.#start = async () => {
       await prepare()
-      return await Mover.start(deps, places, access)
+      return await Mover.start(deps, locations, access)
     }
   }
 

@@ -3,7 +3,7 @@ import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { changesIn, concurrentImportMessage } from '../../../files/mirror/changes.js'
 import type { DataCalls } from '../../engine-data.js'
-import { createVolumes } from './places.js'
+import { createVolumes } from './locations.js'
 import { type DataSessionDeps, Session } from './session.js'
 
 export class Upload extends Session {

@@ -1,4 +1,4 @@
-/** The containers of tenants on this node, and the places that each may write. */
+/** The containers of tenants on this node, and the locations that each may write. */
 import { join } from 'node:path'
 import type Dockerode from 'dockerode'
 import { isOnNodeDisk } from '../../../../model/data/volume.js'

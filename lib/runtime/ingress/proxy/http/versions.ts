@@ -12,7 +12,7 @@ export interface Upstream extends UpstreamRoute {
   readonly prefix: string
 }
 
-interface Place {
+interface HostAndPath {
   readonly host: string
   readonly path: string
 }
@@ -28,7 +28,7 @@ export function upstreamOf(route: UpstreamRoute, ports: readonly ResolvedPort[])
 export function upstreamOfVersion(
   { versions }: CatalogService,
   version: number | undefined,
-  { host, path }: Place,
+  { host, path }: HostAndPath,
 ): Upstream | undefined {
   const found = versions?.find((each) => each.version === version)
   if (found === undefined) return undefined
@@ -37,7 +37,7 @@ export function upstreamOfVersion(
   return index.find(host, path)
 }
 
-export function isAsset({ assets }: Pick<RouteOptions, 'assets'>, { path }: Place): boolean {
+export function isAsset({ assets }: Pick<RouteOptions, 'assets'>, { path }: HostAndPath): boolean {
   return assets !== undefined && isBelow(path, assets.replace(/(?<=.)\/$/, ''))
 }
 

@@ -13,7 +13,7 @@ export function Lines(props: { reader: LogReader; check: LineLook; redraw: () =>
   const { reader, check, redraw, children } = props
   const box = useRef<HTMLDivElement>(null)
   /** Where the reader's row stands in the box, and the last scroll position that is accounted for. */
-  const place = useRef<{ row?: LogRow | undefined; offset: number; top: number }>({ offset: 0, top: 0 })
+  const location = useRef<{ row?: LogRow | undefined; offset: number; top: number }>({ offset: 0, top: 0 })
   const { rows, earlierMs, laterMs } = reader.stretch
   const elements = () => [...box.current!.querySelectorAll<HTMLElement>('.line')]
   const at = indexOf(rows, reader.reading)
@@ -27,13 +27,13 @@ export function Lines(props: { reader: LogReader; check: LineLook; redraw: () =>
     const [{ scrollTop: top }, all] = [box.current!, elements()]
     const index = all.findIndex(({ offsetTop, offsetHeight }) => offsetTop + offsetHeight > top)
     reader.reading = drawn[index]
-    place.current = { row: reader.reading, offset: (all[index]?.offsetTop ?? 0) - top, top }
+    location.current = { row: reader.reading, offset: (all[index]?.offsetTop ?? 0) - top, top }
     redraw()
   }
   const noteScroll = (): void => {
     if (box.current === null) return // the report came after the page was left
     const { scrollTop, scrollHeight, clientHeight } = box.current
-    if (Math.abs(scrollTop - place.current.top) < 1) return
+    if (Math.abs(scrollTop - location.current.top) < 1) return
     hold()
     const below = scrollHeight - scrollTop - clientHeight
     if (hasFirst && scrollTop < 2 * clientHeight) reader.load('earlier')
@@ -41,15 +41,15 @@ export function Lines(props: { reader: LogReader; check: LineLook; redraw: () =>
     if (hasLast && below < 4 && laterMs === undefined) reader.reading = undefined
   }
   // The browser reports a scroll only with its next frame. New lines must not undo the scroll meanwhile.
-  const unreported = box.current ? box.current.scrollTop - place.current.top : 0
+  const unreported = box.current ? box.current.scrollTop - location.current.top : 0
   useLayoutEffect(() => {
     const view = box.current!
     const element = reader.reading && elements()[drawn.indexOf(rows[at] as LogRow)]
-    const offset = place.current.row === reader.reading ? place.current.offset : view.clientHeight / 3
+    const offset = location.current.row === reader.reading ? location.current.offset : view.clientHeight / 3
     const top = Math.max(0, Math.min(view.scrollHeight - view.clientHeight, element ? element.offsetTop - offset : Infinity))
     // Setting the position would end a smooth scroll.
     if (Math.abs(view.scrollTop - top - unreported) >= 1) view.scrollTop = top + unreported
-    place.current.top = view.scrollTop - unreported
+    location.current.top = view.scrollTop - unreported
   })
 
   const edge = (side: 'earlier' | 'later') => (

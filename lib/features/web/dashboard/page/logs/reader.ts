@@ -144,7 +144,7 @@ export class LogReader {
   }
 
   /** Never rejects. */
-  async #request(side: Side, query: Query, place: (rows: readonly LogRow[], nextMs: number | undefined) => void): Promise<void> {
+  async #request(side: Side, query: Query, insert: (rows: readonly LogRow[], nextMs: number | undefined) => void): Promise<void> {
     this.#cancel(side)
     const stop = new AbortController()
     this.#requests.set(side, stop)
@@ -157,7 +157,7 @@ export class LogReader {
         this.isReady = true
         this.isLive ||= page.isLive
         this.fault = ''
-        place(rows, page.nextMs)
+        insert(rows, page.nextMs)
       }
       if (!stop.signal.aborted) this.#add(batches)
       this.#changed()

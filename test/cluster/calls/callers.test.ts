@@ -32,7 +32,7 @@ const web = await first.services.create({ name: 'web', task: task(), update: { m
 // The worker may not create the service that its rows name.
 await first.services.create({ name: 'worker', mode: { replicas: 0 }, task: task() })
 
-const places = new Map(
+const callers = new Map(
   Object.entries({ client, leader: first, follower, thread, worker }).map(([name, api]) => [name, methodsOf(api)]),
 )
 let leader = first
@@ -54,7 +54,7 @@ async function play(method: string, row: Row, name: string, mistakes: Set<string
   const { args, reuse } = lend(await row.input(context), (key) => mistakes.add(`${name}: read ${key} after the call`))
   let [value, code]: [unknown, string | undefined] = [undefined, undefined]
   try {
-    const result = places.get(name)?.get(method)?.(...args)
+    const result = callers.get(name)?.get(method)?.(...args)
     reuse()
     value = await (row.use ?? dataOf)((await result) as never)
   } catch (error) {
@@ -69,11 +69,11 @@ async function play(method: string, row: Row, name: string, mistakes: Set<string
   return outcome
 }
 
-/** Returns how the places differ from the row, and from the first place. */
+/** Returns how the callers differ from the row, and from the first caller. */
 async function differences(method: string, row: Row, mistakes: Set<string>): Promise<readonly string[]> {
   const found = []
   let usual: Outcome | undefined
-  for (const name of places.keys()) {
+  for (const name of callers.keys()) {
     if (name === 'client' && method in peerRows) continue
     const outcome = await play(method, row, name, mistakes)
     usual ??= outcome
@@ -102,7 +102,7 @@ async function playAll(t: Test, table: readonly [string, Row][]): Promise<void> 
 
 t.test('every public method has a row', async (t) => {
   const all = Object.keys({ ...rows, ...lastRows }).sort()
-  for (const [name, methods] of places)
+  for (const [name, methods] of callers)
     t.strictSame(
       [...methods.keys()].sort(),
       all.filter((method) => name !== 'client' || !(method in peerRows)),
@@ -113,7 +113,7 @@ t.test('every public method has a row', async (t) => {
 t.test('every call takes its input at once, and gives each place its own equal result', (t) => playAll(t, Object.entries(rows)))
 
 t.test('no edit shows after a change of leader', async (t) => {
-  places.delete('leader')
+  callers.delete('leader')
   await first.stop()
   await eventually('another manager leads', async () => follower.leading || thread.leading)
   leader = follower.leading ? follower : thread

@@ -11,7 +11,7 @@ import { follow, type Operation } from './operation.js'
 /** Another operation may hold a drain up until its timeout, and a stream for 30 s more. */
 const drainMsMax = 90_000
 
-export const places = {
+export const relocations = {
   drain: {
     methods: ['nodes.availability'],
     async play(sim, meanwhile) {

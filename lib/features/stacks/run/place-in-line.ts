@@ -5,7 +5,7 @@ import type { Workflow } from '../../../control/client/workflow.js'
 import { releasesOver, withoutHistory } from '../releases.js'
 
 /** Undefined below level 6, and for a caller that may not write. Such a caller can still wait for an unchanged stack. */
-export async function takePlace({ calls, call }: Workflow): Promise<number | undefined> {
+export async function takePlaceInLine({ calls, call }: Workflow): Promise<number | undefined> {
   return await releasesOver(calls)
     .enter(call)
     .catch((error: unknown) => (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') ? undefined : withoutHistory(error)))

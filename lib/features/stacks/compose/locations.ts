@@ -1,4 +1,4 @@
-/** Finds the place in a stack's files of something that a cluster refuses after the files were read. */
+/** Finds the location in a stack's files of something that a cluster refuses after the files were read. */
 
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Place } from '../../../model/stacks/note.js'
@@ -21,7 +21,12 @@ export interface Setting {
 const networkKeys: Readonly<Record<string, string>> = { 'engine.subnet': 'ipam', 'engine.driverOptions': 'driver_opts' }
 
 /** Falls back to the nearest key that the files have. */
-export function placeOf(source: Source, stack: string, specs: readonly ServiceSpec[], { kind, name, path }: Setting): Place {
+export function sourceLocationOf(
+  source: Source,
+  stack: string,
+  specs: readonly ServiceSpec[],
+  { kind, name, path }: Setting,
+): Place {
   const section = fieldAt({ path: '', line: 1, source }, kind === 'build' ? 'services' : `${kind}s`)
   const isIt = ({ key, value }: { readonly key: string; readonly value: Source }): boolean => {
     const given = entryOf(value, 'name')?.value
@@ -32,10 +37,10 @@ export function placeOf(source: Source, stack: string, specs: readonly ServiceSp
   const object = fieldAt(section, key)
   if (kind === 'build') return within(object, ['build', path])
   const spec = kind === 'service' ? specs.find((each) => each.name === name) : undefined
-  return spec === undefined ? within(object, [networkKeys[path] ?? '']) : placeInService(object, spec, path)
+  return spec === undefined ? within(object, [networkKeys[path] ?? '']) : locationInService(object, spec, path)
 }
 
-function placeInService(service: Field, spec: ServiceSpec, path: string): Place {
+function locationInService(service: Field, spec: ServiceSpec, path: string): Place {
   const [, list, index] = /^(task\.mounts|ports|routes)\[(\d+)\]/.exec(path) ?? []
   const keys = keyPathOf(path).split(/[.[]/)
   if (list === undefined) return within(service, keys)

@@ -8,7 +8,7 @@ import { sparesIn } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
 
-export function placesOf(spare: Pick<Spare, 'id' | 'kind' | 'sources' | 'isInPlace'>): readonly DataPlace[] {
+export function snapshotLocationsOf(spare: Pick<Spare, 'id' | 'kind' | 'sources' | 'isInPlace'>): readonly DataPlace[] {
   return spare.sources.map((source, part) => (liesApart(spare) ? { source: copyVolumeOf(spare.id), part } : { source }))
 }
 
@@ -25,13 +25,18 @@ export function routeOf(transfer: Transfer): Route {
   const { kind, parts, from, to, leg, safeguards: { isStaged = false, saved = [] } = {} } = transfer
   const [id, sources] = [legIdOf(transfer.id, leg), parts.map(({ source }) => source)]
   if (leg === 'save' || leg === 'revert') {
-    const undo = placesOf({ id: legIdOf(transfer.id, 'save'), kind: 'copy', sources: saved })
+    const undo = snapshotLocationsOf({ id: legIdOf(transfer.id, 'save'), kind: 'copy', sources: saved })
     const bound = saved.map((source) => ({ source, overwrites: true }))
     return leg === 'save' ? { id, from: to, sent: bound, received: undo } : { id, from: to, sent: undo, received: bound }
   }
   if (leg === 'write' && isStaged)
-    return { id, from: to, sent: placesOf({ id: legIdOf(transfer.id, 'fetch'), kind: 'copy', sources }), received: parts }
-  const received = kind === 'copy' || leg === 'fetch' ? placesOf({ id, kind: 'copy', sources }) : parts
+    return {
+      id,
+      from: to,
+      sent: snapshotLocationsOf({ id: legIdOf(transfer.id, 'fetch'), kind: 'copy', sources }),
+      received: parts,
+    }
+  const received = kind === 'copy' || leg === 'fetch' ? snapshotLocationsOf({ id, kind: 'copy', sources }) : parts
   return { id, from, sent: originOf(transfer), received }
 }
 

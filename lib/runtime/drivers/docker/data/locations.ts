@@ -1,4 +1,4 @@
-/** The volumes and containers at the places of a transfer. */
+/** The volumes and containers at the locations of a transfer. */
 import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { isWithin } from '../../../../model/data/transfer.js'
@@ -15,14 +15,14 @@ export function volumeAt(source: string): string | undefined {
 }
 
 /** The engine would create a missing volume for the mover, and its emptiness would be copied. @throws {Refusal} */
-export async function requireVolumes(engine: Engine, places: readonly DataPlace[]): Promise<void> {
-  for (const name of new Set(places.flatMap(({ source }) => volumeAt(source) ?? [])))
+export async function requireVolumes(engine: Engine, locations: readonly DataPlace[]): Promise<void> {
+  for (const name of new Set(locations.flatMap(({ source }) => volumeAt(source) ?? [])))
     if ((await findVolume(engine, name)) === undefined) throw new Refusal(`the ${describeData(name)} is missing`)
 }
 
 /** The volumes get the id as a label, by which a later pass and the deletion know them. @throws {Refusal} */
-export async function createVolumes(engine: Engine, cluster: string, id: string, places: readonly DataPlace[]): Promise<void> {
-  for (const { source, labels, overwrites } of places) {
+export async function createVolumes(engine: Engine, cluster: string, id: string, locations: readonly DataPlace[]): Promise<void> {
+  for (const { source, labels, overwrites } of locations) {
     const Name = volumeAt(source)
     if (Name === undefined) continue
     const body = { Name, Labels: { ...labels, [volumeLabel.cluster]: cluster, [volumeLabel.id]: id } }
@@ -32,11 +32,11 @@ export async function createVolumes(engine: Engine, cluster: string, id: string,
   }
 }
 
-/** The running and paused containers that mount one of the places, or something in it. */
-export async function containersAt(engine: Engine, places: readonly DataPlace[], access: 'any' | 'write') {
+/** The running and paused containers that mount one of the locations, or something in it. */
+export async function containersAt(engine: Engine, locations: readonly DataPlace[], access: 'any' | 'write') {
   const isThere = ({ Name, Source, RW }: Dockerode.ContainerInfo['Mounts'][number]): boolean =>
     (RW || access === 'any') &&
-    places.some(({ source }) => (volumeAt(source) ? Name === volumeAt(source) : isWithin(posix.resolve('/', Source), source)))
+    locations.some(({ source }) => (volumeAt(source) ? Name === volumeAt(source) : isWithin(posix.resolve('/', Source), source)))
   return (await engine.read<Dockerode.ContainerInfo[]>('/containers/json')).filter(({ Mounts }) => Mounts?.some(isThere))
 }
 

@@ -1,24 +1,24 @@
 /** A slot's inventory, with what the tables add to its spec. Pure. */
 
-import { type Place, placesOf } from '../../../../model/data/places.js'
+import { type StorageLocation, storageLocationsOf } from '../../../../model/data/storage-locations.js'
 import { sourceOf, type VolumeBinding } from '../../../../model/data/volume.js'
 import type { Service } from '../../../../model/spec/service.js'
 import type { View } from '../../view.js'
 import { holdsItsSlot, ownVolumesOfTask, pathOf, type SlotRef } from './slot-queries.js'
 
 /** @param declared The image's VOLUME paths. The paths of the slot's recorded volumes count too. */
-export function placesOfSlot(view: View, task: SlotRef, declared?: readonly string[] | 'unknown'): readonly Place[] {
+export function locationsOfSlot(view: View, task: SlotRef, declared?: readonly string[] | 'unknown'): readonly StorageLocation[] {
   const spec = view.spec(task.service, task.specVersion)
   if (spec === undefined) return []
   const own = ownVolumesOfTask(view, task)
   const recorded = own.flatMap(({ name, automatic }) => ((automatic?.kind ?? 'image') === 'image' ? pathOf(name) : []))
   const given = declared ?? declaredPathsOf(view.service(task.service))
   const paths = given === 'unknown' && recorded.length === 0 ? given : [...(given === 'unknown' ? [] : given), ...recorded]
-  return placesOf(spec, paths, task).map((place) => {
-    const binding = place.data
-      ? view.volume(place.data.name)
-      : currentAmong(own.filter(({ name }) => pathOf(name) === place.target))
-    return binding === undefined ? place : withBinding(place, binding)
+  return storageLocationsOf(spec, paths, task).map((location) => {
+    const binding = location.data
+      ? view.volume(location.data.name)
+      : currentAmong(own.filter(({ name }) => pathOf(name) === location.target))
+    return binding === undefined ? location : withBinding(location, binding)
   })
 }
 
@@ -33,9 +33,13 @@ export function currentAmong(bindings: readonly VolumeBinding[]): VolumeBinding 
   return bindings.find(holdsItsSlot) ?? bindings.toSorted((a, b) => usedAtMs(b) - usedAtMs(a))[0]
 }
 
-function withBinding(place: Place, binding: VolumeBinding): Place {
+function withBinding(location: StorageLocation, binding: VolumeBinding): StorageLocation {
   const { name, node, automatic } = binding
-  if (place.data !== undefined) return node === undefined ? { ...place, kind: 'network' } : place
+  if (location.data !== undefined) return node === undefined ? { ...location, kind: 'network' } : location
   const data = { name, source: sourceOf(name), isWritten: true, binds: holdsItsSlot(binding) }
-  return { ...place, data, kind: automatic === undefined ? 'volume' : automatic.hold === 'database' ? 'database' : place.kind }
+  return {
+    ...location,
+    data,
+    kind: automatic === undefined ? 'volume' : automatic.hold === 'database' ? 'database' : location.kind,
+  }
 }

@@ -25,14 +25,14 @@ export function withFaults({ clock, transport, datagrams, triage }: Network, fau
   }
 }
 
-export interface PlaceOptions {
+export interface TestNodeOptions {
   readonly network: Network
   /** What the peer is started with each time. */
   readonly options?: PeerOptions
 }
 
 /** A node of a cluster: its directory and its network outlive its process. */
-export class Place {
+export class TestNode {
   readonly faults = new LinkFaults()
   readonly name: string
   /** Tasks whose function runs here now, by id. */
@@ -44,7 +44,7 @@ export class Place {
   readonly #options: PeerOptions
   #peer: Peer | undefined
 
-  constructor(name: string, dir: string, { network, options = {} }: PlaceOptions) {
+  constructor(name: string, dir: string, { network, options = {} }: TestNodeOptions) {
     this.name = name
     this.dir = dir
     this.network = withFaults(network, this.faults)
@@ -81,33 +81,33 @@ export class Place {
 }
 
 export interface Town {
-  readonly managers: readonly Place[]
-  readonly workers: readonly Place[]
-  readonly places: readonly Place[]
+  readonly managers: readonly TestNode[]
+  readonly workers: readonly TestNode[]
+  readonly nodes: readonly TestNode[]
 }
 
-export async function found(t: Teardown, managerCount: number, workerCount: number, placeOptions: PlaceOptions): Promise<Town> {
-  const placesOf = (kind: string, count: number): Place[] =>
-    Array.from({ length: count }, (_each, at) => new Place(`${kind}${at + 1}`, freshDir(t), placeOptions))
-  const [managers, workers] = [placesOf('m', managerCount), placesOf('w', workerCount)]
-  const places = [...managers, ...workers]
-  t.teardown(() => Promise.all(places.map((place) => place.stop())))
-  const first = await (managers[0] as Place).start()
+export async function found(t: Teardown, managerCount: number, workerCount: number, nodeOptions: TestNodeOptions): Promise<Town> {
+  const nodesOf = (kind: string, count: number): TestNode[] =>
+    Array.from({ length: count }, (_each, at) => new TestNode(`${kind}${at + 1}`, freshDir(t), nodeOptions))
+  const [managers, workers] = [nodesOf('m', managerCount), nodesOf('w', workerCount)]
+  const nodes = [...managers, ...workers]
+  t.teardown(() => Promise.all(nodes.map((node) => node.stop())))
+  const first = await (managers[0] as TestNode).start()
   const join = { m: await first.invite('manager'), w: await first.invite('worker') }
   await Promise.all([
-    ...managers.slice(1).map((place) => place.start({ join: join.m })),
-    ...workers.map((place) => place.start({ join: join.w })),
+    ...managers.slice(1).map((node) => node.start({ join: join.m })),
+    ...workers.map((node) => node.start({ join: join.w })),
   ])
-  await eventuallyBy(placeOptions.network.clock)('all are ready and vote', async () => {
+  await eventuallyBy(nodeOptions.network.clock)('all are ready and vote', async () => {
     const allVote = managers.every(({ peer }) => peer.status().quorum.voters === managerCount)
-    return allVote && (await areReady(first, places.length))
+    return allVote && (await areReady(first, nodes.length))
   })
-  return { managers, workers, places }
+  return { managers, workers, nodes }
 }
 
 /** Silently blocks links and datagrams between the two groups. Returns a function that heals the partition. */
-export function split(these: readonly Place[], those: readonly Place[]): () => void {
-  const namesOf = (places: readonly Place[]): readonly string[] => places.flatMap(({ peer }) => [peer.id, peer.address])
+export function split(these: readonly TestNode[], those: readonly TestNode[]): () => void {
+  const namesOf = (nodes: readonly TestNode[]): readonly string[] => nodes.flatMap(({ peer }) => [peer.id, peer.address])
   const sides = [
     [these, namesOf(those)],
     [those, namesOf(these)],
@@ -130,12 +130,12 @@ export async function attempts(peer: Peer): Promise<{ readonly all: readonly str
   return { all: items.map(({ id }) => id).sort(), running: running.map(({ id }) => id).sort() }
 }
 
-export async function deployWeb({ peer, network }: Place, replicas: number): Promise<void> {
+export async function deployWeb({ peer, network }: TestNode, replicas: number): Promise<void> {
   await peer.services.create({ name: 'web', mode: { replicas }, task: { driver: 'inline', command: ['web'] } })
   await eventuallyBy(network.clock)('all run', async () => (await attempts(peer)).running.length === replicas)
 }
 
-export const leaderOf = ({ managers }: Pick<Town, 'managers'>): Promise<Place> =>
-  eventuallyBy((managers[0] as Place).network.clock)('a leader', async () => managers.find(({ peer }) => peer.leading))
+export const leaderOf = ({ managers }: Pick<Town, 'managers'>): Promise<TestNode> =>
+  eventuallyBy((managers[0] as TestNode).network.clock)('a leader', async () => managers.find(({ peer }) => peer.leading))
 
-export const membersOf = ({ peer }: Place): unknown => peer.metrics().skein_members
+export const membersOf = ({ peer }: TestNode): unknown => peer.metrics().skein_members

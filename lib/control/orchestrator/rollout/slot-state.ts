@@ -5,12 +5,12 @@ import { hasCapacityFor } from '../../../scheduler/index.js'
 import { ableTasks, occupancyOf, type Slot } from '../slots.js'
 import { standing } from '../stops/standing.js'
 import { isServing, mustLeave } from '../task-facts.js'
-import type { Place } from '../update.js'
+import type { SlotState } from '../update.js'
 import { hasCanariesBeside, isHeld, type RolloutContext } from './context.js'
 import { versionFor, versionForMove } from './next-version.js'
 
 /** Reads a slot. In a replacement, the slot is filled by its running task, the incumbent, and also has a `successor`. */
-export function placeOf(context: RolloutContext, whole: Slot): Place {
+export function slotStateOf(context: RolloutContext, whole: Slot): SlotState {
   const { view, service, nowMs, canary } = context
   const slot =
     canary && hasCanariesBeside(context)
@@ -20,18 +20,23 @@ export function placeOf(context: RolloutContext, whole: Slot): Place {
   const isCurrent = specVersion === service.specVersion
   const spec = isCurrent ? context.spec : (view.spec(service.id, specVersion) ?? context.spec)
   const counted = isCurrent ? slot : withoutUntried(context, slot)
-  const place = { slot, occupancy: occupancyOf(view, counted, isCurrent ? service : { ...service, specVersion }, spec, nowMs) }
+  const slotState = {
+    slot,
+    occupancy: occupancyOf(view, counted, isCurrent ? service : { ...service, specVersion }, spec, nowMs),
+  }
   const able = slot.tasks.length < 2 ? [] : ableTasks(view, slot.tasks)
   const [incumbent, successor] = [able.find(isServing), able.at(-1)]
-  if (incumbent === undefined || successor === undefined || incumbent === successor) return place
+  if (incumbent === undefined || successor === undefined || incumbent === successor) return slotState
   const occupancy = { state: 'filled', task: incumbent } as const
   if (movesBeforeUpdate(context, incumbent, successor)) return { slot, occupancy }
   if (isSuccessorWanted(context, incumbent, successor)) return { slot, occupancy, successor }
   // After a restart, a superseded canary can be the older task of its slot. The good task stays all the same.
   const isFormerCanary = incumbent.specVersion > successor.specVersion && !context.freshness.isCurrent(incumbent)
-  if (isFormerCanary && context.standings.of(successor) === standing.good) return place
+  if (isFormerCanary && context.standings.of(successor) === standing.good) return slotState
   // A task whose node has returned gives way to its running replacement, but never to a version that is being rolled back.
-  return context.freshness.isCurrent(successor) || successor.specVersion === incumbent.specVersion ? place : { slot, occupancy }
+  return context.freshness.isCurrent(successor) || successor.specVersion === incumbent.specVersion
+    ? slotState
+    : { slot, occupancy }
 }
 
 /** A prepared successor does not take over from an ended task unless its slot has the trial. */

@@ -1,4 +1,4 @@
-/** The inventory of a task: every place to which it can write or from which it reads files, with its kind. Pure. */
+/** The inventory of a task: every location to which it can write or from which it reads files, with its kind. Pure. */
 
 import { posix } from 'node:path'
 import type { ResolvedServiceSpec } from '../spec/service.js'
@@ -30,12 +30,12 @@ export type PlaceKind =
   | 'scratch'
   | 'unknown'
 
-export interface Place {
-  /** The spec alone never gives `database`, which depends on the files. `placesOfSlot` adds what the tables know. */
+export interface StorageLocation {
+  /** The spec alone never gives `database`, which depends on the files. `locationsOfSlot` adds what the tables know. */
   readonly kind: PlaceKind
   /** The normalised path in the container. */
   readonly target: string
-  /** Names the data for messages, such as `the volume shop_db`. Two places with equal descriptions show the same data. */
+  /** Names the data for messages, such as `the volume shop_db`. Two locations with equal descriptions show the same data. */
   readonly source: string
   /** Absent for a process's folder, and for a VOLUME of the image at which nothing is mounted. */
   readonly mount?: Mount
@@ -50,25 +50,25 @@ const unknownTarget = '/…'
  * The mounts in their order, and then the image's VOLUME paths and a process's folder.
  * @param declared The image's VOLUME paths, or `unknown`.
  */
-export function placesOf(
+export function storageLocationsOf(
   spec: ResolvedServiceSpec,
   declared: readonly string[] | 'unknown' = [],
   { service, slot } = { service: 'new', slot: 1 },
-): readonly Place[] {
+): readonly StorageLocation[] {
   const { mounts = [], files } = spec.task
   const imagePaths = declared === 'unknown' ? [] : imagePathsOf(declared, mounts)
-  const mounted = mounts.flatMap((mount): Place[] => {
+  const mounted = mounts.flatMap((mount): StorageLocation[] => {
     const target = posix.resolve('/', mount.target)
     const [data] = dataOf({ ...spec, task: { ...spec.task, mounts: [mount] } }, service, slot)
     // A plain anonymous volume at a VOLUME path is that VOLUME.
     if (imagePaths.includes(target)) return []
     return [{ kind: kindOf(spec, mount, data), target, source: describeMountSource(mount), mount, ...(data && { data }) }]
   })
-  const ofImage = imagePaths.map((target): Place => {
+  const ofImage = imagePaths.map((target): StorageLocation => {
     const around = mounted.find(({ mount }) => mount === mountAround(target, mounts))
     return { kind: around?.data?.binds ? 'inner' : 'image', target, source: `the image's VOLUME ${target}` }
   })
-  const others: Place[] = []
+  const others: StorageLocation[] = []
   if (declared === 'unknown') others.push({ kind: 'unknown', target: unknownTarget, source: "the image's VOLUME paths" })
   if (files !== undefined) others.push({ kind: 'process', target: '.', source: "the process's folder" })
   return [...mounted, ...ofImage, ...others]
