@@ -166,14 +166,14 @@ function serve(socket: Socket): void {
     const raft = runner as RaftRunner
     const number = bytes.readUInt32BE(start + 4)
     const keyEnd = start + requestHeadBytes + bytes.readUInt16BE(start + 9)
-    const refuse = (): void => answers.add(number, outcomes.refused)
+    const reject = (): void => answers.add(number, outcomes.rejected)
     if (bytes[start + 8] === kinds.put) {
       // A view, not a copy: the chunk holds little else but commands, and the log packs what it keeps for long.
       const command = new Uint8Array(bytes.buffer, bytes.byteOffset + start + 9, end - start - 9)
-      raft.propose(command).then(() => answers.add(number, outcomes.ok), refuse)
+      raft.propose(command).then(() => answers.add(number, outcomes.ok), reject)
     } else {
       const key = bytes.toString('latin1', start + requestHeadBytes, keyEnd)
-      raft.read().then(() => answers.add(number, outcomes.ok, machine.values.get(key)), refuse)
+      raft.read().then(() => answers.add(number, outcomes.ok, machine.values.get(key)), reject)
     }
   })
   socket.on('data', (chunk: Buffer) => cutter.add(chunk))

@@ -6,7 +6,7 @@ import { connect, type Socket } from 'node:net'
 import { Cutter, type Done, Gather, type Target } from './target.js'
 
 export const kinds = { put: 1, get: 2 } as const
-export const outcomes = { ok: 0, refused: 1 } as const
+export const outcomes = { ok: 0, rejected: 1 } as const
 export const requestHeadBytes = 11
 export const answerHeadBytes = 9
 

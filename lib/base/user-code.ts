@@ -62,11 +62,11 @@ export function askSafely<T>(name: string, ask: () => T): T | undefined {
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for a generator function, whose body would never run
  */
 export async function invoke<T>(name: string, call: () => T | PromiseLike<T>): Promise<T> {
-  return await refuseGenerator(name, call())
+  return await rejectGenerator(name, call())
 }
 
 /** Checks a function or its result. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function refuseGenerator<T>(name: string, value: T): T {
+export function rejectGenerator<T>(name: string, value: T): T {
   if (!generatorTags.has(tagOf(value))) return value
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${name} is a generator, so its body never runs; remove the *`, {
     option: name,
@@ -74,7 +74,7 @@ export function refuseGenerator<T>(name: string, value: T): T {
 }
 
 /** For methods whose results are needed at once. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function refuseAsync<T>(name: string, owner: T, methods: readonly (keyof NonNullable<T> & string)[]): void {
+export function rejectAsync<T>(name: string, owner: T, methods: readonly (keyof NonNullable<T> & string)[]): void {
   const method = methods.find((each) => tagOf(owner?.[each]) === 'AsyncFunction')
   if (method !== undefined)
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${name}.${method} is async; make it synchronous`, {

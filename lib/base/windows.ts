@@ -6,7 +6,7 @@ export function needsWsl(what: string): string {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function refuseOnWindows(what: string): void {
+export function rejectOnWindows(what: string): void {
   if (process.platform === 'win32')
     throw new SkeinError('ERR_SKEIN_PRECONDITION', needsWsl(what), { what, reason: 'unsupported' })
 }

@@ -42,12 +42,12 @@ export interface FormerNode {
 }
 
 /** Ids that every peer refuses: removed nodes and deleted ephemeral workers. */
-export function refusedNodes({ removedNodes, formerNodes }: Pick<Cluster, 'removedNodes' | 'formerNodes'>): readonly string[] {
+export function rejectedNodes({ removedNodes, formerNodes }: Pick<Cluster, 'removedNodes' | 'formerNodes'>): readonly string[] {
   return formerNodes.length === 0 ? removedNodes : [...removedNodes, ...formerNodes.map(({ id }) => id)]
 }
 
 /** Finds newly refused node ids in successive versions of the cluster record. */
-export class Refusals {
+export class RejectedNodeTracker {
   #seen: Cluster | undefined
   #known: ReadonlySet<string> = new Set()
 
@@ -56,12 +56,15 @@ export class Refusals {
     if (cluster === undefined || cluster === this.#seen) return []
     this.#seen = cluster
     const before = this.#known
-    this.#known = new Set(refusedNodes(cluster))
+    this.#known = new Set(rejectedNodes(cluster))
     return [...this.#known].filter((id) => !before.has(id))
   }
 }
 
-export function isRefused({ removedNodes, formerNodes }: Pick<Cluster, 'removedNodes' | 'formerNodes'>, node: string): boolean {
+export function isNodeRejected(
+  { removedNodes, formerNodes }: Pick<Cluster, 'removedNodes' | 'formerNodes'>,
+  node: string,
+): boolean {
   return removedNodes.includes(node) || formerNodes.some(({ id }) => id === node)
 }
 

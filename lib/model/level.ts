@@ -70,7 +70,7 @@ export function findLevel(cluster: Pick<Cluster, 'level'> | undefined, nodes: It
 }
 
 /** @param version The wire version negotiated with the manager, which is at most the level that the manager supports. */
-export function refuseOldManager(
+export function oldManagerRejection(
   cluster: Cluster | undefined,
   version: number,
 ): SkeinError<'ERR_SKEIN_WIRE_VERSION'> | undefined {

@@ -1,4 +1,4 @@
-/** Refuses unknown options of public functions. */
+/** Rejects unknown options of public functions. */
 import { SkeinError } from '../base/errors.js'
 import { nearest } from './validate.js'
 
@@ -8,7 +8,12 @@ import { nearest } from './validate.js'
  * @param ignored keys that are accepted but never suggested
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, naming the option and the closest known name
  */
-export function refuseUnknown(call: string, given: unknown, known: readonly string[], ignored: readonly string[] = []): void {
+export function rejectUnknownOptions(
+  call: string,
+  given: unknown,
+  known: readonly string[],
+  ignored: readonly string[] = [],
+): void {
   // `names.map(services.get)` passes the array index as the options.
   if (given === undefined || given === null || typeof given === 'number') return
   if (typeof given !== 'object' || Array.isArray(given) || given instanceof AbortSignal)
@@ -24,10 +29,10 @@ export function refuseUnknown(call: string, given: unknown, known: readonly stri
   }
 }
 
-/** As `refuseUnknown`, for an option that holds options. A number is a mistake there. */
-export function refuseUnknownIn(option: string, given: unknown, known: readonly string[]): void {
+/** As `rejectUnknownOptions`, for an option that holds options. A number is a mistake there. */
+export function rejectUnknownOptionsIn(option: string, given: unknown, known: readonly string[]): void {
   if (typeof given === 'number') throw invalidOption(option, `${option}: expected an object with ${known.join(', ')}`, undefined)
-  refuseUnknown(option, given, known)
+  rejectUnknownOptions(option, given, known)
 }
 
 export function checkWarningListener(listener: unknown): void {

@@ -14,7 +14,7 @@ export function isModule(drivers: unknown): drivers is URL | string {
 /** The caller validates the list's items. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export async function loadDrivers(module: URL | string): Promise<readonly RuntimeDriver[]> {
   const got = String(module)
-  const refusal = (message: string, cause?: unknown): SkeinError =>
+  const rejection = (message: string, cause?: unknown): SkeinError =>
     new SkeinError(
       'ERR_SKEIN_INVALID_OPTION',
       `drivers: ${got} ${message}; ${driverModuleMessage}`,
@@ -22,12 +22,12 @@ export async function loadDrivers(module: URL | string): Promise<readonly Runtim
       { cause },
     )
   const url = isAbsolute(got) ? pathToFileURL(got).href : got
-  if (!URL.canParse(url)) throw refusal('is neither a URL nor an absolute path')
+  if (!URL.canParse(url)) throw rejection('is neither a URL nor an absolute path')
   const loaded = await import(url).catch((cause: unknown) => {
-    throw refusal(`cannot be loaded: ${messageOf(cause)}`, cause)
+    throw rejection(`cannot be loaded: ${messageOf(cause)}`, cause)
   })
   // TypeScript compiles a default export to a property of CommonJS's exports.
   const drivers: unknown = loaded.default?.default ?? loaded.default
-  if (!Array.isArray(drivers)) throw refusal('exports no list')
+  if (!Array.isArray(drivers)) throw rejection('exports no list')
   return drivers
 }

@@ -22,7 +22,7 @@ import type { AskTask } from '../protocol/contract/peers/task-access.js'
 import { keyFile, noRecords } from '../protocol/security/index.js'
 import type { Ingress } from '../runtime/ingress/index.js'
 import { shared } from './directory/shared-storage.js'
-import { refuseLostLog, type StateDir, type StoredIdentity } from './directory/state-dir.js'
+import { rejectLostLog, type StateDir, type StoredIdentity } from './directory/state-dir.js'
 import { ownRecordGone } from './joining/check-own-record.js'
 import { foundingOf } from './joining/enter-cluster.js'
 import type { StartupWatch } from './joining/startup-watch.js'
@@ -100,7 +100,7 @@ export class ManagerPart {
       const message = `the identity in ${options.dir} lacks what a manager needs; remove the directory and join again`
       throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: 'identity.json' })
     }
-    if (dir !== undefined) await refuseLostLog(dir, self())
+    if (dir !== undefined) await rejectLostLog(dir, self())
     const core: ManagerOptions = {
       node,
       cluster,

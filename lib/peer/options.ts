@@ -377,8 +377,8 @@ export async function askedPassphrase(
   if (typeof passphrase !== 'function') return passphrase
   const value: unknown = await abortable(Promise.resolve(passphrase()), signal, 'passphrase')
   if (typeof value === 'string' && value !== '') return value
-  const refusal = 'passphrase: its function did not return a non-empty string; leave the option out to keep the keys unencrypted'
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', refusal, { option: 'passphrase' })
+  const message = 'passphrase: its function did not return a non-empty string; leave the option out to keep the keys unencrypted'
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'passphrase' })
 }
 
 /**
@@ -394,6 +394,6 @@ export async function askedJoin(
   const value: unknown = await abortable(Promise.resolve(join()), signal, 'join')
   if (typeof value === 'string' && value !== '') return value
   if (comesBack) return undefined
-  const refusal = 'join: its function did not return a non-empty string; leave the option out to bootstrap a cluster'
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', refusal, { option: 'join' })
+  const message = 'join: its function did not return a non-empty string; leave the option out to bootstrap a cluster'
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'join' })
 }

@@ -440,7 +440,7 @@ class RunningPeer extends ClusterMembers implements Peer {
 
   leave(options: LeaveOptions = {}): Promise<void> {
     this.#left ??= this.#leave(copyInput(options)).finally(() => {
-      // After a refusal the peer still runs, and the app may try again.
+      // After a rejection the peer still runs, and the app may try again.
       if (this.#leaving === undefined) this.#left = undefined
     })
     return this.#left

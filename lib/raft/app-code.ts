@@ -5,7 +5,7 @@ import type { Clock } from '../base/clock.js'
 import { isSkeinError, messageOf, SkeinError, unexpectedOption } from '../base/errors.js'
 import { checkDecoded, notBytes, restoreFrom, unreadSnapshot } from '../base/machines/checks.js'
 import type { AnySnapshot, SnapshotChunks } from '../base/machines/snapshot-chunks.js'
-import { kindOf, refuseAsync, refuseGenerator, warnIfSlow, warnProcess } from '../base/user-code.js'
+import { kindOf, rejectAsync, rejectGenerator, warnIfSlow, warnProcess } from '../base/user-code.js'
 import type { RaftId } from './core/index.js'
 import { capture, type EntryPosition, type RaftTransport } from './runner/index.js'
 import type { CommandMachine, StateMachine } from './typed-machine.js'
@@ -29,7 +29,7 @@ export class AppCode<C, R> implements CommandMachine<R> {
 
   /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
   constructor(machine: StateMachine<C, R, AnySnapshot>, member: Member) {
-    refuseUnlessMachine(machine)
+    requireMachine(machine)
     this.#machine = machine
     this.#member = member
   }
@@ -42,11 +42,11 @@ export class AppCode<C, R> implements CommandMachine<R> {
     const { codec } = this.#machine
     const encoded: unknown = codec.encode(command)
     const bytes = bytesOf(encoded)
-    if (bytes === undefined) throw this.#refusal('encode', notBytes(encoded))
+    if (bytes === undefined) throw this.#rejection('encode', notBytes(encoded))
     try {
       checkDecoded(codec.decode(new Uint8Array(bytes)))
     } catch (cause) {
-      throw this.#refusal('decode', `codec.decode failed for the result of codec.encode: ${messageOf(cause)}`, { cause })
+      throw this.#rejection('decode', `codec.decode failed for the result of codec.encode: ${messageOf(cause)}`, { cause })
     }
     return bytes
   }
@@ -58,7 +58,7 @@ export class AppCode<C, R> implements CommandMachine<R> {
 
   snapshot(): SnapshotChunks | Promise<SnapshotChunks> {
     // A new snapshot would replace the only one that has the state.
-    if (this.#isStateMissing) throw this.#refusal('restore', unreadSnapshot)
+    if (this.#isStateMissing) throw this.#rejection('restore', unreadSnapshot)
     return capture(this.#machine)
   }
 
@@ -131,7 +131,7 @@ export class AppCode<C, R> implements CommandMachine<R> {
     return error
   }
 
-  #refusal(step: 'encode' | 'decode' | 'restore', message: string, options?: ErrorOptions): SkeinError {
+  #rejection(step: 'encode' | 'decode' | 'restore', message: string, options?: ErrorOptions): SkeinError {
     return new SkeinError(
       'ERR_SKEIN_MACHINE_FAILED',
       `${message}; nothing was written`,
@@ -152,14 +152,14 @@ function bytesOf(value: unknown): Uint8Array | undefined {
 }
 
 /** The runner only sees the TypedMachine wrapper, so the user's machine is validated here. */
-function refuseUnlessMachine(machine: unknown): void {
+function requireMachine(machine: unknown): void {
   const { codec, apply, snapshot, restore } = fieldsOf(machine)
   const { encode, decode } = fieldsOf(codec)
   const wanted = { apply, snapshot, restore, 'codec.encode': encode, 'codec.decode': decode }
   const missing = Object.entries(wanted).find(([, value]) => typeof value !== 'function')
   if (missing !== undefined) throw unexpectedOption('stateMachine', machine, `an object with a function ${missing[0]}`)
-  refuseAsync('stateMachine.codec', { encode, decode }, ['encode', 'decode'])
-  refuseGenerator('stateMachine.apply', apply)
+  rejectAsync('stateMachine.codec', { encode, decode }, ['encode', 'decode'])
+  rejectGenerator('stateMachine.apply', apply)
 }
 
 function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {

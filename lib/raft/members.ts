@@ -26,36 +26,36 @@ export function isRaftId(id: unknown): id is RaftId {
 export function planMember(act: MemberAct, id: RaftId, view: MembersView): ConfChangeSingle | undefined {
   const { conf } = view
   if (conf.votersOutgoing.length > 0)
-    throw refused(act, id, 'in-progress', 'another change of members is under way; wait until it is done')
+    throw rejection(act, id, 'in-progress', 'another change of members is under way; wait until it is done')
   const [isVoter, isLearner] = [conf.voters.includes(id), conf.learners.includes(id)]
   switch (act) {
     case 'addVoter':
       if (isVoter) return undefined
       if (isLearner) return planMember('promote', id, view)
-      refuseLargerQuorum(id, view)
+      rejectLargerQuorum(id, view)
       return { type: 'v', nodeId: id }
     case 'addLearner':
       if (isLearner) return undefined
-      if (isVoter) throw refused(act, id, 'invalid', 'it is a voter; demote it instead')
+      if (isVoter) throw rejection(act, id, 'invalid', 'it is a voter; demote it instead')
       return { type: 'l', nodeId: id }
     case 'promote':
       if (isVoter) return undefined
-      refuseStranger(id, isLearner)
-      refuseIfBehind(id, view)
+      requireMember(id, isLearner)
+      rejectIfBehind(id, view)
       return { type: 'v', nodeId: id }
     case 'demote':
       if (isLearner) return undefined
-      refuseStranger(id, isVoter)
-      refuseLostQuorum(act, id, view)
+      requireMember(id, isVoter)
+      rejectLostQuorum(act, id, view)
       return { type: 'l', nodeId: id }
     case 'remove':
-      refuseStranger(id, isVoter || isLearner)
-      if (isVoter) refuseLostQuorum(act, id, view)
+      requireMember(id, isVoter || isLearner)
+      if (isVoter) rejectLostQuorum(act, id, view)
       return { type: 'r', nodeId: id }
   }
 }
 
-function refuseStranger(id: RaftId, isMember: boolean): void {
+function requireMember(id: RaftId, isMember: boolean): void {
   if (isMember) return
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', `raft id ${id} is not a member; see status().conf`, {
     kind: 'member',
@@ -64,9 +64,9 @@ function refuseStranger(id: RaftId, isMember: boolean): void {
 }
 
 /** A learner that still lacks entries, or does not answer, would only make the quorum larger. */
-function refuseIfBehind(id: RaftId, { progress, reachable }: MembersView): void {
+function rejectIfBehind(id: RaftId, { progress, reachable }: MembersView): void {
   if (progress.get(id)?.state === 'StateReplicate' && reachable([id]) === 1) return
-  throw refused(
+  throw rejection(
     'promote',
     id,
     'catching-up',
@@ -75,20 +75,20 @@ function refuseIfBehind(id: RaftId, { progress, reachable }: MembersView): void 
 }
 
 /** The new voter may never respond. If the quorum depended on it, the group could block forever. */
-function refuseLargerQuorum(id: RaftId, { conf, reachable }: MembersView): void {
+function rejectLargerQuorum(id: RaftId, { conf, reachable }: MembersView): void {
   const [answering, wanted] = [reachable(conf.voters), conf.voters.length + 1]
   if (answering * 2 > wanted) return
   const why = `only ${answering} of the then ${wanted} voters would respond until it has caught up, which is not a majority; addLearner() it first and promote() it later, or remove a dead one`
-  throw refused('addVoter', id, 'quorum-at-risk', why)
+  throw rejection('addVoter', id, 'quorum-at-risk', why)
 }
 
-function refuseLostQuorum(act: MemberAct, id: RaftId, { self, conf, reachable }: MembersView): void {
+function rejectLostQuorum(act: MemberAct, id: RaftId, { self, conf, reachable }: MembersView): void {
   const left = conf.voters.filter((voter) => voter !== id)
-  if (left.length === 0) throw refused(act, id, 'quorum-at-risk', 'it is the only voter; add another one first')
+  if (left.length === 0) throw rejection(act, id, 'quorum-at-risk', 'it is the only voter; add another one first')
   const answering = reachable(left)
-  if (act === 'remove' && id === self) refuseSilentLeave(id, answering, conf.voters.length)
+  if (act === 'remove' && id === self) rejectSilentLeave(id, answering, conf.voters.length)
   if (answering * 2 > left.length) return
-  throw refused(
+  throw rejection(
     act,
     id,
     'quorum-at-risk',
@@ -100,12 +100,12 @@ function refuseLostQuorum(act: MemberAct, id: RaftId, { self, conf, reachable }:
  * A leader that removes itself may stop before the others learn of the commit. They must then be able to elect a leader under the
  * old configuration.
  */
-function refuseSilentLeave(id: RaftId, answering: number, voters: number): void {
+function rejectSilentLeave(id: RaftId, answering: number, voters: number): void {
   if (answering * 2 > voters) return
   const why = `it leads, and the ${answering} other voters that answer could not elect another leader if they never heard of this; transferLeadership() first, then ask that one`
-  throw refused('remove', id, 'quorum-at-risk', why)
+  throw rejection('remove', id, 'quorum-at-risk', why)
 }
 
-function refused(act: MemberAct, id: RaftId, reason: ConfChangeReason, why: string): SkeinError<'ERR_SKEIN_CONF_CHANGE'> {
+function rejection(act: MemberAct, id: RaftId, reason: ConfChangeReason, why: string): SkeinError<'ERR_SKEIN_CONF_CHANGE'> {
   return new SkeinError('ERR_SKEIN_CONF_CHANGE', `${act} ${id}: ${why}`, { what: `${act} ${id}: ${why}`, reason })
 }

@@ -23,7 +23,7 @@ import {
   type RaftRunnerStatus,
   type WaitOptions,
 } from './runner/index.js'
-import { notLeader } from './runner/requests/refusals.js'
+import { notLeader } from './runner/requests/rejections.js'
 import { encodeRequest, type StateMachine, TypedMachine } from './typed-machine.js'
 
 /** The options that `Raft.open` passes to its runner unchanged. */

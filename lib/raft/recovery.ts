@@ -48,7 +48,7 @@ export interface RecoveryPlan {
  */
 export async function planRecovery(dir: string, { commands = [] }: RecoveryOptions = {}): Promise<RecoveryPlan> {
   const report = await inspectLog(dir)
-  refuseDamaged(report)
+  rejectDamaged(report)
   const { header } = report.segments[0] ?? {}
   if (header === undefined || report.hardState === undefined) throw nothingToRecover(dir, 'there is no raft log')
   const { nodeId: id, clusterId } = header
@@ -140,7 +140,7 @@ export function changesToStayAlone(id: RaftId, members: ConfState): readonly Con
   return changes
 }
 
-function refuseDamaged({ damage }: LogReport): void {
+function rejectDamaged({ damage }: LogReport): void {
   const [first] = damage
   if (first === undefined) return
   const { file, offset, why, lost } = first

@@ -11,7 +11,7 @@ import { formatClaim } from '../model/traffic/port.js'
 import type { VolumeHome } from '../protocol/store/resources/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 import type { Rule } from './affinity.js'
-import { type Filters, refusal, type Scarcity } from './filters.js'
+import { type Filters, rejectionCode, type Scarcity } from './filters.js'
 import type { Group } from './groups.js'
 import type { HeldPort, NodeTable } from './node-table.js'
 import type { Turn } from './turn.js'
@@ -64,14 +64,14 @@ export function explain(
   const reasons = new Map<string, Tally>()
   for (const [row, node] of table.nodes.entries()) {
     if (rows?.has(row) === false) continue
-    const code = filters.refusalOf(row)
-    assert(code !== refusal.none, 'a group with tasks left has filled every node that takes them')
-    const constraint = code === refusal.constraint ? filters.unmetConstraint(row) : ''
-    const held = code === refusal.port ? asSeenBy(group, filters.heldPort(row)) : undefined
-    const obstacle = code === refusal.runtime ? (filters.runtimeObstacle(row) ?? '') : ''
+    const code = filters.rejectionOf(row)
+    assert(code !== rejectionCode.none, 'a group with tasks left has filled every node that takes them')
+    const constraint = code === rejectionCode.constraint ? filters.unmetConstraint(row) : ''
+    const held = code === rejectionCode.port ? asSeenBy(group, filters.heldPort(row)) : undefined
+    const obstacle = code === rejectionCode.runtime ? (filters.runtimeObstacle(row) ?? '') : ''
     const home = filters.volumeElsewhere(row)
-    const rule = code === refusal.affinity ? filters.brokenRule(row) : undefined
-    const scarcity = code === refusal.generic ? filters.scarcest(row) : undefined
+    const rule = code === rejectionCode.affinity ? filters.brokenRule(row) : undefined
+    const scarcity = code === rejectionCode.generic ? filters.scarcest(row) : undefined
     const key = `${code} ${obstacle}${home?.volume ?? held?.service ?? scarcity?.kind ?? (rule ? `${rule.kind} ${rule.service}` : constraint)}`
     let tally = reasons.get(key)
     if (tally === undefined) {
@@ -81,8 +81,8 @@ export function explain(
     tally.nodes++
     if (tally.names.length < namesMax) tally.names.push(node.name)
     if (scarcity !== undefined) tally.mostFree = Math.max(tally.mostFree, scarcity.free)
-    if (code === refusal.cpu) tally.mostFree = Math.max(tally.mostFree, table.freeCpuNanos[row]!)
-    if (code === refusal.memory) tally.mostFree = Math.max(tally.mostFree, table.freeMemoryBytes[row]!)
+    if (code === rejectionCode.cpu) tally.mostFree = Math.max(tally.mostFree, table.freeCpuNanos[row]!)
+    if (code === rejectionCode.memory) tally.mostFree = Math.max(tally.mostFree, table.freeMemoryBytes[row]!)
   }
   const { reserve } = group.spec.task
   return {
@@ -90,7 +90,7 @@ export function explain(
     placed,
     unplaced: group.tasks.length - placed,
     evaluated: rows?.size ?? table.nodes.length,
-    // The most common reason comes first. Ties are ordered by refusal code.
+    // The most common reason comes first. Ties are ordered by rejection code.
     reasons: [...reasons.values()].sort((a, b) => b.nodes - a.nodes || a.code - b.code).map((tally) => reasonOf(tally, group)),
     need: { cpuNanos: reserve.cpuNanos, memoryBytes: reserve.memoryBytes },
     atMs: nowMs,
@@ -127,27 +127,27 @@ function reasonOf(tally: Tally, { spec }: Group): PlacementReason {
     return { kind: 'port', port: formatClaim(held), service, ...some }
   }
   switch (code) {
-    case refusal.unknown:
+    case rejectionCode.unknown:
       return { kind: 'unknown', ...some }
-    case refusal.drained:
+    case rejectionCode.drained:
       return { kind: 'drained', ...some }
-    case refusal.paused:
+    case rejectionCode.paused:
       return { kind: 'paused', ...some }
-    case refusal.degraded:
+    case rejectionCode.degraded:
       return { kind: 'degraded', ...some }
-    case refusal.runtime:
+    case rejectionCode.runtime:
       return { kind: 'runtime', obstacle, ...some }
-    case refusal.driver:
+    case rejectionCode.driver:
       return { kind: 'driver', driver: spec.task.driver, ...some }
-    case refusal.constraint:
+    case rejectionCode.constraint:
       return { kind: 'constraint', constraint, ...some }
-    case refusal.cpu:
+    case rejectionCode.cpu:
       return { kind: 'cpu', need: spec.task.reserve.cpuNanos, mostFree, ...some }
-    case refusal.memory:
+    case rejectionCode.memory:
       return { kind: 'memory', need: spec.task.reserve.memoryBytes, mostFree, ...some }
-    case refusal.release:
+    case rejectionCode.release:
       return { kind: 'release', ...some }
-    case refusal.maxPerNode:
+    case rejectionCode.maxPerNode:
       return { kind: 'maxPerNode', limit: spec.placement.maxPerNode, ...some }
     default:
       return { kind: 'down', ...some }

@@ -9,7 +9,7 @@ import type { Group } from './groups.js'
 import { type HeldPort, type NodeTable, status } from './node-table.js'
 
 /** Codes for why a node takes no more tasks of a group. `none` means that the node has capacity. */
-export const refusal = {
+export const rejectionCode = {
   none: status.open,
   down: status.down,
   unknown: status.unknown,
@@ -89,23 +89,23 @@ export class Filters {
   }
 
   /** Why a node takes no further task of the group. */
-  refusalOf(row: number): number {
+  rejectionOf(row: number): number {
     const table = this.#table
     const { reserve } = this.#group.spec.task
     const { maxPerNode } = this.#group.spec.placement
-    if (this.volumeElsewhere(row) !== undefined) return refusal.volume
+    if (this.volumeElsewhere(row) !== undefined) return rejectionCode.volume
     if (table.status[row] !== status.open) return table.status[row]!
-    if (this.#drivers[row] === 0) return refusal.driver
-    if (this.#constraints[row] !== 0) return refusal.constraint
-    if (this.#releases[row] === 0) return refusal.release
-    if (this.runtimeObstacle(row) !== undefined) return refusal.runtime
-    if (this.brokenRule(row) !== undefined) return refusal.affinity
-    if (this.#generic.length > 0 && this.scarcest(row).tasks === 0) return refusal.generic
-    if (reserve.cpuNanos > table.freeCpuNanos[row]!) return refusal.cpu
-    if (reserve.memoryBytes > table.freeMemoryBytes[row]!) return refusal.memory
-    if (maxPerNode > 0 && table.ofService[row]! >= maxPerNode) return refusal.maxPerNode
-    if (this.heldPort(row) !== undefined) return refusal.port
-    return refusal.none
+    if (this.#drivers[row] === 0) return rejectionCode.driver
+    if (this.#constraints[row] !== 0) return rejectionCode.constraint
+    if (this.#releases[row] === 0) return rejectionCode.release
+    if (this.runtimeObstacle(row) !== undefined) return rejectionCode.runtime
+    if (this.brokenRule(row) !== undefined) return rejectionCode.affinity
+    if (this.#generic.length > 0 && this.scarcest(row).tasks === 0) return rejectionCode.generic
+    if (reserve.cpuNanos > table.freeCpuNanos[row]!) return rejectionCode.cpu
+    if (reserve.memoryBytes > table.freeMemoryBytes[row]!) return rejectionCode.memory
+    if (maxPerNode > 0 && table.ofService[row]! >= maxPerNode) return rejectionCode.maxPerNode
+    if (this.heldPort(row) !== undefined) return rejectionCode.port
+    return rejectionCode.none
   }
 
   /** The first rule of affinity that keeps the group off the node. */

@@ -10,13 +10,13 @@ export function placePinned(table: NodeTable, filters: Filters, group: Group, vi
   filters.fillHeadroom()
   const tasks: number[] = []
   const nodes: string[] = []
-  const refusing = new Set<number>()
+  const rejecting = new Set<number>()
   for (const handle of group.tasks) {
     const node = view.task(handle)?.pinnedNode ?? ''
     const row = table.row(node)
     if (row === undefined) continue // the node was removed, and the next plan removes the task
     if (table.headroom[row] === 0) {
-      refusing.add(row)
+      rejecting.add(row)
       continue
     }
     table.headroom[row]! -= 1
@@ -26,6 +26,6 @@ export function placePinned(table: NodeTable, filters: Filters, group: Group, vi
   }
   return {
     ops: tasks.length > 0 ? [{ op: 'tasks.assign', tasks, nodes }] : [],
-    report: refusing.size > 0 ? explain(table, filters, group, tasks.length, nowMs, refusing) : undefined,
+    report: rejecting.size > 0 ? explain(table, filters, group, tasks.length, nowMs, rejecting) : undefined,
   }
 }

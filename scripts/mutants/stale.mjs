@@ -2,14 +2,14 @@
 export const staleReturn = `        this.#answerStale(m)
         return
       }
-      if (this.#refusesToListen(m)) return
+      if (this.#shouldIgnore(m)) return
       this.#meetHigherTerm(m)`
 
 export function stalePassing(type) {
   return `        this.#answerStale(m)
         if (m.type !== '${type}') return
       } else {
-        if (this.#refusesToListen(m)) return
+        if (this.#shouldIgnore(m)) return
         this.#meetHigherTerm(m)
       }`
 }

@@ -109,7 +109,7 @@ export const wal = [
   {
     name: 'a missing segment is not noticed',
     file: 'recover.ts',
-    find: '  refuseGaps(dir, seqs)\n',
+    find: '  rejectGaps(dir, seqs)\n',
     replace: '',
   },
   {
@@ -121,7 +121,7 @@ export const wal = [
   {
     name: 'an earlier segment without its seal is read over',
     file: 'recover.ts',
-    find: '  for (const read of reads.slice(0, -1)) refuseUnlessSealed(read)\n',
+    find: '  for (const read of reads.slice(0, -1)) requireSealed(read)\n',
     replace: '',
   },
   {

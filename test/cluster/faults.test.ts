@@ -63,13 +63,13 @@ t.test('an unschedulable task stays pending, with a reason for each node', { tim
 
 t.test('a spec that makes no sense is refused with its key path, and nothing is created', async (t) => {
   const peer = await solo(t)
-  const refused: [string, unknown][] = [
+  const rejected: [string, unknown][] = [
     ['task.command', { name: 'a', task: {} }],
     ['mode.replicas', { name: 'a', task: { command: ['x'] }, mode: { replicas: -1 } }],
     ['name', { name: 'not a name', task: { command: ['x'] } }],
     ['tsak', { name: 'a', tsak: {}, task: { command: ['x'] } }],
   ]
-  for (const [path, bad] of refused) {
+  for (const [path, bad] of rejected) {
     await t.rejects(peer.services.create(bad as ServiceSpec), { code: 'ERR_SKEIN_INVALID_SPEC', detail: { path } }, path)
   }
   t.equal((await peer.services.list()).items.length, 0)
@@ -163,7 +163,7 @@ t.test('a peer that listens everywhere is reached at an address, never at a wild
 
 t.test('an argument of the wrong type is rejected by name, even in a local call on a manager', async (t) => {
   const peer = await solo(t)
-  const refused: [string, () => Promise<unknown>][] = [
+  const rejected: [string, () => Promise<unknown>][] = [
     ['invite', () => peer.invite('king' as 'manager')],
     ['nodes.label', () => peer.nodes.label('m1', { disk: 5 as unknown as string })],
     ['nodes.label', () => peer.nodes.label('m1', null as unknown as Record<string, string>)],
@@ -172,7 +172,7 @@ t.test('an argument of the wrong type is rejected by name, even in a local call 
     ['kv.put', () => peer.kv.put('k', undefined as unknown as string)],
     ['deadlineMs', () => peer.kv.put('k', 'v', { deadlineMs: Number.NaN })],
   ]
-  for (const [named, ask] of refused) {
+  for (const [named, ask] of rejected) {
     await t.rejects(ask(), { code: 'ERR_SKEIN_INVALID_OPTION', message: new RegExp(named) }, named)
   }
 })

@@ -50,9 +50,9 @@ t.test('three identical peers found one cluster, and each of them votes', { time
     await using client = await connect(join)
     await client.nodes.list()
     await client.tokens.rotate('manager')
-    const refusal = { code: 'ERR_SKEIN_BAD_JOIN_SECRET', detail: { part: 'revoked' } }
-    await t.rejects(createPeer({ join, expect: 3 }), refusal)
-    await t.rejects(connect(join), refusal)
+    const rejection = { code: 'ERR_SKEIN_BAD_JOIN_SECRET', detail: { part: 'revoked' } }
+    await t.rejects(createPeer({ join, expect: 3 }), rejection)
+    await t.rejects(connect(join), rejection)
   })
 })
 
@@ -175,14 +175,14 @@ t.test(
     const common = { signal: giveUp.signal }
     const foreign = createPeer({ ...common, join: joinString(ports), expect: 2 })
     const gaveUp = t.rejects(foreign, { code: 'ERR_SKEIN_ABORTED' }, 'a peer with another token keeps waiting')
-    const refusal = {
+    const rejection = {
       code: 'ERR_SKEIN_INVALID_OPTION',
       detail: { option: 'expect' },
       message: /give all initial managers the same number/,
     }
     await Promise.all([
-      t.rejects(createPeer({ ...common, join: joinString(ports, token), expect: 2, listen: `127.0.0.1:${ports[0]}` }), refusal),
-      t.rejects(createPeer({ ...common, join: joinString(ports, token), expect: 3, listen: `127.0.0.1:${ports[1]}` }), refusal),
+      t.rejects(createPeer({ ...common, join: joinString(ports, token), expect: 2, listen: `127.0.0.1:${ports[0]}` }), rejection),
+      t.rejects(createPeer({ ...common, join: joinString(ports, token), expect: 3, listen: `127.0.0.1:${ports[1]}` }), rejection),
     ])
     giveUp.abort()
     await gaveUp
@@ -209,9 +209,13 @@ t.test(
     const dirs = [freshDir(t), freshDir(t)]
     const start = (at: number, name = 'web', signal?: AbortSignal): Promise<Peer> =>
       startPeer(t, { dir: dirs[at] as string, join, expect: 2, name, listen: listen(at), ...(signal && { signal }) })
-    const refusal = { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'web' }, message: /give each its own name/ }
+    const rejection = {
+      code: 'ERR_SKEIN_ALREADY_EXISTS',
+      detail: { kind: 'node', name: 'web' },
+      message: /give each its own name/,
+    }
     const both = [start(0, 'web', giveUp.signal), start(1, 'web', giveUp.signal)]
-    await t.rejects(Promise.race(both), refusal)
+    await t.rejects(Promise.race(both), rejection)
     giveUp.abort()
     const ends = await Promise.allSettled(both)
     t.same(

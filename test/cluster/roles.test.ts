@@ -189,13 +189,13 @@ t.test('a demoted manager’s old key is good for nothing but a new certificate,
   await eventually('before, it may', () => ask(asked, 'control.nodes.list', envelope))
   const held = await thief.dial(asked.address, { purpose: 'bulk' })
   await asked.nodes.demote(demoted.id)
-  const isRefused = (peer: Peer, method: string, params: unknown) => async () => {
-    const refusal = await ask(peer, method, params).catch((error: unknown) => error)
-    return isSkeinError(refusal, 'ERR_SKEIN_FORBIDDEN') && refusal.detail.role === 'demoted'
+  const isRejected = (peer: Peer, method: string, params: unknown) => async () => {
+    const rejection = await ask(peer, method, params).catch((error: unknown) => error)
+    return isSkeinError(rejection, 'ERR_SKEIN_FORBIDDEN') && rejection.detail.role === 'demoted'
   }
-  await eventually('managers refuse it', isRefused(asked, 'control.nodes.list', envelope))
+  await eventually('managers refuse it', isRejected(asked, 'control.nodes.list', envelope))
   await eventually('what it held before is closed', async () => !held.isUp)
-  await eventually('workers refuse it', isRefused(worker, 'agent.logs', { task: 'x', request: { follow: false } }))
+  await eventually('workers refuse it', isRejected(worker, 'agent.logs', { task: 'x', request: { follow: false } }))
 })
 
 /** The system clock, with a count of pending timers and intervals. */

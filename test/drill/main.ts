@@ -10,7 +10,7 @@ if (asked.isSimulated) {
   process.exit((await playSeeds(asked)) ? 0 : 1)
 }
 const obstacle = drillObstacle() ?? upgradeObstacle(asked)
-if (obstacle !== undefined) refuse(`The drill cannot run here: ${obstacle}. \`--simulated\` needs only Node.`)
+if (obstacle !== undefined) reject(`The drill cannot run here: ${obstacle}. \`--simulated\` needs only Node.`)
 // The end of this process ends the lab, and with it every process of the hosts.
 process.exit((await playReal(asked)) ? 0 : 1)
 
@@ -23,7 +23,7 @@ function readOrExit(): DrillArguments {
     // npm changes the directory, and says where it was called.
     return readArguments(process.argv.slice(2), process.env.INIT_CWD ?? '.', Math.floor(Math.random() * 1e6))
   } catch (error) {
-    return refuse(`${(error as Error).message}\n${usage}`)
+    return reject(`${(error as Error).message}\n${usage}`)
   }
 }
 
@@ -31,7 +31,7 @@ function upgradeObstacle({ steps }: DrillArguments): string | undefined {
   return (steps?.[0]?.action.kind === 'upgrade' && lacksRelease(previousRelease)) || undefined
 }
 
-function refuse(message: string): never {
+function reject(message: string): never {
   console.error(message)
   process.exit(2)
 }

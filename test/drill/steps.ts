@@ -181,28 +181,28 @@ export function parseSteps(text: string): Step[] {
 }
 
 function parseStep(line: string, index: number, lineNumber: number): Step {
-  const refuse = (reason: string): never => {
+  const reject = (reason: string): never => {
     throw new Error(`line ${lineNumber}, step ${index + 1}, "${line}": ${reason}`)
   }
   const [first = [], second, third] = line.split('+').map((part) => part.trim().split(/\s+/))
-  const action = parseAction(first, refuse)
-  if (action.kind === 'upgrade' && index > 0) refuse('upgrade can only be the first step')
+  const action = parseAction(first, reject)
+  if (action.kind === 'upgrade' && index > 0) reject('upgrade can only be the first step')
   if (second === undefined) return { action }
-  if (third !== undefined) refuse('at most two actions can overlap')
-  if (isRenewal(action)) refuse(`nothing can overlap ${action.kind}`)
+  if (third !== undefined) reject('at most two actions can overlap')
+  if (isRenewal(action)) reject(`nothing can overlap ${action.kind}`)
   const delay = seconds.test(second[0] ?? '') ? second.shift() : undefined
-  const fault = parseAction(second, refuse)
-  if (!isFault(fault)) return refuse(`the second action must be one of ${Object.keys(faultArgs).join(', ')}`)
+  const fault = parseAction(second, reject)
+  if (!isFault(fault)) return reject(`the second action must be one of ${Object.keys(faultArgs).join(', ')}`)
   return { action, meanwhile: { afterSeconds: Number.parseInt(delay ?? '0', 10), action: fault } }
 }
 
-function parseAction([kind = '', ...words]: readonly string[], refuse: (reason: string) => never): Action {
-  const fields = Object.entries(argsByKind.get(kind) ?? refuse(`expected one of ${kinds.join(', ')}`))
+function parseAction([kind = '', ...words]: readonly string[], reject: (reason: string) => never): Action {
+  const fields = Object.entries(argsByKind.get(kind) ?? reject(`expected one of ${kinds.join(', ')}`))
   const usage = fields.map(([, form]) => (form instanceof RegExp ? (form === seconds ? 'SECONDSs' : '1…9') : form.join('|')))
   const fits = fields.every(([, form], at) =>
     form instanceof RegExp ? form.test(words[at] ?? '') : form.includes(words[at] ?? ''),
   )
-  if (!fits || words.length !== fields.length) refuse(`expected ${[kind, ...usage].join(' ')}`)
+  if (!fits || words.length !== fields.length) reject(`expected ${[kind, ...usage].join(' ')}`)
   const values = fields.map(([field, form], at) => [
     field,
     form instanceof RegExp ? Number.parseInt(words[at] ?? '', 10) : words[at],

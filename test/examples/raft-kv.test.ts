@@ -48,7 +48,7 @@ t.test('three skein/raft processes replicate writes and continue after the leade
   await left.kill()
   await other.kill()
   t.equal(
-    (await eventually('a refusal', () => refused(put(leader, 'colour', 'black')))).status > 500,
+    (await eventually('a refusal', () => rejected(put(leader, 'colour', 'black')))).status > 500,
     true,
     'alone it promises nothing',
   )
@@ -125,7 +125,7 @@ async function ok(asked: Promise<Response>): Promise<Response> {
 }
 
 /** Resolves to an error response. A broken connection does not count as a response. */
-async function refused(asked: Promise<Response>): Promise<Response> {
+async function rejected(asked: Promise<Response>): Promise<Response> {
   const answer = await asked
   if (answer.status >= 500) return answer
   throw new Error(`${answer.status}`)

@@ -30,7 +30,7 @@ let inputs = 0
 
 interface Tally {
   decoded: number
-  refused: number
+  rejected: number
 }
 
 /** Tries `times` mutated inputs; anything thrown but a SkeinError of one of `codes` fails the test and shows the input. */
@@ -48,7 +48,7 @@ async function fuzz(
     readonly use: (input: Uint8Array, random: Random) => unknown
   },
 ): Promise<void> {
-  const tally: Tally = { decoded: 0, refused: 0 }
+  const tally: Tally = { decoded: 0, rejected: 0 }
   const random = seededRandom(seed)
   for (let at = 0; at < times; at++) {
     const input = spoil(random)
@@ -59,7 +59,7 @@ async function fuzz(
       tally.decoded++
     } catch (error) {
       if (error instanceof SkeinError && codes.includes(error.code)) {
-        tally.refused++
+        tally.rejected++
         continue
       }
       t.fail(`seed ${seed}, input ${at} (${Buffer.from(input).toString('hex').slice(0, 400)}): ${String(error)}`, { error })
@@ -68,7 +68,7 @@ async function fuzz(
   }
   // Mutations that only ever fail at the first byte would test nothing.
   t.ok(tally.decoded > times / 100, `${tally.decoded} of ${times} decoded`)
-  t.ok(tally.refused > times / 20, `${tally.refused} of ${times} refused`)
+  t.ok(tally.rejected > times / 20, `${tally.rejected} of ${times} refused`)
 }
 
 function bytesOf(list: readonly Uint8Array[]): (random: Random) => Uint8Array {

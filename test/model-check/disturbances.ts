@@ -4,7 +4,7 @@ import {
   drainOps,
   newDeploy,
   promotionOps,
-  refuseDrainOverBudget,
+  rejectDrainOverBudget,
   requestedRollback,
   startOps,
   wakeOps,
@@ -47,7 +47,7 @@ export const disturbances = {
   elect: (s) => s.set({ electedAtMs: s.nowMs }),
   drain(s, id) {
     const node = s.tables.node(id) as Node
-    refuseDrainOverBudget(s.tables, node)
+    rejectDrainOverBudget(s.tables, node)
     s.apply({ op: 'node.update', id, availability: 'drain' }, ...drainOps(s.tables, node, undefined, undefined))
   },
   crash(s, name) {

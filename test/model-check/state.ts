@@ -16,7 +16,7 @@ import type { Scope } from './scopes.js'
 export const [webId, migrationId] = ['web000000000', 'migrate00000']
 
 export class Violation extends Error {}
-export class Refusal extends Violation {}
+export class RejectionViolation extends Violation {}
 
 type By<Value> = Readonly<Record<string, Value | undefined>>
 
@@ -143,7 +143,7 @@ export class State {
     const decided = decide(this.tables, ops)
     const draft = new Draft(this.tables, ++this.tables.version, { atMs: this.nowMs, by: 'test' })
     const outcome = attempt(draft, decided)
-    if (!outcome.ok) throw new Refusal(`apply refuses: ${outcome.message}`)
+    if (!outcome.ok) throw new RejectionViolation(`apply refuses: ${outcome.message}`)
     for (const row of draft.previous) this.#rows.set(keyOf(row), this.tables.read(row))
     if (ops.some(({ op }) => op !== 'rollout.step')) this.commands++
     this.#tasks = undefined

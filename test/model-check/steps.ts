@@ -10,7 +10,7 @@ import { checkSkippedPlans } from '../control/orchestrator/rollout/skipped-plans
 import { disturbances } from './disturbances.js'
 import { judgeDecision, judgeState, judgeWait, notePassed } from './properties.js'
 import type { Scope } from './scopes.js'
-import { Refusal, State, Violation, webId } from './state.js'
+import { RejectionViolation, State, Violation, webId } from './state.js'
 import { ms, nextReport, report, silenceOf } from './workers.js'
 
 /** If nothing is due for this long, a fault ends or the operator acts. */
@@ -37,7 +37,7 @@ export class Stepper {
     try {
       disturbances[action as keyof typeof disturbances](s, s.tables.nodeByName(argument)?.id ?? argument)
     } catch (error) {
-      if (error instanceof SkeinError || error instanceof Refusal) return false
+      if (error instanceof SkeinError || error instanceof RejectionViolation) return false
       throw error
     }
     this.#plan()

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { releaseLevel, releaseVersion } from '../../lib/base/version.js'
-import { findLevel, holdLabel, ownSoftware, refuseOldManager } from '../../lib/model/level.js'
+import { findLevel, holdLabel, oldManagerRejection, ownSoftware } from '../../lib/model/level.js'
 import type { Node } from '../../lib/model/nodes/node.js'
-import { refuseAbove } from '../../lib/protocol/store/level-reached.js'
+import { levelRejection } from '../../lib/protocol/store/level-reached.js'
 
 const description = { hostname: 'h', os: 'linux', arch: 'x64', pid: 1, resources: { cpuNanos: 1, memoryBytes: 1 }, drivers: [] }
 const manager = (name: string, more: Partial<Node> = {}): Node =>
@@ -33,10 +33,10 @@ t.test('the level rises when all managers support it; otherwise the blocking man
 
 t.test('an operation that an old manager lacks is refused, and the error names that manager', async (t) => {
   const restart = { op: 'service.restart', id: 'service00001', tasks: 'all' } as const
-  const old = refuseAbove(undefined, [manager('m2', { description })], [restart])
+  const old = levelRejection(undefined, [manager('m2', { description })], [restart])
   t.match(old, { isPassing: false, error: { code: 'ERR_SKEIN_PRECONDITION', message: /m2 \(0\.1\.0\)/ } })
-  t.match(refuseAbove(undefined, [manager('m2', { description: undefined })], [restart]), { isPassing: true })
-  t.equal(refuseAbove(undefined, [], [{ op: 'service.remove', id: 'service00001' }]), undefined)
-  t.match(refuseOldManager({ level: 2 } as never, 1), { code: 'ERR_SKEIN_WIRE_VERSION', message: /start it with the release/ })
-  t.equal(refuseOldManager(undefined, 1), undefined)
+  t.match(levelRejection(undefined, [manager('m2', { description: undefined })], [restart]), { isPassing: true })
+  t.equal(levelRejection(undefined, [], [{ op: 'service.remove', id: 'service00001' }]), undefined)
+  t.match(oldManagerRejection({ level: 2 } as never, 1), { code: 'ERR_SKEIN_WIRE_VERSION', message: /start it with the release/ })
+  t.equal(oldManagerRejection(undefined, 1), undefined)
 })

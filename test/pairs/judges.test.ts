@@ -21,7 +21,7 @@ function replace<Owner, Key extends keyof Owner>(t: Test, owner: Owner, key: Key
   })
 }
 
-function refuseAfterwards(t: Test, method: string): void {
+function rejectAfterwards(t: Test, method: string): void {
   const { carryOut } = ControlServer.prototype
   replace(t, ControlServer.prototype, 'carryOut', async function (this: ControlServer, ...call: Parameters<typeof carryOut>) {
     const answer = await carryOut.apply(this, call)
@@ -41,7 +41,7 @@ t.test('an autoscaler that does nothing breaks the promise of what is due', asyn
 })
 
 t.test("a refusal of a team's work breaks the promise of progress", async (t) => {
-  refuseAfterwards(t, 'namespaces.create')
+  rejectAfterwards(t, 'namespaces.create')
   t.equal(await brokenBy('named-volume: neighbour'), 'progress')
 })
 

@@ -10,7 +10,7 @@ import { judgePrivacy } from './judges/privacy.js'
 import { judgeEnding, judgeSettling, type Settled } from './judges/settling.js'
 import { faultNames, type StepName, steps } from './operations/index.js'
 import { decide, deploy } from './operations/rollouts.js'
-import type { Refusal } from './refusals.js'
+import type { ExpectedRejection } from './rejections.js'
 import { setUp } from './simulation/set-up.js'
 import { isGood, versionOf } from './simulation/shapes.js'
 import { PairSimulation } from './simulation/simulation.js'
@@ -20,7 +20,7 @@ export interface Played {
   readonly broken: Finding | undefined
   /** The exceptions that applied. */
   readonly met: readonly Rule[]
-  readonly refusals: readonly Refusal[]
+  readonly rejections: readonly ExpectedRejection[]
 }
 
 /** An operation goes on after this time, because the operation within it may be waiting for its end. */
@@ -47,7 +47,7 @@ export async function play(given: Case): Promise<Played> {
       escaped(error)
       return judge.broken.promise
     })
-    return { story, broken, met: [...judge.met], refusals: judge.progress.refusals }
+    return { story, broken, met: [...judge.met], rejections: judge.progress.rejections }
   } finally {
     process.off('unhandledRejection', escaped)
   }

@@ -2,11 +2,11 @@
 import { usageLines } from '../support/exceptions.js'
 import { exceptions, type Rule } from './exceptions.js'
 import type { Played } from './play.js'
-import { type Refusal, refusals } from './refusals.js'
+import { type ExpectedRejection, expectedRejections } from './rejections.js'
 
 export class Report {
   readonly #counts = { passed: 0, knownBugs: 0, failed: 0 }
-  readonly #uses = new Map<Rule | Refusal, number>()
+  readonly #uses = new Map<Rule | ExpectedRejection, number>()
 
   get hasFailed(): boolean {
     return this.#counts.failed > 0
@@ -17,7 +17,7 @@ export class Report {
   }
 
   add(played: Played): void {
-    for (const each of new Set([...played.met, ...played.refusals])) this.#uses.set(each, this.#usesOf(each) + 1)
+    for (const each of new Set([...played.met, ...played.rejections])) this.#uses.set(each, this.#usesOf(each) + 1)
     if (played.broken !== undefined) this.#counts.failed++
     else if (played.met.some(({ knownIssue }) => knownIssue !== undefined)) this.#counts.knownBugs++
     else this.#counts.passed++
@@ -25,15 +25,16 @@ export class Report {
 
   *lines(): Generator<string> {
     // Unused entries say nothing about a single case.
-    const isShown = (each: Rule | Refusal): boolean => this.cases > 1 || this.#uses.has(each)
-    if (refusals.some(isShown)) yield '\nExpected refusals'
-    for (const each of refusals.filter(isShown)) yield `${String(this.#usesOf(each)).padStart(6)}  ${each.reason}: ${each.when}`
+    const isShown = (each: Rule | ExpectedRejection): boolean => this.cases > 1 || this.#uses.has(each)
+    if (expectedRejections.some(isShown)) yield '\nExpected refusals'
+    for (const each of expectedRejections.filter(isShown))
+      yield `${String(this.#usesOf(each)).padStart(6)}  ${each.reason}: ${each.when}`
     yield* usageLines(exceptions.filter(isShown), (rule) => this.#usesOf(rule))
     const { passed, knownBugs, failed } = this.#counts
     yield `\n${this.cases} cases: ${passed} passed, ${failed} failed, ${knownBugs} met a known bug`
   }
 
-  #usesOf(each: Rule | Refusal): number {
+  #usesOf(each: Rule | ExpectedRejection): number {
     return this.#uses.get(each) ?? 0
   }
 }

@@ -113,7 +113,7 @@ t.test('§3.4: a candidate whose election comes to nothing begins another [Candi
 t.test(
   '§3.4: a candidate wins with a majority of all voters, loses when none is possible, and else waits [LeaderElectionInOneRoundRPC]',
   (t) => {
-    const rows: [size: number, granted: number[], refused: number[], expected: Role][] = [
+    const rows: [size: number, granted: number[], rejected: number[], expected: Role][] = [
       [1, [], [], 'StateLeader'],
       [3, [2, 3], [], 'StateLeader'],
       [3, [2], [], 'StateLeader'],
@@ -128,13 +128,13 @@ t.test(
       [5, [], [2, 3], 'StateCandidate'],
       [5, [], [], 'StateCandidate'],
     ]
-    for (const [size, granted, refused, expected] of rows) {
+    for (const [size, granted, rejected, expected] of rows) {
       const peer = new Peer(1, { voters: Array.from({ length: size }, (_, at) => at + 1) })
       peer.node.campaign()
       peer.take()
       for (const from of granted) peer.step('MsgVoteResp', from, 1)
-      for (const from of refused) peer.step('MsgVoteResp', from, 1, { reject: true })
-      t.equal(peer.state, expected, `${size} voters, ${granted.length} others for, ${refused.length} against`)
+      for (const from of rejected) peer.step('MsgVoteResp', from, 1, { reject: true })
+      t.equal(peer.state, expected, `${size} voters, ${granted.length} others for, ${rejected.length} against`)
       t.equal(peer.term, 1)
     }
     t.end()
@@ -142,7 +142,7 @@ t.test(
 )
 
 t.test('§3.4: a voter gives one vote a term, to the first who asks, again if asked again [FollowerVote]', (t) => {
-  const rows: [vote: number, candidate: number, refused: boolean][] = [
+  const rows: [vote: number, candidate: number, rejected: boolean][] = [
     [0, 2, false],
     [0, 3, false],
     [2, 2, false],
@@ -150,13 +150,13 @@ t.test('§3.4: a voter gives one vote a term, to the first who asks, again if as
     [2, 3, true],
     [3, 2, true],
   ]
-  for (const [vote, candidate, refused] of rows) {
+  for (const [vote, candidate, rejected] of rows) {
     const voter = new Peer(1, { hardState: { term: 1, vote, commit: 0 } })
     voter.step('MsgVote', candidate, 1)
     const answers = voter.take()
     t.match(
       answers,
-      [{ type: 'MsgVoteResp', to: candidate, term: 1, reject: refused }],
+      [{ type: 'MsgVoteResp', to: candidate, term: 1, reject: rejected }],
       `voted for ${vote}, asked by ${candidate}`,
     )
     t.equal(voter.storage.initialState().hardState?.vote, vote || candidate, 'and the vote is on disk before the answer leaves')

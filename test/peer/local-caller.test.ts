@@ -55,7 +55,7 @@ t.test('a watch resumes when its peer is promoted, cut off and demoted', async (
 t.test('a call that its peer began as a manager ends as it would over a link', async (t) => {
   const stopped = new SkeinError('ERR_SKEIN_STOPPED', 'made for this test', { what: 'peer' })
   const left = new SkeinError('ERR_SKEIN_LINK_LOST', 'made for this test', { node: 'm1' })
-  const refused = new SkeinError('ERR_SKEIN_NO_QUORUM', 'made for this test', { voters: 3, reachable: 1 })
+  const rejected = new SkeinError('ERR_SKEIN_NO_QUORUM', 'made for this test', { voters: 3, reachable: 1 })
   const head = { requestId: 'r-1', deadlineMs: 1_000 }
   const outcome = async (first: SkeinError, then: SkeinError | number, isStopping = false): Promise<unknown> => {
     const asked: string[] = []
@@ -80,8 +80,8 @@ t.test('a call that its peer began as a manager ends as it would over a link', a
   }
   t.same(await outcome(stopped, 7), [7, 2], 'it was demoted: another manager is asked')
   t.same(await outcome(left, 7), [7, 2], 'under the same request id that is safe')
-  t.same(await outcome(left, refused), ['ERR_SKEIN_OUTCOME_UNKNOWN', 2], 'a later refusal does not settle the first attempt')
+  t.same(await outcome(left, rejected), ['ERR_SKEIN_OUTCOME_UNKNOWN', 2], 'a later refusal does not settle the first attempt')
   t.same(await outcome(left, 7, true), ['ERR_SKEIN_OUTCOME_UNKNOWN', 1], 'a peer that stops asks nobody else')
   t.same(await outcome(stopped, 7, true), ['ERR_SKEIN_STOPPED', 1])
-  t.same(await outcome(refused, 7), ['ERR_SKEIN_NO_QUORUM', 1])
+  t.same(await outcome(rejected, 7), ['ERR_SKEIN_NO_QUORUM', 1])
 })

@@ -19,7 +19,7 @@ t.test('nothing given: every default, and a name from the host', async (t) => {
   t.match(rest, { tickMs: 100, electionTicks: 10, availability: 'active', labels: {}, dir: undefined, join: undefined })
 })
 
-const refused: readonly [string, string, unknown][] = [
+const rejected: readonly [string, string, unknown][] = [
   ['an unknown option', 'nmae', { nmae: 'x' }],
   ['an empty directory', 'dir', { dir: '' }],
   ['a join that is neither text nor function', 'join', { join: 7 }],
@@ -39,7 +39,7 @@ const refused: readonly [string, string, unknown][] = [
   ['no manager that votes', 'managers', { managers: 0 }],
   ['too few election ticks', 'timing.electionTicks', { timing: { electionTicks: 2 } }],
 ]
-for (const [what, option, options] of refused) {
+for (const [what, option, options] of rejected) {
   t.test(`${what} is refused as ${option}`, async (t) => {
     t.throws(() => resolve(options), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } })
   })
@@ -69,11 +69,11 @@ t.test('a passphrase function that returns nothing is refused, so that keys are 
   const dir = t.testdir()
   for (const given of [undefined, '', 20240131]) {
     const passphrase = async () => given as string
-    const refusal = await createPeer({ dir, passphrase }).then(
+    const rejection = await createPeer({ dir, passphrase }).then(
       async (peer) => await peer.stop(),
       (error: unknown) => error,
     )
-    t.match(refusal, { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'passphrase' } })
+    t.match(rejection, { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'passphrase' } })
   }
   t.notOk(existsSync(`${dir}/keys.json`))
 })

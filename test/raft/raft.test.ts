@@ -28,7 +28,7 @@ t.test('a follower refuses leader-only calls and names the leader', async (t) =>
   const leader = await peers.found(1, 2, 3)
   const [follower] = others(peers, leader) as [Member]
   await follower.raft.barrier()
-  const refusal = { code: 'ERR_SKEIN_NOT_LEADER', detail: { leader: String(leader.raft.id) } }
+  const rejection = { code: 'ERR_SKEIN_NOT_LEADER', detail: { leader: String(leader.raft.id) } }
   const { raft } = follower
   for (const act of [
     () => raft.apply({ add: 1 }),
@@ -36,7 +36,7 @@ t.test('a follower refuses leader-only calls and names the leader', async (t) =>
     () => raft.addLearner(9),
     () => raft.transferLeadership(),
   ]) {
-    await t.rejects(async () => void (await act()), refusal)
+    await t.rejects(async () => void (await act()), rejection)
   }
 })
 
@@ -169,8 +169,8 @@ t.test('of two changes at once one goes through and the other one is refused', a
   const { raft } = await peers.found(1, 2, 3)
   const outcomes = await Promise.allSettled([raft.addLearner(8), raft.addLearner(9)])
   t.same(outcomes.map(({ status }) => status).sort(), ['fulfilled', 'rejected'])
-  const refused = outcomes.find((each) => each.status === 'rejected')
-  t.match(refused?.reason, { code: 'ERR_SKEIN_CONF_CHANGE' })
+  const rejected = outcomes.find((each) => each.status === 'rejected')
+  t.match(rejected?.reason, { code: 'ERR_SKEIN_CONF_CHANGE' })
   t.equal(raft.status().conf.learners.length, 1)
 })
 

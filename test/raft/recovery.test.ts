@@ -120,10 +120,10 @@ t.test('a log that begins with a snapshot knows the members from it', async (t) 
 })
 
 t.test('what cannot be recovered is refused by name, and stays as it is', async (t) => {
-  const refused = { code: 'ERR_SKEIN_PRECONDITION' }
-  await t.rejects(recoverRaft(await freshDir(t)), { ...refused, message: /no raft log/ })
-  await t.rejects(recoverRaft(await logOf(t, [single('v', 1)], 1)), { ...refused, message: /only member already/ })
-  await t.rejects(recoverRaft(await logOf(t, [...three, single('r', 1)], 4)), { ...refused, message: /it was removed/ })
+  const rejected = { code: 'ERR_SKEIN_PRECONDITION' }
+  await t.rejects(recoverRaft(await freshDir(t)), { ...rejected, message: /no raft log/ })
+  await t.rejects(recoverRaft(await logOf(t, [single('v', 1)], 1)), { ...rejected, message: /only member already/ })
+  await t.rejects(recoverRaft(await logOf(t, [...three, single('r', 1)], 4)), { ...rejected, message: /it was removed/ })
 
   const dir = await logOf(t, three, 3)
   const [name] = await readdir(join(dir, 'log'))

@@ -4,7 +4,7 @@ import { chooseSubnets } from '../../lib/control/manager/api/routed-networks.js'
 import { type AddressLease, allocate } from '../../lib/model/routed/allocate.js'
 import { checkRoutedEngine, checkRoutedPool } from '../../lib/model/routed/network.js'
 import { subnetOf } from '../../lib/model/traffic/subnet.js'
-import { refuseAbove } from '../../lib/protocol/store/level-reached.js'
+import { levelRejection } from '../../lib/protocol/store/level-reached.js'
 import { obstacleFor, summaryOf } from '../../lib/scheduler/index.js'
 import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 import { createRouted, engineNode, onNetwork, report } from './support.js'
@@ -150,5 +150,5 @@ t.test('a namespace needs a quota, and a cluster needs level 9', async (t) => {
   cluster.apply({ op: 'namespace.create', id: 'team', name: 'team', labels: {} })
   t.throws(() => cluster.apply(op), /quota routedNetworks/)
   cluster.apply({ op: 'namespace.update', name: 'team', labels: {}, settings: { quota: { routedNetworks: 1 } } }, op)
-  t.match(refuseAbove(new BenchCluster({ level: 8 }).tables.cluster, [], [op])?.error.message, /^a routed network: .* level 9/)
+  t.match(levelRejection(new BenchCluster({ level: 8 }).tables.cluster, [], [op])?.error.message, /^a routed network: .* level 9/)
 })

@@ -52,7 +52,7 @@ export const foreignText = {
     'runtime/drivers/kubernetes/api.ts': 1,
     'runtime/drivers/kubernetes/budgets.ts': 1,
     'runtime/drivers/kubernetes/live-pod.ts': 2,
-    'runtime/drivers/kubernetes/refusals.ts': 5,
+    'runtime/drivers/kubernetes/rejections.ts': 5,
     'runtime/drivers/kubernetes/usage.ts': 1,
     'runtime/drivers/probe-failure.ts': 2,
   },

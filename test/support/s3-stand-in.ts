@@ -69,21 +69,22 @@ export class S3StandIn {
     if (this.fault?.(seen, response)) return
     const [, keyId, region] = /Credential=([^/]*)\/\d+\/([^/]*)/.exec(headers.authorization ?? '') ?? []
     const signedAtMs = Date.parse(String(headers['x-amz-date']).replace(/^(....)(..)(..T..)(..)/, '$1-$2-$3:$4:'))
-    if (keyId !== this.s3.accessKeyId) return refuse(response, 403, 'InvalidAccessKeyId')
-    if (headers['x-amz-security-token'] !== this.sessionToken) return refuse(response, 400, 'InvalidToken')
-    if (region !== this.region) return refuse(response, 400, 'AuthorizationHeaderMalformed', `<Region>${this.region}</Region>`)
-    if (!(Math.abs(signedAtMs - now.getTime()) <= 900_000)) return refuse(response, 403, 'RequestTimeTooSkewed')
-    if (bucket !== this.bucket) return refuse(response, 404, 'NoSuchBucket')
-    if (Buffer.byteLength(key) > 1_024) return refuse(response, 400, 'KeyTooLongError')
+    if (keyId !== this.s3.accessKeyId) return sendS3Error(response, 403, 'InvalidAccessKeyId')
+    if (headers['x-amz-security-token'] !== this.sessionToken) return sendS3Error(response, 400, 'InvalidToken')
+    if (region !== this.region)
+      return sendS3Error(response, 400, 'AuthorizationHeaderMalformed', `<Region>${this.region}</Region>`)
+    if (!(Math.abs(signedAtMs - now.getTime()) <= 900_000)) return sendS3Error(response, 403, 'RequestTimeTooSkewed')
+    if (bucket !== this.bucket) return sendS3Error(response, 404, 'NoSuchBucket')
+    if (Buffer.byteLength(key) > 1_024) return sendS3Error(response, 400, 'KeyTooLongError')
     if (key === '') return response.end(this.#page(url.searchParams))
     if (method === 'GET')
-      return this.objects.has(key) ? response.end(this.objects.get(key)?.body) : refuse(response, 404, 'NoSuchKey')
+      return this.objects.has(key) ? response.end(this.objects.get(key)?.body) : sendS3Error(response, 404, 'NoSuchKey')
     if (method === 'DELETE') return response.writeHead(204).end(void this.objects.delete(key))
-    if (headers['content-length'] === undefined) return refuse(response, 411, 'MissingContentLength')
+    if (headers['content-length'] === undefined) return sendS3Error(response, 411, 'MissingContentLength')
     if (this.hasObjectLock && headers['content-md5'] !== createHash('md5').update(body).digest('base64'))
-      return refuse(response, 400, 'InvalidRequest', '<Message>Content-MD5 HTTP header is required</Message>')
+      return sendS3Error(response, 400, 'InvalidRequest', '<Message>Content-MD5 HTTP header is required</Message>')
     if ([...this.objects.values()].reduce((sum, each) => sum + each.body.length, body.length) > this.availableBytes)
-      return refuse(response, 507, 'XMinioStorageFull')
+      return sendS3Error(response, 507, 'XMinioStorageFull')
     this.objects.set(key, { body, at: now })
     return response.end()
   }
@@ -103,7 +104,7 @@ export class S3StandIn {
   }
 }
 
-export function refuse(response: ServerResponse, status: number, code: string, more = ''): true {
+export function sendS3Error(response: ServerResponse, status: number, code: string, more = ''): true {
   response.writeHead(status, { 'content-type': 'application/xml' }).end(`<Error><Code>${code}</Code>${more}</Error>`)
   return true
 }

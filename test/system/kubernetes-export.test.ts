@@ -15,7 +15,7 @@ const slow = { timeout: 300_000 }
 const registry = ['--registry', 'registry.test/team']
 
 /** The API server's objections. A dry run validates and stores nothing. */
-async function refusals(ns: KubeNamespace, objects: readonly Json[]): Promise<string[]> {
+async function rejections(ns: KubeNamespace, objects: readonly Json[]): Promise<string[]> {
   const found: string[] = []
   for (const object of objects) {
     const group = object.apiVersion === 'v1' ? '' : `${object.apiVersion}/`
@@ -111,7 +111,7 @@ t.test('the export of every public file that skein reads passes strict validatio
       ...registry,
     )
     if (code !== 0) t.match(output, /ERR_SKEIN_INVALID_STACK: .* problems?, nothing was created/, `skein does not read ${name}`)
-    else t.same(await refusals(ns, objects), [], `${name}: ${objects.length} objects`)
+    else t.same(await rejections(ns, objects), [], `${name}: ${objects.length} objects`)
     exportedCount += Number(code === 0)
   }
   t.ok(exportedCount >= 14, `${exportedCount} of ${files.length} files are read`)

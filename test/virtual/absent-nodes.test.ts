@@ -48,11 +48,11 @@ t.test('an expired worker is named, gets nowhere by its certificate, and returns
   t.match(finding, { text: /expired on w1/, remedy: /skein server add/ })
 
   const giveUp = new AbortController()
-  const refused = t.rejects(worker.start({ signal: giveUp.signal }))
+  const rejected = t.rejects(worker.start({ signal: giveUp.signal }))
   await pass(20_000)
   t.equal((await manager.peer.nodes.get(id)).state, 'down')
   giveUp.abort()
-  await refused
+  await rejected
 
   await worker.start({ join: await manager.peer.invite('manager'), name: 'other' })
   t.match(await manager.peer.nodes.get(id), { name: 'w1', role: 'worker', state: 'ready', labels: { tier: 'web' } })

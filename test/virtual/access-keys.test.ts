@@ -6,7 +6,7 @@ import { type Client, type Peer, restoreBackup, writeBackup } from '../../lib/in
 import { parseAccessString } from '../../lib/protocol/security/index.js'
 import { connect, eventually, freshDir, startPeer, type Teardown } from './support.js'
 
-const refused = (reason: string) => ({
+const rejected = (reason: string) => ({
   code: 'ERR_SKEIN_BAD_ACCESS_KEY',
   detail: { reason },
   message: /admin.* skein access create/,
@@ -47,8 +47,8 @@ t.test('a key works on every manager and after the leader’s death, until it is
     const { signal } = await client.locks.acquire(`lock-${index}`)
     const lost = new Promise<Error>((resolve) => signal.addEventListener('abort', () => resolve(signal.reason)))
     ends.push(
-      t.rejects(drain({ [Symbol.asyncIterator]: () => changes }), refused('revoked')),
-      t.rejects(drain(messages), refused('revoked')),
+      t.rejects(drain({ [Symbol.asyncIterator]: () => changes }), rejected('revoked')),
+      t.rejects(drain(messages), rejected('revoked')),
     )
     ends.push(t.resolveMatch(lost, { message: /key shop\/ci was revoked/ }))
   }
@@ -57,7 +57,7 @@ t.test('a key works on every manager and after the leader’s death, until it is
   t.equal((used.lastUsedAt as Date).getTime() % 3_600_000, 0)
 
   await third.access.revoke('ci')
-  for (const client of clients) await t.rejects(client.services.list(), refused('revoked'))
+  for (const client of clients) await t.rejects(client.services.list(), rejected('revoked'))
   await Promise.all(ends)
   await eventually('the refusal in the trail', async () => {
     for await (const { by, action, namespace } of first.audit())
@@ -70,7 +70,7 @@ t.test('a key works on every manager and after the leader’s death, until it is
   const leader = await eventually('a leader', async () => peers.find((peer) => peer.status().leading))
   await leader.stop()
   await eventually('a write', () => survivor.configs.create({ name: 'after', data: 'x' }, { requestId: 'after' }))
-  await t.rejects(connect(ci.key), refused('revoked'))
+  await t.rejects(connect(ci.key), rejected('revoked'))
 })
 
 t.test('keys outlast a rotation of the root and a restore, and no file has them', async (t) => {
@@ -107,8 +107,8 @@ t.test('keys outlast a rotation of the root and a restore, and no file has them'
   const { items } = await (await open(t, at(admin.key, fresh))).access.list()
   t.match(items, { length: 2, 0: { name: 'root', reach: 'cluster' }, 1: { name: 'later', namespace: 'shop' } })
   await (await open(t, at(later.key, fresh))).kv.get('any')
-  await t.rejects(connect(at(gone.key, fresh)), refused('revoked'))
-  await t.rejects(connect(at(unsaved.key, fresh)), refused('unknown'))
+  await t.rejects(connect(at(gone.key, fresh)), rejected('revoked'))
+  await t.rejects(connect(at(unsaved.key, fresh)), rejected('unknown'))
 })
 
 t.test('an admin of a namespace manages its own keys only, and keys end with time or with their namespace', async (t) => {
@@ -148,12 +148,12 @@ t.test('an admin of a namespace manages its own keys only, and keys end with tim
   const brief = await shop.access.create({ name: 'brief', role: 'viewer', expiresInMs: 1_500 })
   await t.rejects(
     open(t, brief.key).then((client) => drain(client.watch())),
-    refused('expired'),
+    rejected('expired'),
   )
 
   await peer.namespaces.remove('shop')
   await peer.namespaces.create({ name: 'shop' })
-  await t.rejects(shop.services.list(), refused('revoked'))
+  await t.rejects(shop.services.list(), rejected('revoked'))
   t.same((await peer.namespace('shop').access.list()).items, [])
 })
 
@@ -182,13 +182,13 @@ t.test("a viewer's read of a stack is no refusal in the audit trail, but its lis
   const services = { web: { 'x-skein-driver': 'inline', command: 'web' } }
   await peer.stacks.deploy({ name: 'shop', text: JSON.stringify({ services }) }, { wait: false })
   const viewer = await open(t, (await peer.access.create({ name: 'board', role: 'viewer' })).key)
-  const refusals = async () => {
+  const rejections = async () => {
     const found: string[] = []
     for await (const { outcome, text } of peer.audit()) if (outcome === 'refused') found.push(text)
     return found
   }
   t.match(await viewer.stacks.get('shop'), { secrets: [] })
-  t.strictSame(await refusals(), [])
+  t.strictSame(await rejections(), [])
   await t.rejects(viewer.secrets.list(), { code: 'ERR_SKEIN_FORBIDDEN' })
-  t.match(await refusals(), [/secrets\.list/])
+  t.match(await rejections(), [/secrets\.list/])
 })

@@ -125,7 +125,7 @@ for (const mode of stackModes)
     const { client } = await startCluster(t, { managers: 1 })
     const crashes = new EventTarget()
     const inline = inlineDriver({ functions: { serve: async ({ signal }) => void (await once(crashes, 'crash', { signal })) } })
-    const folder = { exists: false, refusals: 0 }
+    const folder = { exists: false, rejections: 0 }
     let leader: EngineStoreHost
     const driver: RuntimeDriver = {
       ...inline,
@@ -141,7 +141,7 @@ for (const mode of stackModes)
         const admission = await leader.admit(task.id, [], signal)
         folder.exists ||= admission.type === 'go' && !admission.existing.includes('/srv/media')
         if (folder.exists) return await inline.prepare(task, signal)
-        folder.refusals++
+        folder.rejections++
         throw new Error('bind source path does not exist')
       },
     }
@@ -163,5 +163,5 @@ for (const mode of stackModes)
       await pass(500)
       await client.services.scale('web', 1)
     }
-    t.strictSame([folder.exists, folder.refusals > 7], [mode === 'swarm', mode === 'compose'])
+    t.strictSame([folder.exists, folder.rejections > 7], [mode === 'swarm', mode === 'compose'])
   })

@@ -131,9 +131,9 @@ t.test('pins are refused by name below feature level 8', async (t) => {
   const founding = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '7' } }
   const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...founding, listen })))) as [Peer]
   await eventually('level 7', async () => (await peer.clusterStatus()).level === 7)
-  const refusal = { code: 'ERR_SKEIN_PRECONDITION', message: /a pinned backup.*level 8/ }
-  await t.rejects(peer.backups.run({ url: pathToFileURL(freshDir(t)).href, passphrase }, { pin: true }), refusal)
-  await t.rejects(peer.backups.pin('any'), refusal)
+  const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /a pinned backup.*level 8/ }
+  await t.rejects(peer.backups.run({ url: pathToFileURL(freshDir(t)).href, passphrase }, { pin: true }), rejection)
+  await t.rejects(peer.backups.pin('any'), rejection)
 })
 
 t.test('a backup file names the volumes that it lacks, unless scheduled backups hold them', async (t) => {

@@ -12,7 +12,7 @@ import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
 import { isPath } from '../../lib/model/data/volume.js'
 import type { DataHost, DataPlace, PassReport } from '../../lib/runtime/drivers/engine-data.js'
 import type { EngineStore, EngineStoreHost } from '../../lib/runtime/drivers/engine-store.js'
-import { type Change, changesIn, frameOf, framesOf, Refusal } from '../../lib/runtime/files/mirror/changes.js'
+import { type Change, changesIn, frameOf, framesOf, PermanentMirrorError } from '../../lib/runtime/files/mirror/changes.js'
 import { Receiver } from '../../lib/runtime/files/mirror/receiver.js'
 import { RemoteIndex } from '../../lib/runtime/files/mirror/remote-index.js'
 import { send } from '../../lib/runtime/files/mirror/send.js'
@@ -161,7 +161,7 @@ async function* framesFrom(roots: readonly string[], { have }: { readonly have?:
     const changes: Iterable<Change> = send(roots, new RemoteIndex(), { withExtents: have !== undefined })
     yield* framesOf(have === undefined ? changes : tarOf(changes, have))
   } catch (error) {
-    if (!(error instanceof Refusal)) throw error
+    if (!(error instanceof PermanentMirrorError)) throw error
     yield frameOf({ type: 'refusal', why: error.message })
   }
 }

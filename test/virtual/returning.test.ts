@@ -33,14 +33,14 @@ t.test('after a root was rotated, commands reach a manager and a worker by their
   await startPeer(t, { dir: workersDir, name: 'w', join: await manager.invite('worker') })
   t.equal(await nodesSeenIn(managersDir), 2)
   const before = controlUrl(managersDir)
-  const refusal = { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: /another one in its directory within seconds/ }
+  const rejection = { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: /another one in its directory within seconds/ }
   await using operator = await connect(before)
   t.equal(
     (await operator.ca.rotate()).roots.length,
     2,
     'the operator gets the response although the rotation invalidates its certificate',
   )
-  await t.rejects(operator.nodes.list(), refusal)
+  await t.rejects(operator.nodes.list(), rejection)
   await t.rejects(connect(before), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     message: /another one in its directory within seconds/,
@@ -83,10 +83,14 @@ t.test(
     const worker = await startPeer(t, { dir, name: 'w', join: await manager.invite('worker') })
     await worker.stop()
     for (let turn = 0; turn < 5; turn++) await rotateRoot(manager)
-    const refusal = { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'unknown-root' }, message: /with an empty directory/ }
-    await t.rejects(startPeer(t, { dir }), refusal)
+    const rejection = {
+      code: 'ERR_SKEIN_BAD_CERTIFICATE',
+      detail: { reason: 'unknown-root' },
+      message: /with an empty directory/,
+    }
+    await t.rejects(startPeer(t, { dir }), rejection)
     const join = await manager.invite('worker')
-    await t.rejects(startPeer(t, { dir, join }), refusal)
+    await t.rejects(startPeer(t, { dir, join }), rejection)
     await startPeer(t, { dir: freshDir(t), join })
   },
 )
@@ -124,9 +128,9 @@ t.test('a node may change its name and role until it has joined, and keeps its l
   const manager = await startPeer(t, { name: 'm' })
   const [managers, workers] = [await manager.invite('manager'), await manager.invite('worker')]
   const dir = freshDir(t)
-  const refusal = { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'm' } }
-  await t.rejects(createPeer({ dir, name: 'm', join: managers }), refusal)
-  await t.rejects(createPeer({ dir, join: managers }), refusal)
+  const rejection = { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'm' } }
+  await t.rejects(createPeer({ dir, name: 'm', join: managers }), rejection)
+  await t.rejects(createPeer({ dir, join: managers }), rejection)
   const worker = await startPeer(t, { dir, name: 'w', join: workers, listen: 'none' })
   t.match(worker, { name: 'w', role: 'worker' })
   const { items } = await manager.nodes.list()

@@ -23,7 +23,7 @@ const services = {
   cache: { ...base, volumes: ['./cache:/cache'] },
   web: { ...base, volumes: ['./html:/html:ro', './web.conf:/web.conf:ro'] },
 }
-const refused = (message: RegExp) => ({ code: 'ERR_SKEIN_PRECONDITION', message })
+const rejected = (message: RegExp) => ({ code: 'ERR_SKEIN_PRECONDITION', message })
 
 function projectIn(dir: string, members: object, name = 'shop') {
   const file = join(dir, 'compose.yaml')
@@ -78,7 +78,7 @@ t.test('a move takes all data and files along, and neither a deploy nor a rollba
   await client.stacks.deploy(projectIn(dir, { ...services, web: { ...services.web, environment: ['EDITION=2'] } }))
   const remedies = (await client.nodes.planDrain('h1')).map(({ unplaced }) => unplaced?.remedy)
   t.strictSame(remedies, Array(3).fill('move the stack with its data (skein stack move shop --to NODE)'))
-  await t.rejects(client.volumes.move('shop_db', 'h2'), refused(/move it with `skein stack move shop --to h2`/))
+  await t.rejects(client.volumes.move('shop_db', 'h2'), rejected(/move it with `skein stack move shop --to h2`/))
   const before = (await client.services.list()).items.map(({ spec }) => spec)
   const move = await client.stacks.move('shop', 'h2')
   t.match(move, { from: 'h1', to: 'h2', files: [`${dir}/html`, `${dir}/web.conf`], transfer: { phase: 'done' } })
@@ -106,7 +106,7 @@ t.test('a move is refused while data would stay behind, and overwrites no projec
   )
   await t.rejects(
     client.stacks.move('shop', 'h2'),
-    refused(/writes to the host path \/srv\/uploads, which stays on h1\n.*reads the host path \/etc\/tls, which h2 lacks/),
+    rejected(/writes to the host path \/srv\/uploads, which stays on h1\n.*reads the host path \/etc\/tls, which h2 lacks/),
   )
   t.strictSame([await nodesOf(client), h2.read(`${dir}/web.conf`)], [['h1'], undefined])
   for (const path of ['/srv/uploads/a', '/etc/tls/key', `${dir}/web.conf`]) h2.write(path, 'own')
@@ -119,7 +119,7 @@ t.test('a move is refused while data would stay behind, and overwrites no projec
 t.test('an interrupted copy of project files does not count as the files', async (t) => {
   const { client, h2, dir } = await setUp(t, { web: services.web })
   h2.isFailing = true
-  await t.rejects(client.stacks.move('shop', 'h2'), refused(/html cannot be copied: .*crashed/))
+  await t.rejects(client.stacks.move('shop', 'h2'), rejected(/html cannot be copied: .*crashed/))
   h2.write(`${dir}/html/index.html`, 'hel')
   h2.isFailing = false
   await client.stacks.move('shop', 'h2')
@@ -166,8 +166,8 @@ t.test('a node that is down keeps its stack, and a restore after its removal bri
   t.strictSame((await verifyBackup(target)).projectFiles, run.projectFiles)
   await first.stop()
   await eventually('h1 is down', async () => (await client.nodes.get('h1')).state === 'down')
-  await t.rejects(client.stacks.move('shop', 'h2'), refused(/h1 is down; bring it back/))
-  await t.rejects(client.rebuild.restoreVolume('shop_db', target, { to: 'h2' }), refused(/h1, which is down; bring it back/))
+  await t.rejects(client.stacks.move('shop', 'h2'), rejected(/h1 is down; bring it back/))
+  await t.rejects(client.rebuild.restoreVolume('shop_db', target, { to: 'h2' }), rejected(/h1, which is down; bring it back/))
   await lose()
   t.match(await whyOf(client, 'shop_web'), /h1 has left the cluster/)
   h2.write(`${dir}/web.conf`, 'newer')
@@ -245,7 +245,7 @@ t.test('a backup below level 8 names the project files, and its stack follows a 
   const members = { db: { ...base, volumes: ['db:/db'] }, web: { ...base, volumes: ['./web.conf:/web.conf:ro'] } }
   await old.stacks.deploy(projectIn(dir, members))
   h1.write('shop_db/rows', 'order')
-  await t.rejects(old.stacks.move('shop', 'h1'), refused(/feature level 8/))
+  await t.rejects(old.stacks.move('shop', 'h1'), rejected(/feature level 8/))
   const target = { url: pathToFileURL(freshDir(t)).href, passphrase: 'correct horse' }
   t.match((await old.backups.run(target)).leftOut, [{ service: 'shop_web', mount: '/web.conf', cure: /level 8/ }])
   await restoreRun({ ...target, dir: home, name: 'new' })
@@ -304,7 +304,7 @@ t.test('a project that was copied while it was down does not write to its old di
   const sources = async () =>
     (await client.services.get('shop_db')).spec.task.mounts?.map((mount) => mount.type === 'bind' && mount.source)
   await client.stacks.remove('shop', { keepHistory: true })
-  await t.rejects(client.stacks.deploy(projectIn(copy, members)), refused(/has its data in .*\n.*rename or delete/))
+  await t.rejects(client.stacks.deploy(projectIn(copy, members)), rejected(/has its data in .*\n.*rename or delete/))
   rmSync(join(dir, 'data'), { recursive: true })
   await client.stacks.deploy(projectIn(copy, members))
   t.strictSame(await sources(), [join(copy, 'data'), join(copy, 'empty')])
@@ -331,7 +331,7 @@ t.test('a stack does not move back to its old project files, and a restart besid
   await client.stacks.restart('shop', { onWarning })
   t.match(warned, [/web.conf on h2, so edits on this machine have no effect/])
   h2.write(conf, 'edited')
-  await t.rejects(client.stacks.move('shop', 'h1'), refused(/h1 already has .*web.conf, which differs.*\n.*rename or delete/))
+  await t.rejects(client.stacks.move('shop', 'h1'), rejected(/h1 already has .*web.conf, which differs.*\n.*rename or delete/))
   await client.nodes.drain('h2', { moveVolumes: true, wait: true })
   await pass(10_000)
   t.strictSame([await nodesOf(client), h1.read(conf), h2.read(conf)], [[], 'listen', 'edited'], 'nor does a drain move it')
@@ -377,7 +377,7 @@ for (const way of ['move', 'restore', 'import'] as const)
 
 t.test("a deleted app's directory leaves backups complete, and its last copy stays until it is removed", async (t) => {
   const { client, h1, first, dir, target } = await setUp(t, { cache: services.cache })
-  const [cache, incomplete] = [`${dir}/cache`, refused(/is incomplete: it lacks .*cache/)]
+  const [cache, incomplete] = [`${dir}/cache`, rejected(/is incomplete: it lacks .*cache/)]
   h1.write(`${cache}/keys`, 'key')
   const last = await client.backups.run(target)
   await client.stacks.stop('shop')

@@ -257,8 +257,8 @@ t.test('a service that is renamed without prune does not become a second writer 
     text: `{services: {${name}: {image: 'postgres:${name}@sha256:${'a'.repeat(64)}', volumes: ['${mount}'], ${more}}}, volumes: {data: {}}}`,
   })
   await stacks.deploy(named('db'), { wait: false })
-  const refusal = { code: 'ERR_SKEIN_PRECONDITION', message: /shop_pg and shop_db.*shop_data; deploy with --prune/ }
-  await t.rejects(stacks.deploy(named('pg'), { wait: false }), refusal)
+  const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /shop_pg and shop_db.*shop_data; deploy with --prune/ }
+  await t.rejects(stacks.deploy(named('pg'), { wait: false }), rejection)
   t.match(await stacks.plan(named('pg'), { prune: true }), { remove: [{ name: 'shop_db' }] })
   t.match(await stacks.plan(named('reader', '', 'data:/data:ro')), { create: [{ name: 'shop_reader' }] })
 

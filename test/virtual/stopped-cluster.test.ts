@@ -27,7 +27,7 @@ t.test('below level 8, a stop is refused by name', async (t) => {
   await eventually('the level is 7', async () => (await peer.clusterStatus()).level === 7)
   const source = { name: 'shop', text: 'services: { db: { command: sleep } }' }
   await peer.stacks.deploy(source, { start: true })
-  const refusal = { message: /service\.stop.*level 8/, detail: { reason: 'upgrade-required' } }
-  await t.rejects(peer.stacks.stop('shop'), refusal)
+  const rejection = { message: /service\.stop.*level 8/, detail: { reason: 'upgrade-required' } }
+  await t.rejects(peer.stacks.stop('shop'), rejection)
   t.match(await peer.stacks.restart('shop'), { services: [{ running: 1, specVersion: 2 }] })
 })

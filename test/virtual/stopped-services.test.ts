@@ -1,7 +1,7 @@
 import t from 'tap'
 import { createQueue } from '../../lib/features/queues/index.js'
 import { split } from '../cluster/test-nodes.js'
-import { refusal, spec, startStopping, waiting } from './stopping.js'
+import { serviceStoppedError, spec, startStopping, waiting } from './stopping.js'
 import { eventually, pass } from './support.js'
 
 const job = { job: { completions: 1 } }
@@ -41,16 +41,16 @@ t.test('a stopped service can be scaled, restarted and run in, and takes no othe
   await services.stop('web', waiting)
   await changeLeader()
   news()
-  await t.rejects(services.update('web', withCommand('serve v3')), refusal)
+  await t.rejects(services.update('web', withCommand('serve v3')), serviceStoppedError)
   await t.rejects(
     services.update('web', (was) => ({ ...was, labels: { a: 'b' } })),
-    refusal,
+    serviceStoppedError,
   )
-  await t.rejects(services.ensure(spec('web', 'serve v3')), refusal)
+  await t.rejects(services.ensure(spec('web', 'serve v3')), serviceStoppedError)
   for (const method of ['rollback', 'pauseRollout', 'promoteRollout', 'rebalance'] as const)
-    await t.rejects<unknown>(services[method]('web'), refusal)
+    await t.rejects<unknown>(services[method]('web'), serviceStoppedError)
   t.match(await services.ensure(spec('web', 'serve v1')), { stopped: {} }, 'an app that starts does not undo the stop')
-  await t.rejects(services.ensure(spec('web', 'serve v1'), waiting), refusal)
+  await t.rejects(services.ensure(spec('web', 'serve v1'), waiting), serviceStoppedError)
   await services.scale('web', 3, waiting)
   await services.update('web', (was) => ({ ...was, mode: { replicas: 2 } }), waiting)
   for await (const _ of services.run('web', ['work', 'once', '10']));
@@ -108,7 +108,7 @@ t.test('a rollout and its deadline freeze, and whoever waits for it learns of th
   const { client, changeLeader, news } = await startStopping(t)
   const { services } = client
   await services.create(spec('web', 'serve v1', { mode: { replicas: 3 }, update: { progressDeadlineMs: 30_000 } }), waiting)
-  const update = t.rejects(services.update('web', withCommand('serve v2'), waiting), refusal)
+  const update = t.rejects(services.update('web', withCommand('serve v2'), waiting), serviceStoppedError)
   await pass(3_000)
   await services.stop('web', waiting)
   await update

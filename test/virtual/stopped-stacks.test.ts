@@ -1,6 +1,6 @@
 import t from 'tap'
 import { depends_on as afterMigration, endOf, job, outcomesOf } from './migrating-shop.js'
-import { refusal, stackOf, startStopping, waiting } from './stopping.js'
+import { serviceStoppedError, stackOf, startStopping, waiting } from './stopping.js'
 import { eventually, pass } from './support.js'
 
 const plain = (web = 'serve web', db = 'serve db', more = {}) =>
@@ -74,8 +74,8 @@ t.test('a deploy leaves an unchanged service stopped, and changes it or its depe
   await changeLeader()
   news()
   for (const source of [plain('serve web2'), plain(undefined, 'serve db2')]) {
-    await t.rejects(stacks.plan(source), refusal)
-    await t.rejects(stacks.deploy(source), { ...refusal, message: /add --start/ })
+    await t.rejects(stacks.plan(source), serviceStoppedError)
+    await t.rejects(stacks.deploy(source), { ...serviceStoppedError, message: /add --start/ })
   }
   const notes: string[] = []
   const same = await stacks.deploy(plain(), { onProgress: (event) => event.type === 'note' && notes.push(event.text) })
@@ -93,7 +93,7 @@ t.test('a deploy leaves an unchanged service stopped, and changes it or its depe
   t.strictSame(news(), ['+db2', '+web'])
   await stacks.stop('shop')
   news()
-  await t.rejects(stacks.rollback('shop'), refusal)
+  await t.rejects(stacks.rollback('shop'), serviceStoppedError)
   await stacks.rollback('shop', { start: true })
   t.strictSame(news(), ['+db', '+web'])
 })
@@ -154,7 +154,7 @@ t.test('a stop cancels a release, and discards the specs that it holds back', as
 t.test('a version that is stopped before its proof is no success', async (t) => {
   const { client, changeLeader } = await startStopping(t)
   await client.stacks.deploy(plain())
-  const ended = t.rejects(client.stacks.deploy(plain('serve web2')), refusal)
+  const ended = t.rejects(client.stacks.deploy(plain('serve web2')), serviceStoppedError)
   await pass(2_000)
   await client.stacks.stop('shop')
   await ended

@@ -7,7 +7,7 @@ import { leaderOf } from '../cluster/test-nodes.js'
 import { clock, pass, startCluster, type Teardown } from './support.js'
 
 export const placement = { constraints: ['node.role==worker'] }
-export const refusal = { code: 'ERR_SKEIN_PRECONDITION', detail: { reason: 'service-stopped' } }
+export const serviceStoppedError = { code: 'ERR_SKEIN_PRECONDITION', detail: { reason: 'service-stopped' } }
 export const waiting = { wait: true }
 
 /** The function `serve LABEL` runs until it is stopped, `work LABEL MS` for that time, and `crash LABEL` fails. */

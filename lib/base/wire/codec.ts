@@ -56,14 +56,14 @@ export function encodeLent(value: unknown): Uint8Array {
  * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE
  */
 export function decode(bytes: Uint8Array, limitBytes: number, valuesMax?: number, tally?: Tally): unknown {
-  if (bytes.length > limitBytes) throw refusal(`${bytes.length} bytes, at most ${limitBytes} are accepted`)
+  if (bytes.length > limitBytes) throw rejection(`${bytes.length} bytes, at most ${limitBytes} are accepted`)
   const fault = scan(bytes, valuesMax, tally)
-  if (fault !== undefined) throw refusal(fault)
+  if (fault !== undefined) throw rejection(fault)
   try {
     // Pass a plain view. msgpackr slices byte strings with the input's class, so a Buffer would yield Buffers.
     return packr.unpack(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length) as Buffer)
   } catch (error) {
-    throw refusal(messageOf(error), error)
+    throw rejection(messageOf(error), error)
   }
 }
 
@@ -89,6 +89,6 @@ function withMaps(value: unknown): unknown {
   return new Map(fields.map(([key, field]) => [key, withMaps(field)]))
 }
 
-function refusal(message: string, cause?: unknown): SkeinError {
+function rejection(message: string, cause?: unknown): SkeinError {
   return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `message does not decode: ${message}`, { path: '' }, { cause })
 }

@@ -1,7 +1,7 @@
 import { isSkeinError } from '../../base/errors.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import type { AccessKey, AccessKeys } from '../../protocol/contract/access.js'
-import { headOf, refuseUnknown } from '../../protocol/contract/call-options.js'
+import { headOf, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import { formatAccessString, makeAccessSecret } from '../../protocol/security/index.js'
 import type { Calls } from './calls.js'
@@ -15,7 +15,7 @@ export function accessOver({ call, caller, warn }: Calls): AccessKeys {
   const unsettled = new Map<string, Awaited<ReturnType<typeof makeAccessSecret>>>()
   return {
     async create(spec, o) {
-      refuseUnknown('access.create', spec, ['name', 'role', 'namespace', 'expiresInMs'])
+      rejectUnknownOptions('access.create', spec, ['name', 'role', 'namespace', 'expiresInMs'])
       const { name, role, namespace, expiresInMs } = spec
       const head = headOf('access.create', o)
       const made = unsettled.get(head.requestId) ?? (await makeAccessSecret())

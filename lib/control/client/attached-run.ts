@@ -57,13 +57,13 @@ async function awaitTask(
     if (status?.exitCode !== undefined) return { type: 'exit', exitCode: status.exitCode || 1, why }
     if (gate?.state !== 'stuck') hopefulMs = clock.now()
     else if (clock.now() - hopefulMs > stuckMsMax) return { type: 'exit', exitCode: 1, why }
-    items.forEach(refuseOlderNodes)
+    items.forEach(rejectOlderNodes)
     await pause(clock, waitMs, signal)
   }
 }
 
 /** The task would stay pending until an upgrade. */
-function refuseOlderNodes({ reason, why }: Task): void {
+function rejectOlderNodes({ reason, why }: Task): void {
   if (reason?.code !== 'unschedulable' || !reason.obstacles.includes('node-outdated')) return
   const message = `a command with input or a terminal needs release 0.8.0 on its node: ${why}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'driver', reason: 'upgrade-required' })

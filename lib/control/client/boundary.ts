@@ -97,7 +97,7 @@ export function withCopiedResults(caller: ControlCaller): ControlCaller {
   }
 }
 
-/** The store remembers the detail of a refusal for retries. */
+/** The store remembers the detail of a rejection for retries. */
 function rethrowWithCopiedDetail(error: unknown): never {
   throw isSkeinError(error) ? Object.assign(error, { detail: copyResult(error.detail) }) : error
 }

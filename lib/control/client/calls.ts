@@ -9,7 +9,7 @@ import {
   headOf,
   invalidOption,
   listenerOf,
-  refuseUnknown,
+  rejectUnknownOptions,
   sharedOptions,
   signalOf,
 } from '../../protocol/contract/call-options.js'
@@ -94,7 +94,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     extra: readonly unknown[],
   ) => {
     warnings.bareNumber(name, o, 'tail', extra)
-    refuseUnknown(
+    rejectUnknownOptions(
       name,
       o,
       [
@@ -127,7 +127,7 @@ export const shownKeys = ['id', 'version', 'createdAt', 'updatedAt', 'stale', 's
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkFollowOptions(call: string, o: FollowOptions | undefined): void {
-  refuseUnknown(call, o, ['signal', 'deadlineMs', 'timeoutMs', 'monitorMs'], sharedOptions)
+  rejectUnknownOptions(call, o, ['signal', 'deadlineMs', 'timeoutMs', 'monitorMs'], sharedOptions)
   checkLongDeadline(call, followDeadlineOf(o))
 }
 
@@ -151,7 +151,7 @@ export function splitFilter<T extends Call>(given: T, o: Call | undefined) {
 
 /** The parameters and options of a list by name and labels. */
 export function byFilter(call: string, given: Filter & Call, o: Call | undefined) {
-  refuseUnknown(call, given, ['name', 'labels', ...sharedOptions])
+  rejectUnknownOptions(call, given, ['name', 'labels', ...sharedOptions])
   const [filter, options] = splitFilter(given, o)
   return [{ filter }, options] as const
 }

@@ -1,5 +1,5 @@
 import { copyInput } from '../../base/copy.js'
-import { refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
+import { rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import type { Followed, FollowOptions, Goal, WatchOptions } from '../../protocol/contract/watch.js'
@@ -40,7 +40,7 @@ export function coreMembers(deps: ClientDeps, { loadFiles, evacuate }: CoreNeeds
     ...historiesOver(caller, clock),
     watch(o: WatchOptions = {}) {
       warnings.bareNumber('watch', o, 'since')
-      refuseUnknown('watch', o, ['kinds', 'since', 'signal'], sharedOptions)
+      rejectUnknownOptions('watch', o, ['kinds', 'since', 'signal'], sharedOptions)
       const { kinds, since, signal } = o
       return caller.stream(
         'watch',
@@ -52,7 +52,15 @@ export function coreMembers(deps: ClientDeps, { loadFiles, evacuate }: CoreNeeds
       warnings.bareNumber('follow', o, 'timeoutMs')
       checkFollowOptions('follow', o)
       for (const goal of goals)
-        refuseUnknown('follow', goal, ['type', 'service', 'node', 'specVersion', 'acceptsPause', 'awaitsRun', 'awaitsProof'])
+        rejectUnknownOptions('follow', goal, [
+          'type',
+          'service',
+          'node',
+          'specVersion',
+          'acceptsPause',
+          'awaitsRun',
+          'awaitsProof',
+        ])
       return followCopies(deps, new Map(goals.map((goal) => [copyInput(goal), goal])), copyInput(o))
     },
     clusterStatus: (o) => call('status', {}, o, { name: 'clusterStatus' }),

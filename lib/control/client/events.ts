@@ -8,7 +8,13 @@ import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { type NamespaceRef, namespaceRemoved } from '../../model/tenants/namespace.js'
 import type { CallHead } from '../../protocol/contract/call.js'
-import { headOf, invalidOption, refuseUnknown, sharedOptions, withoutRequestId } from '../../protocol/contract/call-options.js'
+import {
+  headOf,
+  invalidOption,
+  rejectUnknownOptions,
+  sharedOptions,
+  withoutRequestId,
+} from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller, Params } from '../../protocol/contract/control.js'
 import type { EventOptions } from '../../protocol/contract/insight/events.js'
@@ -39,7 +45,7 @@ function history<Item>(
   { caller, clock }: { readonly caller: ControlCaller; readonly clock: Clock },
   o: EventOptions = {},
 ): AsyncIterable<Item> {
-  refuseUnknown(name, o, ['since', 'follow', 'signal'], sharedOptions)
+  rejectUnknownOptions(name, o, ['since', 'follow', 'signal'], sharedOptions)
   const { since = new Date(0), follow = false } = o
   if (!types.isDate(since) || Number.isNaN(since.getTime()))
     throw invalidOption('since', `${name}: since: expected a valid Date`, undefined)

@@ -10,7 +10,7 @@ import { oneOffLabel, stemLengthMax } from '../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { LogPosition } from '../../model/tasks/log-position.js'
 import { invalid, plainData } from '../../model/validate.js'
-import { headOf, invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
+import { headOf, invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { LogRequest } from '../../protocol/contract/insight/logs.js'
 import type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from '../../protocol/contract/jobs.js'
 import type { Service } from '../../protocol/contract/service-state.js'
@@ -77,7 +77,7 @@ async function start(deps: JobsDeps, spec: JobSpec, o: JobRunOptions): Promise<J
     name: job.name,
     [Symbol.asyncIterator]: () => events,
     async wait(limits) {
-      refuseUnknown('job.wait', limits, sharedOptions)
+      rejectUnknownOptions('job.wait', limits, sharedOptions)
       const { signal, deadlineMs } = limits ?? {}
       checkLongDeadline('job.wait', deadlineMs)
       ended ??= drain()

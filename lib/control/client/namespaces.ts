@@ -1,5 +1,5 @@
 import { allNamespaces, expectedNamespace, namespaceForm } from '../../model/tenants/namespace.js'
-import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
+import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { ControlCaller, Params } from '../../protocol/contract/control.js'
 import type { Namespaces } from '../../protocol/contract/namespaces.js'
 import { byFilter, type Calls, shownKeys } from './calls.js'
@@ -11,14 +11,14 @@ export function namespacesOver(calls: Calls): Namespaces {
   const { call } = calls
   return {
     async create(spec, o) {
-      refuseUnknown('namespaces.create', spec, ['name', 'adopt', ...settingKeys], shownKeys)
+      rejectUnknownOptions('namespaces.create', spec, ['name', 'adopt', ...settingKeys], shownKeys)
       const { name, labels = {}, adopt, ...settings } = spec
       return await call('namespaces.create', { name, labels, settings, ...(adopt !== undefined && { adopt }) }, o)
     },
     get: (name, o) => call('namespaces.get', { name }, o),
     list: async (filter = {}, o) => await call('namespaces.list', ...byFilter('namespaces.list', filter, o)),
     async update(name, change, o) {
-      refuseUnknown('namespaces.update', change, ['version', ...settingKeys])
+      rejectUnknownOptions('namespaces.update', change, ['version', ...settingKeys])
       const { labels = {}, version, ...settings } = change
       return await call('namespaces.update', { name, labels, settings, ...(version !== undefined && { version }) }, o)
     },

@@ -1,13 +1,13 @@
 /** The public `networks`. */
 
-import { refuseUnknown } from '../../protocol/contract/call-options.js'
+import { rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { NetworkSpec, Networks } from '../../protocol/contract/networks.js'
 import { byFilter, type Calls, shownKeys } from './calls.js'
 
 export function networksOver({ call }: Calls): Networks {
   return {
     async create(spec: NetworkSpec, o) {
-      refuseUnknown('networks.create', spec, ['name', 'labels', 'engine', 'note', 'routed'], shownKeys)
+      rejectUnknownOptions('networks.create', spec, ['name', 'labels', 'engine', 'note', 'routed'], shownKeys)
       const { name, labels = {}, engine, note, routed = false } = spec
       return await call(
         'networks.create',

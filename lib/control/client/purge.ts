@@ -7,7 +7,7 @@ import type { Call } from '../../protocol/contract/call.js'
 import { signalOf } from '../../protocol/contract/call-options.js'
 import type { Namespaces, PurgeOptions } from '../../protocol/contract/namespaces.js'
 import type { Calls } from './calls.js'
-import { refuseNonFlags } from './workflow.js'
+import { rejectNonBooleans } from './workflow.js'
 
 const waitMs = 300_000
 const pollMs = 200
@@ -17,9 +17,9 @@ export function removalsOver(calls: Calls): Pick<Namespaces, 'contents' | 'remov
   const remove = async (name: string, o?: Partial<PurgeOptions>) => {
     const [{ purge, wait = true, deadlineMs = waitMs }, beganMs] = [o ?? {}, clock.now()]
     const more = { own: ['purge', 'wait'], name: 'namespaces.remove' }
-    refuseNonFlags(more.name, { purge, wait })
+    rejectNonBooleans(more.name, { purge, wait })
     if (!purge) return await call('namespaces.remove', { name }, o, more).then(() => (purge === undefined ? undefined : []))
-    const contents = await call('namespaces.purge', { name }, o, more).catch(refuseOlderManager)
+    const contents = await call('namespaces.purge', { name }, o, more).catch(rejectOlderManager)
     while (wait && (await isPurging(calls, name, signalOf(o)))) {
       if (clock.now() - beganMs >= deadlineMs) throw await unfinished(calls, name, deadlineMs)
       await pause(clock, pollMs, o?.signal)
@@ -27,7 +27,7 @@ export function removalsOver(calls: Calls): Pick<Namespaces, 'contents' | 'remov
     return contents
   }
   return {
-    contents: (name, o) => call('namespaces.contents', { name }, o).catch(refuseOlderManager),
+    contents: (name, o) => call('namespaces.contents', { name }, o).catch(rejectOlderManager),
     remove: remove as Namespaces['remove'],
   }
 }
@@ -51,7 +51,7 @@ async function unfinished({ call }: Calls, name: string, timeoutMs: number): Pro
   return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'purge', timeoutMs })
 }
 
-function refuseOlderManager(cause: unknown): never {
+function rejectOlderManager(cause: unknown): never {
   if (!isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) throw cause
   const message = 'a purge needs feature level 6, and a manager runs an earlier release; see skein level show'
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })

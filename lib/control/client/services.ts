@@ -8,7 +8,7 @@ import type { ServiceSpec } from '../../model/spec/service.js'
 import type { ServicePlan } from '../../model/tasks/service-plan.js'
 import { holdMsMax } from '../../model/traffic/http-route.js'
 import type { WaitingCall } from '../../protocol/contract/call.js'
-import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from '../../protocol/contract/call-options.js'
+import { headOf, rejectUnknownOptions, sharedOptions, signalOf, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { SendOptions, Services } from '../../protocol/contract/services.js'
 import { byFilter, type Calls, checkFollowOptions, waiting } from './calls.js'
@@ -86,7 +86,7 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
     create: (spec, o) => changed(o, () => writing(spec, o, (sent) => call('services.create', { spec: sent }, o, waiting))),
     ensure: (spec, o) => changed(o, () => writing(spec, o, (sent) => call('services.ensure', { spec: sent }, o, waiting))),
     async sendFiles(spec, o) {
-      refuseUnknown('services.sendFiles', o, ['onProgress'], sharedOptions)
+      rejectUnknownOptions('services.sendFiles', o, ['onProgress'], sharedOptions)
       return hasUnsent(spec) ? await (await loadFiles()).sendFilesOf(calls, spec, o) : spec
     },
     get: (ref, o) => call('services.get', { ref: refOf(ref) }, o),

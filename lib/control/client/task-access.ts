@@ -1,7 +1,7 @@
 /** Requests that the leader passes on to the node of a running task: commands, files and stats. */
 
 import { notify } from '../../base/user-code.js'
-import { invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
+import { invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Tasks } from '../../protocol/contract/tasks.js'
 import type { Calls } from './calls.js'
 import { channelTo, unanswered } from './task-channel.js'
@@ -12,7 +12,12 @@ export function taskAccess(
   return {
     async exec(ref, command, o = {}) {
       const name = 'tasks.exec'
-      refuseUnknown(name, o, ['onStart', 'onOutput', 'input', 'terminal', 'env', 'workingDir', 'user', 'signal'], sharedOptions)
+      rejectUnknownOptions(
+        name,
+        o,
+        ['onStart', 'onOutput', 'input', 'terminal', 'env', 'workingDir', 'user', 'signal'],
+        sharedOptions,
+      )
       const { input, terminal, env, workingDir, user, signal } = o
       const settings = { terminal: terminal || undefined, env, workingDir, user }
       const request = { type: 'exec', command, hasInput: input !== undefined, ...settings } as const
@@ -24,27 +29,27 @@ export function taskAccess(
       throw unanswered(name, signal)
     },
     async stats(ref, o) {
-      refuseUnknown('tasks.stats', o, ['signal'], sharedOptions)
+      rejectUnknownOptions('tasks.stats', o, ['signal'], sharedOptions)
       for await (const answer of calls.caller.stream('tasks.stats', { ref }, o?.signal))
         if (answer.type === 'stats') return answer.stats
       throw unanswered('tasks.stats', o?.signal)
     },
     async statPath(ref, path, o) {
       const name = 'tasks.statPath'
-      refuseUnknown(name, o, ['signal'], sharedOptions)
+      rejectUnknownOptions(name, o, ['signal'], sharedOptions)
       for await (const answer of channelTo(calls, { name, ref, request: { type: 'stat', path }, signal: o?.signal }))
         if (answer.type === 'path') return answer.stat
       throw unanswered(name, o?.signal)
     },
     async *readArchive(ref, path, o) {
       const name = 'tasks.readArchive'
-      refuseUnknown(name, o, ['signal'], sharedOptions)
+      rejectUnknownOptions(name, o, ['signal'], sharedOptions)
       for await (const answer of channelTo(calls, { name, ref, request: { type: 'read', from: path }, signal: o?.signal }))
         if (answer.type === 'output') yield answer.data
     },
     async writeArchive(ref, dir, archive, o) {
       const name = 'tasks.writeArchive'
-      refuseUnknown(name, o, ['signal'], sharedOptions)
+      rejectUnknownOptions(name, o, ['signal'], sharedOptions)
       const input = archive instanceof Uint8Array ? [archive] : archive
       if (typeof input !== 'object' || input === null)
         throw invalidOption('archive', `${name}: archive: expected bytes, or a stream of bytes`, undefined)

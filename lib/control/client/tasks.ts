@@ -1,7 +1,7 @@
 /** The public `tasks`. */
 
 import { withServiceRef } from '../../model/service-ref.js'
-import { headOf, refuseUnknown, sharedOptions, withoutRequestId } from '../../protocol/contract/call-options.js'
+import { headOf, rejectUnknownOptions, sharedOptions, withoutRequestId } from '../../protocol/contract/call-options.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import type { Tasks } from '../../protocol/contract/tasks.js'
 import { type Calls, splitFilter } from './calls.js'
@@ -14,7 +14,7 @@ export function tasksOver({ caller, call, logs }: Calls): Tasks {
     async list(given = {}, options) {
       const [filter, o] = splitFilter(withServiceRef(given), options)
       headOf('tasks.list', o)
-      refuseUnknown('tasks.list', given, ['service', 'node', ...sharedOptions])
+      rejectUnknownOptions('tasks.list', given, ['service', 'node', ...sharedOptions])
       const { items, version, stale } = await readTasks(caller, readParams('tasks.list', filter), () =>
         headOf('tasks.list', withoutRequestId(o)),
       )

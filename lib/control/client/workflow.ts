@@ -9,7 +9,7 @@ import { settlesWithin } from '../../base/pause.js'
 import { dismissPromise } from '../../base/user-code.js'
 import { passWarnings } from '../../model/call-warnings.js'
 import { type Call, deadlineMsMax } from '../../protocol/contract/call.js'
-import { invalidOption, listenerOf, refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
+import { invalidOption, listenerOf, rejectUnknownOptions, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { LongCall, Remark, WaitEvent } from '../../protocol/contract/waiting.js'
 import { type Calls, type ClientDeps, checkLongDeadline } from './calls.js'
@@ -32,7 +32,7 @@ export class Workflow<in Event = never> {
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
    */
   constructor(deps: ClientDeps, name: string, o: LongCall<Event | WaitEvent> | undefined, own: readonly string[] = []) {
-    refuseUnknown(name, o, [...own, 'onProgress', ...sharedOptions])
+    rejectUnknownOptions(name, o, [...own, 'onProgress', ...sharedOptions])
     const { deadlineMs, onProgress } = o ?? {}
     checkLongDeadline(name, deadlineMs)
     if (onProgress !== undefined && typeof onProgress !== 'function')
@@ -137,7 +137,7 @@ function isWarning(event: unknown): event is Remark {
 }
 
 /** A text such as "false" would count as true, and might prune. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function refuseNonFlags(call: string, flags: Readonly<Record<string, unknown>>): void {
+export function rejectNonBooleans(call: string, flags: Readonly<Record<string, unknown>>): void {
   for (const [option, value] of Object.entries(flags))
     if (value !== undefined && typeof value !== 'boolean')
       throw invalidOption(option, `${call}: ${option}: expected true or false, got ${typeof value}`, value)

@@ -4,7 +4,7 @@ import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
-import { isRefused } from '../../model/cluster.js'
+import { isNodeRejected } from '../../model/cluster.js'
 import type { TaskObservation } from '../../model/command.js'
 import { legacyNodeText } from '../../model/legacy-text/nodes.js'
 import { levelOf } from '../../model/level.js'
@@ -200,7 +200,7 @@ export class Term {
   }
 
   async open(node: string, { description, address, reports, isShuttingDown }: SessionHello): Promise<SessionOpened> {
-    await this.#refuseStranger(node)
+    await this.#rejectUnknownNode(node)
     const checked = checkNodeDescription(description)
     const { clock } = this.#deps
     const retryAfterMs = this.#admission.ask(clock.now(), node)
@@ -310,7 +310,7 @@ export class Term {
 
   /** If the agent opens a second stream for the session, the first stream ends. */
   async *assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
-    this.#refuseWithoutSession(node, session)
+    this.#requireSession(node, session)
     const isWithheld = (task: string): boolean => this.#reusedIds.isWithheld(node, task)
     const [budgets, retention] = [() => this.#budgets.all, this.#retention.reader(this.#deps.store.view(), node)]
     const feed = new AssignmentFeed(node, this.#deps.openSecret, this.#catalog.reader(), budgets, isWithheld, retention)
@@ -322,7 +322,7 @@ export class Term {
     try {
       yield feed.complete(this.#deps.store.view(), this.#deps.managers())
       while (!signal.aborted && this.#streams.get(node) === stream) {
-        this.#refuseWithoutSession(node, session)
+        this.#requireSession(node, session)
         const message = feed.difference(this.#deps.store.view(), this.#deps.managers(), stream.changed)
         stream.changed.clear()
         if (message !== undefined) yield message
@@ -383,7 +383,7 @@ export class Term {
   }
 
   async leave(node: string, session: string, tasks?: 'keep'): Promise<void> {
-    this.#refuseWithoutSession(node, session)
+    this.#requireSession(node, session)
     this.#sessions.leave(node, session)
     this.#wake(node)
     try {
@@ -520,13 +520,13 @@ export class Term {
     this.#watch.heard(node)
   }
 
-  #refuseWithoutSession(node: string, session: string): void {
+  #requireSession(node: string, session: string): void {
     if (this.#ending.signal.aborted) throw notLeading()
     if (!this.#sessions.holds(node, session)) throw sessionInvalid(node)
   }
 
-  /** Refuses a node that has no record. The error stops the peer, so it must not rest on stale tables. */
-  async #refuseStranger(node: string): Promise<void> {
+  /** Rejects a node that has no record. The error stops the peer, so it must not rest on stale tables. */
+  async #rejectUnknownNode(node: string): Promise<void> {
     if (this.#ending.signal.aborted) throw notLeading()
     const { store, confirm } = this.#deps
     if (store.view().node(node) !== undefined) return
@@ -536,7 +536,7 @@ export class Term {
     })
     const view = store.view()
     if (view.node(node) !== undefined) return
-    if (view.cluster !== undefined && isRefused(view.cluster, node)) {
+    if (view.cluster !== undefined && isNodeRejected(view.cluster, node)) {
       throw new SkeinError('ERR_SKEIN_REMOVED', `node ${node} was removed; start it with an empty directory to join again`, {
         node,
       })

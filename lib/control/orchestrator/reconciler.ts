@@ -250,7 +250,7 @@ export class Reconciler {
       } catch (error) {
         throw new SubmitFailed(messageOf(error), { cause: error })
       }
-      if (isRefusal(outcome)) throw new SubmitFailed(outcome.message ?? 'refused')
+      if (isRejection(outcome)) throw new SubmitFailed(outcome.message ?? 'refused')
     }
   }
 
@@ -279,7 +279,7 @@ class SubmitFailed extends Error {
   override readonly name = 'SubmitFailed'
 }
 
-function isRefusal(outcome: unknown): outcome is { readonly ok: false; readonly message?: string } {
+function isRejection(outcome: unknown): outcome is { readonly ok: false; readonly message?: string } {
   return typeof outcome === 'object' && outcome !== null && 'ok' in outcome && outcome.ok === false
 }
 

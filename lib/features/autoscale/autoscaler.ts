@@ -122,7 +122,7 @@ export class Autoscaler {
     })
   }
 
-  /** One command for each service, so that a refusal by a quota holds no other service back. */
+  /** One command for each service, so that a rejection by a quota holds no other service back. */
   async #write(followed: Followed, op: Op): Promise<void> {
     if (followed.isWriting || this.loop.signal.aborted) return
     followed.isWriting = true

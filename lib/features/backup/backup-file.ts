@@ -42,7 +42,7 @@ export async function writeBackup(file: string, backup: AsyncIterable<Uint8Array
   return sizeBytes
 }
 
-/** Resolves symbolic links. Refuses special files such as /dev/null, which the rename would replace. */
+/** Resolves symbolic links. Rejects special files such as /dev/null, which the rename would replace. */
 async function targetOf(file: string): Promise<string> {
   try {
     const target = await realpath(file)

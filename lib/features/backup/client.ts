@@ -1,10 +1,10 @@
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { isDisconnect } from '../../base/retry.js'
 import type { ClientDeps } from '../../control/client/calls.js'
-import { refuseNonFlags } from '../../control/client/workflow.js'
+import { rejectNonBooleans } from '../../control/client/workflow.js'
 import { allNamespaces, defaultNamespace } from '../../model/tenants/namespace.js'
 import type { Call } from '../../protocol/contract/call.js'
-import { refuseUnknown, withoutRequestId } from '../../protocol/contract/call-options.js'
+import { rejectUnknownOptions, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 import type { BackupOptions } from '../../protocol/contract/data/backup.js'
@@ -61,9 +61,9 @@ export function backupClient(
 
 /** The key is derived here, so the manager never sees the passphrase. */
 export async function* backup(caller: ControlCaller, o: BackupOptions): AsyncGenerator<Uint8Array> {
-  refuseUnknown('backup', o, ['passphrase', 'images', 'signal', 'onWarning'] satisfies (keyof BackupOptions)[])
+  rejectUnknownOptions('backup', o, ['passphrase', 'images', 'signal', 'onWarning'] satisfies (keyof BackupOptions)[])
   const { passphrase, images, signal } = o
-  refuseNonFlags('backup', { images })
+  rejectNonBooleans('backup', { images })
   const { salt, key } = await keyFromPassphrase(passphrase)
   let isBegun = false
   for (let tries = 1; ; tries++) {

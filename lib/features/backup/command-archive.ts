@@ -2,7 +2,7 @@
 import { posix } from 'node:path'
 import { natural, object, string } from '../../base/wire/decode.js'
 import { databaseMarkers } from '../../model/data/database-markers.js'
-import { type Change, type Entry, Refusal, type Top } from '../../runtime/files/mirror/changes.js'
+import { type Change, type Entry, PermanentMirrorError, type Top } from '../../runtime/files/mirror/changes.js'
 import { tarOf } from '../../runtime/files/mirror-to-tar.js'
 import { archiveEnd, headerOf, paddingOf } from '../../runtime/files/tar.js'
 import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
@@ -38,7 +38,7 @@ export function directoriesTo(path: string | undefined): readonly string[] {
 /**
  * Reads the archive as a restore will, so that a bad one fails now, and moves its entries into the last of `directories`. These
  * keep their real owners and modes: pg_basebackup lists no top directory, and other commands list a temporary one.
- * @throws {Refusal}, or ERR_SKEIN_BAD_MESSAGE for a damaged archive
+ * @throws {PermanentMirrorError}, or ERR_SKEIN_BAD_MESSAGE for a damaged archive
  */
 export async function* storedArchive(
   output: Bytes,
@@ -54,7 +54,7 @@ export async function* storedArchive(
   const enter = (entry: Entry): readonly Change[] => {
     const { type, path, link } = entry
     if (type === 'directory' || type === 'link') namesBytes += bytesPerName + path.length + link.length
-    if (namesBytes > namesBytesMax) throw new Refusal('the archive has too many directories and links')
+    if (namesBytes > namesBytesMax) throw new PermanentMirrorError('the archive has too many directories and links')
     if (path === '0') return []
     if (databaseMarkers.includes(posix.basename(path)) && path.split('/').length < markerDepth) {
       markerDepth = path.split('/').length

@@ -20,7 +20,7 @@ import { brokenInvariants } from '../../protocol/store/invariants.js'
 import { blobKey } from '../../protocol/store/resources/blob/rows.js'
 import { awaitRebuild } from '../../protocol/store/resources/stack/ops.js'
 import { kinds, type Row } from '../../protocol/store/rows.js'
-import { refusalOf } from '../../protocol/store/store.js'
+import { rejectionOf } from '../../protocol/store/store.js'
 import { Tables } from '../../protocol/store/tables.js'
 import type { BackupHead } from './head.js'
 import { byRestore, completedJobs, looseOneShots } from './restore-warnings.js'
@@ -134,7 +134,7 @@ export class FoundedTables {
     const nodes = run === undefined ? this.#nodes : this.#nodes.filter((node) => !others.includes(node))
     const ops = foundingOps(this.#old?.settings ?? defaultClusterSettings, nodes, this.#founder)
     const { outcome } = applyCommand(tables, { requestId: `restore-${cluster}`, atMs, by: 'leader', ops }, this.#index)
-    if (!outcome.ok) throw refusalOf(outcome)
+    if (!outcome.ok) throw rejectionOf(outcome)
     const restoredFrom = [this.#old?.id ?? [], this.#old?.restoredFrom ?? []].flat().slice(0, restoresMax)
     const { cacheBytes, routedPool, expect } = this.#old ?? {}
     const settings = { ...(cacheBytes && { cacheBytes }), ...(routedPool && { routedPool }), ...(expect && { expect }) }

@@ -3,7 +3,7 @@
 import { copyInput } from '../../base/copy.js'
 import { systemClock } from '../../base/system.js'
 import { runWithOptions } from '../../model/call-warnings.js'
-import { refuseUnknown } from '../../model/options.js'
+import { rejectUnknownOptions } from '../../model/options.js'
 import type { WarningOptions } from '../../model/warning.js'
 import type { BackupRun, BackupTarget, RunSource, StoredRun } from '../../protocol/contract/data/off-site.js'
 
@@ -16,7 +16,7 @@ import type { BackupRun, BackupTarget, RunSource, StoredRun } from '../../protoc
  * const [newest] = await listBackups({ url: 's3://backups/shop' })
  */
 export async function listBackups(source: BackupTarget & Pick<RunSource, 'signal'>): Promise<readonly StoredRun[]> {
-  refuseUnknown('listBackups', source, ['url', 's3', 'signal'], ['passphrase'])
+  rejectUnknownOptions('listBackups', source, ['url', 's3', 'signal'], ['passphrase'])
   const target = copyInput(source)
   const { listRuns, openTarget, shownRun } = await import('./off-site/calls.js')
   return (await listRuns(openTarget(target, systemClock), target.signal)).map(shownRun)
@@ -32,7 +32,7 @@ export async function listBackups(source: BackupTarget & Pick<RunSource, 'signal
  * const { leftOut } = await verifyBackup({ url: 's3://backups/shop', passphrase: 'a long passphrase' })
  */
 export async function verifyBackup(source: RunSource & WarningOptions): Promise<BackupRun> {
-  refuseUnknown('verifyBackup', source, ['url', 's3', 'passphrase', 'run', 'signal', 'onWarning'])
+  rejectUnknownOptions('verifyBackup', source, ['url', 's3', 'passphrase', 'run', 'signal', 'onWarning'])
   return await runWithOptions(source, 'backup', async (o) => {
     const { openTarget, verifyRun } = await import('./off-site/calls.js')
     return await verifyRun(openTarget(o, systemClock), o)

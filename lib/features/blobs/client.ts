@@ -4,7 +4,7 @@ import { stat } from 'node:fs/promises'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Calls } from '../../control/client/calls.js'
 import { blobsLevel, shortDigest } from '../../model/data/blob.js'
-import { invalidOption, refuseUnknown, sharedOptions, stepOf } from '../../protocol/contract/call-options.js'
+import { invalidOption, rejectUnknownOptions, sharedOptions, stepOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { type Blobs, digestsPerCallMax, type TransferOptions } from '../../protocol/contract/data/blobs.js'
 import { type BlobSource, type Source, sendBlobs, sourceOfBytes, sourceOfFile } from './index.js'
@@ -15,7 +15,7 @@ export const stepMs = 300_000
 export function blobsClient(calls: Calls): Pick<Cluster, 'blobs'> {
   const blobs: Blobs = {
     async put(given, o = {}) {
-      refuseUnknown('blobs.put', o, ['what', 'onProgress'], sharedOptions)
+      rejectUnknownOptions('blobs.put', o, ['what', 'onProgress'], sharedOptions)
       const source = await sourceOf(given, o.signal)
       const what = o.what ?? (typeof given === 'string' ? given : `blob ${shortDigest(source.digest)}`)
       return { digest: source.digest, sizeBytes: source.sizeBytes, sentBytes: await send(calls, what, [source], o) }
@@ -38,7 +38,7 @@ export function send({ call, clock }: Calls, what: string, sources: readonly Sou
   return sendBlobs((method, params) => call(method, params, step), clock, sources, o).catch(failureOf(what))
 }
 
-/** For `catch`: names the subject, and explains the refusal by a release that has no blobs. */
+/** For `catch`: names the subject, and explains the rejection by a release that has no blobs. */
 export function failureOf(what: string): (cause: unknown) => never {
   return (cause) => {
     if (isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) {

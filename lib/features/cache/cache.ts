@@ -4,10 +4,10 @@ import { abortable } from '../../base/async/abort.js'
 import { awaitingGroup, HandlerGroup } from '../../base/async/handler-group.js'
 import { copyInput } from '../../base/copy.js'
 import { settlesWithin } from '../../base/pause.js'
-import { refuseGenerator, warnAbout, warnIfSlow } from '../../base/user-code.js'
+import { rejectGenerator, warnAbout, warnIfSlow } from '../../base/user-code.js'
 import { unpackData } from '../../base/wire/app-data.js'
 import type { CacheOp, KeyCursor } from '../../model/apps/cache.js'
-import { headOf, invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
+import { headOf, invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { holderOf } from '../coordination/holder.js'
 import { Batcher, type BatcherDeps, type Patience } from './batcher.js'
@@ -66,7 +66,7 @@ export function createCache<Value = unknown>(
 ): Cache<Value> {
   const deps = holderOf(cluster)?.deps
   if (deps === undefined) throw invalidOption('cluster', 'createCache: expected a peer or a client; await it first', undefined)
-  refuseUnknown('createCache', defaults, writeOptions)
+  rejectUnknownOptions('createCache', defaults, writeOptions)
   const usualLifetime = lifetimeOf('createCache', defaults)
   return cacheOver(deps, checkedName('createCache', name), usualLifetime)
 }
@@ -117,7 +117,7 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime:
       const lifetime = { ...usualLifetime, ...lifetimeOf(call, o) }
       if (typeof load !== 'function') throw invalidOption('load', `${call}: expected a function that loads the value`, undefined)
       const deadlineMs = o?.deadlineMs
-      refuseGenerator(`${call}: load`, load)
+      rejectGenerator(`${call}: load`, load)
       const cohort = shared.cohorts.get(key) ?? { waiting: 0 }
       if (cohort.waiting++ === 0) shared.cohorts.set(key, cohort)
       const ticket = await send({ op: 'reserve', key }, patience).finally(() => {

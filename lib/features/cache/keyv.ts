@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto'
 import type { Logger } from '../../base/logger.js'
 import { ttlMsMax } from '../../model/apps/kv.js'
-import { headOf, invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
+import { headOf, invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { holderOf } from '../coordination/holder.js'
 import { createCache } from './cache.js'
@@ -72,7 +72,7 @@ const [partCharsMax, plainKeyBytesMax] = [100, 256]
 export function keyvStore(cluster: Pick<Cluster, 'duties' | 'kv'>, options: KeyvStoreOptions): KeyvStore {
   const holder = holderOf(cluster)
   if (holder === undefined) throw invalidOption('cluster', 'keyvStore: expected a peer or a client; await it first', undefined)
-  refuseUnknown('keyvStore', options, ['durable', 'name', 'ttlMs', 'deadlineMs'])
+  rejectUnknownOptions('keyvStore', options, ['durable', 'name', 'ttlMs', 'deadlineMs'])
   if (typeof options?.durable !== 'boolean') {
     const message = 'keyvStore: durable: expected true for data that must last, such as logins, or false for a cache'
     throw invalidOption('durable', message, undefined)

@@ -6,7 +6,7 @@ import { anySignal } from '../../base/async/any-signal.js'
 import { awaitStop, HandlerGroup } from '../../base/async/handler-group.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause, settlesWithin } from '../../base/pause.js'
-import { refuseGenerator } from '../../base/user-code.js'
+import { rejectGenerator } from '../../base/user-code.js'
 import { leaderDuty } from '../../model/apps/lease.js'
 import { OptionWarnings } from '../../model/option-warnings.js'
 import type {
@@ -19,7 +19,7 @@ import type {
   Turn,
 } from '../../protocol/contract/apps/leases.js'
 import type { Call, CallHead } from '../../protocol/contract/call.js'
-import { countdown, headOf, refuseUnknown } from '../../protocol/contract/call-options.js'
+import { countdown, headOf, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { List } from '../../protocol/contract/objects.js'
 import { callClockOf, type HolderDeps } from './deps.js'
 import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpected } from './duty-options.js'
@@ -29,7 +29,7 @@ import { type Holder, holderKey } from './holder.js'
 import { LeasePool } from './lease-pool.js'
 import { acquireLock, unlessHeld } from './lock.js'
 import { OwnLocks } from './own-locks.js'
-import { RefusalQueue } from './refusal-queue.js'
+import { RejectionQueue } from './rejection-queue.js'
 import { holdForSchedule } from './schedule.js'
 
 /** How long a stop waits for each answer of the cluster. Without an answer, the leases expire by themselves. */
@@ -41,7 +41,7 @@ export class Coordinator {
   readonly #pool: LeasePool
   readonly #locks: OwnLocks
   readonly #warnings: OptionWarnings
-  readonly #refused: RefusalQueue
+  readonly #rejectionQueue: RejectionQueue
   /** Includes withdrawn offers until they are released. */
   readonly #runners = new Set<DutyRunner>()
   readonly #named = new Map<string, DutyRunner>()
@@ -58,7 +58,7 @@ export class Coordinator {
   constructor(deps: HolderDeps) {
     this.#deps = deps
     this.#pool = new LeasePool(deps)
-    this.#refused = new RefusalQueue(deps)
+    this.#rejectionQueue = new RejectionQueue(deps)
     this.#locks = new OwnLocks(deps)
     this.#warnings = new OptionWarnings(deps.logger)
     setMaxListeners(0, this.#jobsFinished.signal)
@@ -89,7 +89,7 @@ export class Coordinator {
       with: async (name, work, o) => {
         this.#warnings.bareNumber('locks.with', o, 'waitMs')
         if (typeof work !== 'function') throw unexpected(labelOf('lock', name), 'work', 'expected a function', work)
-        refuseGenerator('locks.with: work', work)
+        rejectGenerator('locks.with: work', work)
         const lock = await this.#acquire(name, o)
         try {
           return await this.#lockBodies.run(() => work(lock))
@@ -114,7 +114,7 @@ export class Coordinator {
     singleton: (name, work, o) => {
       const label = labelOf('singleton', name)
       this.#warnings.bareNumber('singleton', o, 'leaseMs')
-      refuseUnknown(label, o, ['leaseMs'])
+      rejectUnknownOptions(label, o, ['leaseMs'])
       return this.#register(work, {
         label,
         wanted: { name, kind: 'singleton' },
@@ -125,7 +125,7 @@ export class Coordinator {
     cron: (name, expression, work, o) => {
       const [label, { clock }] = [labelOf('schedule', name), this.#deps]
       this.#warnings.bareNumber('cron', o, 'leaseMs')
-      refuseUnknown(label, o, ['timezone', 'missed', 'leaseMs', 'timeoutMs'])
+      rejectUnknownOptions(label, o, ['timezone', 'missed', 'leaseMs', 'timeoutMs'])
       const timetable = timetableOf(label, expression, o, clock.wallMs())
       const hold = holdForSchedule({ timetable, timeoutMs: timeLimitOf(label, o), offeredMs: clock.now() }, work)
       return this.#register(work, { label, wanted: { name, kind: 'schedule', timetable }, terms: termsOf(label, o), hold })
@@ -135,7 +135,7 @@ export class Coordinator {
   readonly onLeader = (work: (turn: Turn) => unknown, o?: LeaseOptions): Registration => {
     const label = 'onLeader'
     this.#warnings.bareNumber(label, o, 'leaseMs')
-    refuseUnknown(label, o, ['leaseMs'])
+    rejectUnknownOptions(label, o, ['leaseMs'])
     const terms = termsOf(label, o, leaderTerms)
     return this.#register(work, { label, wanted: { name: leaderDuty, kind: 'leader' }, terms, hold: holdForWork(work) })
   }
@@ -235,7 +235,7 @@ export class Coordinator {
     void this.#locks.abortHeld(stopped('lock'))
     await Promise.all(runners.map((runner) => runner.settled))
     // Aborted work may have needed a lock to finish. From here on, no lock is granted.
-    this.#locks.refuseFurther(stopped('lock'))
+    this.#locks.rejectFurther(stopped('lock'))
     await this.#locks.abortHeld(stopped('lock'))
     await this.#briefly(released, deserted)
     await this.#briefly(this.#pool.close(stopped('lease')), deserted)
@@ -248,17 +248,17 @@ export class Coordinator {
   }
 
   async #acquire(name: string, o: LockOptions | undefined): Promise<Lock> {
-    this.#refuseTaken(labelOf('lock', name), name)
+    this.#rejectTaken(labelOf('lock', name), name)
     return await acquireLock(this.#deps, this.#pool, this.#locks, name, o)
   }
 
   #register(work: unknown, offer: Offer): Registration {
     const [{ label }, { name, kind }] = [offer, offer.wanted]
     if (typeof work !== 'function') throw unexpected(label, 'work', 'expected a function', work)
-    refuseGenerator(`${label}: work`, work)
+    rejectGenerator(`${label}: work`, work)
     if (this.#stopped !== undefined) throw stopped(label)
-    this.#refuseTaken(label, name)
-    const runner = new DutyRunner(this.#deps, this.#pool, this.#refused, this.#locks.losses, offer)
+    this.#rejectTaken(label, name)
+    const runner = new DutyRunner(this.#deps, this.#pool, this.#rejectionQueue, this.#locks.losses, offer)
     this.#runners.add(runner)
     if (kind === 'leader') this.#leaderWork.add(runner)
     else this.#named.set(name, runner)
@@ -273,7 +273,7 @@ export class Coordinator {
     return { stop, [Symbol.asyncDispose]: stop, [Symbol.dispose]: () => void stop() }
   }
 
-  #refuseTaken(label: string, name: string): void {
+  #rejectTaken(label: string, name: string): void {
     const kind = this.#named.get(name)?.offer.wanted.kind
     if (kind === undefined) return
     const message = `${label}: this process already has a ${kind} with this name; stop it first, or choose another name`

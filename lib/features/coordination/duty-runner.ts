@@ -8,7 +8,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
-import { refuseGenerator } from '../../base/user-code.js'
+import { rejectGenerator } from '../../base/user-code.js'
 import { runErrorCharsMax } from '../../model/apps/lease.js'
 import type { Grant, Turn } from '../../protocol/contract/apps/leases.js'
 import type { HolderDeps } from './deps.js'
@@ -17,7 +17,7 @@ import { reportLateSuccess } from './late-success.js'
 import type { LeasePool, LeaseTerms } from './lease-pool.js'
 import type { LockLosses } from './lock-losses.js'
 import { OwnClaim, type Wanted } from './own-claim.js'
-import type { RefusalQueue } from './refusal-queue.js'
+import type { RejectionQueue } from './rejection-queue.js'
 import { WorkSignal } from './work-signal.js'
 
 export interface Offer {
@@ -42,7 +42,7 @@ export class DutyRunner {
   readonly handlers = new HandlerGroup()
   readonly deps: HolderDeps
   readonly #pool: LeasePool
-  readonly #refused: RefusalQueue
+  readonly #rejectionQueue: RejectionQueue
   readonly #locks: LockLosses
   readonly #queued = deferred()
   readonly #gracefulStop: GracefulStop
@@ -56,9 +56,9 @@ export class DutyRunner {
   #work: Promise<unknown> = Promise.resolve()
   #settled: Promise<unknown> = Promise.resolve()
 
-  constructor(deps: HolderDeps, pool: LeasePool, refused: RefusalQueue, locks: LockLosses, offer: Offer) {
+  constructor(deps: HolderDeps, pool: LeasePool, rejectionQueue: RejectionQueue, locks: LockLosses, offer: Offer) {
     this.#locks = locks
-    this.#refused = refused
+    this.#rejectionQueue = rejectionQueue
     this.deps = deps
     this.#pool = pool
     this.offer = offer
@@ -135,7 +135,7 @@ export class DutyRunner {
     // The work may stop its own process before its first await.
     this.#settled = settled.promise
     const ended = this.handlers
-      .run(() => refuseGenerator('the work', work(turn)))
+      .run(() => rejectGenerator('the work', work(turn)))
       .then(afterReturn, (error: unknown): Ending => ({ error }))
     this.#work = ended
     const outcome = await this.#unlessStuck(ended, own.signal)
@@ -207,13 +207,13 @@ export class DutyRunner {
   async #takeTurns(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.deps
     let failures = 0
-    /** The last refusal that waiting alone does not cure. */
-    let refusal: string | undefined
+    /** The last rejection that waiting alone does not cure. */
+    let rejection: string | undefined
     while (!signal.aborted) {
       try {
-        await this.#takeTurn(signal, refusal !== undefined)
+        await this.#takeTurn(signal, rejection !== undefined)
         failures = 0
-        refusal = undefined
+        rejection = undefined
       } catch (error) {
         if (signal.aborted) return
         if (retryClassOf(error) !== undefined) {
@@ -221,16 +221,16 @@ export class DutyRunner {
           continue
         }
         if (isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY')) return this.warn('has ended', error)
-        if (refusal !== messageOf(error)) this.warn('cannot start, and will try again', error)
-        refusal = messageOf(error)
+        if (rejection !== messageOf(error)) this.warn('cannot start, and will try again', error)
+        rejection = messageOf(error)
       }
     }
   }
 
-  async #takeTurn(signal: AbortSignal, wasRefused: boolean): Promise<void> {
+  async #takeTurn(signal: AbortSignal, wasRejected: boolean): Promise<void> {
     const { label, wanted, terms, hold } = this.offer
     await abortable(this.#work, signal, label)
-    const report = wasRefused ? await this.#refused.enter(signal) : undefined
+    const report = wasRejected ? await this.#rejectionQueue.enter(signal) : undefined
     let claim: OwnClaim
     try {
       claim = new OwnClaim(await abortable(this.#pool.get(terms), signal, label), makeId(this.deps.random))

@@ -110,7 +110,7 @@ export class HeldLease {
 
   /**
    * Repeats a write until it has an answer.
-   * @throws {SkeinError} a final refusal, or ERR_SKEIN_ABORTED if the lease ends
+   * @throws {SkeinError} a final rejection, or ERR_SKEIN_ABORTED if the lease ends
    */
   call<M extends UnaryMethod>(method: M, params: Params<M>): Promise<Result<M>> {
     return this.#shared.others.pass(() => {

@@ -110,7 +110,7 @@ function explained(label: string, waitMs: number, answerMs: number, error: unkno
   return new SkeinError(error.code, `${label}: ${error.message}`, error.detail, { cause: error })
 }
 
-/** The refusals of a claim name the lock already. Those of its lease, and of the call, do not. */
+/** The rejections of a claim name the lock already. Those of its lease, and of the call, do not. */
 function namesLock(error: unknown, label: string): boolean {
   if (isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) return error.detail.subject === label
   if (isSkeinError(error, 'ERR_SKEIN_TOO_LARGE')) return error.detail.what === 'claims'

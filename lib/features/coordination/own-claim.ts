@@ -43,7 +43,7 @@ export class OwnClaim implements ClaimListener {
     return this.#grant.promise
   }
 
-  /** Resolves once the claim is in the queue or has ended. @throws {SkeinError} the cluster's refusal */
+  /** Resolves once the claim is in the queue or has ended. @throws {SkeinError} the cluster's rejection */
   async ask(request: Wanted & { readonly ifFree: boolean }, onSent?: () => void): Promise<void> {
     const { lease, ticket } = this
     if (!lease.isLive()) return this.lost(lease.signal.reason)

@@ -22,7 +22,7 @@ export class OwnLocks {
   readonly #held = new Map<OwnClaim, Held>()
   /** The calls of `acquire` that have no lock yet. */
   readonly #waits = new Set<AbortController>()
-  #refusal: Error | undefined
+  #rejection: Error | undefined
 
   constructor(deps: Pick<HolderDeps, 'clock' | 'logger'>) {
     this.#deps = deps
@@ -30,7 +30,7 @@ export class OwnLocks {
 
   /** Aborts `wait` if the process stops. Returns a function to call when the wait is over. */
   waits(wait: AbortController): () => void {
-    if (this.#refusal !== undefined) wait.abort(this.#refusal)
+    if (this.#rejection !== undefined) wait.abort(this.#rejection)
     this.#waits.add(wait)
     return () => this.#waits.delete(wait)
   }
@@ -61,8 +61,8 @@ export class OwnLocks {
     return this.#held.size > 0
   }
 
-  refuseFurther(reason: Error): void {
-    this.#refusal = reason
+  rejectFurther(reason: Error): void {
+    this.#rejection = reason
     for (const wait of this.#waits) wait.abort(reason)
   }
 

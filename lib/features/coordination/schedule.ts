@@ -2,7 +2,7 @@
 
 import { whenAborted } from '../../base/async/abort.js'
 import { pause } from '../../base/pause.js'
-import { refuseGenerator } from '../../base/user-code.js'
+import { rejectGenerator } from '../../base/user-code.js'
 import { nextCronMs } from '../../model/apps/cron.js'
 import type { Timetable } from '../../model/apps/lease.js'
 import type { ScheduledTurn } from '../../protocol/contract/apps/leases.js'
@@ -62,7 +62,7 @@ export function holdForSchedule(
       const workEnded = skipped.working()
       const timedWork = async (turn: Omit<ScheduledTurn, 'scheduledFor'>): Promise<unknown> => {
         try {
-          return await refuseGenerator('the work', work({ ...turn, scheduledFor: new Date(forMs) }))
+          return await rejectGenerator('the work', work({ ...turn, scheduledFor: new Date(forMs) }))
         } finally {
           workEnded()
         }

@@ -17,14 +17,14 @@ export async function checkLogin(
 ): Promise<{ readonly type: string; readonly why: string } | undefined> {
   const withinMs = Math.min(checkMs, deadlineMs * shareOfDeadline)
   const client = await import('./index.js')
-  const refusal = await engines.within(withinMs, async (signal) =>
+  const rejection = await engines.within(withinMs, async (signal) =>
     client.checkLogin(registry, { credentials, signal, isInsecure: await isInsecure(engines, registry) }),
   )
-  if (refusal?.type !== 'unreachable') return refusal
+  if (rejection?.type !== 'unreachable') return rejection
   // An engine may know the registry's authority, or a proxy. A worker gets the password only if the registry is there but not trusted.
-  const node = engines.nodes().find(({ role }) => role === 'manager' || refusal.isUntrusted)
-  if (node === undefined) return refusal
+  const node = engines.nodes().find(({ role }) => role === 'manager' || rejection.isUntrusted)
+  if (node === undefined) return rejection
   // A node that cannot be asked adds nothing to the leader's own reason.
-  const second = await engines.ask(node.id, 'checkLogin', { registry, credentials }, withinMs).catch(() => refusal)
-  return second?.type === 'unreachable' ? refusal : (second ?? undefined)
+  const second = await engines.ask(node.id, 'checkLogin', { registry, credentials }, withinMs).catch(() => rejection)
+  return second?.type === 'unreachable' ? rejection : (second ?? undefined)
 }

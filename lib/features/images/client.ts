@@ -9,7 +9,7 @@ import { dockerHub } from '../../model/data/image.js'
 import type { SavedBuild } from '../../model/data/image-build.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { invalid } from '../../model/validate.js'
-import { refuseUnknown, sharedOptions, signalOf, stepOf } from '../../protocol/contract/call-options.js'
+import { rejectUnknownOptions, sharedOptions, signalOf, stepOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Params } from '../../protocol/contract/control.js'
 import type { BuildOptions, BuildSpec, BuiltImage, Images } from '../../protocol/contract/data/images.js'
@@ -31,7 +31,7 @@ export function imagesClient(calls: Calls): Pick<Cluster, 'images' | 'registries
     },
     registries: {
       async login(spec, o) {
-        refuseUnknown('registries.login', spec, ['registry', 'username', 'password'])
+        rejectUnknownOptions('registries.login', spec, ['registry', 'username', 'password'])
         const { registry = dockerHub, username, password } = spec
         // The schema accepts an empty password, and its error has another code.
         if (typeof password !== 'string' || password === '' || password.length > passwordCharsMax)
@@ -76,8 +76,8 @@ const stepMs = 60_000
 
 async function buildImage(calls: Calls, spec: BuildSpec, o: BuildOptions = {}): Promise<BuiltImage> {
   const { call } = calls
-  refuseUnknown('images.build', spec, buildKeys)
-  refuseUnknown('images.build', o, ['signal', 'onOutput', 'onProgress'], sharedOptions)
+  rejectUnknownOptions('images.build', spec, buildKeys)
+  rejectUnknownOptions('images.build', o, ['signal', 'onOutput', 'onProgress'], sharedOptions)
   const { context: _context, dockerfileInline: _inline, ...settings } = spec
   const { openContext } = await import('./index.js')
   const { dockerfile, registries, pieces } = await openContext(spec)

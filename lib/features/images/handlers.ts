@@ -4,7 +4,7 @@ import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
-import { refuseClosedBuild } from '../../control/manager/api/namespace-policy.js'
+import { rejectClosedBuild } from '../../control/manager/api/namespace-policy.js'
 import { idFrom } from '../../control/manager/api/object-id.js'
 import type { Writer } from '../../control/manager/api/writer.js'
 import { slotsComingTo } from '../../control/orchestrator/volumes/targets.js'
@@ -58,7 +58,7 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Hand
     },
     'builds.start': async ({ node: asked, settings, registries, store: mayStore }, { requestId, deadlineMs, namespace }) => {
       const owner = scopedIn(store.view(), namespace)
-      refuseClosedBuild(store.view(), namespace, settings)
+      rejectClosedBuild(store.view(), namespace, settings)
       const { registry, namesRegistry, digest } = parseImage(settings.image, 'image')
       if (digest !== undefined) throw invalid('image', 'a build cannot choose its digest; name a tag', settings.image)
       // `team/app` means Docker Hub, where a push needs a login.
@@ -91,9 +91,9 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Hand
     'registries.login': async ({ registry, ...credentials }, context) => {
       const id = parseRegistry(registry)
       const { username, password } = credentials
-      const refusal = await checkLogin(engines, id, credentials, context.deadlineMs)
-      if (refusal?.type === 'denied') {
-        const message = `${id} rejected the credentials of ${username} (${refusal.why}); check the user name and the password`
+      const rejection = await checkLogin(engines, id, credentials, context.deadlineMs)
+      if (rejection?.type === 'denied') {
+        const message = `${id} rejected the credentials of ${username} (${rejection.why}); check the user name and the password`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'login', reason: 'credentials-rejected' })
       }
       const key = loginIdOf(context.namespace, id)
@@ -107,7 +107,7 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Hand
         ...inNamespace(context.namespace),
         username,
         updatedAt,
-        ...(refusal && { unchecked: refusal.why }),
+        ...(rejection && { unchecked: rejection.why }),
         ...(warning && { warning }),
       }
     },

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Calls } from '../../control/client/calls.js'
 import { tagName } from '../../model/data/stored-image.js'
-import { invalidOption, refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
+import { invalidOption, rejectUnknownOptions, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import type { Images } from '../../protocol/contract/data/images.js'
 import type { PushOptions } from '../../protocol/contract/data/stored-images.js'
 import { Engine, findEngineSocket } from '../../runtime/drivers/docker/engine.js'
@@ -14,7 +14,7 @@ import { failureOf, send } from '../blobs/client.js'
 import { sourceOfFile } from '../blobs/index.js'
 
 export async function pushImage(calls: Calls, image: string, o: PushOptions = {}): ReturnType<Images['push']> {
-  refuseUnknown('images.push', o, ['socket', 'platform', 'onProgress'], sharedOptions)
+  rejectUnknownOptions('images.push', o, ['socket', 'platform', 'onProgress'], sharedOptions)
   const name = tagName(image)
   const { socket = findEngineSocket(), signal = new AbortController().signal } = o
   if (socket === undefined)

@@ -4,7 +4,7 @@ import { SkeinError } from '../../base/errors.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { unfenced, type Writer } from '../../control/manager/api/writer.js'
 import type { ImageTag } from '../../model/data/blob.js'
-import { imageConfigBytesMax, readImageConfig, refusePlatform, tagName } from '../../model/data/stored-image.js'
+import { imageConfigBytesMax, readImageConfig, rejectPlatform, tagName } from '../../model/data/stored-image.js'
 import type { Service } from '../../model/spec/service.js'
 import { inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { scopeOf } from '../../model/tenants/scope.js'
@@ -23,7 +23,7 @@ export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Wri
   const { store, engines } = deps
   return {
     'images.fit': async ({ name, platform }) => {
-      refusePlatform(name, platform, engines.nodes())
+      rejectPlatform(name, platform, engines.nodes())
       return null
     },
     'images.store': async ({ name: given, digest, isBuilt }, context) => {

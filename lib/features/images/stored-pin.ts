@@ -1,7 +1,7 @@
 /** Resolves a name in the built-in registry, which comes before every engine and outside registry. */
 
 import type { SavedBuild } from '../../model/data/image-build.js'
-import { refusePlatform, tagName } from '../../model/data/stored-image.js'
+import { rejectPlatform, tagName } from '../../model/data/stored-image.js'
 import type { Node } from '../../model/nodes/node.js'
 import type { TaskTemplate } from '../../model/spec/service.js'
 import { withLayers } from '../../protocol/store/resources/blob/queries.js'
@@ -19,7 +19,7 @@ export function storedPin(view: View, namespace: string, task: TaskTemplate, nod
   const stored = localImage?.name === name ? localImage.stored : view.imageTag(tagName(name), namespace)?.digest
   const platform = stored === undefined ? undefined : view.blob(stored, namespace)?.image?.platform
   if (stored === undefined || platform === undefined) return undefined
-  if (container?.platform === undefined) refusePlatform(name, platform, nodes)
+  if (container?.platform === undefined) rejectPlatform(name, platform, nodes)
   return { ...task, localImage: { name, ids: {}, stored, platform } }
 }
 

@@ -17,7 +17,7 @@ import type { OptionWarnings } from '../../model/option-warnings.js'
 import type { KeyCheck, KeyLifetime, KeyWrite, KV } from '../../protocol/contract/apps/kv.js'
 import { ttlMessage, ttlSchema } from '../../protocol/contract/apps/kv.js'
 import type { CallHead } from '../../protocol/contract/call.js'
-import { headOf, invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
+import { headOf, invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller, Params, UnaryMethod } from '../../protocol/contract/control.js'
 import type { Version } from '../../protocol/contract/objects.js'
@@ -56,7 +56,7 @@ export function kvOver(
       checks: itemsOf('checks', checks).map(checkOf),
       writes: itemsOf('writes', writes).map(writeOf),
     })
-    refuseTooLarge([...params.checks, ...params.writes])
+    rejectTooLarge([...params.checks, ...params.writes])
     const firstEphemeral = writes.find(isEphemeral)
     if (firstEphemeral === undefined) return await caller.call('kv.transaction', params, head)
     assert(processLease !== undefined, 'peers and clients have a lease for their keys')
@@ -118,7 +118,7 @@ export function kvOver(
     },
     watch(prefix, o) {
       warnings.bareNumber('kv.watch', o, 'since')
-      refuseUnknown('kv.watch', o, ['since', 'signal'], sharedOptions)
+      rejectUnknownOptions('kv.watch', o, ['since', 'signal'], sharedOptions)
       if (typeof prefix !== 'string') throw invalidOption('prefix', "kv.watch: expected a prefix, or '' for all keys", undefined)
       const params = readParams('watch', { kinds: ['kv'], prefix, ...(o?.since !== undefined && { since: o.since }) }, 'kv.watch')
       return watchKeys(caller, clock, params, o?.signal)
@@ -160,7 +160,7 @@ function itemsOf<T>(what: 'checks' | 'writes', items: readonly T[]): readonly T[
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what, size: items.length, limit: transactionItemsMax })
 }
 
-function refuseTooLarge(items: readonly Pick<WireWrite, 'key' | 'value'>[]): void {
+function rejectTooLarge(items: readonly Pick<WireWrite, 'key' | 'value'>[]): void {
   const size = items.reduce((sum, { key, value }) => sum + Buffer.byteLength(key) + (value?.length ?? 0), 0)
   if (size <= transactionBytesMax) return
   const message = `kv.transaction: ${size} bytes of keys and values, at most ${transactionBytesMax}; split it into several transactions`
@@ -169,7 +169,7 @@ function refuseTooLarge(items: readonly Pick<WireWrite, 'key' | 'value'>[]): voi
 
 function checkOf(check: KeyCheck, at: number): unknown {
   const path = `checks.${at}`
-  refuseUnknown(`kv.transaction: ${path}`, check, ['key', 'version', 'value'])
+  rejectUnknownOptions(`kv.transaction: ${path}`, check, ['key', 'version', 'value'])
   const { key, version, value }: { key: string; version?: unknown; value?: Uint8Array | string } = { ...check }
   if (version === undefined && value === undefined)
     throw invalidOption(
@@ -184,7 +184,7 @@ function writeOf(write: KeyWrite, at: number): WireWrite {
   const path = `writes.${at}`
   const given: { key: string; value?: Uint8Array | string; delete?: boolean } & KeyLifetime = { ...write }
   const { key, value, ttlMs, ephemeral = false } = given
-  refuseUnknown(
+  rejectUnknownOptions(
     `kv.transaction: ${path}`,
     write,
     given.delete === true ? ['key', 'delete'] : ['key', 'value', 'delete', 'ttlMs', 'ephemeral'],

@@ -9,7 +9,7 @@ import { defaultNamespace, inNamespace } from '../../model/tenants/namespace.js'
 import { gatheredPutBytesMax } from '../../protocol/contract/apps/kv.js'
 import type { Params } from '../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../protocol/contract/fingerprint.js'
-import { refusalOf, type Store } from '../../protocol/store/store.js'
+import { rejectionOf, type Store } from '../../protocol/store/store.js'
 
 type Put = Params<'kv.puts'>['puts'][number]
 type Settled = PromiseSettledResult<number>
@@ -45,7 +45,7 @@ async function submitRun(
   }
   try {
     return (await store.submitRun(run, context.deadlineMs)).map((outcome) =>
-      outcome.ok ? { status: 'fulfilled', value: outcome.version } : { status: 'rejected', reason: refusalOf(outcome) },
+      outcome.ok ? { status: 'fulfilled', value: outcome.version } : { status: 'rejected', reason: rejectionOf(outcome) },
     )
   } catch (reason) {
     return puts.map(() => ({ status: 'rejected', reason }))

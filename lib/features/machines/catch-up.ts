@@ -13,7 +13,7 @@ export interface CatchUpDeps {
   /** `none`: no running manager has the older code. */
   refresh(): Promise<'done' | 'none'>
   /** @param error Undefined after the answer `none`. */
-  refused(error: unknown): void
+  onRejected(error: unknown): void
 }
 
 /** Without callers a copy asks this seldom, because a checkpoint writes the whole state. */
@@ -53,14 +53,14 @@ export class CatchUp {
 
   /** False after a passing failure. Never rejects. */
   async #attempt(): Promise<boolean> {
-    const { isNeeded, confirm, refresh, refused } = this.#deps
+    const { isNeeded, confirm, refresh, onRejected } = this.#deps
     try {
       // A manager that replays its log meets commands that a later checkpoint includes.
       await confirm()
-      if (isNeeded() && (await refresh()) === 'none') refused(undefined)
+      if (isNeeded() && (await refresh()) === 'none') onRejected(undefined)
     } catch (error) {
       if (retryClassOf(error) !== undefined) return false
-      refused(error)
+      onRejected(error)
     }
     return true
   }

@@ -8,7 +8,7 @@ import { headOf, invalidOption } from '../../protocol/contract/call-options.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import { checkCodec, checkMachine, checkName, isWhole } from './check-machine.js'
 import { versionWarner } from './codec-version.js'
-import { handleOf, keyOf, type MachineHandleDeps, refuseIfStopped } from './handle.js'
+import { handleOf, keyOf, type MachineHandleDeps, rejectIfStopped } from './handle.js'
 
 export const noThreadMessage =
   "a state machine shares the app's memory, so it cannot run with thread: true; leave thread out on this peer"
@@ -21,10 +21,10 @@ export function machinesClient(deps: MachineHandleDeps & { readonly logger: Logg
       checkName('replicate', name)
       const head = headOf('replicate', o)
       const codec = checkCodec(`replicate ${name}`, machine)
-      refuseIfStopped(deps, name)
+      rejectIfStopped(deps, name)
       warnOfVersion(name, codec)
       if (isWhole(machine)) {
-        if (deps.refusesMachines) throw invalidOption('machine', `replicate ${name}: ${noThreadMessage}`, undefined)
+        if (deps.rejectsMachines) throw invalidOption('machine', `replicate ${name}: ${noThreadMessage}`, undefined)
         const whole = checkMachine(`replicate ${name}`, machine)
         if (deps.namespace === allNamespaces)
           throw invalidOption('namespace', `replicate ${name}: name one namespace`, allNamespaces)

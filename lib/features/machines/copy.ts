@@ -98,7 +98,7 @@ export class Copy {
       hasCallers: () => !this.#waiters.isEmpty,
       confirm: async () => await this.#source?.confirm({ deadlineMs: confirmMs }),
       refresh: async () => (await this.#source?.refresh?.(name)) ?? 'none',
-      refused: (error) => this.#noCheckpoint(error),
+      onRejected: (error) => this.#noCheckpoint(error),
     })
   }
 

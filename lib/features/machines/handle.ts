@@ -21,7 +21,7 @@ export interface MachineHandleDeps {
   /** Undefined for a client. */
   readonly own?: OwnMachines | undefined
   /** True for a peer that runs in a thread. */
-  readonly refusesMachines?: boolean | undefined
+  readonly rejectsMachines?: boolean | undefined
   /** The namespace that `caller` acts in, which selects this peer's copy. Default: `default`. */
   readonly namespace?: string | undefined
 }
@@ -67,7 +67,7 @@ export function keyOf({ namespace = defaultNamespace }: MachineHandleDeps, name:
   return machineKey(namespace, name)
 }
 
-export function refuseIfStopped({ caller }: MachineHandleDeps, name: string): void {
+export function rejectIfStopped({ caller }: MachineHandleDeps, name: string): void {
   if (caller.stopping?.aborted)
     throw new SkeinError('ERR_SKEIN_STOPPED', `machine ${name}: this peer has stopped`, { what: 'peer' })
 }
@@ -80,7 +80,7 @@ async function read<T>(deps: MachineHandleDeps, name: string, look: () => T, o: 
   if (typeof look !== 'function')
     throw invalidOption('look', 'read: expected a function; to send a message, use query', undefined)
   if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'read was aborted by its caller', { what: 'read' })
-  refuseIfStopped(deps, name)
+  rejectIfStopped(deps, name)
   const left = countdown(deps.clock, head)
   const replica = await deps.own?.replica(head)
   // This manager's tables may lack a namespace that was just created.

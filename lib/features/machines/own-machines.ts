@@ -87,7 +87,7 @@ export class OwnMachines {
       const message = `machine ${plainName(name)}: this peer has another object under this name; pass that object, or only { codec }`
       throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'machine', name: plainName(name) })
     }
-    this.#refuseShared(name, machine)
+    this.#rejectShared(name, machine)
     if (known !== undefined) this.#drop(known)
     const peers = () =>
       [...this.#entries].filter(([key, { isMade }]) => !isMade && (tenantOf(key) === undefined) === (tenant === undefined))
@@ -170,7 +170,7 @@ export class OwnMachines {
       if (made === undefined) return undefined
       if (dismissPromise(made)) throw new TypeError('it returned a promise; make it synchronous')
       const machine = checkMachine(`machines.${plainName(name)}`, made)
-      this.#refuseShared(name, machine)
+      this.#rejectShared(name, machine)
       return this.#enter(name, machine, { isMade: true })
     } catch (error) {
       this.#deps.logger.error({ machine: name }, `machine ${name}: its function gave no usable object: ${thrownMessage(error)}`)
@@ -178,7 +178,7 @@ export class OwnMachines {
     }
   }
 
-  #refuseShared(name: string, machine: AnyMachine): void {
+  #rejectShared(name: string, machine: AnyMachine): void {
     const isTaken =
       this.#attached === undefined ? [...this.#entries.values()].some(({ copy }) => copy.machine === machine) : inUse.has(machine)
     if (isTaken || spent.has(machine)) throw sharedObject(name)

@@ -6,7 +6,7 @@ import { byName, fits } from '../../control/manager/api/filter.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { checkChange } from '../../control/manager/api/namespace-policy.js'
 import { idFrom } from '../../control/manager/api/object-id.js'
-import { refuseForeign } from '../../control/manager/api/visibility.js'
+import { rejectForeign } from '../../control/manager/api/visibility.js'
 import type { Writer } from '../../control/manager/api/writer.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { levelOf } from '../../model/level.js'
@@ -19,7 +19,7 @@ import { contentsOf, findNamespace } from '../../protocol/store/resources/namesp
 import { quotas, usageOf } from '../../protocol/store/resources/namespace/quotas.js'
 import type { View } from '../../protocol/store/view.js'
 import { adoptOps, earlierData } from '../volumes/disks/earlier.js'
-import { refuseUnboundVolumes } from '../volumes/handlers.js'
+import { rejectUnboundVolumes } from '../volumes/handlers.js'
 
 export function namespaceHandlers(
   deps: ControlDeps,
@@ -52,7 +52,7 @@ export function namespaceHandlers(
       return { ...shown(name), ...(earlier && { earlier }), ...(isUndecided && { warning }) }
     },
     'namespaces.get': async ({ name }, { principal }) => {
-      refuseForeign(principal, name, 'namespaces.get')
+      rejectForeign(principal, name, 'namespaces.get')
       return shown(name)
     },
     'namespaces.list': async ({ filter }, { principal }) => {
@@ -62,7 +62,7 @@ export function namespaceHandlers(
       return { items: found.map(present), version: view().version, stale: false }
     },
     'namespaces.update': async ({ name, labels, settings = {}, version }, context) => {
-      refuseDefault(name, 'changed')
+      rejectDefaultNamespace(name, 'changed')
       await submit(
         [
           {
@@ -79,9 +79,9 @@ export function namespaceHandlers(
     },
     'namespaces.check': async (change, context) => ({ items: checkChange(view(), context, change as CheckedChange) }),
     'namespaces.remove': async ({ name }, context) => {
-      refuseDefault(name, 'removed')
+      rejectDefaultNamespace(name, 'removed')
       return await once(context, async () => {
-        if (Object.values(contentsOf(view(), name)).every((names) => names.length === 0)) await refuseUnboundVolumes(deps, name)
+        if (Object.values(contentsOf(view(), name)).every((names) => names.length === 0)) await rejectUnboundVolumes(deps, name)
         return await submit([{ op: 'namespace.remove', name }], context)
       })
     },
@@ -99,7 +99,7 @@ function present({ createdAtMs, updatedAtMs, ...rest }: NamespaceRecord): Namesp
   return { ...rest, createdAt: new Date(createdAtMs), updatedAt: new Date(updatedAtMs) }
 }
 
-export function refuseDefault(name: string, done: 'changed' | 'removed'): void {
+export function rejectDefaultNamespace(name: string, done: 'changed' | 'removed'): void {
   if (name !== defaultNamespace) return
   const message = `namespace default cannot be ${done}: it has no isolation or quotas, and holds every resource that does not specify a namespace`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace is the default', reason: 'not-applicable' })

@@ -6,7 +6,7 @@ import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import type { NamespaceContent } from '../../protocol/contract/namespaces.js'
 import { contentsOf, findNamespace } from '../../protocol/store/resources/namespace/queries.js'
 import type { Store } from '../../protocol/store/store.js'
-import { type PurgeMethod, refuseDefault } from './handlers.js'
+import { type PurgeMethod, rejectDefaultNamespace } from './handlers.js'
 import { volumeHolders } from './purge-plan.js'
 
 const namesMax = 100
@@ -18,7 +18,7 @@ export function purgeHandlers(
 ): Handlers<PurgeMethod> {
   const view = () => store.view()
   const listed = async (name: string, { seesAll: _, ...context }: CallContext): Promise<readonly NamespaceContent[]> => {
-    refuseDefault(name, 'removed')
+    rejectDefaultNamespace(name, 'removed')
     findNamespace(view(), name)
     // Only the engines know the volumes of global services.
     const { items } = await volumes['volumes.list']({ loose: true }, { ...context, namespace: name, isClusterWide: false })

@@ -5,7 +5,7 @@ import type { Calls } from '../../control/client/calls.js'
 import { settingNames } from '../../model/apps/queue.js'
 import type { QueueJobSummary, QueueStatus, Queues } from '../../protocol/contract/apps/queues.js'
 import type { Call } from '../../protocol/contract/call.js'
-import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
+import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Params } from '../../protocol/contract/control.js'
 
@@ -62,7 +62,7 @@ export function queuesClient({ call }: Calls): Pick<Cluster, 'queues'> {
     pause: (queue, o) => configure('queues.pause', { queue, isPaused: true, settings: {} }, o),
     resume: (queue, o) => configure('queues.resume', { queue, isPaused: false, settings: {} }, o),
     async configure(queue, given, o) {
-      refuseUnknown('queues.configure', given, settingNames)
+      rejectUnknownOptions('queues.configure', given, settingNames)
       const settings = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
       await configure('queues.configure', { queue, settings }, o)
     },
@@ -87,8 +87,8 @@ function withAllCounts(status: QueueStatus): QueueStatus {
   return { ...status, counts: { ...status.counts, cancelled: status.counts.cancelled ?? 0 } }
 }
 
-/** Refuses an id in the place of the options, which would otherwise choose all jobs. */
+/** Rejects an id in the place of the options, which would otherwise choose all jobs. */
 function patient(name: string, o: Call | undefined): Call {
-  if (typeof o !== 'object' || Array.isArray(o)) refuseUnknown(name, o === undefined ? o : String(o), ['ids'])
+  if (typeof o !== 'object' || Array.isArray(o)) rejectUnknownOptions(name, o === undefined ? o : String(o), ['ids'])
   return { ...o, deadlineMs: o?.deadlineMs ?? wholeQueueMs }
 }

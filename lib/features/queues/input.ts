@@ -16,7 +16,7 @@ import {
   type ranges,
 } from '../../model/apps/queue.js'
 import { keyChangesSchema } from '../../protocol/contract/apps/queues.js'
-import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
+import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Params } from '../../protocol/contract/control.js'
 import { unexpected } from '../coordination/duty-options.js'
 import type { JobDefaults, JobKeys, JobOptions, JobWrite } from './types.js'
@@ -88,7 +88,7 @@ export function keyChangesOf(label: string, { checks = [], writes = [] }: JobKey
 }
 
 function writeOf(label: string, write: JobWrite, at: number): unknown {
-  refuseUnknown(`${label}: writes.${at}`, write, ['key', 'value', 'increment', 'delete', 'ttlMs'])
+  rejectUnknownOptions(`${label}: writes.${at}`, write, ['key', 'value', 'increment', 'delete', 'ttlMs'])
   const { delete: isDelete, ...rest }: { delete?: unknown; value?: unknown; increment?: unknown; ttlMs?: unknown } = { ...write }
   if (Number(isDelete === true) + Number(rest.value !== undefined) + Number(rest.increment !== undefined) === 1)
     return withOwnBytes({ ...rest, ...(rest.ttlMs !== undefined && { ttlMs: wholeMs(rest.ttlMs) }) })

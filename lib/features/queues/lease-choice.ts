@@ -20,7 +20,7 @@ export class LeaseChoice {
   readonly #mayBlock: boolean
   #askedTtlMs: number | undefined
   #kept = { ttlMs: 0, untilMs: Number.NEGATIVE_INFINITY }
-  #refusedUntilMs = Number.NEGATIVE_INFINITY
+  #rejectedUntilMs = Number.NEGATIVE_INFINITY
 
   /** @param hasThread A thread renews the lease, whatever the handlers do. */
   constructor(own: LeaseTerms, { hasThread }: { readonly hasThread: boolean }) {
@@ -40,15 +40,15 @@ export class LeaseChoice {
   }
 
   /** The cluster grants no further lease, as at a quota. The queue must not wait for one. */
-  refused(nowMs: number): void {
-    this.#refusedUntilMs = nowMs + keptMs
+  onRejected(nowMs: number): void {
+    this.#rejectedUntilMs = nowMs + keptMs
   }
 
   next(nowMs: number): Choice {
     const [terms, askedTtlMs, kept] = [this.#own, this.#askedTtlMs, this.#kept]
     const [mayBlock, wasBlocked] = [this.#mayBlock, this.#mayBlock && nowMs < kept.untilMs]
     this.#askedTtlMs = undefined
-    if (nowMs < this.#refusedUntilMs) return { terms, mayBlock: false, wasBlocked, forMs: this.#refusedUntilMs - nowMs }
+    if (nowMs < this.#rejectedUntilMs) return { terms, mayBlock: false, wasBlocked, forMs: this.#rejectedUntilMs - nowMs }
     if (askedTtlMs !== undefined) return { terms: { ...terms, ttlMs: askedTtlMs }, mayBlock, wasBlocked, forMs: askedMs }
     if (wasBlocked) return { terms: { ...terms, ttlMs: kept.ttlMs }, mayBlock, wasBlocked, forMs: kept.untilMs - nowMs }
     return { terms, mayBlock, wasBlocked }

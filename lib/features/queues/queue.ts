@@ -5,7 +5,7 @@ import { timerMaxMs } from '../../base/clock.js'
 import { copyInput } from '../../base/copy.js'
 import { batchError } from '../../base/errors.js'
 import { setImmediate } from '../../base/timers.js'
-import { refuseGenerator } from '../../base/user-code.js'
+import { rejectGenerator } from '../../base/user-code.js'
 import { checkLongDeadline } from '../../control/client/calls.js'
 import { transactionBytesMax } from '../../model/apps/kv.js'
 import { jobsMax, jobsPerCommand, type NewJob } from '../../model/apps/queue.js'
@@ -14,7 +14,7 @@ import type { QueueSchedulePage } from '../../protocol/contract/apps/job-schedul
 import type { QueueEvent, QueueJob } from '../../protocol/contract/apps/queues.js'
 import type { Subscription } from '../../protocol/contract/apps/topics.js'
 import type { Call, CallHead } from '../../protocol/contract/call.js'
-import { headOf, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
+import { headOf, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { termsOf, unexpected } from '../coordination/duty-options.js'
 import { type Holder, holderOf } from '../coordination/holder.js'
@@ -67,13 +67,13 @@ export function createQueue<Data = unknown, Result = unknown>(
   const holder = holderOf(cluster)
   if (holder === undefined) throw unexpected('createQueue', 'cluster', 'expected a peer or a client', typeof cluster)
   const label = `queue ${nameOf('createQueue', 'name', name)}`
-  refuseUnknown(label, defaults, defaultOptions)
+  rejectUnknownOptions(label, defaults, defaultOptions)
   newJobOf(label, undefined, {}, defaults, 'id')
   const [{ queues }, adder, results] = [cluster, new Adder(holder.deps, name), new Results(holder, name)]
   const [addLabel, manyLabel] = [`${label}: add`, `${label}: addMany`]
 
   const result = async (id: string, version: number, o?: ResultOptions): Promise<Result> => {
-    refuseUnknown(`${label}: result`, o, ['signal', 'deadlineMs', 'timeoutMs'], sharedOptions)
+    rejectUnknownOptions(`${label}: result`, o, ['signal', 'deadlineMs', 'timeoutMs'], sharedOptions)
     checkLongDeadline(`${label}: result`, o?.deadlineMs)
     const timeoutMs = numberOf(`${label}: result`, 'timeoutMs', o?.timeoutMs, Math.min(o?.deadlineMs ?? 0, timerMaxMs))
     return (await results.of(nameOf(`${label}: result`, 'id', id), version, o?.signal, timeoutMs)) as Result
@@ -137,7 +137,7 @@ export function createQueue<Data = unknown, Result = unknown>(
         const own = `${manyLabel}: jobs.${at}`
         if (typeof item !== 'object' || item === null || !('data' in item))
           throw unexpected(own, 'data', 'expected { data }', item)
-        refuseUnknown(own, item, itemOptions)
+        rejectUnknownOptions(own, item, itemOptions)
         replaces.push(isReplacing(own, item))
         jobs.push(newJobOf(own, item.data, item, defaults, `${head.requestId}.${at}`))
       }
@@ -203,7 +203,7 @@ export function createQueue<Data = unknown, Result = unknown>(
     unschedule: (id, o) => queues.unschedule(name, id, o),
     schedules: (o) => queues.schedules(name, o) as Promise<QueueSchedulePage<Data>>,
     events(o) {
-      refuseUnknown(`${label}: events`, o, ['signal', 'onGap'])
+      rejectUnknownOptions(`${label}: events`, o, ['signal', 'onGap'])
       if (o?.onGap !== undefined && typeof o.onGap !== 'function')
         throw unexpected(`${label}: events`, 'onGap', 'expected a function', o.onGap)
       return subscribeToEvents(holder, name, copyInput(o ?? {})) as Subscription<QueueEvent>
@@ -213,7 +213,7 @@ export function createQueue<Data = unknown, Result = unknown>(
 
 function headFor(label: string, o: QueueCall | undefined, known: readonly string[]): CallHead {
   if (typeof o === 'number') throw unexpected(label, 'options', 'expected an object, such as { delayMs }', o)
-  refuseUnknown(label, o, known)
+  rejectUnknownOptions(label, o, known)
   const { requestId = newId(), deadlineMs, signal } = o ?? {}
   return headOf(label, { requestId, deadlineMs, signal } as Call)
 }
@@ -231,17 +231,17 @@ function startWorker(
   const label = `queue ${queue}: work`
   if (typeof handler !== 'function') throw unexpected(label, 'handler', 'expected a function', handler)
   if (typeof o === 'number') throw unexpected(label, 'options', 'expected an object, such as { concurrency }', o)
-  refuseUnknown(label, o, ['concurrency', 'leaseMs', 'stopMs', 'onFailed'])
+  rejectUnknownOptions(label, o, ['concurrency', 'leaseMs', 'stopMs', 'onFailed'])
   const onFailed = o?.onFailed
   if (onFailed !== undefined && typeof onFailed !== 'function')
     throw unexpected(label, 'onFailed', 'expected a function', onFailed)
-  refuseGenerator(`${label}: handler`, handler)
+  rejectGenerator(`${label}: handler`, handler)
   const [concurrency, stopMs] = [numberOf(label, 'concurrency', o?.concurrency, 1), numberOf(label, 'stopMs', o?.stopMs, 30_000)]
   const lease = termsOf(label, o?.leaseMs === undefined ? {} : { leaseMs: o.leaseMs })
   const worker = new Worker(holder, { queue, handler, onFailed, concurrency, lease, stopMs })
   worker.start()
   const stop: QueueWorker['stop'] = async (o) => {
-    refuseUnknown(`queue ${queue}: stop`, o, ['timeoutMs'])
+    rejectUnknownOptions(`queue ${queue}: stop`, o, ['timeoutMs'])
     const withinMs = o?.timeoutMs === 0 ? 0 : numberOf(`queue ${queue}: stop`, 'timeoutMs', o?.timeoutMs, stopMs)
     await awaitStop(worker.stop(withinMs), [worker.handlers])
   }

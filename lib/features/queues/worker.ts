@@ -7,7 +7,7 @@ import { messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause, settlesWithin } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
-import { refuseGenerator } from '../../base/user-code.js'
+import { rejectGenerator } from '../../base/user-code.js'
 import { marked } from '../../base/wire/known-fields.js'
 import type { WorkerNotice } from '../../protocol/contract/apps/queues.js'
 import { GracefulStop } from '../coordination/graceful-stop.js'
@@ -62,7 +62,7 @@ export class Worker {
       ...holder.deps,
       locks: holder.locks,
       queue,
-      handler: (job: Job<never>) => run(() => refuseGenerator('the handler', handler(job))),
+      handler: (job: Job<never>) => run(() => rejectGenerator('the handler', handler(job))),
       onFailed: onFailed && ((...args: Parameters<typeof onFailed>) => run(() => onFailed(...args))),
       concurrency,
       worker: makeId(holder.deps.random),
@@ -112,7 +112,7 @@ export class Worker {
       } catch (error) {
         if (signal.aborted) return
         const isPassing = retryClassOf(error) !== undefined
-        if (!isPassing && choice.terms !== this.#terms.lease) this.#choice.refused(deps.clock.now())
+        if (!isPassing && choice.terms !== this.#terms.lease) this.#choice.onRejected(deps.clock.now())
         else if (!isPassing) this.#warn('refused', undefined, `the worker gets no jobs, and keeps trying: ${messageOf(error)}`)
         await pause(deps.clock, backoffMs(failures++, { firstMs: 100, maxMs: isPassing ? 1_000 : 30_000 }, deps.random), signal)
       }

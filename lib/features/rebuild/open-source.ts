@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../base/clock.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
-import { refuseUnknown } from '../../protocol/contract/call-options.js'
+import { rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import { restoredArchive } from '../backup/command-archive.js'
 import type { RunFacts } from '../backup/founded-tables.js'
@@ -13,7 +13,7 @@ import { newerDataWarnings, openWithNewer } from './newer-data.js'
 
 /** @param call The public name, for messages. @throws {SkeinError} as `openRun` */
 export async function openSource(call: string, source: RunSource, clock: Clock, open = openWithNewer): Promise<OpenRun> {
-  refuseUnknown(call, source, ['url', 's3', 'passphrase', 'run', 'signal'] satisfies (keyof RunSource)[])
+  rejectUnknownOptions(call, source, ['url', 's3', 'passphrase', 'run', 'signal'] satisfies (keyof RunSource)[])
   const { url, s3, ...rest } = source
   return await open(openTarget({ url, ...(s3 && { s3 }) }, clock), rest)
 }

@@ -3,7 +3,7 @@
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { type ClientDeps, checkLongDeadline } from '../../control/client/calls.js'
-import { refuseNonFlags, Workflow } from '../../control/client/workflow.js'
+import { rejectNonBooleans, Workflow } from '../../control/client/workflow.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { invalidOption } from '../../model/options.js'
@@ -40,7 +40,7 @@ interface Step {
 export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions): Promise<readonly VolumePlacement[]> {
   const { wait = false, nodes = 1, onProgress, onWarning, deadlineMs, ...source } = o
   const { signal } = source
-  refuseNonFlags('rebuild.restoreVolumes', { wait })
+  rejectNonBooleans('rebuild.restoreVolumes', { wait })
   checkLongDeadline('rebuild.restoreVolumes', deadlineMs)
   if (!Number.isInteger(nodes) || nodes < 1) throw invalidOption('nodes', 'expected a whole number from 1', nodes)
   const flow = new Workflow<RebuildEvent>(deps, 'rebuild.restoreVolumes', { signal, onWarning, onProgress: onProgress as never })

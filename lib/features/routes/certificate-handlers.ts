@@ -40,15 +40,15 @@ export function certificateHandlers(
         const message = `no route has a certificate for ${host}; see skein certificate ls`
         throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'certificate', ref: host })
       }
-      const refusal = (why: string) =>
+      const rejection = (why: string) =>
         new SkeinError('ERR_SKEIN_PRECONDITION', `the certificate for ${host} cannot be ordered: ${why}`, {
           what: 'certificate',
           reason: 'certificate-failed',
         })
-      if (found === undefined) throw refusal('it comes from a secret; name a new secret in the route')
+      if (found === undefined) throw rejection('it comes from a secret; name a new secret in the route')
       const controller = acmeController()
       const obstacle = controller === undefined ? 'the leader has just changed; try again' : controller.renew(host)
-      if (obstacle !== undefined) throw refusal(obstacle)
+      if (obstacle !== undefined) throw rejection(obstacle)
       return { ...found, renewing: true }
     },
   }

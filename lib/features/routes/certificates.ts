@@ -79,7 +79,7 @@ export function renewalMs(pem = ''): number {
  * Checks the certificates that a spec adds. One that has ended while in use must not block other updates of its service.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
-export function refuseBadCertificates(
+export function rejectBadCertificates(
   { view, wallMs, open }: CertificateDeps,
   service: string,
   spec: ServiceSpec,

@@ -5,11 +5,11 @@ import { AcmeController, type AcmeDeps } from './acme-controller.js'
 import { CanaryWatch } from './canary-watch.js'
 import { certificateHandlers } from './certificate-handlers.js'
 import { certificateWatch } from './certificate-watch.js'
-import { certificateDeps, refuseBadCertificates } from './certificates.js'
+import { certificateDeps, rejectBadCertificates } from './certificates.js'
 import { routeHandlers } from './handlers.js'
 import { routeProblems } from './problems.js'
 import { judgeRouteCertificates } from './route-certificates.js'
-import { refuseBadUsers } from './users.js'
+import { rejectBadUsers } from './users.js'
 
 /** HTTP routes: their certificates, their users, and the requests of canaries. */
 export function routesManager(deps: FeatureDeps & Pick<AcmeDeps, 'acme'>) {
@@ -34,8 +34,8 @@ export function routesManager(deps: FeatureDeps & Pick<AcmeDeps, 'acme'>) {
     },
     checkSpec({ service, spec, context }) {
       if (spec.routes === undefined) return
-      refuseBadCertificates(certificateDeps(deps), service, spec, context.namespace)
-      refuseBadUsers(certificateDeps(deps), spec.routes, context.namespace)
+      rejectBadCertificates(certificateDeps(deps), service, spec, context.namespace)
+      rejectBadUsers(certificateDeps(deps), spec.routes, context.namespace)
     },
   })
 }

@@ -5,7 +5,7 @@ import { invalid } from '../../model/validate.js'
 import type { CertificateDeps } from './certificates.js'
 
 /** A missing secret is refused when the spec is stored. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function refuseBadUsers({ view, open }: CertificateDeps, routes: readonly Route[], namespace: string): void {
+export function rejectBadUsers({ view, open }: CertificateDeps, routes: readonly Route[], namespace: string): void {
   const judged = new Set<string>()
   for (const [index, { basicAuth }] of routes.entries()) {
     const secret = basicAuth && view.secretByName(basicAuth.secret, namespace)

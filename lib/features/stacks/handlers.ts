@@ -22,7 +22,7 @@ import {
   releasesLevel,
   verdictsLevel,
 } from '../../model/stacks/release.js'
-import { refusePartialDuring } from '../../model/stacks/release-conflicts.js'
+import { rejectPartialDuring } from '../../model/stacks/release-conflicts.js'
 import { warningsOf } from '../../model/stacks/release-warnings.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { memoryOf } from '../../model/stacks/stack-mode.js'
@@ -32,7 +32,7 @@ import type { CheckedChange } from '../../protocol/contract/namespaces.js'
 import type { releaseMethods, StackRelease } from '../../protocol/contract/releases.js'
 import type { Op } from '../../protocol/store/command.js'
 import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
-import { refuseOutdated } from '../../protocol/store/resources/release/fence-ops.js'
+import { rejectOutdated } from '../../protocol/store/resources/release/fence-ops.js'
 import { changedMeanwhile } from '../../protocol/store/resources/release/ops.js'
 import { unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
 import type { OfStack } from '../../protocol/store/resources/release/rows.js'
@@ -89,7 +89,7 @@ export function releaseHandlers({ store, clock }: ControlDeps, { submit, once }:
     if (last !== undefined && last.version > op.since) throw changedMeanwhile(last, op.since)
     const replaced = last ? lastVerdictOn(view(), last, nowMs) : verdictOnFound(view(), servicesOfStack(view(), op), nowMs)
     if (selection === undefined) return void (await submit([{ ...op, replaced }], context))
-    refusePartialDuring(op.stack, unfinishedRelease(view(), op)?.number)
+    rejectPartialDuring(op.stack, unfinishedRelease(view(), op)?.number)
     const rest = servicesOfStack(view(), op).filter(({ spec }) => !selection.includes(spec.name))
     // A rollback to this release would remove the missing services.
     const isSound = !lacksServices && haveSucceeded(view(), rest, nowMs)
@@ -120,7 +120,7 @@ export function releaseHandlers({ store, clock }: ControlDeps, { submit, once }:
     'releases.leave': async ({ stack, place, since, isUnchanged }, context) => {
       const deploy = { ...stackIn(stack, context), place }
       if (isUnchanged) await submit([{ op: 'deploy.unchanged', ...deploy, since, by: callerName(view(), context) }], context)
-      else refuseOutdated(view(), deploy, since)
+      else rejectOutdated(view(), deploy, since)
       return null
     },
     'releases.begin': async ({ stack, services, removed, selection, lacksServices, ...params }, context) => {

@@ -13,7 +13,7 @@ import { membersNamed } from '../../model/stacks/members.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { LogPosition } from '../../model/tasks/log-position.js'
 import type { LogOptions } from '../../model/tasks/task-io.js'
-import { invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
+import { invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { StackLogLine, StackLogOptions } from '../../protocol/contract/insight/stack-logs.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 
@@ -26,7 +26,7 @@ const readsAtOnceMax = 4
 const waitingLinesMax = 1_000
 
 export async function* stackLogs(deps: LogDeps, stack: string, o: StackLogOptions = {}): AsyncGenerator<StackLogLine, void> {
-  refuseUnknown('stacks.logs', o, ['services', 'follow', 'tail', 'since', 'streams', 'signal'], sharedOptions)
+  rejectUnknownOptions('stacks.logs', o, ['services', 'follow', 'tail', 'since', 'streams', 'signal'], sharedOptions)
   const { services: refs, ...options } = o
   if (refs !== undefined && !(Array.isArray(refs) && refs.length > 0))
     throw invalidOption('services', 'stacks.logs: services: expected a list with the name of at least one service', undefined)

@@ -24,7 +24,7 @@ export async function prepareImages(
 }
 
 /** @param what The feature that needs the memory. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export async function refuseWithoutMemory(flow: Workflow, what: string): Promise<void> {
+export async function rejectWithoutMemory(flow: Workflow, what: string): Promise<void> {
   if (!(await isBelowLevel(flow, keptServicesLevel))) return
   const message = `${what} needs feature level ${keptServicesLevel}; upgrade the managers (skein level show); nothing was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })

@@ -3,7 +3,7 @@
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { ClientDeps } from '../../control/client/calls.js'
-import { refuseNonFlags } from '../../control/client/workflow.js'
+import { rejectNonBooleans } from '../../control/client/workflow.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import { headOf, signalOf } from '../../protocol/contract/call-options.js'
@@ -18,7 +18,7 @@ export async function moveStack(deps: ClientDeps, stack: string, node: string, o
   const { call, clock, cluster } = deps
   const { requestId } = headOf('stacks.move', o, ['force', 'wait', 'onProgress'])
   const { force = false, wait = true, deadlineMs } = o
-  refuseNonFlags('stacks.move', { force, wait })
+  rejectNonBooleans('stacks.move', { force, wait })
   const endMs = clock.now() + (deadlineMs ?? Number.POSITIVE_INFINITY)
   const rest = () => ({
     ...signalOf(o),

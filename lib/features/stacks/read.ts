@@ -45,8 +45,8 @@ export async function getStack(cluster: Cluster, name: string, o: Call | undefin
     if (!stale) throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'stack', ref: name })
     // The stack may exist in entries that this manager lacks.
     const { voters, reachable } = (await cluster.clusterStatus(call)).quorum
-    const refusal = `stack "${name}": the manager has no quorum, and cannot tell whether it exists. Bring managers back`
-    throw new SkeinError('ERR_SKEIN_NO_QUORUM', refusal, { voters, reachable })
+    const rejection = `stack "${name}": the manager has no quorum, and cannot tell whether it exists. Bring managers back`
+    throw new SkeinError('ERR_SKEIN_NO_QUORUM', rejection, { voters, reachable })
   }
   const [services, configs, secrets, networks] = lists
   return {

@@ -6,7 +6,7 @@ import { isUnconfirmedStop } from '../../control/client/follow/stop-wait.js'
 import { followAll, throwGravest } from '../../control/client/waiting/goals.js'
 import { ServiceOutcomes } from '../../control/client/waiting/service-outcomes.js'
 import { cancellationText, stopGoals } from '../../control/client/waiting/stops.js'
-import { refuseNonFlags, Workflow } from '../../control/client/workflow.js'
+import { rejectNonBooleans, Workflow } from '../../control/client/workflow.js'
 import { awaitsCompletion } from '../../model/spec/migration.js'
 import { isOneOff } from '../../model/spec/one-off.js'
 import { membersNamed } from '../../model/stacks/members.js'
@@ -104,7 +104,7 @@ export async function restartStack(deps: ClientDeps, stack: string, o: Options):
 function begin(deps: ClientDeps, method: string, stack: string, o: Options) {
   const flow = new Workflow<ServiceWaitEvent>(deps, method, o, ['services', 'wait'])
   const { services: refs = [], wait = true } = o ?? {}
-  refuseNonFlags(method, { wait })
+  rejectNonBooleans(method, { wait })
   if (!Array.isArray(refs) || refs.some((ref) => typeof ref !== 'string'))
     throw invalidOption('services', `${method}: services: expected a list of names`, undefined)
   return {

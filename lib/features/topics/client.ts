@@ -7,7 +7,7 @@ import type { ClientDeps } from '../../control/client/calls.js'
 import { messageBytesMax } from '../../model/apps/topic.js'
 import type { SubscribeOptions, Subscription, Topics } from '../../protocol/contract/apps/topics.js'
 import { topicSchema } from '../../protocol/contract/apps/topics.js'
-import { headOf, invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
+import { headOf, invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import { Receiver } from './receiver.js'
 import { Sender } from './sender.js'
 
@@ -18,7 +18,7 @@ export function topicsClient({ caller, clock, busy = new Set() }: Pick<ClientDep
     broadcast: async (topic, message, o) =>
       await sender.send(checked('broadcast', topic), encoded(topic, message), headOf('broadcast', o)),
     subscribe<Message>(topic: string, o?: SubscribeOptions) {
-      refuseUnknown('subscribe', o, ['signal', 'onGap'], sharedOptions)
+      rejectUnknownOptions('subscribe', o, ['signal', 'onGap'], sharedOptions)
       if (o?.onGap !== undefined && typeof o.onGap !== 'function')
         throw invalidOption('onGap', 'subscribe: onGap: expected a function', undefined)
       return receiver.subscribe(checked('subscribe', topic), o ?? {}) as Subscription<Message>

@@ -17,7 +17,7 @@ import type { BindOp } from './transfers/rebind.js'
  * @param isEverywhere Any node with an engine may have an unbound volume.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
-export async function refuseOfflineNodes(
+export async function rejectOfflineNodes(
   { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   bindings: readonly string[],
   isEverywhere: boolean,

@@ -33,10 +33,10 @@ import type { Op } from '../../protocol/store/command.js'
 import { findNode, findService } from '../../protocol/store/index.js'
 import { restorePointsOf } from '../../protocol/store/resources/backup/restore-points.js'
 import { scopedIn } from '../../protocol/store/resources/namespace/queries.js'
-import { refuseOverQuota } from '../../protocol/store/resources/namespace/quotas.js'
+import { rejectOverQuota } from '../../protocol/store/resources/namespace/quotas.js'
 import { unboundVolumesIn } from '../../protocol/store/resources/namespace/volume-count.js'
 import { overtakingOfRemoval } from '../../protocol/store/resources/release/fence-ops.js'
-import { busy, refuseBusy } from '../../protocol/store/resources/transfer/ends.js'
+import { busy, rejectBusy } from '../../protocol/store/resources/transfer/ends.js'
 import { activeTransferOf } from '../../protocol/store/resources/transfer/queries.js'
 import { boundVolumesOfTask, hasMarks, homeOf, namespaceOfData } from '../../protocol/store/resources/volume/queries.js'
 import { slotVolumesOf } from '../../protocol/store/resources/volume/slot-queries.js'
@@ -44,11 +44,11 @@ import type { View } from '../../protocol/store/view.js'
 import { within } from '../../protocol/store/within.js'
 import { changedData } from './changed-data.js'
 import { holdsDatabase } from './database-files.js'
-import { refuseOfflineNodes, withdrawBinding } from './deletion.js'
+import { rejectOfflineNodes, withdrawBinding } from './deletion.js'
 import { isDescribed, knownCopies } from './disks/copies.js'
 import { fatesOf } from './fates.js'
 import { slotOf } from './slots/facts.js'
-import { refuseHiddenDatabase } from './slots/hidden-database.js'
+import { rejectHiddenDatabase } from './slots/hidden-database.js'
 import { slotBindingNamed } from './slots/names.js'
 import { admitTask } from './transfers/admit.js'
 import { adoptVolumes, type Planned, plannedIn } from './transfers/adopt.js'
@@ -88,7 +88,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
           const message = `${given} may be another stack's folder; to remove it, give its full name ${shellName(name)}`
           throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'volume', ref: given, candidates: [unscopedData(name)] })
         }
-        refuseBusy(view(), [name])
+        rejectBusy(view(), [name])
         const isReached = !(await isLost(deps, volume))
         // The fence would refuse the last write, but by then the data would be gone.
         const overtaking = context.deploy && overtakingOfRemoval(view(), { ...context.deploy, ...inNamespace(context.namespace) })
@@ -121,14 +121,14 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
       const bindings = names.map((given) => bindingNamed(view(), context, given))
       const transfer = activeTransferOf(view(), bindings)
       if (transfer !== undefined) throw busy(transfer)
-      await refuseOfflineNodes(deps, bindings, isEverywhere)
+      await rejectOfflineNodes(deps, bindings, isEverywhere)
       return null
     },
     'volumes.bind': async ({ name: given, node, empty }, context) => {
       const name = bindingNamed(view(), context, given)
       await once(context, async () => {
         const isCounted = view().volume(name) !== undefined || unboundVolumesIn(view(), context.namespace).has(name)
-        refuseOverQuota(view(), context.namespace, 'volumes', { subject: describeData(name), more: Number(!isCounted) })
+        rejectOverQuota(view(), context.namespace, 'volumes', { subject: describeData(name), more: Number(!isCounted) })
         const bind = await bindingFor(deps, name, node, { empty })
         await submit(rebindOps(view(), bind), context)
       })
@@ -179,7 +179,7 @@ export async function bindingsFor(
   for (const given of specs) {
     const was = store.view().serviceByName(given.name, namespace)
     const spec = newServiceSpec(given, was?.spec)
-    await refuseHiddenDatabase({ store, engines }, was, spec)
+    await rejectHiddenDatabase({ store, engines }, was, spec)
     planned.push(plannedIn(store.view(), namespace, was?.id ?? '', spec))
   }
   const adopted = await adoptVolumes(store.view(), engines, planned)
@@ -215,7 +215,7 @@ function shown(volume: Volume): Volume {
  * The tables do not know the volumes of global services, so the engines are asked.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
-export async function refuseUnboundVolumes(deps: VolumeDeps, namespace: string): Promise<void> {
+export async function rejectUnboundVolumes(deps: VolumeDeps, namespace: string): Promise<void> {
   const left = (await listVolumes(deps))
     .filter((volume) => volume.namespace === namespace && !volume.binding)
     .map((volume) => shown(volume).name)

@@ -9,8 +9,8 @@ import { bindingsFor, volumeHandlers } from './handlers.js'
 import { VolumeHolds } from './holds.js'
 import { volumeProblems } from './problems.js'
 import { SlotVolumeController } from './slots/controller.js'
-import { refuseDroppedDatabase } from './slots/dropped-database.js'
-import { refuseHiddenDatabase } from './slots/hidden-database.js'
+import { rejectDroppedDatabase } from './slots/dropped-database.js'
+import { rejectHiddenDatabase } from './slots/hidden-database.js'
 import { projectFilesController } from './stacks/files-controller.js'
 import { stackMoveHandlers } from './stacks/handlers.js'
 import { adoptVolumes, plannedIn } from './transfers/adopt.js'
@@ -68,9 +68,9 @@ export function volumesManager(deps: FeatureDeps & { readonly bulk: Bulk }) {
 
 async function prepareData(deps: FeatureDeps, { service, spec, context }: SpecWrite) {
   const { store, engines } = deps
-  await refuseDroppedDatabase(deps, store.view().service(service), spec)
+  await rejectDroppedDatabase(deps, store.view().service(service), spec)
   if (spec.task.mounts === undefined) return {}
   const planned = plannedIn(store.view(), context.namespace, service, spec)
-  await refuseHiddenDatabase(deps, store.view().service(service), spec)
+  await rejectHiddenDatabase(deps, store.view().service(service), spec)
   return { ops: await adoptVolumes(store.view(), engines, [planned]) }
 }

@@ -8,7 +8,7 @@ import { notify } from '../../base/user-code.js'
 import type { Calls } from '../../control/client/calls.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { isCopyPath } from '../../model/data/files.js'
-import { refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
+import { rejectUnknownOptions, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import {
   type ExportCall,
   feedBytesMax,
@@ -17,7 +17,7 @@ import {
   type VolumeTransfer,
   type VolumeTransfers,
 } from '../../protocol/contract/data/transfers.js'
-import { type Change, changesIn, framesOf, Refusal } from '../../runtime/files/mirror/changes.js'
+import { type Change, changesIn, framesOf, PermanentMirrorError } from '../../runtime/files/mirror/changes.js'
 import { RemoteIndex } from '../../runtime/files/mirror/remote-index.js'
 import { exportPieceBytes, pieceDigestBytes, pieceDigestOf } from '../../runtime/files/mirror-to-tar.js'
 import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
@@ -31,7 +31,7 @@ const otherPackers = { bzip2: /^425a68..3141/, xz: /^fd377a585a00/, zip: /^504b0
 
 export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTransfers, 'export' | 'exportFile' | 'import'> {
   async function* exported(name: string, have: Uint8Array, o: ExportCall = {}): AsyncGenerator<Change> {
-    refuseUnknown('volumes.export', o, ['copy', 'live', 'onProgress', 'onBytes', 'onWarning'], sharedOptions)
+    rejectUnknownOptions('volumes.export', o, ['copy', 'live', 'onProgress', 'onBytes', 'onWarning'], sharedOptions)
     const { live = false, signal } = o
     const own =
       live || o.copy !== undefined
@@ -86,7 +86,7 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
       return sizeBytes
     },
     async import(name, archive, o = {}) {
-      refuseUnknown(
+      rejectUnknownOptions(
         'volumes.import',
         o,
         ['to', 'force', 'wait', 'outsideLinks', 'onProgress', 'onBytes', 'onWarning'],
@@ -118,9 +118,9 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
         await sending.catch(() => undefined) // the first error is the cause
         const isBadlyZipped = String((cause as { code?: string }).code).startsWith('Z_')
         const isDamaged = isBadlyZipped || isSkeinError(cause, 'ERR_SKEIN_BAD_MESSAGE')
-        if (!(cause instanceof Refusal) && !isDamaged) throw cause
+        if (!(cause instanceof PermanentMirrorError) && !isDamaged) throw cause
         // An archive that merely ends early may come again.
-        if (cause instanceof Refusal) await call('volumes.discard', { id }, step)
+        if (cause instanceof PermanentMirrorError) await call('volumes.discard', { id }, step)
         throw new SkeinError(
           'ERR_SKEIN_INVALID_OPTION',
           `nothing was imported into ${name}: ${isBadlyZipped ? 'the archive is damaged: ' : ''}${messageOf(cause)}`,
@@ -160,8 +160,9 @@ async function unzipped(
   const { value: first = new Uint8Array() } = await counted.next()
   const packer = Object.entries(otherPackers).find(([, magic]) => magic.test(Buffer.from(first.subarray(0, 10)).toString('hex')))
   const whole = (async function* () {
-    if (packer !== undefined) throw new Refusal(`the archive is packed with ${packer[0]}; give a plain or gzipped tar archive`)
-    if (first.length === 0) throw new Refusal('the archive is empty')
+    if (packer !== undefined)
+      throw new PermanentMirrorError(`the archive is packed with ${packer[0]}; give a plain or gzipped tar archive`)
+    if (first.length === 0) throw new PermanentMirrorError('the archive is empty')
     yield first
     yield* counted
   })()

@@ -21,7 +21,7 @@ interface Counted {
 }
 
 /** Clients over their limit whose refused requests are remembered. Beyond this number, the oldest are forgotten. */
-const refusedClientsMax = 100_000
+const rejectedClientsMax = 100_000
 
 export class HitCounts {
   readonly #keys: KeySpace
@@ -29,7 +29,7 @@ export class HitCounts {
   readonly #windowMs: number
   readonly #batches = new Map<string, Batch>()
   /** Requests that this process refused without a write. `skipFailedRequests` takes each back, which must cost no write either. */
-  readonly #refused = new Map<string, { count: number; readonly endMs: number }>()
+  readonly #rejected = new Map<string, { count: number; readonly endMs: number }>()
 
   constructor(keys: KeySpace, limit: number, windowMs: number) {
     this.#keys = keys
@@ -48,8 +48,8 @@ export class HitCounts {
   decrement(client: string): Promise<void> {
     const [{ kv }, key] = [this.#keys, this.#keys.keyOf(client)]
     return this.#keys.inTurn(key, async (remaining) => {
-      const refused = this.#refused.get(key)
-      if (refused !== undefined && refused.count > 0 && refused.endMs > systemClock.wallMs()) return void refused.count--
+      const rejected = this.#rejected.get(key)
+      if (rejected !== undefined && rejected.count > 0 && rejected.endMs > systemClock.wallMs()) return void rejected.count--
       if (((await this.#read(key, remaining))?.totalHits ?? 0) <= 0) return
       const add = (by: number) => kv.increment(key, by, { ...remaining(), ttlMs: this.#windowMs })
       // The window may have ended since the read, and the next window must not begin below zero.
@@ -65,13 +65,13 @@ export class HitCounts {
     const key = this.#keys.keyOf(client)
     return this.#keys.inTurn(key, async (remaining) => {
       await this.#keys.kv.delete(key, remaining())
-      this.#refused.delete(key)
+      this.#rejected.delete(key)
     })
   }
 
   async resetAll(): Promise<void> {
     await this.#keys.clear()
-    this.#refused.clear()
+    this.#rejected.clear()
   }
 
   #openBatch(key: string): Batch {
@@ -94,7 +94,7 @@ export class HitCounts {
       const [before, by] = [sum, Math.min(size - counts.length, this.#limit - sum)]
       sum = await this.#keys.kv.increment(key, by, { ...remaining(), ttlMs: this.#windowMs })
       if (sum === by && before > 0) endMs = systemClock.wallMs() + this.#windowMs
-      if (sum === by) this.#refused.delete(key)
+      if (sum === by) this.#rejected.delete(key)
       for (let count = sum - by + 1; count <= sum; count++) counts.push(Math.max(1, count))
     }
     // The count goes on in this process, so that a limit above `limitMax` is still reached.
@@ -106,13 +106,13 @@ export class HitCounts {
   /** Returns how many requests were remembered before. */
   #remember(key: string, count: number, endMs: number): number {
     if (count === 0) return 0
-    for (const [oldest, refused] of this.#refused) {
-      if (refused.endMs > systemClock.wallMs() && this.#refused.size < refusedClientsMax) break
-      this.#refused.delete(oldest)
+    for (const [oldest, rejected] of this.#rejected) {
+      if (rejected.endMs > systemClock.wallMs() && this.#rejected.size < rejectedClientsMax) break
+      this.#rejected.delete(oldest)
     }
-    const earlier = this.#refused.get(key)
+    const earlier = this.#rejected.get(key)
     const before = earlier !== undefined && earlier.endMs > systemClock.wallMs() ? earlier.count : 0
-    this.#refused.set(key, { count: count + before, endMs })
+    this.#rejected.set(key, { count: count + before, endMs })
     return before
   }
 

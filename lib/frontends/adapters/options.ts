@@ -2,7 +2,7 @@
 
 import { warnProcess } from '../../base/user-code.js'
 import { deadlineMsMax } from '../../protocol/contract/call.js'
-import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
+import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 
 /** Leaves room in a key's 512 bytes for the longest text of `keyOf`, and in a topic's 256 characters for an id. */
 const prefixBytesMax = 200
@@ -16,7 +16,7 @@ export interface SharedOptions {
 export function checkArguments(call: string, cluster: unknown, uses: string, o: SharedOptions, more: readonly string[]): void {
   if (typeof cluster !== 'object' || cluster === null || !(uses in cluster))
     throw invalidOption('cluster', `${call}: expected a peer or a client as the first argument; await it first`, undefined)
-  refuseUnknown(call, o, ['prefix', 'deadlineMs', ...more])
+  rejectUnknownOptions(call, o, ['prefix', 'deadlineMs', ...more])
   const { prefix } = o
   if (prefix !== undefined && !isPrefix(prefix))
     throw invalidOption('prefix', `${call}: prefix: expected text of 1 to ${prefixBytesMax} bytes`, prefix)

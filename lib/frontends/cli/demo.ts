@@ -1,4 +1,4 @@
-import { refuseOnWindows } from '../../base/windows.js'
+import { rejectOnWindows } from '../../base/windows.js'
 import { playLive } from './demo/live.js'
 import { playStory } from './demo/story.js'
 import { exitCodes } from './exit-codes.js'
@@ -13,7 +13,7 @@ export interface DemoOptions {
 
 /** `skein demo`: five real processes on loopback. Resolves with the exit code: 0 when every check held, 130 when told to stop, 1 otherwise. */
 export async function runDemo({ script, format, keep }: DemoOptions): Promise<number> {
-  refuseOnWindows('the demo') // its tasks are processes
+  rejectOnWindows('the demo') // its tasks are processes
   const kept = keep ? 'keep' : 'remove'
   if (!script) return await playLive(process.stdout, process.stdin, kept)
   const startedMs = performance.now()

@@ -31,15 +31,15 @@ export async function kubernetesOptions(
   const { kubernetes, cpus, memory } = flags
   if (!kubernetes) {
     if (cpus === undefined && memory === undefined) return undefined
-    throw refusal(cpus === undefined ? '--memory' : '--cpus', 'needs --kubernetes; any other node offers what its host has')
+    throw rejection(cpus === undefined ? '--memory' : '--cpus', 'needs --kubernetes; any other node offers what its host has')
   }
-  if (typeof flags.docker === 'string') throw refusal('--docker', 'cannot be used with --kubernetes; start a peer for each')
+  if (typeof flags.docker === 'string') throw rejection('--docker', 'cannot be used with --kubernetes; start a peer for each')
   if (cpus === undefined || !memory)
-    throw refusal('--kubernetes', 'needs the total capacity that pods may reserve, such as --cpus 8 --memory 16G')
+    throw rejection('--kubernetes', 'needs the total capacity that pods may reserve, such as --cpus 8 --memory 16G')
   const { kubernetesDriver } = await import('../../runtime/drivers/kubernetes/index.js')
   return { drivers: [kubernetesDriver({ cpus, memoryBytes: memory, allowPrivileged: flags.allowPrivileged })] }
 }
 
-function refusal(option: string, message: string): SkeinError {
+function rejection(option: string, message: string): SkeinError {
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option} ${message}`, { option })
 }

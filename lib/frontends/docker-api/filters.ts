@@ -66,7 +66,7 @@ function termsIn(text: string): object {
     const terms: unknown = JSON.parse(text || '{}') ?? {}
     if (typeof terms === 'object' && terms !== null && !Array.isArray(terms)) return terms
   } catch {
-    // The refusal below covers malformed JSON too.
+    // The rejection below covers malformed JSON too.
   }
   throw badRequest(malformed)
 }

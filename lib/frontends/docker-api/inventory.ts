@@ -37,7 +37,7 @@ export function inventoryRoutes(deps: DockerApiDeps): readonly Route[] {
 
 /** The images of the built-in registry, and those that services run. The cluster knows the size only of the former. */
 async function imagesOf(deps: DockerApiDeps, call: Call) {
-  const [services, stored] = await Promise.all([servicesOf(deps), deps.cluster.images.list(call).catch(unlessRefused)])
+  const [services, stored] = await Promise.all([servicesOf(deps), deps.cluster.images.list(call).catch(unlessRejected)])
   const own = stored?.items ?? []
   const pulled = services.flatMap(({ name: service, updatedAt: at, spec: { task } }) => {
     if (task.image === undefined || own.some((image) => image.services.includes(service))) return []
@@ -67,7 +67,7 @@ function fits(glob: string, tag: string): boolean {
 }
 
 async function volumesOf(deps: DockerApiDeps, call: Call) {
-  const listed = (await deps.rights()).seesValues ? await deps.cluster.volumes.list(call).catch(unlessRefused) : undefined
+  const listed = (await deps.rights()).seesValues ? await deps.cluster.volumes.list(call).catch(unlessRejected) : undefined
   if (listed !== undefined)
     return listed.items.flatMap(({ name, services, copies }) =>
       isPath(name) ? [] : { isUsed: services.length > 0, volume: dockerVolume(name, copies[0]) },
@@ -87,6 +87,6 @@ async function servicesOf({ reads, cluster }: DockerApiDeps): Promise<readonly S
 }
 
 /** A worker's credentials list neither, and a cluster below level 5 has no registry. */
-function unlessRefused(error: unknown): undefined {
+function unlessRejected(error: unknown): undefined {
   if (!isOneOf(error, ['ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_PRECONDITION'])) throw error
 }

@@ -60,7 +60,7 @@ export function nodeRoutes(deps: DockerApiDeps): readonly Route[] {
     await turns.take(id, async () => {
       const node = await cluster.nodes.get(id, call)
       if (node.version !== version) throw outOfSequence()
-      // The changes that the cluster most often refuses come first, so that a refusal leaves the labels alone.
+      // The changes that the cluster most often refuses come first, so that a rejection leaves the labels alone.
       if (role !== (node.becoming ?? node.role)) await cluster.nodes[role === 'manager' ? 'promote' : 'demote'](id, call)
       if (availability !== node.availability) await cluster.nodes[availabilityCalls[availability]](id, call)
       await cluster.nodes.label(id, labelChange(node.labels, Labels), call)

@@ -14,22 +14,22 @@ interface Step {
  * @throws {DockerError} 400 for groups, counts and malformed patterns
  */
 export function compilePattern(pattern: string): (text: string) => boolean {
-  const refusal = () =>
+  const rejection = () =>
     badRequest(
       `invalid filter value '${pattern.slice(0, patternCharsMax)}': expected a pattern of at most ${patternCharsMax} characters, without groups or counts`,
     )
-  if (pattern.length > patternCharsMax) throw refusal()
+  if (pattern.length > patternCharsMax) throw rejection()
   const choices: Step[][] = [[]]
   for (let at = 0; at < pattern.length; at = atomForm.lastIndex) {
     atomForm.lastIndex = at
     const [whole, atom = '', repeat = ''] = atomForm.exec(pattern) ?? []
-    if (whole === undefined) throw refusal()
+    if (whole === undefined) throw rejection()
     if (whole === '|') choices.push([])
     else {
       try {
         choices.at(-1)?.push({ takes: whole === '^' || whole === '$' ? whole : new RegExp(`^${atom}$`), repeat })
       } catch {
-        throw refusal() // such as the class [z-a]
+        throw rejection() // such as the class [z-a]
       }
     }
   }

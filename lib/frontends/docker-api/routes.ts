@@ -26,7 +26,7 @@ const resources: readonly ((deps: DockerApiDeps) => readonly Route[])[] = [
   inventoryRoutes,
   eventRoutes,
   distributionRoutes,
-  // The refusals match whole families of paths, so they come last.
+  // The rejections match whole families of paths, so they come last.
   unsupportedRoutes,
 ]
 

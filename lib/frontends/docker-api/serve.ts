@@ -6,7 +6,7 @@ import { copyInput } from '../../base/copy.js'
 import type { Logger } from '../../base/logger.js'
 import { guarded, invalidLoggerMessage, isLogger, stderrLogger } from '../../base/loggers.js'
 import { systemClock } from '../../base/system.js'
-import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
+import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { answerRequests } from './http/exchange.js'
 import { type DockerApiTls, type Listener, listenOnPort, listenOnSocket } from './http/listen.js'
@@ -55,7 +55,7 @@ export async function serveDockerApi(cluster: Cluster, given: DockerApiOptions):
   const o = copyInput(given, ['logger'])
   if (typeof cluster?.clusterStatus !== 'function')
     throw invalidOption('cluster', 'serveDockerApi: expected a peer or a client as the first argument', undefined)
-  refuseUnknown('serveDockerApi', o, ['path', 'listen', 'tls', 'node', 'logger'])
+  rejectUnknownOptions('serveDockerApi', o, ['path', 'listen', 'tls', 'node', 'logger'])
   if (o?.logger !== undefined && !isLogger(o.logger))
     throw invalidOption('logger', `serveDockerApi: logger: ${invalidLoggerMessage}`, undefined)
   const over = new AbortController()

@@ -22,7 +22,7 @@ const ofSwarm: readonly (readonly [pattern: string, status: number, message: str
   ['POST /swarm/unlock', 409, 'swarm is not locked. A peer with a passphrase starts with SKEIN_PASSPHRASE; see `skein unlock`.'],
 ]
 
-const refused: readonly (readonly [patterns: string, what: string, instead: string])[] = [
+const rejected: readonly (readonly [patterns: string, what: string, instead: string])[] = [
   [
     'POST /swarm/update',
     "changes of the swarm's settings",
@@ -69,15 +69,18 @@ const refused: readonly (readonly [patterns: string, what: string, instead: stri
 ]
 
 export function unsupportedRoutes(): readonly Route[] {
-  const refusal = (pattern: string, error: () => DockerError): Route => route(pattern, () => Promise.reject(error()))
+  const rejectingRoute = (pattern: string, error: () => DockerError): Route => route(pattern, () => Promise.reject(error()))
   return [
     // `docker inspect NAME` tries each kind of object in turn, and only a 404 lets it go on.
-    refusal('GET /images/{name}/json', () => new DockerError(404, 'No such image; `skein image ls` lists those of the cluster')),
-    refusal('GET /plugins/{name}/json', () => new DockerError(404, 'plugin not found')),
+    rejectingRoute(
+      'GET /images/{name}/json',
+      () => new DockerError(404, 'No such image; `skein image ls` lists those of the cluster'),
+    ),
+    rejectingRoute('GET /plugins/{name}/json', () => new DockerError(404, 'plugin not found')),
     route('GET /plugins', async () => json([])),
-    ...ofSwarm.map(([pattern, status, message]) => refusal(pattern, () => new DockerError(status, message))),
-    ...refused.flatMap(([patterns, what, instead]) =>
-      patterns.split(', ').map((pattern) => refusal(pattern, () => unsupported(what, instead))),
+    ...ofSwarm.map(([pattern, status, message]) => rejectingRoute(pattern, () => new DockerError(status, message))),
+    ...rejected.flatMap(([patterns, what, instead]) =>
+      patterns.split(', ').map((pattern) => rejectingRoute(pattern, () => unsupported(what, instead))),
     ),
   ]
 }

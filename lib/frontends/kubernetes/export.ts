@@ -39,7 +39,7 @@ export function exportStack(input: ExportInput): StackExport {
   }
   for (const app of apps) {
     for (const { path, why } of [...podGapsOf(app.resolved.task), ...specGapsOf(app.spec)]) draft.note(app, path, why)
-    refuseSecrets(draft, app)
+    rejectSecrets(draft, app)
     addPreDeploy(parts, app)
     const workload = addWorkload(parts, app, () => services.headlessName(app))
     services.add(app)
@@ -51,7 +51,7 @@ export function exportStack(input: ExportInput): StackExport {
 }
 
 /** A variable or a file can move to a Secret. A command or a label cannot, and would publish the value. */
-function refuseSecrets({ input }: Draft, { spec }: App): void {
+function rejectSecrets({ input }: Draft, { spec }: App): void {
   const { command, container, health, ready } = spec.task
   const texts = {
     command: [...(command ?? []), ...(container?.entrypoint ?? [])],

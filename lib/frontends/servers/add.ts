@@ -17,10 +17,10 @@ import {
   claim,
   connectTo,
   openServers,
-  refuse,
   type ServerChange,
   type ServerContext,
   type ServerPlan,
+  throwIfAny,
   until,
   withManagers,
 } from './fleet.js'
@@ -76,7 +76,7 @@ async function addToCluster(given: AddOptions): Promise<ServerChange & { readonl
     Object.fromEntries(Object.entries(advertise).map(([target, address]) => [target, { address }])),
   )
   await using opened = await openServers([...targets, ...(o.context?.targets ?? [])], o)
-  refuse(targets.flatMap((target) => opened.failures.get(target) ?? []))
+  throwIfAny(targets.flatMap((target) => opened.failures.get(target) ?? []))
   const distinct = opened.servers.filter(
     ({ facts }, at, all) => all.findIndex((each) => each.facts.machine === facts.machine) === at,
   )
@@ -117,7 +117,7 @@ async function repairFirewalls(
   })
   const jobs = members.map((server, at) => ({ ...server, work: works[at] as Work })).filter(({ work }) => work.rules.length > 0)
   const hint = `\nif the managers run, check that ${otherFirewalls} let them reach each other; skein doctor shows which connections fail`
-  if (jobs.length === 0) refuse([Object.assign(outage, { message: outage.message + hint })])
+  if (jobs.length === 0) throwIfAny([Object.assign(outage, { message: outage.message + hint })])
   const plan = {
     summary: `repair the firewall rules of the cluster ${situation.cluster?.id}, which has no quorum`,
     servers: jobs.map(({ facts, work }) => ({ target: facts.target, steps: work.rules.map((rule) => `ufw ${rule}`) })),
@@ -146,9 +146,9 @@ async function addTo(
   })
   const jobs = servers.map((server, at) => ({ ...server, work: works[at] as Work }))
   const absent = [...failures.values()]
-  if (works.some(({ start }) => start === 'restart')) refuse(absent) // they would keep the old settings
-  refuse(problems)
-  refuse(await dialEachOther(jobs, ({ rules }) => rules.length === 0))
+  if (works.some(({ start }) => start === 'restart')) throwIfAny(absent) // they would keep the old settings
+  throwIfAny(problems)
+  throwIfAny(await dialEachOther(jobs, ({ rules }) => rules.length === 0))
   const use = `${o.context === undefined ? 'adopt' : 'join'} the cluster ${cluster?.id}`
   const plan = {
     summary: founding?.summary ?? (cluster === undefined ? 'bootstrap a new cluster' : use),
@@ -173,7 +173,7 @@ async function findCluster(
   const { identity, target = '', dir } = (running ?? managers[0] ?? members[0])?.facts ?? {}
   if (o.context === undefined && identity === undefined) return {}
   const message = `${dir} belongs to a worker of the cluster ${identity?.cluster}. To adopt that cluster, also name a manager. To leave it, run skein server rm --purge`
-  if (o.context === undefined && managers.length === 0) refuse([serverError(target, 'other-cluster', message)])
+  if (o.context === undefined && managers.length === 0) throwIfAny([serverError(target, 'other-cluster', message)])
   // Stopped managers are started by the plan.
   if (running === undefined && managers.length > 0) return { cluster: { id: identity?.cluster, nodes: undefined } }
   await using client = await connectTo(o.context ?? (await borrowKey(running as Server, o)), o).catch((error: Error) => {
@@ -185,7 +185,7 @@ async function findCluster(
     await client.invite('worker', { deadlineMs: 10_000 })
   } catch (error) {
     o.signal?.throwIfAborted()
-    if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) refuse([error])
+    if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) throwIfAny([error])
     if (managers.every(({ facts }) => facts.unit?.isActive)) return { cluster: { id, nodes: undefined }, outage: error as Error }
   }
   return { cluster: { id, nodes: stale ? undefined : items, isRouted: await hasRoutedNetwork(client) } }

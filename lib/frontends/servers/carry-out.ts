@@ -4,7 +4,7 @@ import { createReadStream } from 'node:fs'
 import { messageOf } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
 import { notify } from '../../base/user-code.js'
-import { refuseOnWindows } from '../../base/windows.js'
+import { rejectOnWindows } from '../../base/windows.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Situation } from './draft.js'
 import type { ChangeOptions } from './fleet.js'
@@ -56,7 +56,7 @@ export async function prepare(o: InstallOptions, chosen: Situation['chosen']) {
     )
   }
   const fileSha256 = node === undefined ? undefined : await checksumOf(node)
-  refuseOnWindows('installing a server')
+  rejectOnWindows('installing a server')
   const build = packSkein()
   const names = { skein: build.skein.name, acme: build.acme?.name, acmeCommand: build.acmeCommand }
   const nodeOptions = { node, nodeMirror, nodeSha256: nodeSha256 ?? fileSha256 }

@@ -5,7 +5,7 @@ import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { systemClock } from '../../base/system.js'
 import { notify } from '../../base/user-code.js'
-import { refuseOnWindows } from '../../base/windows.js'
+import { rejectOnWindows } from '../../base/windows.js'
 import type { WarningOptions } from '../../model/warning.js'
 import { connect } from '../../peer/client/connect.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
@@ -68,7 +68,7 @@ const quietMs = 10_000
 
 /** Logs in to each target and inspects it. A target that fails is in `failures`. */
 export async function openServers(targets: readonly string[], o: SshOptions) {
-  refuseOnWindows('managing servers') // its OpenSSH cannot share a connection
+  rejectOnWindows('managing servers') // its OpenSSH cannot share a connection
   if (targets.length > targetsMax) throw invalidOption('targets', `targets: expected at most ${targetsMax}`, targets.length)
   for (const target of targets) parseTarget(target)
   const opened: AsyncDisposable[] = []
@@ -112,7 +112,7 @@ export async function claim(servers: readonly Server[]): Promise<void> {
 }
 
 /** Throws one error that names all of them. It has the code of the first. */
-export function refuse(errors: readonly unknown[]): void {
+export function throwIfAny(errors: readonly unknown[]): void {
   const [first] = errors
   if (errors.length > 0 && !(first instanceof SkeinError)) throw first
   if (first instanceof SkeinError)

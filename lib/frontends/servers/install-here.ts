@@ -6,7 +6,7 @@ import { invalidOption } from '../../protocol/contract/call-options.js'
 import { parseJoinString } from '../../protocol/security/join-token.js'
 import { bringSoftware, configure, type InstallOptions, prepare } from './carry-out.js'
 import { isConfirmed } from './confirm.js'
-import { refuse, type ServerChange } from './fleet.js'
+import { type ServerChange, throwIfAny } from './fleet.js'
 import { inspect } from './inspect.js'
 import { planServers, type Work } from './plan.js'
 import { hasRoutedNetwork } from './routing.js'
@@ -56,7 +56,7 @@ async function installOnThisHost(o: InstallServerOptions): Promise<ServerChange>
     firewall: false,
     switchesVersion: true,
   })
-  refuse(problems)
+  throwIfAny(problems)
   const work = works[0] as Work
   const summary = isMember ? `keep the node ${work.name}` : `${found ? 'bootstrap a new' : 'join the'} cluster`
   const plan = { summary, servers, notes }

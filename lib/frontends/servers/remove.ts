@@ -14,9 +14,9 @@ import {
   claim,
   connectTo,
   openServers,
-  refuse,
   type ServerChange,
   type ServerContext,
+  throwIfAny,
   until,
   withManagers,
 } from './fleet.js'
@@ -83,14 +83,14 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
     })
   const twin = unclaimed.find((node) => o.targets.includes(node.name) && !leavers.some((each) => each.node === node))
   if (twin !== undefined)
-    refuse([
+    throwIfAny([
       serverError(twin.name, 'ambiguous', 'a server and another node have this name; give user@host, or use skein node rm'),
     ])
   const staying = nodes.filter((node) => !leavers.some((each) => each.node === node))
   const removal = { leavers, staying, cluster: (await client?.clusterStatus())?.cluster, ...(await dataOf(client)), purge, force }
-  refuse(obstaclesOf(removal))
+  throwIfAny(obstaclesOf(removal))
   const { obstacles, notes } = await checkRemoval(client, removal)
-  refuse(obstacles)
+  throwIfAny(obstacles)
   const plan = removalPlan(removal, notes)
   if (!(await isConfirmed(o, plan, 'removal'))) return { plan, isApplied: false, warnings: [] }
   if (client !== undefined && staying.length > 0) await leaveCluster(client, removal, serverOf, o)
@@ -150,9 +150,9 @@ async function leaveCluster(
   try {
     // No task may move to a server that leaves next. Data may have been bound while the plan was on the screen.
     for (const id of active) await client.nodes.pause(id)
-    refuse(obstaclesOf({ ...removal, ...(await dataOf(client)) }))
+    throwIfAny(obstaclesOf({ ...removal, ...(await dataOf(client)) }))
     // Now the cluster's plans count on none of these servers.
-    for (const leaver of removal.leavers) refuse((await checkDrain(client, leaver, removal)).obstacles)
+    for (const leaver of removal.leavers) throwIfAny((await checkDrain(client, leaver, removal)).obstacles)
     // All tasks move before any node is removed, so that a failure leaves every server in the cluster.
     for (const leaver of removal.leavers) await moveTasks(client, leaver, removal, o)
     for (const { id, name } of successorsOf(removal)) await changeRole(client, name, id, 'promote', o)

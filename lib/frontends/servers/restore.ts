@@ -1,6 +1,6 @@
 /** `server add --restore`. This machine reads the target, so the servers get neither its credentials nor the passphrase. */
 import { systemClock } from '../../base/system.js'
-import { refuseNonFlags } from '../../control/client/workflow.js'
+import { rejectNonBooleans } from '../../control/client/workflow.js'
 import { factsOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
 import { differenceOf, type RunHead, type RunRequest, runNoteFile } from '../../peer/offline/run-note.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -27,7 +27,7 @@ export type Founding = Awaited<ReturnType<typeof openFounding>>
  */
 export async function openFounding(o: RestoreServersOptions, servers: readonly Server[], signal: AbortSignal | undefined) {
   const { rehearse: isRehearsal = false, skipCompletedJobs, onProgress, run: asked, ...source } = o
-  refuseNonFlags('addServers', { rehearse: isRehearsal, skipCompletedJobs })
+  rejectNonBooleans('addServers', { rehearse: isRehearsal, skipCompletedJobs })
   const earlier = await earlierRun(servers, { url: source.url, run: asked, isRehearsal, skipCompletedJobs })
   const run = await openSource('addServers: restore', { ...source, run: earlier ?? asked, signal }, systemClock)
   return {

@@ -21,17 +21,17 @@ const valueLengthMax = 4_096
 
 /** No message repeats a value, which may be a secret. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkSettings({ flags = {}, env = {} }: ServerSettings): void {
-  const refuse = (name: string, message: string) => invalidOption(name, `${name}: ${message}`, undefined)
+  const invalid = (name: string, message: string) => invalidOption(name, `${name}: ${message}`, undefined)
   for (const name of Object.keys(flags))
-    if (!sharedFlags.includes(name)) throw refuse(name, `expected one of the settings ${sharedFlags.join(', ')}`)
+    if (!sharedFlags.includes(name)) throw invalid(name, `expected one of the settings ${sharedFlags.join(', ')}`)
   for (const name of Object.keys(env))
     if (!/^[A-Za-z_]\w*$/.test(name) || ownVariables.includes(name))
-      throw refuse('env', `expected the name of a variable, without a value, and none of ${ownVariables.join(', ')}`)
+      throw invalid('env', `expected the name of a variable, without a value, and none of ${ownVariables.join(', ')}`)
   for (const [name, given] of [...Object.entries(flags), ...Object.entries(env)]) {
     const isText = (value: unknown) =>
       typeof value === 'string' && value.length <= valueLengthMax && !/[\p{Cc}\p{Zl}\p{Zp}]/u.test(value)
     if (given !== null && !(switches.includes(name) ? given === true : [given].flat().every(isText)))
-      throw refuse(
+      throw invalid(
         name,
         switches.includes(name) ? 'expected true or null' : `expected one line of at most ${valueLengthMax} characters`,
       )

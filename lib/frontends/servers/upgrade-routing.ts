@@ -4,7 +4,7 @@ import { parseHostPort } from '../../base/host-port.js'
 import type { KnownNode } from './draft.js'
 import { addRules } from './firewall.js'
 import { wireGuardRules } from './firewall-plan.js'
-import { refuse, type ServerPlan } from './fleet.js'
+import { type ServerPlan, throwIfAny } from './fleet.js'
 import type { Server } from './inspect.js'
 import { installPackages } from './install.js'
 import { enableWireGuard } from './routing.js'
@@ -57,6 +57,6 @@ export async function runRoutingJobs(jobs: readonly RoutingJob[], need: RoutingN
     }),
   )
   const failures = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason : []))
-  if (need === 'requested') refuse(failures)
+  if (need === 'requested') throwIfAny(failures)
   return failures.map((error) => `not prepared for routed networks: ${messageOf(error)}`)
 }

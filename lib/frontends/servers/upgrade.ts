@@ -19,7 +19,7 @@ import type { Node } from '../../protocol/contract/nodes.js'
 import { prepare } from './carry-out.js'
 import { isConfirmed } from './confirm.js'
 import { undialled } from './firewall.js'
-import { type ChangeOptions, claim, connectTo, openServers, refuse, type ServerChange, type ServerContext } from './fleet.js'
+import { type ChangeOptions, claim, connectTo, openServers, type ServerChange, type ServerContext, throwIfAny } from './fleet.js'
 import type { Server } from './inspect.js'
 import { outdatedFiles, upload, uploadAcme } from './install.js'
 import {
@@ -87,7 +87,7 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
   const { build, situation } = await prepare(o, {})
   const skein = build.skein.name
   await using opened = await openServers(o.context.targets, o)
-  refuse([...opened.failures.values()])
+  throwIfAny([...opened.failures.values()])
   const distinct = [...new Map(opened.servers.map((server) => [server.facts.machine, server])).values()]
   await claim(distinct)
   const servers = await Promise.all(distinct.map(async (server) => ({ ...server, running: await runningOn(server) })))
@@ -105,13 +105,13 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
     folder: folderOf(skein, server.facts, situation),
     source: nodeSource(server.facts, situation),
   }))
-  refuse(jobs.flatMap((job) => obstacleOf(job, level) ?? []))
+  throwIfAny(jobs.flatMap((job) => obstacleOf(job, level) ?? []))
   const need = routingNeed({ isRequested: o.routed, isInUse: await hasRoutedNetwork(client) })
   const obstacles = routingObstacles(
     jobs.map(({ facts }) => facts),
     need,
   )
-  refuse(obstacles.problems)
+  throwIfAny(obstacles.problems)
   const routing = routingJobs(jobs, nodes, { need, firewall: o.firewall ?? true })
   const due = jobs.filter((job) => needsRestart(job) || job.running.previous)
   const skipped = nodes
@@ -136,7 +136,7 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
       if (build.acme !== undefined && job.facts.acme !== undefined && job.facts.acme !== build.acme.name)
         await uploadAcme(job, build.acme)
     })
-    refuse((await Promise.allSettled(uploads)).flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason : [])))
+    throwIfAny((await Promise.allSettled(uploads)).flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason : [])))
     notify('onProgress', o.onProgress, `every server has skein ${skein}`)
     for (const node of nodes.filter((each) => each.role === 'manager' && holderOf(each) === undefined))
       await client.nodes.label(node.id, { [holdLabel]: ownHold(level) })

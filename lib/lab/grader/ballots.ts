@@ -27,7 +27,7 @@ export class Ballots {
     const replies = this.#voters.size + this.#invalid.length
     if (term !== this.#term || replies === 0)
       return hasLed ? 'It has led an earlier term. When the term rises, become a follower and stop sending heartbeats' : undefined
-    // A counted refusal looks the same as a wrong majority, so they share their advice.
+    // A counted rejection looks the same as a wrong majority, so they share their advice.
     const [kind, ...others] = new Set(this.#invalid.filter((each) => each !== 'refusal'))
     if (kind === undefined) return hasLed ? undefined : `It needs ${majority} granted votes, including its own`
     // A stale vote may also complete the count of the earlier election.

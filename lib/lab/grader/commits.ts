@@ -44,7 +44,7 @@ export class Commits {
     else if (!this.#staleOffers.has(`${id} ${rpc.index}`)) this.#staleOffers.set(`${id} ${rpc.index}`, rpc)
   }
 
-  refused(id: number, rpc: Rpc): void {
+  rejected(id: number, rpc: Rpc): void {
     this.#taken.get(id)?.delete(rpc)
   }
 

@@ -12,7 +12,7 @@ export interface Runtime {
   clearTimer(timer: unknown): void
   print(values: readonly unknown[]): void
   madePromise(): void
-  refuse(finding: Finding): never
+  reject(finding: Finding): never
 }
 
 /** Not 0, so that code may use 0 for "never". */
@@ -63,7 +63,7 @@ export function replaceGlobals(outside: Runtime): () => void {
   syncBuiltinESMExports()
   // Node's own code needs the real one while it loads the file.
   replace(process, 'nextTick', (callback: Callback, ...values: unknown[]) => (running ? soon : nextTick)(callback, ...values))
-  replace(process, 'exit', () => runtime().refuse({ property: 'exit', message: 'calls process.exit()' }))
+  replace(process, 'exit', () => runtime().reject({ property: 'exit', message: 'calls process.exit()' }))
   replace(Math, 'random', () => runtime().random())
   replace(performance, 'now', () => runtime().nowMs)
   replace(Date, 'now', () => epochMs + runtime().nowMs)

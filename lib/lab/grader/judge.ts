@@ -114,7 +114,7 @@ export class Judge {
     return { term: server.term, tip: this.#promisedTip(server) }
   }
 
-  refused(id: number, from: number, rpc: Rpc, arrival: Arrival, term: number): void {
+  rejected(id: number, from: number, rpc: Rpc, arrival: Arrival, term: number): void {
     const server = this.of(id)
     if (term < arrival.term) {
       const message = `S${id} replies to ${rpc.kind} with term ${term}, although it has been in term ${arrival.term}`
@@ -123,7 +123,7 @@ export class Judge {
     server.term = Math.max(server.term, term)
     if (term !== rpc.term) return
     server.promisedTerm = Math.max(server.promisedTerm, term)
-    if (rpc.kind === 'appendEntries' && server.since === 'restart') this.#checkRefusal(server, rpc, arrival.tip)
+    if (rpc.kind === 'appendEntries' && server.since === 'restart') this.#checkRejection(server, rpc, arrival.tip)
     const vote = server.votes.get(term)
     // Once the term has a leader, the voter's log may have grown. A server that has just started may wait for a leader (§6).
     if (rpc.kind === 'requestVote' && vote?.candidate === from && vote.restarts === server.restarts && server.leaderTerm < term) {
@@ -199,8 +199,8 @@ export class Judge {
     }
   }
 
-  /** With a pre-vote, a server that has lost entries never campaigns. Only its refusal of the next entries shows the loss. */
-  #checkRefusal({ id }: Conduct, { index }: Rpc, promised: Tip): void {
+  /** With a pre-vote, a server that has lost entries never campaigns. Only its rejection of the next entries shows the loss. */
+  #checkRejection({ id }: Conduct, { index }: Rpc, promised: Tip): void {
     // A follower may refuse a request that begins among committed entries.
     if (index === 0 || index !== promised.index || index < this.committed) return
     const message = `S${id} has vouched for a log that ${showTip(promised)}, but refuses appendEntries that begins there`

@@ -17,7 +17,7 @@ export interface LifeOptions {
   readonly nowMs: number
   readonly random: Random
   readonly print: (values: readonly unknown[]) => void
-  readonly refuse: (finding: Finding) => never
+  readonly reject: (finding: Finding) => never
 }
 
 /** One server from a start to a crash. Its clock moves only when the schedule says so. */
@@ -30,15 +30,15 @@ export class Life implements Runtime {
   hasMadePromise = false
   readonly random: Random
   readonly print: LifeOptions['print']
-  readonly refuse: LifeOptions['refuse']
+  readonly reject: LifeOptions['reject']
   /** Sorted by `dueMs`, and then by creation. */
   readonly #timers: Timer[] = []
 
-  constructor({ nowMs, random, print, refuse }: LifeOptions) {
+  constructor({ nowMs, random, print, reject }: LifeOptions) {
     this.nowMs = nowMs
     this.random = random
     this.print = print
-    this.refuse = refuse
+    this.reject = reject
   }
 
   get nextDueMs(): number {
@@ -55,7 +55,7 @@ export class Life implements Runtime {
 
   setTimer(callback: () => void, delay: unknown, kind: 'once' | 'repeating'): Timer {
     if (this.#timers.length >= limits.timers)
-      this.refuse({ property: 'flood', message: `has more than ${limits.timers} timers. Clear a timer before you replace it` })
+      this.reject({ property: 'flood', message: `has more than ${limits.timers} timers. Clear a timer before you replace it` })
     // As in Node, a delay that is too small or no number is 1 ms.
     const delayMs = Number(delay) >= 1 ? Math.trunc(Number(delay)) : 1
     const timer: Timer = {

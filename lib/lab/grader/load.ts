@@ -14,7 +14,7 @@ import type { Subject } from './subject.js'
 export class TopLevel implements Runtime {
   readonly nowMs = 0
   readonly random = seededRandom(0)
-  refusal: Finding | undefined
+  rejection: Finding | undefined
   #prints = 0
 
   setTimer(): void {}
@@ -25,11 +25,11 @@ export class TopLevel implements Runtime {
 
   print(): void {
     if (++this.#prints > limits.printsPerCall)
-      this.refuse({ property: 'flood', message: `prints more than ${limits.printsPerCall} lines at once` })
+      this.reject({ property: 'flood', message: `prints more than ${limits.printsPerCall} lines at once` })
   }
 
-  refuse({ property, message }: Finding): never {
-    this.refusal ??= { property, message: `the top level of the file ${message}` }
+  reject({ property, message }: Finding): never {
+    this.rejection ??= { property, message: `the top level of the file ${message}` }
     throw new Error(message)
   }
 }

@@ -49,7 +49,7 @@ export class Reactions {
   #candidateTerm = 0
   #votedTerm = 0
   /** It has campaigned in its leader's term and refuses that leader, so the timer may not be the cause. */
-  #refusesWinner = false
+  #rejectsWinner = false
   /** Its last request to each peer, if it has received nothing since. */
   readonly #awaited = new Map<number, { readonly rpc: Rpc; readonly atMs: number }>()
 
@@ -119,7 +119,7 @@ export class Reactions {
 
   #repliedInTerm(receipt: Receipt, isAccepting: boolean): void {
     this.#mustTake(receipt)
-    this.#refusesWinner = !isAccepting && receipt.term === this.#candidateTerm
+    this.#rejectsWinner = !isAccepting && receipt.term === this.#candidateTerm
     if (isFromLeader(receipt.message.rpc)) this.#reset = receipt
     // A repeated vote need not reset the timer again.
     else if (isAccepting && receipt.term > this.#votedTerm && receipt.message.deliveries === 1) {
@@ -151,7 +151,7 @@ export class Reactions {
     const text = `S${this.#id} starts an election ${elapsedMs} ms after ${event} S${message.from}`
     const advice =
       'Reset the election timer when you grant a vote, and at every request of the current leader, even one that you refuse'
-    this.#findings.brokeRule('timer-reset', text, this.#refusesWinner ? undefined : advice)
+    this.#findings.brokeRule('timer-reset', text, this.#rejectsWinner ? undefined : advice)
   }
 }
 

@@ -45,7 +45,7 @@ export function readRequest(
   method: string,
   args: Fields,
   depth: 'terms' | 'logs',
-  refuse: (message: string) => never,
+  reject: (message: string) => never,
 ): { readonly rpc: Rpc; readonly entries: readonly Entry[] } {
   const isKnown = method === 'requestVote' || method === 'appendEntries' || method === 'installSnapshot'
   // A pre-vote promises nothing (thesis §9.6), and neither does a chunk of a snapshot before the last.
@@ -54,8 +54,8 @@ export function readRequest(
     const value = args[name]
     if (isIndex(value)) return value
     const misspelt = similarField(args, name)
-    if (misspelt !== undefined) refuse(`sends ${method} without ${name}. Check the spelling of ${misspelt}`)
-    return refuse(`sends ${method} with ${name}: ${show(value)}. Expected a whole number from 0`)
+    if (misspelt !== undefined) reject(`sends ${method} without ${name}. Check the spelling of ${misspelt}`)
+    return reject(`sends ${method} with ${name}: ${show(value)}. Expected a whole number from 0`)
   }
   const term = whole('term')
   if (depth === 'terms') {
@@ -68,7 +68,7 @@ export function readRequest(
   if (method !== 'appendEntries') return { rpc: { ...other, kind: method, term, index, logTerm, lastIndex: index }, entries: [] }
   const entries: unknown = args.entries ?? []
   if (!Array.isArray(entries) || !entries.every((entry) => isFields(entry) && isIndex(entry.term)))
-    refuse(`sends appendEntries with entries: ${show(entries)}. Expected an array of { term, command }`)
+    reject(`sends appendEntries with entries: ${show(entries)}. Expected an array of { term, command }`)
   return {
     rpc: { kind: method, term, index, logTerm, lastIndex: index + entries.length, leaderCommit: whole('leaderCommit') },
     entries: entries as Entry[],

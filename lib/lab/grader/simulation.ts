@@ -181,7 +181,7 @@ export class GraderSimulation {
     const reply = this.#effect(to, life, 'reply', (results: unknown) => {
       hasReplied = true
       if (!isFields(results) || (rpc.kind !== 'other' && !isIndex(results.term)))
-        return this.#refuse(to, `replies to ${method} with ${show(results)}. Expected an object with the term`)
+        return this.#reject(to, `replies to ${method} with ${show(results)}. Expected an object with the term`)
       const accepts = isAccepting(rpc, results)
       const term = rpc.kind === 'other' ? 0 : (results.term as number)
       this.story?.effect(`replies ${show(results)}`)
@@ -189,8 +189,8 @@ export class GraderSimulation {
         this.#post(to, from, results, { method, rpc, term, replyTo: message, isAccepting: accepts, caller: undefined })
       if (rpc.kind === 'other') return
       if (accepts) this.judge.accepted(to, from, rpc, arrival, results)
-      else this.judge.refused(to, from, rpc, arrival, term)
-      if (!accepts) this.commits.refused(to, rpc)
+      else this.judge.rejected(to, from, rpc, arrival, term)
+      if (!accepts) this.commits.rejected(to, rpc)
       judgeReply(term, accepts)
     })
     const returned = this.#callMethod(to, method, fields, reply)
@@ -214,7 +214,7 @@ export class GraderSimulation {
       nowMs,
       random: chanceFor(this.options.seed, id + 8 * this.judge.of(id).restarts),
       print: (values) => this.#print(id, values),
-      refuse: ({ property, message }) => this.findings.end(property, `S${id} ${message}`),
+      reject: ({ property, message }) => this.findings.end(property, `S${id} ${message}`),
     })
     this.#lives.set(id, life)
     this.#reactions.set(id, new Reactions(id, life, this.options, this.findings))
@@ -229,17 +229,17 @@ export class GraderSimulation {
     const peers = this.ids.filter((other) => other !== id)
     const reactions = this.#reactions.get(id) as Reactions
     const hasLogs = this.options.depth === 'logs'
-    const refuse = (message: string): never => this.#refuse(id, message)
+    const reject = (message: string): never => this.#reject(id, message)
     const indexFor = (name: string, index: unknown): number =>
-      isIndex(index) ? index : refuse(`calls host.${name} with the index ${show(index)}. Expected a whole number`)
+      isIndex(index) ? index : reject(`calls host.${name} with the index ${show(index)}. Expected a whole number`)
     return {
       id,
       peers: [...peers],
       call: this.#effect(id, life, 'call', (to: number, method: unknown, args: unknown, onReply: unknown = () => undefined) => {
-        if (!peers.includes(to)) refuse(`calls host.call for the server ${show(to)}. Expected one of the numbers in host.peers`)
+        if (!peers.includes(to)) reject(`calls host.call for the server ${show(to)}. Expected one of the numbers in host.peers`)
         if (typeof method !== 'string' || !isFields(args) || typeof onReply !== 'function')
-          return refuse('calls host.call wrongly. Expected a peer, the name of a method, an object and a function')
-        const { rpc, entries } = readRequest(method, args, this.options.depth, refuse)
+          return reject('calls host.call wrongly. Expected a peer, the name of a method, an object and a function')
+        const { rpc, entries } = readRequest(method, args, this.options.depth, reject)
         const caller = { life, onReply: onReply as (reply: unknown) => void }
         if (story !== undefined && rpc.kind === 'appendEntries' && judge.leaders.of(rpc.term)?.id !== id)
           story.effect(`leads term ${rpc.term}`)
@@ -273,7 +273,7 @@ export class GraderSimulation {
       if (this.findings.ending !== undefined) throw runEnded
       const running = runningNow()
       if (running !== life)
-        running?.refuse({ property: 'interface', message: "uses another server's host. Keep all state in the object" })
+        running?.reject({ property: 'interface', message: "uses another server's host. Keep all state in the object" })
       if (life.isDead) return
       this.#effects++
       run(...args)
@@ -315,7 +315,7 @@ export class GraderSimulation {
     if (!this.life(id).isDead) this.story?.print(values)
   }
 
-  #refuse(id: number, message: string): never {
+  #reject(id: number, message: string): never {
     return this.findings.end('interface', `S${id} ${message}`)
   }
 
@@ -323,7 +323,7 @@ export class GraderSimulation {
     const { raft } = this.life(id)
     return this.#call(id, activityOf(name), () => {
       const method: unknown = Reflect.get(raft, name)
-      return typeof method === 'function' ? method.apply(raft, args) : this.#refuse(id, `has no method ${clip(name, 40)}`)
+      return typeof method === 'function' ? method.apply(raft, args) : this.#reject(id, `has no method ${clip(name, 40)}`)
     })
   }
 
@@ -348,7 +348,7 @@ export class GraderSimulation {
       setRunning(undefined)
     }
     if (this.findings.ending !== undefined) throw runEnded
-    if (life.hasMadePromise) this.#refuse(id, `uses a promise or an async function in ${activity}. Use callbacks and timers`)
+    if (life.hasMadePromise) this.#reject(id, `uses a promise or an async function in ${activity}. Use callbacks and timers`)
     return returned
   }
 }

@@ -18,7 +18,7 @@ export async function runStudent(job: Job, progress: Int32Array, send: (update: 
   replaceGlobals(topLevel)
   onCall(0, 0, 'the top level of the file')
   const imported = await load(job.path)
-  const loaded = topLevel.refusal ?? imported
+  const loaded = topLevel.rejection ?? imported
   const result =
     'Raft' in loaded
       ? runStage({ ...loaded, onCall }, job, (early) => send({ result: early, isFinal: false }))

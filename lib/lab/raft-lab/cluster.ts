@@ -83,7 +83,7 @@ export class LabCluster {
       if (now.conf !== was.conf) this.#retireRemoved(now)
       return true
     } catch (error) {
-      this.#handleRefusal(server, error)
+      this.#handleRejection(server, error)
       return false
     }
   }
@@ -149,7 +149,7 @@ export class LabCluster {
     }
   }
 
-  #handleRefusal(server: Server, error: unknown): void {
+  #handleRejection(server: Server, error: unknown): void {
     if (isRaftError(error, 'ERR_STEP_PEER_NOT_FOUND'))
       this.note(`S${server.id} ignores a reply from a non-member.`, 'thesis §4.1')
     else if (isRaftError(error, 'ERR_PROPOSAL_DROPPED'))

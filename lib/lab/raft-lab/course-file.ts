@@ -48,11 +48,11 @@ export async function readCourse(path: string): Promise<Course> {
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, whose message begins with `FILE:LINE:` */
 export function parseCourse(text: string, file: string): Course {
-  const refuse = (line: number, why: string): never => {
+  const reject = (line: number, why: string): never => {
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${file}:${line}: ${why}`, { option: 'course', got: file })
   }
-  if (Buffer.byteLength(text) > fileBytesMax) refuse(1, `the file is larger than ${fileBytesMax / 1024} KiB; split the course`)
-  const root = parseYaml(text, refuse).fields(['lessons', 'challenges'])
+  if (Buffer.byteLength(text) > fileBytesMax) reject(1, `the file is larger than ${fileBytesMax / 1024} KiB; split the course`)
+  const root = parseYaml(text, reject).fields(['lessons', 'challenges'])
   const [lessons, challenges] = [[...builtInCourse.lessons], [...builtInCourse.challenges]]
   for (const item of root.optional('lessons')?.items(itemsMax) ?? []) lessons.push(readLesson(item, lessons))
   for (const item of root.optional('challenges')?.items(itemsMax) ?? []) challenges.push(readChallenge(item, challenges))
@@ -80,11 +80,11 @@ function readLesson(value: YamlValue, earlier: readonly Lesson[]): Lesson {
   const taken = new Set<string>()
   const moments = (optional('moments')?.items(itemsMax) ?? []).map((item) => {
     const moment = item.fields(['at', 'caption', 'rule'])
-    if (rule === undefined) moment.optional('rule')?.refuse('the lesson has no `rule` that could be on or off')
+    if (rule === undefined) moment.optional('rule')?.reject('the lesson has no `rule` that could be on or off')
     const atMs = readTime(moment.required('at'), link.atMs + stepMs, endMs)!
     const only = moment.optional('rule')?.oneOf(['on', 'off'])
     for (const state of only ? [only] : ['on', 'off']) {
-      if (taken.has(`${atMs} ${state}`)) moment.required('at').refuse('another caption has this time; join the two')
+      if (taken.has(`${atMs} ${state}`)) moment.required('at').reject('another caption has this time; join the two')
       taken.add(`${atMs} ${state}`)
     }
     return { atMs, caption: moment.required('caption').text(charactersMax.text), only }
@@ -100,7 +100,7 @@ function readLesson(value: YamlValue, earlier: readonly Lesson[]): Lesson {
       .map(({ atMs, caption }) => [atMs, caption]),
   })
   const startsOff = rule !== undefined && link.off.includes(rule)
-  if (optional('question') === undefined) optional('answer')?.refuse('an answer needs a `question`')
+  if (optional('question') === undefined) optional('answer')?.reject('an answer needs a `question`')
   return {
     id,
     title: required('title').text(charactersMax.title),
@@ -141,10 +141,10 @@ function readChallenge(value: YamlValue, earlier: readonly Challenge[]): Challen
     goal: readGoal(required('goal')),
   }
   if (judge({ ...start, atMs }, challenge).outcome === 'solved')
-    required('goal').refuse('the run meets this goal without any action of the student')
+    required('goal').reject('the run meets this goal without any action of the student')
   const solution = optional('solution')
   const verdict = solution && judge(readLink(solution), challenge)
-  if (verdict?.outcome === 'unsolved') solution!.refuse(`this link does not solve the challenge. ${verdict.reason}`)
+  if (verdict?.outcome === 'unsolved') solution!.reject(`this link does not solve the challenge. ${verdict.reason}`)
   return challenge
 }
 
@@ -155,25 +155,25 @@ function readGoal(value: YamlValue): Goal {
     ['break', optional('break')?.oneOf(Object.keys(properties) as Property[])],
     ...Object.entries(countsMax).map(([key, max]) => [key, optional(key)?.integer(1, max)]),
   ].filter(([, wanted]) => wanted !== undefined)
-  if (conditions.length === 0) value.refuse('expected at least one condition, such as `break: Election Safety`')
+  if (conditions.length === 0) value.reject('expected at least one condition, such as `break: Election Safety`')
   return Object.fromEntries(conditions) as Goal
 }
 
 function readId(value: YamlValue, earlier: readonly { readonly id: string }[]): string {
   const id = value.text(40)
-  if (!idForm.test(id)) value.refuse('expected lower-case letters, digits and hyphens')
-  if (earlier.some((each) => each.id === id)) value.refuse(`"${id}" is built in or used above; choose another id`)
+  if (!idForm.test(id)) value.reject('expected lower-case letters, digits and hyphens')
+  if (earlier.some((each) => each.id === id)) value.reject(`"${id}" is built in or used above; choose another id`)
   return id
 }
 
 function readLink(value: YamlValue): Link {
   const text = value.text(fileBytesMax, 'put a link in quotes, because # begins a comment')
-  if (!/^#|[#&](seed|servers|script)=/.test(text)) value.refuse('expected a link of the lab, such as "#seed=1&servers=3"')
+  if (!/^#|[#&](seed|servers|script)=/.test(text)) value.reject('expected a link of the lab, such as "#seed=1&servers=3"')
   try {
     return { ...parseLink(fragmentOf(text)), lesson: '', challenge: '', isPresenting: false }
   } catch (error) {
     if (!(error instanceof RangeError)) throw error
-    return value.refuse(error.message)
+    return value.reject(error.message)
   }
 }
 

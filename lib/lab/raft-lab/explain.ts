@@ -82,11 +82,11 @@ function explainVote({ was, now, reply, off }: Decision, { type, from, term, ind
   if (reply === undefined) return [`${who} ignores the request of S${from}: the leader is still active.`, 'thesis §4.2.3']
   const ahead = howLogIsAhead(now, index, logTerm)
   if (reply.reject) {
-    const refuses = `${who} refuses S${from} its ${vote}`
-    if (ahead !== undefined && !off.includes('up-to-date')) return [`${refuses}: ${ahead}.`, '§5.4.1', key]
+    const rejects = `${who} refuses S${from} its ${vote}`
+    if (ahead !== undefined && !off.includes('up-to-date')) return [`${rejects}: ${ahead}.`, '§5.4.1', key]
     if (now.vote === 0)
-      return [`${refuses}: it already follows a leader in term ${now.term}.`, '§5.2', { departure: 'knownLeader' }]
-    return [`${refuses}: it already voted for S${now.vote} in term ${now.term}.`, '§5.2']
+      return [`${rejects}: it already follows a leader in term ${now.term}.`, '§5.2', { departure: 'knownLeader' }]
+    return [`${rejects}: it already voted for S${now.vote} in term ${now.term}.`, '§5.2']
   }
   const grants = `${who} grants S${from} its ${vote} for term ${term}`
   if (type === 'MsgVote' && term === was.term && was.vote !== 0 && was.vote !== from)

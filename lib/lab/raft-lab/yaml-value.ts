@@ -1,7 +1,7 @@
 import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument } from 'yaml'
 import { messageOf } from '../../base/errors.js'
 
-type Refuse = (line: number, why: string) => never
+type Reject = (line: number, why: string) => never
 
 interface Fields {
   required(this: void, key: string): YamlValue
@@ -9,7 +9,7 @@ interface Fields {
 }
 
 /** Parses one YAML document. Every scalar stays text, so `title: no` and `id: 010` mean what they say. */
-export function parseYaml(text: string, refuse: Refuse): YamlValue {
+export function parseYaml(text: string, reject: Reject): YamlValue {
   const lineCounter = new LineCounter()
   const lineAt = (offset: number) => lineCounter.linePos(Math.min(offset, text.trimEnd().length)).line
   let document: ReturnType<typeof parseDocument>
@@ -18,14 +18,14 @@ export function parseYaml(text: string, refuse: Refuse): YamlValue {
     document = parseDocument(text, { lineCounter, schema: 'failsafe', uniqueKeys: false, prettyErrors: false })
   } catch (error) {
     // The parser recurses, so very deep nesting exhausts the stack.
-    return refuse(1, `not readable as YAML: ${messageOf(error)}`)
+    return reject(1, `not readable as YAML: ${messageOf(error)}`)
   }
   const [problem] = [...document.errors, ...document.warnings]
   if (problem !== undefined) {
     const advice = problem.code === 'BLOCK_AS_IMPLICIT_KEY' ? '; put a text that contains ": " in quotes' : ''
-    refuse(lineAt(problem.pos[0]), `YAML: ${problem.message.slice(0, 200)}${advice}`)
+    reject(lineAt(problem.pos[0]), `YAML: ${problem.message.slice(0, 200)}${advice}`)
   }
-  return new YamlValue(document.contents, 'the file', 0, (offset, why) => refuse(lineAt(offset), why))
+  return new YamlValue(document.contents, 'the file', 0, (offset, why) => reject(lineAt(offset), why))
 }
 
 /** A value with its name and location. Each method returns the value in one form, or refuses it. */
@@ -33,63 +33,63 @@ export class YamlValue {
   readonly #node: unknown
   readonly #name: string
   readonly #offset: number
-  readonly #refuseAt: (offset: number, why: string) => never
+  readonly #rejectAt: (offset: number, why: string) => never
 
-  constructor(node: unknown, name: string, offset: number, refuseAt: (offset: number, why: string) => never) {
+  constructor(node: unknown, name: string, offset: number, rejectAt: (offset: number, why: string) => never) {
     this.#node = node
     this.#name = name
     this.#offset = offset
-    this.#refuseAt = refuseAt
-    if (isAlias(node)) this.refuse('aliases are not supported; write the value out')
+    this.#rejectAt = rejectAt
+    if (isAlias(node)) this.reject('aliases are not supported; write the value out')
   }
 
-  refuse(why: string): never {
-    return this.#refuseAt(this.#offset, `${this.#name}: ${why}`)
+  reject(why: string): never {
+    return this.#rejectAt(this.#offset, `${this.#name}: ${why}`)
   }
 
   fields(keys: readonly string[]): Fields {
-    if (!isMap(this.#node)) return this.refuse(`expected a map with the keys ${keys.join(', ')}`)
+    if (!isMap(this.#node)) return this.reject(`expected a map with the keys ${keys.join(', ')}`)
     const found = new Map<string, YamlValue>()
     for (const pair of this.#node.items) {
       const key = isScalar(pair.key) ? String(pair.key.value) : ''
       const value = this.#child(pair.value, key.slice(0, 40), pair.key)
-      if (!keys.includes(key)) value.refuse(`unknown key; expected one of ${keys.join(', ')}`)
-      if (found.has(key)) value.refuse('the key appears twice; keep one')
+      if (!keys.includes(key)) value.reject(`unknown key; expected one of ${keys.join(', ')}`)
+      if (found.has(key)) value.reject('the key appears twice; keep one')
       found.set(key, value)
     }
     return {
-      required: (key) => found.get(key) ?? this.refuse(`the key \`${key}\` is missing`),
+      required: (key) => found.get(key) ?? this.reject(`the key \`${key}\` is missing`),
       optional: (key) => found.get(key),
     }
   }
 
   items(max: number): YamlValue[] {
-    if (!isSeq(this.#node)) return this.refuse('expected a list')
+    if (!isSeq(this.#node)) return this.reject('expected a list')
     const { items } = this.#node
-    if (items.length > max) this.refuse(`expected at most ${max} items, got ${items.length}`)
+    if (items.length > max) this.reject(`expected at most ${max} items, got ${items.length}`)
     return items.map((item, at) => this.#child(item, `${this.#name}, item ${at + 1}`, item))
   }
 
   text(charactersMax: number, advice = 'put it in quotes if it begins with #, [ or {'): string {
     const text = isScalar(this.#node) && typeof this.#node.value === 'string' ? this.#node.value.trim() : ''
-    if (text === '') this.refuse(`expected a text; ${advice}`)
-    if (text.length > charactersMax) this.refuse(`expected at most ${charactersMax} characters, got ${text.length}`)
+    if (text === '') this.reject(`expected a text; ${advice}`)
+    if (text.length > charactersMax) this.reject(`expected at most ${charactersMax} characters, got ${text.length}`)
     return text
   }
 
   integer(min: number, max: number): number {
     const text = isScalar(this.#node) ? String(this.#node.value) : ''
     if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text)
-    return this.refuse(`expected an integer from ${min} to ${max}, got "${text.slice(0, 40)}"`)
+    return this.reject(`expected an integer from ${min} to ${max}, got "${text.slice(0, 40)}"`)
   }
 
   oneOf<Choice extends string>(choices: readonly Choice[]): Choice {
     const text = isScalar(this.#node) ? String(this.#node.value) : ''
     const choice = choices.find((each) => each.toLowerCase() === text.toLowerCase())
-    return choice ?? this.refuse(`expected one of ${choices.join(', ')}, got "${text.slice(0, 40)}"`)
+    return choice ?? this.reject(`expected one of ${choices.join(', ')}, got "${text.slice(0, 40)}"`)
   }
 
   #child(node: unknown, name: string, positionNode: unknown): YamlValue {
-    return new YamlValue(node, name, (isNode(positionNode) ? positionNode.range?.[0] : undefined) ?? this.#offset, this.#refuseAt)
+    return new YamlValue(node, name, (isNode(positionNode) ? positionNode.range?.[0] : undefined) ?? this.#offset, this.#rejectAt)
   }
 }

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.js'
 import { messageOf } from '../../base/errors.js'
 import { pick, type Random } from '../../base/random.js'
-import { notify, refuseAsync } from '../../base/user-code.js'
+import { notify, rejectAsync } from '../../base/user-code.js'
 import type { Message } from '../../raft/core/messages.js'
 import type { ConfState, RaftId } from '../../raft/core/state.js'
 import { BOOT_INDEX, type CheckName, Checks, type RunCounts, SimViolation } from './checks.js'
@@ -91,8 +91,8 @@ export class RaftSim implements SimContext, SimGroup {
   #sent = 0
 
   constructor({ seed, eventsMax = EVENTS_DEFAULT, without = [], skip = [], hooks = {}, adjust, trace }: SimOptions) {
-    refuseAsync('options', { adjust }, ['adjust'])
-    refuseAsync('hooks', hooks, ['createCore', 'found', 'carry', 'apply', 'tickLength', 'readDamaged'])
+    rejectAsync('options', { adjust }, ['adjust'])
+    rejectAsync('hooks', hooks, ['createCore', 'found', 'carry', 'apply', 'tickLength', 'readDamaged'])
     const plan = planFor(seed, eventsMax, new Set(without))
     this.plan = adjust === undefined ? plan : adjust(plan)
     this.hooks = hooks

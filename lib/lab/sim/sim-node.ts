@@ -215,7 +215,7 @@ export class SimNode {
     else this.#isDoomed = true
   }
 
-  /** Gives the core one input; documented refusals are fine. */
+  /** Gives the core one input; documented rejections are fine. */
   act(input: (core: SimCore) => void): void {
     const core = this.#core
     if (core === undefined) return

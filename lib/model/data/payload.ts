@@ -49,12 +49,12 @@ export function checkPayloadName(value: unknown, path = 'name'): string {
 export function checkPayload(kind: PayloadKind, data: unknown): Uint8Array {
   if (!(data instanceof Uint8Array)) throw invalid('data', 'expected bytes or a text', undefined)
   if (data.length === 0) throw invalid('data', 'expected at least one byte; is the file empty?', undefined)
-  refuseLarger(kind, data.length, payloadBytesMax[kind])
+  rejectLargePayload(kind, data.length, payloadBytesMax[kind])
   return data
 }
 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
-export function refuseLarger(kind: PayloadKind, size: number, limit: number): void {
+export function rejectLargePayload(kind: PayloadKind, size: number, limit: number): void {
   if (size <= limit) return
   const message = `${kind}: ${size} bytes, at most ${limit}; keep large data elsewhere and its key or address here`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: kind, size, limit })

@@ -1,5 +1,5 @@
 /** Secrets are payloads that only tasks may read. The record holds the value sealed with the managers' data key. */
-import { type PayloadHead, payloadBytesMax, refuseLarger } from './payload.js'
+import { type PayloadHead, payloadBytesMax, rejectLargePayload } from './payload.js'
 
 /** The most bytes that sealing adds to a value. */
 export const sealingBytesMax = 64
@@ -12,6 +12,6 @@ export interface Secret extends PayloadHead {
 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
 export function checkSealed(sealed: Uint8Array): Uint8Array {
-  refuseLarger('secret', sealed.length, payloadBytesMax.secret + sealingBytesMax)
+  rejectLargePayload('secret', sealed.length, payloadBytesMax.secret + sealingBytesMax)
   return sealed
 }

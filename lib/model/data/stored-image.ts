@@ -73,7 +73,7 @@ export function runsPlatform(node: Pick<Node, 'description'>, platform: string):
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if there are nodes, and none of them runs the platform */
-export function refusePlatform(image: string, platform: string, nodes: readonly Pick<Node, 'description'>[]): void {
+export function rejectPlatform(image: string, platform: string, nodes: readonly Pick<Node, 'description'>[]): void {
   if (nodes.length === 0 || nodes.some((node) => runsPlatform(node, platform))) return
   const own = [...new Set(nodes.map(platformOf))].join(' and ')
   const message = `image ${image}: wrong platform: it is built for ${platform}, and the nodes run ${own}; build it with --platform, or name its platform if the nodes emulate it`

@@ -105,7 +105,7 @@ export function hasTarget({ cpu, memory, requestsPerSecond, metric, queue }: Aut
   return (cpu ?? memory ?? requestsPerSecond ?? metric ?? queue) !== undefined
 }
 
-/** The refusal of a scale by hand. */
+/** The rejection of a scale by hand. */
 export function scalesByItself(name: string, { min, max }: Autoscale): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   const message = `${name} scales by itself, from ${min} to ${max} replicas; change that with skein service autoscale ${name} --min N --max N, or end it with --off (the spec's autoscale)`
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'autoscale', reason: 'not-applicable' })

@@ -7,7 +7,7 @@ import type { ServiceSpec } from './service.js'
 export const builtContainerLabel = 'skein.built-container'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function refuseAccidentalProcess({ name, labels }: ServiceSpec, { task }: ServiceSpec): void {
+export function rejectAccidentalProcess({ name, labels }: ServiceSpec, { task }: ServiceSpec): void {
   if (labels?.[builtContainerLabel] === undefined || (task.image ?? task.driver) !== undefined) return
   const message = `${name} is a container, and this update would run its command on the host, without volumes; write \`x-skein-driver: docker\` or \`x-skein-driver: process\` in the stack file`
   throw invalid('task.driver', message, undefined)

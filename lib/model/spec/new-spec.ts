@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { invalid } from '../validate.js'
 import { readConstraints } from './constraints.js'
-import { refuseModeChange } from './resolve-mode.js'
+import { rejectModeChange } from './resolve-mode.js'
 import { markChecked, resolveServiceSpec } from './resolve-service.js'
 import type { ConfigUse, ResolvedServiceSpec, SecretUse, ServiceSpec } from './service.js'
 
@@ -20,13 +20,13 @@ export function newServiceSpec(given: unknown, was?: ServiceSpec): ServiceSpec {
   const { spec: whole, resolved } = resolveServiceSpec(given)
   const { mode: _ignored, ...withoutReplicas } = whole
   const spec = whole.autoscale === undefined ? whole : withoutReplicas
-  if (was !== undefined) refuseModeChange(was, spec)
-  if (was === undefined || !isDeepStrictEqual(spec.restart, was.restart)) refuseLimitOutOfReach(resolved)
+  if (was !== undefined) rejectModeChange(was, spec)
+  if (was === undefined || !isDeepStrictEqual(spec.restart, was.restart)) rejectLimitOutOfReach(resolved)
   return markChecked(was === undefined ? spec : inOrderOf(was, spec))
 }
 
 /** Restarts are at least `delayMs` apart. A window too short to hold `attemptsMax` restarts would silently disable the limit. */
-function refuseLimitOutOfReach({ restart: { delayMs, attemptsMax, windowMs } }: ResolvedServiceSpec): void {
+function rejectLimitOutOfReach({ restart: { delayMs, attemptsMax, windowMs } }: ResolvedServiceSpec): void {
   if (windowMs === 0 || attemptsMax === 0 || windowMs > attemptsMax * delayMs) return
   const restarts = attemptsMax === 1 ? '1 restart' : `${attemptsMax} restarts`
   const message = `is too short for restart.attemptsMax: ${restarts}, each after a delay of ${delayMs} ms, never fall within ${windowMs} ms, so nothing would limit them; choose more than ${attemptsMax * delayMs} ms, a shorter restart.delayMs, or leave the window out to count all restarts`

@@ -13,7 +13,7 @@ const jobRestartsDefault = 3
 const { replicas: replicasRow, job, schedule } = specFields.mode.fields
 const scheduleDefaults = { timezone: schedule.fields.timezone.default, overlap: schedule.fields.overlap.default }
 
-/** Refuses keys of a mode that contradict each other, and schedules that cannot be read. */
+/** Rejects keys of a mode that contradict each other, and schedules that cannot be read. */
 export function checkMode({ mode }: ServiceSpec): void {
   if (typeof mode !== 'object') return
   if ('schedule' in mode && !('job' in mode)) {
@@ -43,7 +43,7 @@ export function checkMode({ mode }: ServiceSpec): void {
 }
 
 /** A slot means something different in each mode, so a service keeps its mode, as in Swarm. */
-export function refuseModeChange(was: ServiceSpec, spec: ServiceSpec): void {
+export function rejectModeChange(was: ServiceSpec, spec: ServiceSpec): void {
   const [from, to] = [modeName(was.mode), modeName(spec.mode)]
   if (from === to) return
   throw invalid('mode', `${was.name} is a ${from} service and cannot become ${to}; remove it and create it again`, to)

@@ -19,7 +19,7 @@ import { checkHealth } from './checks/check-health.js'
 import { checkMounts, checkScopedMounts } from './checks/check-mounts.js'
 import { checkOrder } from './checks/check-order.js'
 import { checkPlacement } from './checks/check-placement.js'
-import { refuseContradictoryRollout, refuseImpossibleCanary } from './checks/check-rollout.js'
+import { rejectContradictoryRollout, rejectImpossibleCanary } from './checks/check-rollout.js'
 import { parseConstraints, parseSpread } from './constraints.js'
 import { checkMode, jobRestart, resolveMode } from './resolve-mode.js'
 import { cpuNanosOf } from './resources.js'
@@ -62,8 +62,8 @@ export function resolveServiceSpec(
   const spec = checkSpec(value)
   const resolved = resolveRoutes(resolvePorts(fillDefaults(spec, idOf, namespace), spec.ports), spec.routes)
   for (const name of secretsOfRoutes(spec.routes)) idOf('secret', name)
-  refuseWithoutCommand(resolved)
-  refuseLimitBelowReserve(resolved)
+  requireCommand(resolved)
+  rejectLimitBelowReserve(resolved)
   checkScopedMounts(resolved.task)
   checkHealth(spec, resolved.task.ports ?? [])
   checkBackup(spec, resolved)
@@ -71,8 +71,8 @@ export function resolveServiceSpec(
   checkAutoscale(spec, resolved)
   parseConstraints(resolved.placement.constraints)
   parseSpread(resolved.placement.spread)
-  refuseContradictoryRollout(spec)
-  refuseImpossibleCanary(spec, resolved)
+  rejectContradictoryRollout(spec)
+  rejectImpossibleCanary(spec, resolved)
   return { spec, resolved }
 }
 
@@ -179,7 +179,7 @@ function networkRefs(names: readonly string[], idOf: IdFinder): readonly Network
 }
 
 /** The built-in drivers without images run a command; another driver may find what to run in `options`. */
-function refuseWithoutCommand({ task }: ResolvedServiceSpec): void {
+function requireCommand({ task }: ResolvedServiceSpec): void {
   const needsCommand = !abilitiesOf(task.driver).images
   if (task.command.length === 0 && needsCommand) {
     throw invalid(
@@ -192,7 +192,7 @@ function refuseWithoutCommand({ task }: ResolvedServiceSpec): void {
     throw invalid('task.command[0]', 'expected a file or function to run, got an empty text', '')
 }
 
-function refuseLimitBelowReserve({ task: { reserve, limit } }: ResolvedServiceSpec): void {
+function rejectLimitBelowReserve({ task: { reserve, limit } }: ResolvedServiceSpec): void {
   if (limit.cpuNanos !== undefined && limit.cpuNanos < reserve.cpuNanos) {
     throw invalid(
       'task.resources.limit.cpus',

@@ -16,7 +16,7 @@ interface Existing {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE if two services would have one route or port after the release */
-export function refuseTakenAddresses(planner: ReleasePlanner, stack: string, existing: readonly Existing[]): void {
+export function rejectTakenAddresses(planner: ReleasePlanner, stack: string, existing: readonly Existing[]): void {
   const staying = existing.filter(
     ({ spec: { name }, ports }) => ports && !planner.specs.has(name) && !planner.pruned.includes(name),
   )
@@ -70,7 +70,7 @@ export function sharedVolumeWarnings(
 }
 
 /** A deploy of selected services would overtake the release, and leave it half applied. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function refusePartialDuring(stack: string, unfinished: number | undefined): void {
+export function rejectPartialDuring(stack: string, unfinished: number | undefined): void {
   if (unfinished === undefined) return
   const message = `release ${unfinished} of ${stack} is in progress; wait for it with skein stack follow ${stack}, or deploy all services; nothing was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'release', reason: 'in-progress' })

@@ -4,7 +4,7 @@ import type { InNamespace } from './namespace.js'
 export const auditLevel = 5
 /** Entries of all namespaces together. Every manager holds them in memory, about 400 bytes each. */
 export const auditKept = 20_000
-/** A namespace keeps this many changes, and as many refusals, until they are the oldest of all. */
+/** A namespace keeps this many changes, and as many rejections, until they are the oldest of all. */
 export const auditShare = 100
 
 /** The caller, origin and target of an audited call. */
@@ -21,7 +21,7 @@ export interface AuditFacts extends InNamespace {
   readonly detail: string
   /** The error's code, if the call was refused. */
   readonly error?: string
-  /** The number of equal refusals that this entry stands for, if more than one. */
+  /** The number of equal rejections that this entry stands for, if more than one. */
   readonly count?: number
 }
 

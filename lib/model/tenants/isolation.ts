@@ -136,7 +136,7 @@ export function ungranted(tenant: Tenant, spec: ResolvedServiceSpec, indexes?: r
 }
 
 /** @param subject Such as `service web`. @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED unless there are no objections */
-export function refuseObjections(namespace: string, subject: string, objections: readonly Objection[]): void {
+export function rejectViolations(namespace: string, subject: string, objections: readonly Objection[]): void {
   const problems = objections.slice(0, objectionsMax)
   const [first] = problems
   if (first === undefined) return

@@ -35,14 +35,14 @@ export function resolvePorts(resolved: ResolvedServiceSpec, given: ServiceSpec['
     const path = `ports[${index}]`
     for (const each of typeof item === 'string' || typeof item === 'number' ? parsePorts(item, path) : [checkPort(item, path)]) {
       const port = withDefaults(each, resolved.task)
-      refuseSameName(ports, port, path)
-      refuseUnproxied(port, path)
+      rejectSameName(ports, port, path)
+      rejectUnproxied(port, path)
       if (port.published) claims.push(newClaim(claims, { ...port, port: port.published }, path))
       if (ports.push(port) > portsMax) throw invalid(path, `expected at most ${portsMax} ports in all; use shorter ranges`, item)
     }
   }
   const result = withPorts(resolved, ports)
-  refuseOwnTarget(result)
+  rejectOwnTarget(result)
   return result
 }
 
@@ -54,12 +54,12 @@ function withDefaults(port: Port, task: ResolvedServiceSpec['task']): ResolvedPo
   return { ...port, ...(published !== undefined && { published }), protocol, mode: isOwn ? 'host' : mode }
 }
 
-function refuseUnproxied({ proxyProtocol, protocol, mode, published }: ResolvedPort, path: string): void {
+function rejectUnproxied({ proxyProtocol, protocol, mode, published }: ResolvedPort, path: string): void {
   if (proxyProtocol === undefined || (protocol === 'tcp' && mode === 'ingress' && published !== undefined)) return
   throw invalid(`${path}.proxyProtocol`, 'only a published TCP port in ingress mode can send a PROXY header', proxyProtocol)
 }
 
-function refuseSameName(others: readonly ResolvedPort[], port: ResolvedPort, path: string): void {
+function rejectSameName(others: readonly ResolvedPort[], port: ResolvedPort, path: string): void {
   if (port.name === undefined) return
   const variable = variableOf(port)
   if (others.some((other) => other.protocol === port.protocol && other.target !== port.target && variableOf(other) === variable))
@@ -71,7 +71,7 @@ function newClaim(others: readonly PortClaim[], claim: PortClaim, path: string):
   throw invalid(`${path}.published`, `port ${formatClaim(claim)} is published twice; publish it once`, claim.port)
 }
 
-function refuseOwnTarget(spec: ResolvedServiceSpec): void {
+function rejectOwnTarget(spec: ResolvedServiceSpec): void {
   const ofTask = claimsOfTask(spec.task)
   const claim = ingressClaims(spec).find((each) => ofTask.some((other) => collide(each, other)))
   if (claim === undefined) return

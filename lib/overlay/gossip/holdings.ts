@@ -12,7 +12,7 @@ export class Holdings {
   readonly #owners = new Map<string, Keyspace>()
   /** Owners dropped, with the last epoch that is refused. */
   readonly #gone = new Map<string, number>()
-  /** When `ageRefused` first saw each dropped owner. */
+  /** When `expireRejected` first saw each dropped owner. */
   readonly #goneSinceMs = new Map<string, number>()
   /** Permanently banned owners. Digests omit them, because other nodes learn of a ban from the same source as this node. */
   readonly #banned = new Set<string>()
@@ -89,16 +89,16 @@ export class Holdings {
   }
 
   /** Forgets an owner, and refuses it up to this epoch. */
-  drop(owner: string, refusedEpoch: number): void {
+  drop(owner: string, rejectedEpoch: number): void {
     this.forget(owner)
-    if (refusedEpoch === never) {
+    if (rejectedEpoch === never) {
       this.#banned.add(owner)
       this.#gone.delete(owner)
-    } else this.#gone.set(owner, Math.max(refusedEpoch, this.#gone.get(owner) ?? 0))
+    } else this.#gone.set(owner, Math.max(rejectedEpoch, this.#gone.get(owner) ?? 0))
   }
 
   /** Forgets owners that have been refused for `ms`. Call periodically, or the list grows for as long as the process runs. */
-  ageRefused(ms: number, nowMs: number): void {
+  expireRejected(ms: number, nowMs: number): void {
     for (const owner of this.#gone.keys()) {
       const sinceMs = this.#goneSinceMs.get(owner) ?? nowMs
       this.#goneSinceMs.set(owner, sinceMs)
@@ -113,7 +113,7 @@ export class Holdings {
   }
 
   /** The last epoch of this owner that is refused. */
-  refusedEpoch(owner: string): number | undefined {
+  rejectedEpoch(owner: string): number | undefined {
     return this.#banned.has(owner) ? never : this.#gone.get(owner)
   }
 
@@ -124,7 +124,7 @@ export class Holdings {
 
   /** The summary to report for an owner. Refused owners get the highest version, so that no peer resends their rows. */
   standOf(owner: string): Summary {
-    const epoch = this.refusedEpoch(owner)
+    const epoch = this.rejectedEpoch(owner)
     if (epoch !== undefined) return { epoch, gc: never, max: never }
     return this.#owners.get(owner)?.summary ?? nothing
   }

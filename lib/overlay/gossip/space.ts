@@ -280,7 +280,7 @@ export class Space {
    */
   retract(owner: string, epoch?: number): void {
     const held = this.#holdings.get(owner)
-    if (owner === this.#self || this.#holdings.refusedEpoch(owner) !== undefined) return
+    if (owner === this.#self || this.#holdings.rejectedEpoch(owner) !== undefined) return
     if (epoch === undefined && (held === undefined || held.isEmpty)) return
     const keyspace = held ?? this.#holdings.open(owner, epoch ?? nothing.epoch)
     if (keyspace.summary.epoch >= never - 1)
@@ -323,7 +323,7 @@ export class Space {
     if (nowMs - this.#agedMs >= hideMs / 24) {
       this.#agedMs = nowMs
       // After twice `hideMs` no node still holds the rows, so none can resend them.
-      this.#holdings.ageRefused(2 * hideMs, nowMs)
+      this.#holdings.expireRejected(2 * hideMs, nowMs)
     }
     const sends = this.#flush()
     if (nowMs >= this.#dueMs) {
@@ -478,14 +478,14 @@ export class Space {
     for (const delta of deltas) {
       if (delta.owner === this.#self) this.#meetOwnPast(from, delta)
       if (!this.#rights.mayHear(from, delta)) continue
-      if (delta.epoch <= (this.#holdings.refusedEpoch(delta.owner) ?? -1)) continue
+      if (delta.epoch <= (this.#holdings.rejectedEpoch(delta.owner) ?? -1)) continue
       this.#holdings.readmit(delta.owner)
       const keyspace = this.#holdings.get(delta.owner) ?? this.#holdings.open(delta.owner, nothing.epoch)
       const before = keyspace.summary
       const applied = keyspace.apply(delta)
       if (applied !== 'old') heard.push(delta.owner)
       if (keyspace.sizeBytes > ownerMaxBytes || keyspace.size > ownerMaxRows) {
-        this.#refuse(keyspace)
+        this.#reject(keyspace)
         continue
       }
       const isCut = push && delta.to < delta.max && keyspace.summary.max < delta.max
@@ -541,13 +541,13 @@ export class Space {
   }
 
   /** Drops an owner that exceeded the size limits, and refuses its rows until its next epoch. */
-  #refuse({ owner, summary }: Keyspace): void {
+  #reject({ owner, summary }: Keyspace): void {
     this.overfull++
     this.#drop(owner, summary.epoch)
   }
 
-  #drop(owner: string, refusedEpoch: number): void {
-    this.#holdings.drop(owner, refusedEpoch)
+  #drop(owner: string, rejectedEpoch: number): void {
+    this.#holdings.drop(owner, rejectedEpoch)
     this.#hot.delete(owner)
   }
 }

@@ -39,10 +39,10 @@ export class Admission {
   }
 
   /** @param process the remote process: see `Link.instance` */
-  refusal(identity: Identity, process: string, remote: string): SkeinError | undefined {
+  rejection(identity: Identity, process: string, remote: string): SkeinError | undefined {
     return (
       this.#full(identity) ??
-      this.#quotas.refusal(identity) ??
+      this.#quotas.rejection(identity) ??
       this.#impostor(identity) ??
       this.#double(identity, process, remote)
     )

@@ -68,7 +68,7 @@ const readMessage = wire.tagged('type', {
   claim: wire.object({ instance, chain, purpose: wire.oneOf('all', 'bulk') }),
   answer: wire.object({ instance, chain }),
   ready: wire.object({}),
-  // `proof` lets the peer authenticate the refusal. Only authenticated peers receive it.
+  // `proof` lets the peer authenticate the rejection. Only authenticated peers receive it.
   refuse: wire.object({
     code: wire.string,
     message: wire.string,
@@ -88,7 +88,7 @@ const fromAnybody: ReadonlySet<string> = new Set([
   'ERR_SKEIN_UNREACHABLE',
 ])
 /**
- * Refusal codes accepted from a holder of our own key, which only report a duplicate. Accepting more codes would let a thief shut
+ * Rejection codes accepted from a holder of our own key, which only report a duplicate. Accepting more codes would let a thief shut
  * down the node whose key it stole.
  */
 const aboutDuplicates: ReadonlySet<string> = new Set(['ERR_SKEIN_ALREADY_EXISTS', 'ERR_SKEIN_PRECONDITION'])
@@ -148,7 +148,7 @@ export class Handshake {
     const agreed = Math.min(ours.max, theirs.max)
     if (agreed < Math.max(ours.min, theirs.min)) {
       const message = `${this.#self.remote} speaks wire versions ${theirs.min} to ${theirs.max}, this peer ${ours.min} to ${ours.max}; upgrade the older one`
-      // Send no refusal: the other end has both hellos and reaches the same result.
+      // Send no rejection: the other end has both hellos and reaches the same result.
       return failed(new SkeinError('ERR_SKEIN_WIRE_VERSION', message, { ours: ours.max, theirs: theirs.max }))
     }
     this.#version = agreed
@@ -158,15 +158,15 @@ export class Handshake {
   }
 
   #onClaim(theirs: Extract<Message, { type: 'claim' }>): Step {
-    const refusal = this.#meet(theirs, theirs.purpose)
-    if (refusal !== undefined) return refusal
+    const rejection = this.#meet(theirs, theirs.purpose)
+    if (rejection !== undefined) return rejection
     const { instance: process, chain: sent } = this.#self
     return this.#wait('ready', { type: 'answer', instance: process, chain: [...sent] })
   }
 
   #onAnswer(theirs: Extract<Message, { type: 'answer' }>): Step {
-    const refusal = this.#meet(theirs, this.#self.purpose)
-    return refusal ?? { send: [wire.encode({ type: 'ready' })], outcome: this.#known() }
+    const rejection = this.#meet(theirs, this.#self.purpose)
+    return rejection ?? { send: [wire.encode({ type: 'ready' })], outcome: this.#known() }
   }
 
   /** Identifies and admits the other end. Returns a step only to refuse it. */
@@ -179,12 +179,12 @@ export class Handshake {
       if (!(error instanceof SkeinError)) throw error
       return this.#fail(about(`${remote}: `, error), about('your ', error))
     }
-    const refusal =
+    const rejection =
       this.#clash(identity, theirs.instance) ??
       this.#mistaken(identity) ??
       this.#self.admit(identity, theirs.instance, this.#version)
-    if (refusal !== undefined)
-      return this.#fail(refusal, refusal, { instance: this.#self.instance, chain: [...this.#self.chain] })
+    if (rejection !== undefined)
+      return this.#fail(rejection, rejection, { instance: this.#self.instance, chain: [...this.#self.chain] })
     this.#established = { type: 'established', identity, version: this.#version, purpose, instance: theirs.instance }
     return undefined
   }
@@ -213,7 +213,7 @@ export class Handshake {
     }
   }
 
-  /** Refuses a peer that has our own node id. The acceptor detects this first, unless it runs an older release. */
+  /** Rejects a peer that has our own node id. The acceptor detects this first, unless it runs an older release. */
   #clash({ node: theirs, role: theirRole }: Identity, theirInstance: string): SkeinError | undefined {
     const { node, role, instance: ours, remote } = this.#self
     if (node === '' || theirs !== node) return undefined
@@ -247,11 +247,11 @@ export class Handshake {
     return { send: message === undefined ? [] : [wire.encode(message)] }
   }
 
-  /** @param proof authenticates the refusal. Omit it for unauthenticated peers. */
+  /** @param proof authenticates the rejection. Omit it for unauthenticated peers. */
   #fail(error: SkeinError, forThem: SkeinError = error, proof?: Proof): Step {
     this.#waitsFor = 'refuse'
-    const refusal = { type: 'refuse', ...errorToWire(forThem), ...(proof && { proof }) }
-    return { send: [wire.encode(refusal)], outcome: { type: 'failed', error } }
+    const rejection = { type: 'refuse', ...errorToWire(forThem), ...(proof && { proof }) }
+    return { send: [wire.encode(rejection)], outcome: { type: 'failed', error } }
   }
 }
 

@@ -1,11 +1,18 @@
 import type { Clock } from '../../base/clock.js'
 import { type Credentials, readCertificate } from '../../protocol/security/index.js'
-import { type Connection, type ConnectionEnd, type ConnectionUser, type Listener, refused, type Transport } from './transport.js'
+import {
+  type Connection,
+  type ConnectionEnd,
+  type ConnectionUser,
+  connectionRefused,
+  type Listener,
+  type Transport,
+} from './transport.js'
 
 /**
  * A fault between this process and another.
  * - `silent` blocks both directions, `deaf` blocks incoming traffic and `mute` blocks outgoing traffic.
- * - `refused` resets open connections and refuses new connections.
+ * - `connectionRefused` resets open connections and refuses new connections.
  */
 export type LinkFault = 'silent' | 'deaf' | 'mute' | 'refused'
 
@@ -55,7 +62,7 @@ export class LinkFaults {
   over(transport: Transport): Transport {
     return {
       dial: async (address, credentials, signal) => {
-        if (this.of(address) === 'refused') throw refused(address)
+        if (this.of(address) === 'refused') throw connectionRefused(address)
         return this.#wrap(await transport.dial(address, credentials, signal))
       },
       listen: (address, credentials, accept) => this.#listen(transport, address, credentials, accept),

@@ -124,12 +124,12 @@ export class LinkPool implements AsyncDisposable {
     this.#host = {
       node: host.node,
       handlers: host.handlers,
-      onRefused: (...refusal) => host.onRefused?.(...refusal),
+      onRejected: (...rejection) => host.onRejected?.(...rejection),
       ...(host.authorize && { authorize: host.authorize }),
-      ...(host.refuseToAsk && { refuseToAsk: host.refuseToAsk }),
+      ...(host.authorizeOutgoing && { authorizeOutgoing: host.authorizeOutgoing }),
       credentials: host.credentials,
       admit: (identity, process, version, remote) =>
-        this.#admission.refusal(identity, process, remote) ?? host.admit(identity, process, version, remote),
+        this.#admission.rejection(identity, process, remote) ?? host.admit(identity, process, version, remote),
       onRaftFrame: (from, frame) => host.onRaftFrame(from, frame),
       onMessage: (channel, from, message) => this.#listeners.get(channel)?.(from, message),
     }

@@ -35,7 +35,7 @@ export class LinkQuotas {
   }
 
   /** Returns an error if the identity has reached a quota. */
-  refusal(identity: Identity): SkeinError | undefined {
+  rejection(identity: Identity): SkeinError | undefined {
     const { role } = identity
     if (role === 'manager' || role === 'newcomer') return undefined // newcomers have their own limit
     if (isClient(identity) && (this.#heldBy.get(role) ?? 0) >= this.#roleMax) {

@@ -4,7 +4,7 @@ import type { Rounds } from '../../base/async/rounds.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { badFrame } from '../../base/wire/frame.js'
 import { Assembler, channels, type Frame, type MessageChannel, type RaftLane, readFrame } from '../../base/wire/index.js'
-import { authorize, refuseToAsk } from '../../protocol/contract/authorize.js'
+import { authorize, authorizeOutgoing } from '../../protocol/contract/authorize.js'
 import {
   type Credentials,
   type Identity,
@@ -32,9 +32,9 @@ export interface LinkHost {
   /** Decides which role may call which method. Default: `protocol/contract/authorize`. */
   readonly authorize?: typeof authorize
   /** Learns of each call that `authorize` refuses. */
-  onRefused?(link: Link, method: string, refusal: SkeinError): void
+  onRejected?(link: Link, method: string, rejection: SkeinError): void
   /** Which calls may be sent to which roles. Default: `protocol/contract/authorize`. */
-  readonly refuseToAsk?: typeof refuseToAsk
+  readonly authorizeOutgoing?: typeof authorizeOutgoing
   onRaftFrame(from: string, frame: Uint8Array): void
   /** Receives a gossip or SWIM message from a cluster member. */
   onMessage?(channel: MessageChannel, from: Identity, message: Uint8Array): void
@@ -123,11 +123,12 @@ export class Link implements RpcLink {
       handlers: host.handlers,
       authorize: (method) => {
         const scope = (host.authorize ?? authorize)(this.identity.role, method)
-        if (!(scope instanceof SkeinError)) return this.#refuseOutdated()
-        host.onRefused?.(this, method, scope)
+        if (!(scope instanceof SkeinError)) return this.#outdatedRejection()
+        host.onRejected?.(this, method, scope)
         return scope
       },
-      refuseToAsk: (method) => (host.refuseToAsk ?? refuseToAsk)(this.identity.role, method, host.credentials.role),
+      authorizeOutgoing: (method) =>
+        (host.authorizeOutgoing ?? authorizeOutgoing)(this.identity.role, method, host.credentials.role),
       clock: options.clock,
       send: (message, bound, channel) => {
         this.#usedMs = options.clock.now()
@@ -269,7 +270,7 @@ export class Link implements RpcLink {
     // The peer does not know yet that it must renew its certificate. Ignore these frames, and let its calls report that.
     if (mustRenew(this.identity) && (name === 'raft' || name === 'appends' || name === 'gossip' || name === 'swim')) return
     // Check before buffering, because a message may be large.
-    this.#refuseChannel(name)
+    this.#rejectChannel(name)
     const message = this.#assembler.add(frame, this.identity.role === 'newcomer' ? newcomerMaxBytes : undefined)
     if (message === undefined) return
     switch (name) {
@@ -294,8 +295,8 @@ export class Link implements RpcLink {
     }
   }
 
-  /** Refuses new calls of an operator whose certificate is no longer valid. The link stays up briefly for replies in flight. */
-  #refuseOutdated(): SkeinError | undefined {
+  /** Rejects new calls of an operator whose certificate is no longer valid. The link stays up briefly for replies in flight. */
+  #outdatedRejection(): SkeinError | undefined {
     const { trust } = this.#deps.host.credentials.state
     if (this.identity.role !== 'operator' || trust === this.#judgedBy) return undefined
     if (!this.isStillBelieved) return outdatedClient()
@@ -304,7 +305,7 @@ export class Link implements RpcLink {
   }
 
   /** Throws if the peer's role may not send on this channel. */
-  #refuseChannel(name: Frame['channel']['name']): void {
+  #rejectChannel(name: Frame['channel']['name']): void {
     const { role } = this.identity
     if ((name === 'raft' || name === 'appends') && role !== 'manager') throw badFrame('channel', `a ${role} sends no raft frames`)
     if ((name === 'gossip' || name === 'swim') && !this.#isMember())
@@ -449,12 +450,12 @@ export class Link implements RpcLink {
     try {
       act()
     } catch (error) {
-      if (isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) this.#refuse(error)
+      if (isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) this.#reject(error)
       else this.#fault(error)
     }
   }
 
-  #refuse(error: SkeinError): void {
+  #reject(error: SkeinError): void {
     this.#deps.events.malformed(error)
     this.#failHandshake(error)
     this.#goDown({ evidence: 'closed', reason: messageOf(error) })

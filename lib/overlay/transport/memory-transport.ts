@@ -9,8 +9,8 @@ import {
   type Connection,
   type ConnectionEnd,
   type ConnectionUser,
+  connectionRefused,
   type Listener,
-  refused,
   strange,
   type Transport,
 } from './transport.js'
@@ -119,7 +119,7 @@ export class Switchboard {
           this.#dials.delete(pending)
           signal.removeEventListener('abort', abort)
           const listener = this.#listeners.get(address)
-          if (listener === undefined) reject(refused(address))
+          if (listener === undefined) reject(connectionRefused(address))
           else if (listener.credentials.knows(credentials.serverName))
             resolve(this.#connect(from, to, address, credentials, listener))
           else if (listener.credentials.lacksRecords())

@@ -11,7 +11,7 @@ export interface ReconnectorDeps {
   missed(address: string, error: SkeinError): void
 }
 
-/** Refusals that only an operator can resolve. They are retried at the maximum backoff. */
+/** Rejections that only an operator can resolve. They are retried at the maximum backoff. */
 const lasting: ReadonlySet<string> = new Set([
   'ERR_SKEIN_REMOVED',
   'ERR_SKEIN_BAD_CERTIFICATE',
@@ -106,16 +106,16 @@ export class Reconnector {
   }
 
   #missed(address: string, error: unknown): void {
-    const refusal = error instanceof SkeinError ? error : unexpected(address, error)
-    if (isLasting(refusal)) this.#attempt = slowest
-    this.#deps.missed(address, refusal)
+    const rejection = error instanceof SkeinError ? error : unexpected(address, error)
+    if (isLasting(rejection)) this.#attempt = slowest
+    this.#deps.missed(address, rejection)
   }
 }
 
 /** An unknown key is a passing fault, as during cluster creation: the other end accepts the key once it has caught up. */
-function isLasting(refusal: SkeinError): boolean {
-  const isUnknownKey = isSkeinError(refusal, 'ERR_SKEIN_BAD_CERTIFICATE') && refusal.detail.reason === 'retired-root'
-  return lasting.has(refusal.code) && !isUnknownKey
+function isLasting(rejection: SkeinError): boolean {
+  const isUnknownKey = isSkeinError(rejection, 'ERR_SKEIN_BAD_CERTIFICATE') && rejection.detail.reason === 'retired-root'
+  return lasting.has(rejection.code) && !isUnknownKey
 }
 
 function unexpected(address: string, cause: unknown): SkeinError {

@@ -74,8 +74,8 @@ export interface RpcDeps {
   readonly handlers: RpcHandlers
   /** Whether the other end may call this at all. */
   authorize(method: string): SkeinError | undefined
-  /** Returns an error if this call must not be sent to the other end: see `refuseToAsk`. */
-  refuseToAsk(method: string): SkeinError | undefined
+  /** Returns an error if this call must not be sent to the other end: see `authorizeOutgoing`. */
+  authorizeOutgoing(method: string): SkeinError | undefined
   readonly clock: Clock
   /** Must copy the message at once. @throws {SkeinError} ERR_SKEIN_BUSY (only for `bounded`), ERR_SKEIN_TOO_LARGE */
   send(message: Uint8Array, bound: 'bounded' | 'always', channel: CallChannel): void
@@ -229,7 +229,7 @@ export class Rpc {
     // A worker's reply to a control call may list every object in the cluster.
     const isList = role === 'worker' && bytes.length > 1_000_000 && isResult(bytes) && this.#asksForLists
     const valuesMax = isList ? listValuesMax : valuesMaxOf(role)
-    if (this.#refuseUnread(bytes, valuesMax)) return
+    if (this.#rejectUnread(bytes, valuesMax)) return
     const message = decodeRpc(bytes, valuesMax, tally)
     const { id } = message
     switch (message.type) {
@@ -275,7 +275,7 @@ export class Rpc {
   }
 
   /** Rejects a request with too many values without decoding it. Closing the link instead would make the sender retry. */
-  #refuseUnread(bytes: Uint8Array, linkMax: number | undefined): boolean {
+  #rejectUnread(bytes: Uint8Array, linkMax: number | undefined): boolean {
     // Each value takes at least one byte. No honest newcomer sends this much, so newcomers get no such reply.
     if (linkMax === undefined || bytes.length <= controlValuesMax || this.#deps.link.identity.role === 'newcomer') return false
     const head = headOfCall(bytes)
@@ -284,8 +284,8 @@ export class Rpc {
     const size = countValues(bytes)
     if (size === undefined || size <= limit) return false
     const message = `${head.method}: ${size} values in one request, at most ${limit}; send less at a time`
-    const refusal = new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'values in one request', size, limit })
-    this.#send({ type: 'error', id: head.id, ...errorToWire(refusal) })
+    const rejection = new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'values in one request', size, limit })
+    this.#send({ type: 'error', id: head.id, ...errorToWire(rejection) })
     return true
   }
 
@@ -311,8 +311,8 @@ export class Rpc {
   ) {
     if (this.#closed !== undefined) throw this.#closed
     if (signal?.aborted) throw abortedCall(method, signal)
-    const refusal = this.#deps.refuseToAsk(method)
-    if (refusal !== undefined) throw refusal
+    const rejection = this.#deps.authorizeOutgoing(method)
+    if (rejection !== undefined) throw rejection
     const lane = laneOf(method)
     if (this.#asked.isFull(lane, this.#deps.link.identity.role)) throw tooMany(this.#asked.count(lane), 'awaiting an answer')
     // A deadline beyond the range of timers counts as no deadline.
@@ -389,9 +389,9 @@ export class Rpc {
     if (this.#isOurs(id) || this.#incoming.has(id)) throw badMessage('rpc.id', 'an id of the caller, not in use', id)
     const handler = handlers.get(method)
     const lane = laneOf(method)
-    const refusal = handler === undefined ? unknownMethod(method) : this.#refusal(method, lane, sizeBytes)
-    if (handler === undefined || refusal !== undefined) {
-      this.#send({ type: 'error', id, ...errorToWire(refusal) }, channel)
+    const rejection = handler === undefined ? unknownMethod(method) : this.#rejection(method, lane, sizeBytes)
+    if (handler === undefined || rejection !== undefined) {
+      this.#send({ type: 'error', id, ...errorToWire(rejection) }, channel)
       return
     }
     const call: Incoming = {
@@ -412,7 +412,7 @@ export class Rpc {
     void this.#run(id, call, method, () => handler(params, context))
   }
 
-  #refusal(method: string, lane: CallLane, sizeBytes: number): SkeinError | undefined {
+  #rejection(method: string, lane: CallLane, sizeBytes: number): SkeinError | undefined {
     if (this.#served.isFull(lane, this.#deps.link.identity.role)) return tooMany(this.#served.count(lane), 'under way')
     if (this.#incomingBytes + sizeBytes > callsMaxBytes + (lane === 'other' ? 0 : reserveBytes)) return tooMuch()
     return this.#deps.authorize(method)

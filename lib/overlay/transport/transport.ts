@@ -5,7 +5,7 @@ import type { Credentials } from '../../protocol/security/index.js'
 /**
  * What a closed connection or failed dial reveals about the remote process.
  *
- * - `refused`: the host reports that the port is closed. The process is probably dead.
+ * - `connectionRefused`: the host reports that the port is closed. The process is probably dead.
  * - `reset`: the connection broke. The process probably died.
  * - `closed`: one end closed gracefully.
  * - `silent`: a timeout. The process may be paused, partitioned or on a dead host, so this is no evidence of death.
@@ -104,7 +104,7 @@ export function strange(
 }
 
 /** The error for a dial to a closed port. */
-export function refused(address: string): SkeinError<'ERR_SKEIN_UNREACHABLE'> {
+export function connectionRefused(address: string): SkeinError<'ERR_SKEIN_UNREACHABLE'> {
   const cause = Object.assign(new Error(`connect ECONNREFUSED ${address}`), { code: 'ECONNREFUSED' })
   return new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} cannot be reached: ${cause.message}`, { address }, { cause })
 }

@@ -7,7 +7,7 @@ import { LinkCaller } from '../../control/client/connection/link-caller.js'
 import { ManagerChoice } from '../../control/client/connection/manager-choice.js'
 import { Shortcut } from '../../control/client/connection/shortcut.js'
 import { OptionWarnings } from '../../model/option-warnings.js'
-import { invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
+import { invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import { AppSide } from './app-side.js'
 
@@ -51,7 +51,7 @@ export async function connectOver(network: ClientNetwork, url: string, o: Client
 
 /** Returns the logger to use. @internal */
 export function checkConnect(url: string, o: ClientOptions): Logger {
-  refuseUnknown('connect', o, ['signal', 'discover', 'logger', 'reread', 'thread', 'hangMs'], sharedOptions)
+  rejectUnknownOptions('connect', o, ['signal', 'discover', 'logger', 'reread', 'thread', 'hangMs'], sharedOptions)
   if (typeof url !== 'string') throw invalidOption('url', `connect: expected a join string, got ${typeof url}`, undefined)
   if (o.logger !== undefined && !isLogger(o.logger))
     throw invalidOption('logger', `connect: logger: ${invalidLoggerMessage}`, undefined)

@@ -19,7 +19,7 @@ export interface ApiDeps extends HolderDeps {
   readonly logger: Logger
   /** Undefined for a client. */
   readonly machines?: OwnMachines
-  readonly refusesMachines?: boolean
+  readonly rejectsMachines?: boolean
 }
 
 interface Made {
@@ -29,14 +29,14 @@ interface Made {
 
 /** Builds the public object of one namespace. A member that neither the core nor a feature supplies fails to compile here. */
 export function apiOver(deps: ApiDeps, inNamespace: Cluster['namespace']): Made {
-  const { caller, logger, machines, refusesMachines, namespace, busy } = deps
+  const { caller, logger, machines, rejectsMachines, namespace, busy } = deps
   const coordinator = new Coordinator(deps)
   const client = {
     ...callsOver(caller, callClockOf(deps), new OptionWarnings(logger)),
     logger,
     coordinator,
     own: machines,
-    refusesMachines,
+    rejectsMachines,
     namespace,
     busy,
     get cluster(): Cluster {

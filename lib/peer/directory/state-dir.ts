@@ -140,7 +140,7 @@ export async function writeIdentity(dir: StateDir, identity: StoredIdentity): Pr
  * @throws {SkeinError} ERR_SKEIN_CORRUPT
  * @see Ongaro 2014 §4.4: a server that lost its log is a new server
  */
-export async function refuseLostLog({ path, raft }: StateDir, { hasLog, name }: StoredIdentity): Promise<void> {
+export async function rejectLostLog({ path, raft }: StateDir, { hasLog, name }: StoredIdentity): Promise<void> {
   const file = join(raft, 'log')
   const isThere = await access(file).then(
     () => true,

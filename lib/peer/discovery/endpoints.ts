@@ -5,7 +5,7 @@ import { assert } from '../../base/assert.js'
 import { anySignal } from '../../base/async/any-signal.js'
 import { deferred } from '../../base/async/deferred.js'
 import type { HostPort } from '../../base/host-port.js'
-import { refuseUnknown } from '../../model/options.js'
+import { rejectUnknownOptions } from '../../model/options.js'
 import type { CatalogTask } from '../../model/traffic/catalog.js'
 import { sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Endpoint, EndpointChange, EndpointFilter, Endpoints, FetchDispatcher } from '../../protocol/contract/networks.js'
@@ -51,7 +51,7 @@ export class PeerEndpoints implements Endpoints {
   }
 
   list(filter: EndpointFilter = {}): readonly Endpoint[] {
-    refuseUnknown('endpoints.list', filter, ['service', 'network'], sharedOptions)
+    rejectUnknownOptions('endpoints.list', filter, ['service', 'network'], sharedOptions)
     return this.listAmong(filter)
   }
 
@@ -92,7 +92,7 @@ export class PeerEndpoints implements Endpoints {
     signal,
     ...filter
   }: EndpointFilter & { readonly signal?: AbortSignal } = {}): AsyncGenerator<readonly EndpointChange[], void> {
-    refuseUnknown('endpoints.watch', filter, ['service', 'network', 'signal'], sharedOptions)
+    rejectUnknownOptions('endpoints.watch', filter, ['service', 'network', 'signal'], sharedOptions)
     yield* this.watchAmong(filter, signal)
   }
 

@@ -181,8 +181,8 @@ export class Bootstrap {
     if (!secretsEqual(request.secret, this.#deps.token.secret)) throw wrongSecret()
     // Contact the sender even if its request is refused, so that both sides learn the reason.
     this.#hearOf([request.from.address])
-    this.#refuseOtherNumber(request)
-    this.#refuseSameName(request.from)
+    this.#rejectOtherNumber(request)
+    this.#rejectSameName(request.from)
     this.#meet(request.from, request.known)
     this.#saw(request.from.address, 'founder')
     const isBallot = request.question.type !== 'hello'
@@ -193,7 +193,7 @@ export class Bootstrap {
     return { from: this.#deps.self, known: this.#known(), answer }
   }
 
-  #refuseOtherNumber({ expect: theirs, from }: MeetRequest): void {
+  #rejectOtherNumber({ expect: theirs, from }: MeetRequest): void {
     const { expect, clock } = this.#deps
     if (theirs === expect) return
     this.#obstacles.otherNumber(from.address, theirs, clock.now())
@@ -203,7 +203,7 @@ export class Bootstrap {
     })
   }
 
-  #refuseSameName({ id, name, address }: Person): void {
+  #rejectSameName({ id, name, address }: Person): void {
     const { self } = this.#deps
     if (id === self.id || name !== self.name) return
     const message = `name: two founders are named ${name} (${self.address} and ${address}); give each its own name`
@@ -290,13 +290,13 @@ export class Bootstrap {
         link.close('answered')
       }
     } catch (error) {
-      this.#refused(address, error)
+      this.#onRejected(address, error)
     } finally {
       this.#asking.delete(asking)
     }
   }
 
-  #refused(address: string, error: unknown): void {
+  #onRejected(address: string, error: unknown): void {
     const { self, clock } = this.#deps
     this.#obstacles.unanswered(address, error)
     if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === otherNumber)

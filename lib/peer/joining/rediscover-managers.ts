@@ -6,7 +6,7 @@
 
 import type { Clock } from '../../base/clock.js'
 import type { SkeinError } from '../../base/errors.js'
-import { isRefusalOf } from '../../control/client/connection/ask-managers.js'
+import { isRejectionOf } from '../../control/client/connection/ask-managers.js'
 import { managersAsOf } from '../../control/client/connection/join-requests.js'
 import type { Seeds } from '../../control/client/connection/seeds.js'
 import type { Manager } from '../../control/manager/index.js'
@@ -28,7 +28,7 @@ export interface ManagerRediscoveryDeps {
   /** Replaces a worker's list of managers. */
   heard(managers: readonly ManagerAddress[]): void
   /** Called when the cluster refuses this node permanently. */
-  refused(error: SkeinError): void
+  onRejected(error: SkeinError): void
 }
 
 /** Long enough to reach a manager that has not moved. */
@@ -66,7 +66,7 @@ export class ManagerRediscovery {
 
   /** Never rejects. An address that does not answer is dialled again in the next round. */
   async #check(): Promise<void> {
-    const { node: self, seeds, pool, manager, managers, heard, refused } = this.#deps
+    const { node: self, seeds, pool, manager, managers, heard, onRejected } = this.#deps
     if (!this.#isLost()) return
     // A lost worker is linked only to demoted managers. A lost manager may be linked to a follower of a leader that has moved.
     const linked = managers().flatMap(({ node }) => {
@@ -88,7 +88,7 @@ export class ManagerRediscovery {
         heard([...managers().filter(({ node }) => node !== identity.node), { node: identity.node, address }])
       } catch (error) {
         // Other errors mean that no peer of this cluster is there. Try the next address.
-        if (isRefusalOf(self, error)) refused(error)
+        if (isRejectionOf(self, error)) onRejected(error)
       }
     }
   }

@@ -51,7 +51,7 @@ export interface StartupPlanDeps {
 export async function planPeer(deps: StartupPlanDeps): Promise<Plan> {
   const invitation = deps.joinString === undefined ? undefined : parseJoinString(deps.joinString)
   if (deps.stored !== undefined) return comeBack(deps, deps.stored, invitation)
-  refuseLostIdentity(deps)
+  rejectLostIdentity(deps)
   const keys = deps.keys?.keys ?? (await makeKeyPair())
   const fresh = { format: 1, node: makeId(deps.random), name: deps.name, address: '', managers: [] } as const
   if (invitation === undefined) return await found(deps, { ...fresh, managers: [] }, keys)
@@ -65,7 +65,7 @@ export async function planPeer(deps: StartupPlanDeps): Promise<Plan> {
 }
 
 /** Established keys without an identity mean a lost file. Founding again would overwrite the key to the peer's log. */
-function refuseLostIdentity({ dir, keys }: StartupPlanDeps): void {
+function rejectLostIdentity({ dir, keys }: StartupPlanDeps): void {
   if (keys?.certificate === undefined || keys.founding !== undefined) return
   const message = `dir ${dir}: it holds the keys of a peer, but its identity (identity.json) is missing; restore it from a backup, or give this peer an empty directory`
   throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: 'identity.json' })
@@ -80,7 +80,7 @@ function comeBack(
     const message = `dir ${dir}: its keys (keys.json) are missing; restore them from a backup, or remove the directory and join again as a new node`
     throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: 'keys.json' })
   }
-  refuseOthersKeys(dir, stored, keys)
+  rejectOthersKeys(dir, stored, keys)
   const isFounded = stored.hasLog === true && stored.founding !== true
   if (stored.joining === true) {
     if (invitation === undefined) {
@@ -106,7 +106,7 @@ function comeBack(
 }
 
 /** With another node's keys, the peer would claim one id and authenticate as another, locking the real owner out. */
-function refuseOthersKeys(dir: string | undefined, { node }: StoredIdentity, { certificate }: StoredKeys): void {
+function rejectOthersKeys(dir: string | undefined, { node }: StoredIdentity, { certificate }: StoredKeys): void {
   const owner = certificate && readCertificate(certificate).subject.name
   if (owner === undefined || owner === node) return
   const message = `dir ${dir}: identity.json is of node ${node}, and keys.json of node ${owner}; put back the one that belongs here, or give this peer an empty directory to join as a new node`

@@ -4,7 +4,7 @@ import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
-import { isRefusalOf } from '../../control/client/connection/ask-managers.js'
+import { isRejectionOf } from '../../control/client/connection/ask-managers.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 
@@ -69,7 +69,7 @@ export class StartupWatch {
       if (event.type !== 'missed') return
       this.trouble(event.error)
       const { error } = event
-      const isRemoved = isRefusalOf(node, error)
+      const isRemoved = isRejectionOf(node, error)
       const isDouble = isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS') && error.detail.name === node
       // Two managers with one id would vote twice, so the refused one stops. Of two workers only a new or a renamed one
       // stops; otherwise a stolen key could shut down its real owner.

@@ -57,11 +57,11 @@ interface Restart extends Pick<Doubt, 'dir' | 'token'> {
 }
 
 /**
- * Refuses a directory that has only run alone, if the options ask for a different cluster of several instances. Each instance
+ * Rejects a directory that has only run alone, if the options ask for a different cluster of several instances. Each instance
  * with a copy of it would lead alone. The cluster id alone cannot decide this, because a restore changes it.
  * @throws {SkeinError} ERR_SKEIN_OTHER_CLUSTER
  */
-export function refuseStandalone({ dir, stored, token, expect = 1 }: Restart): void {
+export function rejectStandalone({ dir, stored, token, expect = 1 }: Restart): void {
   if (stored.standalone !== true || token.seed === undefined || expect <= 1) return
   const message = `dir ${dir} holds a cluster that was started without join, but join and expect describe another one; empty the directory (if it was copied into an image, add it to .dockerignore), or remove those options to keep its data`
   throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', message, {

@@ -46,11 +46,11 @@ export async function renewWithToken({
   })
   try {
     return await ask({})
-  } catch (refusal) {
-    if (!isSkeinError(refusal, 'ERR_SKEIN_ALREADY_EXISTS')) throw refusal
+  } catch (rejection) {
+    if (!isSkeinError(rejection, 'ERR_SKEIN_ALREADY_EXISTS')) throw rejection
     // The key is not on record. An older manager rejects the certificate as an unknown field, so it is sent only now.
     const answer = await ask({ certificate }).catch((error: unknown) => {
-      throw isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE') ? refusal : error
+      throw isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE') ? rejection : error
     })
     replaceKey()
     return answer
@@ -60,7 +60,7 @@ export async function renewWithToken({
 }
 
 /** True if asking again with the same token and key cannot help. */
-export function isFinalRefusal(error: unknown): boolean {
+export function isFinalRejection(error: unknown): boolean {
   const codes = ['ERR_SKEIN_REMOVED', 'ERR_SKEIN_NOT_FOUND', 'ERR_SKEIN_ALREADY_EXISTS', 'ERR_SKEIN_BAD_JOIN_SECRET'] as const
   return codes.some((code) => isSkeinError(error, code))
 }

@@ -68,7 +68,7 @@ export class KeyWork {
   #cancelJudgement: (() => void) | undefined
   #isStopped = false
   /** A manager has refused this node's key, so the next attempt to renew shows the join token. */
-  #isKeyRefused = false
+  #isKeyRejected = false
 
   constructor(deps: KeyWorkDeps) {
     const { own, pool, dir, clock, random, logger } = deps
@@ -104,9 +104,9 @@ export class KeyWork {
     this.#certificates.start()
     // Under a retired root, a superseded key opens no link on which a renewal could be refused.
     pool.observe((event) => {
-      if (event.type !== 'missed' || renewWithToken === undefined || this.#isKeyRefused) return
+      if (event.type !== 'missed' || renewWithToken === undefined || this.#isKeyRejected) return
       if (!isSkeinError(event.error, 'ERR_SKEIN_BAD_CERTIFICATE') || event.error.detail.reason !== 'retired-root') return
-      this.#isKeyRefused = true
+      this.#isKeyRejected = true
       this.renew()
     })
     if (own.credentials.role !== self().role) this.renew() // the previous run ended during a promotion or demotion
@@ -214,7 +214,7 @@ export class KeyWork {
   #needsToken(): boolean {
     const { own, clock, self, renewWithToken } = this.#deps
     const endsMs = own.credentials.certificate?.notAfterMs ?? Number.POSITIVE_INFINITY
-    return renewWithToken !== undefined && (this.#isKeyRefused || (self().role === 'worker' && clock.wallMs() > endsMs))
+    return renewWithToken !== undefined && (this.#isKeyRejected || (self().role === 'worker' && clock.wallMs() > endsMs))
   }
 
   async #renew(keys: KeyPair): Promise<RenewAnswer> {
@@ -223,11 +223,11 @@ export class KeyWork {
     if (own.isHeldBack) await own.save()
     if (renewWithToken !== undefined && this.#needsToken() && keys === own.keys) {
       return await renewWithToken(keys).finally(() => {
-        this.#isKeyRefused = false
+        this.#isKeyRejected = false
       })
     }
     return await this.#askLeader(keys).catch((error: unknown) => {
-      this.#isKeyRefused ||= isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')
+      this.#isKeyRejected ||= isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')
       throw error
     })
   }

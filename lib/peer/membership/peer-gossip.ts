@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import { freshLoad } from '../../control/dispatcher/index.js'
-import { Refusals } from '../../model/cluster.js'
+import { RejectedNodeTracker } from '../../model/cluster.js'
 import type { NodeRole } from '../../model/nodes/node.js'
 import type { UsageRow } from '../../model/tasks/usage.js'
 import { Gossip, type Table } from '../../overlay/gossip/index.js'
@@ -253,7 +253,7 @@ export class PeerGossip implements AsyncDisposable {
   followStore(store: Pick<Store, 'view' | 'onChange'>, isLeading: () => boolean): () => void {
     const unfollow = this.networks.followStore(store, isLeading)
     const states = new Map<string, 'alive' | 'failed'>()
-    const refusals = new Refusals()
+    const rejectedNodeTracker = new RejectedNodeTracker()
     const check = (): void => {
       for (const { id, state } of store.view().nodes()) {
         const standing = state === 'down' ? 'failed' : 'alive'
@@ -262,7 +262,7 @@ export class PeerGossip implements AsyncDisposable {
         states.set(id, standing)
         this.#gossip.setOwnerState(id, standing, managersScope)
       }
-      for (const id of refusals.since(store.view().cluster)) {
+      for (const id of rejectedNodeTracker.since(store.view().cluster)) {
         states.delete(id)
         this.#loadAges.forget(id)
         this.#diskErrors.delete(id)

@@ -63,10 +63,10 @@ const notOurs = new Set(['lost+found', '.gitignore', runNoteFile])
 export const founderNames = [keyFile, 'raft', 'identity.json', 'db', 'blobs']
 
 /** @throws {SkeinError} ERR_SKEIN_DIR_IN_USE (a peer runs there), ERR_SKEIN_PRECONDITION (it is not empty), ERR_SKEIN_DIR_UNUSABLE */
-export async function refuseUsed(dir: string): Promise<void> {
+export async function rejectUsedDir(dir: string): Promise<void> {
   const names = await namesIn(dir)
   if (names.length === 0) return
-  if (names.includes('db')) await forOwner(dir, () => refuseRunning(dir))
+  if (names.includes('db')) await forOwner(dir, () => rejectRunning(dir))
   const shown = names.slice(0, 3).join(', ')
   const message = `dir ${dir}: it is not empty (${shown}${names.length > 3 ? ', …' : ''}); restore into a new directory. Nothing in it was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'directory is not empty', reason: 'not-empty' })
@@ -75,7 +75,7 @@ export async function refuseUsed(dir: string): Promise<void> {
 /**
  * Writes the keys first and the identity last, so that a peer refuses a directory left incomplete by a crash.
  * @param tablesOf Called after the last copy, because a backup ends with rows.
- * @throws {SkeinError} as `refuseUsed`, and ERR_SKEIN_STORAGE
+ * @throws {SkeinError} as `rejectUsedDir`, and ERR_SKEIN_STORAGE
  */
 export function writeFounder(...given: Parameters<typeof writeFiles>): Promise<void> {
   return forOwner(given[0], () => writeFiles(...given))
@@ -93,7 +93,7 @@ async function writeFiles(
     () => false,
   )
   const dir = await openStateDir(path)
-  await refuseUsed(path) // check again: reading the backup took time
+  await rejectUsedDir(path) // check again: reading the backup took time
   // The open database locks out peers and other restores.
   const storage = await LevelStorage.open(dir.db)
   let isDone = false
@@ -146,7 +146,7 @@ async function namesIn(dir: string): Promise<readonly string[]> {
 }
 
 /** The database's lock is the directory's lock. */
-export async function refuseRunning(dir: string): Promise<void> {
+export async function rejectRunning(dir: string): Promise<void> {
   try {
     await (await LevelStorage.open(stateDirAt(dir).db)).close()
   } catch (error) {

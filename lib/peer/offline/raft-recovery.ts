@@ -61,7 +61,7 @@ function recovery(path: string, { passphrase }: RecoverOptions, state: RaftDirRe
     const sealing = await dirSealing(path, passphrase)
     const options = { commands: identity === undefined ? [] : [keepOnly(identity, sealing)] }
     const { entries: _, ...plan } = await planRecovery(dir, options)
-    if (identity !== undefined) refuseForeign(dir, identity, plan)
+    if (identity !== undefined) rejectForeign(dir, identity, plan)
     const log = (await listLog(dir)).filter((item) => item.type === 'entry' && !item.replaced)
     const becomesCommitted = linesOf(
       log,
@@ -85,7 +85,7 @@ function keepOnly({ node }: StoredIdentity, sealing: RecordSealing | undefined):
   return sealing === undefined ? command : new LogSealing(sealing).seal(command)
 }
 
-function refuseForeign(dir: string, { cluster, raftId }: StoredIdentity, plan: Pick<RecoveryPlan, 'clusterId' | 'id'>): void {
+function rejectForeign(dir: string, { cluster, raftId }: StoredIdentity, plan: Pick<RecoveryPlan, 'clusterId' | 'id'>): void {
   if (plan.clusterId === cluster && plan.id === raftId) return
   const [theirs, ours] = [`${plan.clusterId}/${plan.id}`, `${cluster}/${raftId ?? 'none'}`]
   throw new SkeinError(

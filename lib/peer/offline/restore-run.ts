@@ -5,12 +5,12 @@ import { join } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
 import { writeWhole } from '../../base/storage/index.js'
 import { systemClock } from '../../base/system.js'
-import { refuseNonFlags } from '../../control/client/workflow.js'
+import { rejectNonBooleans } from '../../control/client/workflow.js'
 import { factsOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { forOwner } from '../directory/owner.js'
 import { openStateDir, readIdentity, stateDirAt } from '../directory/state-dir.js'
-import { founderNames, refuseRunning, refuseUsed } from './founder-dir.js'
+import { founderNames, rejectRunning, rejectUsedDir } from './founder-dir.js'
 import { checkedFounder, foundFrom, type RestoredCluster, type RestoreRunOptions } from './restore.js'
 import { differenceOf, type RunFounding, type RunRequest, runNoteFile } from './run-note.js'
 
@@ -21,7 +21,7 @@ interface RunNote extends RunRequest {
 
 export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCluster | undefined> {
   const { dir, name, rehearse: isRehearsal = false, skipCompletedJobs, onWarning, ...source } = options
-  refuseNonFlags('restoreRun', { rehearse: isRehearsal, skipCompletedJobs })
+  rejectNonBooleans('restoreRun', { rehearse: isRehearsal, skipCompletedJobs })
   const founder = checkedFounder(dir, name)
   if (await isFounded(dir, { ...source, isRehearsal, skipCompletedJobs })) return undefined
   const run = await openSource('restoreRun', source, systemClock)
@@ -70,9 +70,9 @@ export async function isFounded(dir: string, asked: RunRequest): Promise<boolean
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'directory is not empty', reason: 'not-empty' })
   }
   if (note !== undefined && note.cluster === undefined) {
-    await refuseRunning(dir)
+    await rejectRunning(dir)
     for (const name of founderNames) await rm(join(dir, name), { recursive: true, force: true })
   }
-  await refuseUsed(dir)
+  await rejectUsedDir(dir)
   return false
 }

@@ -3,12 +3,12 @@
 import { createReadStream } from 'node:fs'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { systemClock, systemRandom } from '../../base/system.js'
-import { refuseNonFlags } from '../../control/client/workflow.js'
+import { rejectNonBooleans } from '../../control/client/workflow.js'
 import type { CopyPart, RunFacts } from '../../features/backup/index.js'
 import { runWithOptions } from '../../model/call-warnings.js'
 import { checkNodeName } from '../../model/nodes/check-node.js'
 import type { WarningListener, WarningOptions } from '../../model/warning.js'
-import { refuseUnknown } from '../../protocol/contract/call-options.js'
+import { rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import { keyFromPassphrase } from '../../protocol/security/index.js'
 import type { Tables } from '../../protocol/store/index.js'
@@ -85,7 +85,7 @@ const chunkBytes = 128 * 1024
  * const peer = await createPeer({ dir })
  */
 export async function restoreBackup(file: string, options: RestoreOptions): Promise<RestoredCluster> {
-  refuseUnknown('restoreBackup', options, [
+  rejectUnknownOptions('restoreBackup', options, [
     'dir',
     'passphrase',
     'name',
@@ -101,7 +101,7 @@ export async function restoreChunks(
   file: string,
   { dir, name, passphrase, skipCompletedJobs }: RestoreOptions,
 ): Promise<RestoredCluster> {
-  refuseNonFlags('restoreBackup', { skipCompletedJobs })
+  rejectNonBooleans('restoreBackup', { skipCompletedJobs })
   const keyOf = async (salt: Uint8Array) => (await keyFromPassphrase(passphrase, salt)).key
   return await foundFrom(chunks, file, { ...checkedFounder(dir, name), keyOf, skipCompletedJobs })
 }
@@ -131,9 +131,9 @@ export async function foundFrom(
   // Loaded lazily: the store and Raft storage are half of all modules, and most peers never restore.
   const [
     { BackupReader, FoundedTables, headBytes, missingBlobWarnings, readHead, restoreWarnings },
-    { planFounder, refuseUsed, writeFounder },
+    { planFounder, rejectUsedDir, writeFounder },
   ] = await Promise.all([import('../../features/backup/index.js'), import('./founder-dir.js')])
-  await refuseUsed(dir)
+  await rejectUsedDir(dir)
   const source = chunks[Symbol.asyncIterator]()
   try {
     const start = await takeUntil(source, (bytes) => bytes.length >= headBytes)

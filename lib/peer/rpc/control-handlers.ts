@@ -30,13 +30,13 @@ export function installControlHandlers(handlers: Map<string, RpcHandler>, deps: 
 }
 
 /** A link refuses a method that its role may never call, before the gate sees it. */
-export function auditRefusals(manager: () => FullManager | undefined) {
-  return ({ identity, remote }: Link, wireName: string, refusal: SkeinError): void => {
+export function auditRejections(manager: () => FullManager | undefined) {
+  return ({ identity, remote }: Link, wireName: string, rejection: SkeinError): void => {
     const [methodName, own] = [methodNames.find((each) => wireNameOf(each) === wireName), manager()]
     // Anybody can open a link without a certificate.
     if (methodName === undefined || own === undefined || !['worker', 'app', 'key'].includes(identity.role)) return
     const key = identity.role === 'key' ? own.keyLinks.holder(identity.key) : undefined
-    void own.control.audit.failed(methodName, undefined, { principal: principalOf(identity, remote, {}, key) }, refusal)
+    void own.control.audit.failed(methodName, undefined, { principal: principalOf(identity, remote, {}, key) }, rejection)
   }
 }
 
@@ -73,7 +73,7 @@ function keyOf({ role, key }: Identity, manager: FullManager | undefined): KeyHo
   if (role !== 'key') return undefined
   if (manager === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'this peer is no longer a manager', { what: 'manager' })
   const holder = manager.keyLinks.holder(key)
-  if (holder === undefined) throw manager.keyLinks.refusal(key)
+  if (holder === undefined) throw manager.keyLinks.rejection(key)
   return holder
 }
 

@@ -6,7 +6,7 @@ import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { isDisconnect } from '../../base/retry.js'
 import type { LinkChoice } from '../../control/client/connection/link-caller.js'
-import { gatherLogs, type LogScope, refuseConflicts } from '../../control/manager/api/logs/kept-logs.js'
+import { gatherLogs, type LogScope, rejectConflicts } from '../../control/manager/api/logs/kept-logs.js'
 import { noticeLine, retryMs } from '../../control/manager/api/logs/merge-logs.js'
 import { visibilityOf } from '../../control/manager/api/visibility.js'
 import { LogPosition } from '../../model/tasks/log-position.js'
@@ -108,7 +108,7 @@ async function* withoutManager(
   request: LogRequest,
   position: LogPosition<LogRequest>,
 ): AsyncGenerator<LogLine, LogRequest> {
-  refuseConflicts(request)
+  rejectConflicts(request)
   const { clock, signal } = reading
   const { tail, ...untailed } = request
   const first = await read(reading, request)

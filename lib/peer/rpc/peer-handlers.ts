@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { BlobStore } from '../../features/blobs/index.js'
 import type { FullManager } from '../../features/manager-list.js'
-import { refuseOldManager } from '../../model/level.js'
+import { oldManagerRejection } from '../../model/level.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import type { PeerReport } from '../../protocol/contract/insight/bug-report.js'
 import type { LogRequest, NodeLine } from '../../protocol/contract/insight/logs.js'
@@ -61,8 +61,8 @@ export function installHandlers(handlers: Map<string, RpcHandler>, deps: PeerHan
   installControlHandlers(handlers, deps)
   handlers.set('join.join', async (value, { binding, link }) => {
     const request = readJoinRequest(value)
-    const refusal = request.role === 'manager' ? refuseOldManager(manager().store.view().cluster, link.version) : undefined
-    if (refusal !== undefined) throw refusal
+    const rejection = request.role === 'manager' ? oldManagerRejection(manager().store.view().cluster, link.version) : undefined
+    if (rejection !== undefined) throw rejection
     return await manager().joining().join(request, binding)
   })
   handlers.set('join.meet', async (value) => await deps.meet(value))

@@ -46,7 +46,7 @@ const beatsSchema = v.object({
     v.maxLength(beatsMax),
   ),
 })
-const refusalSchema = v.object({ code: v.string(), message: v.string(), detail: v.unknown() })
+const rejectionSchema = v.object({ code: v.string(), message: v.string(), detail: v.unknown() })
 const answersSchema = v.array(
   v.union([
     v.object({
@@ -54,7 +54,7 @@ const answersSchema = v.array(
       ledAgoMs: v.optional(v.pipe(v.number(), v.minValue(0))),
       observe: v.exactOptional(v.picklist(['fresh', 'recent'])),
     }),
-    v.object({ refusal: refusalSchema }),
+    v.object({ refusal: rejectionSchema }),
   ]),
 )
 

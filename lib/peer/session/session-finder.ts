@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
-import { isRefusalOf } from '../../control/client/connection/ask-managers.js'
+import { isRejectionOf } from '../../control/client/connection/ask-managers.js'
 import type { Manager } from '../../control/manager/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { type AssignmentPiece, joinPieces } from '../../protocol/contract/peers/assignment-pieces.js'
@@ -80,7 +80,7 @@ interface Way {
 export class SessionFinder {
   readonly #deps: SessionFinderDeps
   /** The cluster refused this node for good. */
-  #refused: SkeinError | undefined
+  #rejection: SkeinError | undefined
   /** The manager of the current or most recent session. */
   #session: ManagerAddress | undefined
   #standby: ManagerAddress | undefined
@@ -112,7 +112,7 @@ export class SessionFinder {
 
   /** @throws {SkeinError} ERR_SKEIN_UNREACHABLE (no manager is known), ERR_SKEIN_NOT_LEADER, ERR_SKEIN_REMOVED */
   async connect(signal: AbortSignal): Promise<FoundSession> {
-    if (this.#refused !== undefined) throw this.#refused
+    if (this.#rejection !== undefined) throw this.#rejection
     const manager = this.#deps.manager()
     if (manager !== undefined) this.#letGo()
     if (manager?.leading) return { api: localSession(manager), closed: manager.term }
@@ -290,8 +290,8 @@ export class SessionFinder {
       this.#deps.pool.observe((event) => {
         const { node } = way.manager
         // 'missed' is a failed dial. End the route, so that the agent tries another manager.
-        if (event.type === 'missed' && event.node === node && isRefusalOf(this.#deps.node, event.error))
-          this.#refused = event.error
+        if (event.type === 'missed' && event.node === node && isRejectionOf(this.#deps.node, event.error))
+          this.#rejection = event.error
         if ((event.type === 'down' || event.type === 'missed') && event.node === node) end()
       }),
     )

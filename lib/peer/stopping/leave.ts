@@ -24,7 +24,7 @@ export interface LeaveDeps {
 const removeWithinMs = 6_000
 
 /**
- * Refuses while the peer still runs, so that the app can try again or stop instead.
+ * Rejects while the peer still runs, so that the app can try again or stop instead.
  * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_PRECONDITION
  */
 export async function checkLeave(peer: Pick<Cluster, 'nodes' | 'clusterStatus'> & { readonly id: string }): Promise<void> {

@@ -1,5 +1,5 @@
 import { SkeinError } from '../../base/errors.js'
-import { refuseUnknown } from '../../model/options.js'
+import { rejectUnknownOptions } from '../../model/options.js'
 import { sharedOptions } from '../../protocol/contract/call-options.js'
 
 /** The options of `peer.stop`. */
@@ -26,19 +26,19 @@ export type LeaveOptions = Omit<StopOptions, 'tasks'>
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkLeaveOptions(options: LeaveOptions): void {
-  if (options.constructor === Object) refuseUnknown('leave', options, ['drain', 'timeoutMs'], sharedOptions)
+  if (options.constructor === Object) rejectUnknownOptions('leave', options, ['drain', 'timeoutMs'], sharedOptions)
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkStop(options: StopOptions, dir: string | undefined): void {
   // As a listener, `stop` receives the name of a signal or an event, which are not options.
   if (options.constructor === Object)
-    refuseUnknown('stop', options, ['drain', 'timeoutMs', 'tasks'], [...sharedOptions, 'shutdownTimeoutMs'])
+    rejectUnknownOptions('stop', options, ['drain', 'timeoutMs', 'tasks'], [...sharedOptions, 'shutdownTimeoutMs'])
   const { drain, tasks = 'stop' } = options
-  const refusal = (message: string): SkeinError =>
+  const rejection = (message: string): SkeinError =>
     new SkeinError('ERR_SKEIN_INVALID_OPTION', `stop: tasks: ${message}`, { option: 'tasks', got: tasks })
   if (tasks === 'stop') return
-  if (tasks !== 'keep') throw refusal(`expected 'stop' or 'keep', got ${String(tasks)}`)
-  if (drain) throw refusal("'keep' and drain exclude each other; choose one")
-  if (dir === undefined) throw refusal("'keep' needs a peer with a dir, because no later start could take the containers over")
+  if (tasks !== 'keep') throw rejection(`expected 'stop' or 'keep', got ${String(tasks)}`)
+  if (drain) throw rejection("'keep' and drain exclude each other; choose one")
+  if (dir === undefined) throw rejection("'keep' needs a peer with a dir, because no later start could take the containers over")
 }

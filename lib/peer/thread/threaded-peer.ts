@@ -83,7 +83,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     this.#last = readings
     this.#endpoints = publicEndpoints(remoteEndpoints(thread, caller, clients))
     const [self, mayLead] = [() => ({ node: this.id }), () => this.#facts.mayLead]
-    this.#app = new AppSide({ ...caller.makeDeps(), self, mayLead, refusesMachines: true })
+    this.#app = new AppSide({ ...caller.makeDeps(), self, mayLead, rejectsMachines: true })
     ClusterMembers.forward(this.#app)
     thread.onLeads = (term) => {
       this.#remember({ leading: term !== undefined })

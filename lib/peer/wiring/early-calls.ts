@@ -26,7 +26,7 @@ export function repeatEarlyCalls(handlers: Map<string, RpcHandler>, opened: Abor
     if (isStream(method)) wrap(wireNameOf(method), (run, context) => earlyStream(run, context, opened))
     else wrap(wireNameOf(method), (run, context, value) => earlyCall(run, context, opened, method, value))
   }
-  wrap('join.credential', refuseEarly)
+  wrap('join.credential', rejectEarly)
 }
 
 type Run = (context: Context) => ReturnType<RpcHandler>
@@ -55,7 +55,7 @@ async function earlyCall(
 }
 
 /** A client then tries its other addresses. */
-function refuseEarly(): Promise<never> {
+function rejectEarly(): Promise<never> {
   const message = 'this manager is still starting; try again in a moment, or ask another manager'
   return Promise.reject(new SkeinError('ERR_SKEIN_NOT_LEADER', message, { leader: undefined }))
 }

@@ -14,8 +14,8 @@ import { type JoinWatchDeps, warnOfIgnoredJoin, watchForDuplicates } from '../jo
 import { ManagerRediscovery } from '../joining/rediscover-managers.js'
 import { planPeer } from '../joining/startup-plan.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
-import { checkSameCluster, refuseStandalone } from '../joining/verify-cluster.js'
-import { isFinalRefusal, renewWithToken } from '../keys/expired-worker.js'
+import { checkSameCluster, rejectStandalone } from '../joining/verify-cluster.js'
+import { isFinalRejection, renewWithToken } from '../keys/expired-worker.js'
 import { KeyWork } from '../keys/key-maintenance.js'
 import { OwnKeys } from '../keys/own-keys.js'
 import { askedJoin, askedPassphrase } from '../options.js'
@@ -42,7 +42,7 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
   const plan = await planPeer({ dir, name, isNamed, joinString, stored, keys, nowMs, random })
   if (stored === undefined && joinString === undefined && isProduction()) warnOfLoneBootstrap(peer.options)
   if (plan.doubtful !== undefined)
-    refuseStandalone({ dir, stored: plan.identity, token: plan.doubtful, expect: peer.options.expect })
+    rejectStandalone({ dir, stored: plan.identity, token: plan.doubtful, expect: peer.options.expect })
   peer.identity.now = { ...plan.identity, epoch: nextEpoch(stored?.epoch, peer.clock.wallMs()) }
   peer.keys = new OwnKeys(plan.keys, store, peer.clock)
   throwIfStopping(peer.stopping.signal)
@@ -119,7 +119,7 @@ export function startRediscovery(peer: PeerState): void {
   const [seeds, pool, clock] = [peer.seeds, peer.thePool(), peer.clock]
   const [manager, managers] = [() => peer.manager, () => peer.managerAddresses()]
   const heard = (news: readonly ManagerAddress[]): void => peer.identity.heardManagers(news)
-  const refused = (error: SkeinError): void => peer.startupWatch?.fail(error)
+  const onRejected = (error: SkeinError): void => peer.startupWatch?.fail(error)
   peer.rediscovery = new ManagerRediscovery({
     node: peer.id,
     address: () => peer.known().address,
@@ -129,12 +129,12 @@ export function startRediscovery(peer: PeerState): void {
     manager,
     managers,
     heard,
-    refused,
+    onRejected,
   })
   peer.rediscovery.start()
 }
 
-/** A refusal fails the start of a peer whose certificate has expired. A running peer keeps its tasks, unless its node was removed. */
+/** A rejection fails the start of a peer whose certificate has expired. A running peer keeps its tasks, unless its node was removed. */
 async function renewExpired(peer: PeerState, token: JoinToken, keys: KeyPair): Promise<RenewAnswer> {
   const addresses = [
     ...new Set([...((await peer.seeds?.list()) ?? []), ...peer.managerAddresses().map(({ address }) => address)]),
@@ -157,7 +157,7 @@ async function renewExpired(peer: PeerState, token: JoinToken, keys: KeyPair): P
   } catch (error) {
     const hasExpired = peer.clock.wallMs() > (credentials.certificate?.notAfterMs ?? 0)
     const isFatal =
-      peer.usableSinceMs === undefined && hasExpired ? isFinalRefusal(error) : isSkeinError(error, 'ERR_SKEIN_REMOVED')
+      peer.usableSinceMs === undefined && hasExpired ? isFinalRejection(error) : isSkeinError(error, 'ERR_SKEIN_REMOVED')
     if (isFatal) peer.startupWatch?.fail(error)
     throw error
   }

@@ -20,7 +20,7 @@ import { PeerGossip } from '../membership/peer-gossip.js'
 import { PeerMembership } from '../membership/peer-membership.js'
 import { throwIfStopping } from '../parts.js'
 import { offerBlobStore } from '../rpc/blob-store-calls.js'
-import { auditRefusals } from '../rpc/control-handlers.js'
+import { auditRejections } from '../rpc/control-handlers.js'
 import { answerDial } from '../rpc/dial-calls.js'
 import { callEngine } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
@@ -82,7 +82,7 @@ async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
     credentials,
     admit: (identity: Identity, _process: string, version: number, remote: string) => admit(peer, identity, version, remote),
     handlers: peer.handlers,
-    onRefused: auditRefusals(() => peer.manager),
+    onRejected: auditRejections(() => peer.manager),
     onRaftFrame: (from: string, whole: Uint8Array) => onRaftFrame(peer, from, whole),
   }
   const { name, role, joining } = peer.known()

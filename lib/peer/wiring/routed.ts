@@ -29,7 +29,7 @@ export async function startRoutedNetworks(peer: PeerState, caller: ControlCaller
   peer.thePool().observe((event) => {
     if (event.type !== 'missed' || !isSkeinError(event.error, 'ERR_SKEIN_ALREADY_EXISTS')) return
     // A manager that the copy has reached first refuses the original too. The process with the session is the node.
-    if (event.error.detail.name === peer.id && peer.agent?.session === undefined) routed.refusedAsDuplicate()
+    if (event.error.detail.name === peer.id && peer.agent?.session === undefined) routed.rejectedAsDuplicate()
   })
   await routed.start()
 }

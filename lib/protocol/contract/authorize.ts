@@ -39,7 +39,7 @@ export function authorize(role: LinkRole, method: string): Scope | SkeinError<'E
   return methods.get(method)?.scopes[role] ?? forbidden(role, method)
 }
 
-/** The refusal for an access key that lacks the role. @param what The method, or the part of it that needs the role. @internal */
+/** The rejection for an access key that lacks the role. @param what The method, or the part of it that needs the role. @internal */
 export function authorizeKey(
   principal: Principal,
   method: AnyMethod,
@@ -73,9 +73,9 @@ export function authorizeNode(
 /**
  * Checks whether a caller with role `asker` may send this method to a peer with `role`. A worker is only sent methods that it may
  * call anyway.
- * @returns The refusal, if any: ERR_SKEIN_NOT_LEADER redirects to a manager, ERR_SKEIN_FORBIDDEN is final.
+ * @returns The rejection, if any: ERR_SKEIN_NOT_LEADER redirects to a manager, ERR_SKEIN_FORBIDDEN is final.
  */
-export function refuseToAsk(role: LinkRole, method: string, asker: LinkRole): SkeinError | undefined {
+export function authorizeOutgoing(role: LinkRole, method: string, asker: LinkRole): SkeinError | undefined {
   if (role === 'manager') return undefined
   const alsoAsks = methods.get(method)?.alsoAsks
   if (alsoAsks === 'anybody' || (alsoAsks === 'workers' && role === 'worker')) return undefined

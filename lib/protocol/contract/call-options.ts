@@ -1,11 +1,11 @@
 /** Validates the options of public calls in the caller's process. A misspelt option would otherwise be silently ignored. */
 import { nanoid } from 'nanoid'
 import type { Clock } from '../../base/clock.js'
-import { invalidOption, refuseUnknown } from '../../model/options.js'
+import { invalidOption, rejectUnknownOptions } from '../../model/options.js'
 import type { Call, CallHead } from './call.js'
 import { deadlineMsMax, requestIdCharsMax } from './call.js'
 
-export { invalidOption, refuseUnknown }
+export { invalidOption, rejectUnknownOptions }
 
 /** A symbol keeps the fence out of the public options. */
 const fenceKey = Symbol('fence')
@@ -27,7 +27,7 @@ export function headOf(
   newId: () => string = nanoid,
 ): CallHead {
   if (o === undefined || o === null) return { requestId: newId(), deadlineMs: defaultDeadlineMs }
-  refuseUnknown(call, o, [...sharedOptions, ...own])
+  rejectUnknownOptions(call, o, [...sharedOptions, ...own])
   const deadlineMs = o.deadlineMs ?? defaultDeadlineMs
   const requestId = o.requestId ?? newId()
   if (!(deadlineMs > 0 && deadlineMs <= deadlineMsMax)) {

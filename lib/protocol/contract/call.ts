@@ -72,7 +72,7 @@ export interface CallHead extends StreamHead {
 }
 
 /**
- * ERR_SKEIN_BUSY reaches the caller after this time. If a refusal came within the same turn, an app that retries at once would
+ * ERR_SKEIN_BUSY reaches the caller after this time. If a rejection came within the same turn, an app that retries at once would
  * never yield to the event loop, and would block the renewals of its own leases.
  */
 export const busyPauseMs = 50

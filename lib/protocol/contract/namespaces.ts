@@ -56,7 +56,7 @@ export interface NamespaceSpec extends SettingsChange {
 
 /** A list replaces the namespace's list. */
 export interface NamespaceChange extends SettingsChange {
-  /** Refuses the change unless the namespace still has this version. */
+  /** Rejects the change unless the namespace still has this version. */
   readonly version?: number | undefined
   /** Added to the labels. Null removes a label. */
   readonly labels?: Readonly<Record<string, string | null>> | undefined

@@ -16,7 +16,7 @@ export const entriesMax = 20_000
  */
 export function readParams<M extends AnyMethod>(method: M, params: unknown, call: string = method): Params<M> {
   const { params: schema, hidden } = traitsOf(method)
-  refuseTooMany(call, params)
+  rejectTooMany(call, params)
   const known = 'entries' in schema ? (schema.entries as object) : {}
   const result = v.safeParse(schema, withoutMarks(params ?? {}, known))
   if (result.success) return result.output as Params<M>
@@ -27,7 +27,7 @@ export function readParams<M extends AnyMethod>(method: M, params: unknown, call
 }
 
 /** Runs before validation, so that rejecting a huge request is cheap. */
-function refuseTooMany(call: string, params: unknown): void {
+function rejectTooMany(call: string, params: unknown): void {
   const size = countEntries(params, 0)
   if (size <= entriesMax) return
   const message = `${call}: more than ${entriesMax} entries in one request; keep long lists in a config or a file`

@@ -54,13 +54,13 @@ export function attempt(draft: Draft, ops: readonly Op[]): Outcome {
 
 function remember(tables: Tables, { requestId: id, fingerprints }: StoreCommand, outcome: Outcome): void {
   const { counters, cluster } = tables
-  const kept = outcome.ok ? outcome : storedRefusal(outcome, levelOf(cluster))
+  const kept = outcome.ok ? outcome : storedRejection(outcome, levelOf(cluster))
   const record = { id, outcome: kept, fingerprints, isRun: undefined }
   tables.write({ kind: 'request', key: counters.requests % requestsKept, record })
   tables.write({ kind: 'counters', key: '', record: withRequest(counters) })
 }
 
 /** Managers of all releases at this level must store the same bytes. They may word messages differently, or know no reasons. */
-function storedRefusal({ code, message, detail }: Extract<Outcome, { ok: false }>, level: number): Outcome {
+function storedRejection({ code, message, detail }: Extract<Outcome, { ok: false }>, level: number): Outcome {
   return { ok: false, code, message: level < 2 ? message : '', detail: level < 7 ? legacyDetail(code, detail) : detail }
 }

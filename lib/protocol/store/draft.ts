@@ -1,4 +1,4 @@
-/** The writes of one command. Keeps each row's previous value, to roll back on refusal and report one change per object. Pure. */
+/** The writes of one command. Keeps each row's previous value, to roll back on rejection and report one change per object. Pure. */
 
 import type { CommandHead } from '../../model/command.js'
 import { kinds, type Row } from './rows.js'

@@ -14,7 +14,7 @@ import type { View } from './view.js'
 const registeringMs = 5_000
 
 export function isLevelReached(view: View, ops: readonly Op[]): boolean {
-  return levelOf(view.cluster) === releaseLevel || refuseAbove(view.cluster, view.nodes(), ops) === undefined
+  return levelOf(view.cluster) === releaseLevel || levelRejection(view.cluster, view.nodes(), ops) === undefined
 }
 
 /**
@@ -27,17 +27,17 @@ export async function levelReached(
   clock: Clock,
   { deadlineMs = registeringMs, signal }: { readonly deadlineMs?: number; readonly signal?: AbortSignal | undefined },
 ): Promise<void> {
-  const refusal = () => refuseAbove(store.view().cluster, store.view().nodes(), ops)
-  if (refusal()?.isPassing === true) {
+  const rejection = () => levelRejection(store.view().cluster, store.view().nodes(), ops)
+  if (rejection()?.isPassing === true) {
     const settled = new AbortController()
     const unwatch = store.onChange(() => {
-      if (refusal()?.isPassing !== true) settled.abort()
+      if (rejection()?.isPassing !== true) settled.abort()
     })
     const ended = signal === undefined ? settled.signal : anySignal([settled.signal, signal])
     await pause(clock, Math.min(deadlineMs, registeringMs), ended)
     unwatch()
   }
-  const last = refusal()
+  const last = rejection()
   if (last !== undefined) throw last.error
 }
 
@@ -45,7 +45,7 @@ export async function levelReached(
  * Returns an error if the operations need a higher level. An older manager would skip them, and its tables would diverge.
  * `isPassing` is true if the only obstacles are managers that have not reported their level yet, as in a new cluster.
  */
-export function refuseAbove(
+export function levelRejection(
   cluster: Cluster | undefined,
   nodes: Iterable<Node>,
   ops: readonly (Op | Need)[],

@@ -7,7 +7,7 @@ export type Shape = Readonly<Record<string, Reader<unknown>>>
 /** The value that a shape of readers decodes. */
 export type FieldsOf<S extends Shape> = Read<ReturnType<typeof object<S>>>
 
-/** A level that an operation needs, and the name by which a refusal calls the reason. */
+/** A level that an operation needs, and the name by which a rejection calls the reason. */
 export interface Need {
   readonly what: string
   readonly level: number

@@ -24,7 +24,7 @@ export class OpenRun {
   readonly #tables: Tables
   readonly #run: PutRun
   readonly #firstIndex: number
-  /** One row will stand for all puts so far. False for a retry, and after a refusal: each put then has a row of its own. */
+  /** One row will stand for all puts so far. False for a retry, and after a rejection: each put then has a row of its own. */
   #isShared: boolean
 
   constructor(tables: Tables, run: PutRun, firstIndex: number) {

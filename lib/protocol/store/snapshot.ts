@@ -91,7 +91,7 @@ export async function tablesFromChunks(chunks: AsyncIterable<Uint8Array>): Promi
     const bytes = Buffer.concat([pending, chunk])
     pending = bytes.subarray(takeFrames(bytes, reader))
   }
-  if (pending.length > 0) throw refusal('it ends in the middle of a row')
+  if (pending.length > 0) throw rejection('it ends in the middle of a row')
   return await reader.finish()
 }
 
@@ -100,7 +100,7 @@ function takeFrames(bytes: Buffer, reader: SnapshotReader): number {
   let at = 0
   while (at + lengthBytes <= bytes.length) {
     const length = bytes.readUInt32BE(at)
-    if (length > frameBytesMax) throw refusal(`a row of ${length} bytes, at most ${frameBytesMax} are accepted`)
+    if (length > frameBytesMax) throw rejection(`a row of ${length} bytes, at most ${frameBytesMax} are accepted`)
     const start = at + lengthBytes
     if (start + length > bytes.length) break
     at = start + length
@@ -115,23 +115,24 @@ class SnapshotReader {
   #rows = 0
 
   take(frame: unknown): void {
-    if (this.#state === 'done') throw refusal('it goes on after its end')
+    if (this.#state === 'done') throw rejection('it goes on after its end')
     if (this.#state === 'header') this.#takeHeader(frame)
     else if (Array.isArray(frame) && frame[0] === 'end') this.#takeFooter(frame)
     else this.#takeRow(unpackRow(frame, `snapshot[${this.#rows}]`))
   }
 
   async finish(): Promise<Tables> {
-    if (this.#state !== 'done') throw refusal(`it ends early, after ${this.#rows} rows`)
+    if (this.#state !== 'done') throw rejection(`it ends early, after ${this.#rows} rows`)
     const broken = await brokenInvariantsInTurns(this.#tables)
-    if (broken.length > 0) throw refusal(`it does not hold together: ${broken.join('; ')}`)
+    if (broken.length > 0) throw rejection(`it does not hold together: ${broken.join('; ')}`)
     return this.#tables
   }
 
   #takeHeader(frame: unknown): void {
     const [name, version, index] = read(array(anything), frame, 'snapshot header')
-    if (string(name, 'snapshot format') !== format) throw refusal(`expected the format "${format}", got "${String(name)}"`)
-    if (version !== formatVersion) throw refusal(`its format version is ${String(version)}, this version reads ${formatVersion}`)
+    if (string(name, 'snapshot format') !== format) throw rejection(`expected the format "${format}", got "${String(name)}"`)
+    if (version !== formatVersion)
+      throw rejection(`its format version is ${String(version)}, this version reads ${formatVersion}`)
     this.#tables.version = natural(index, 'snapshot index')
     this.#state = 'rows'
   }
@@ -143,11 +144,11 @@ class SnapshotReader {
 
   #takeFooter(frame: readonly unknown[]): void {
     const rows = natural(frame[1], 'snapshot rows')
-    if (rows !== this.#rows) throw refusal(`it has ${this.#rows} rows and should have ${rows}`)
+    if (rows !== this.#rows) throw rejection(`it has ${this.#rows} rows and should have ${rows}`)
     this.#state = 'done'
   }
 }
 
-function refusal(message: string): SkeinError<'ERR_SKEIN_BAD_MESSAGE'> {
+function rejection(message: string): SkeinError<'ERR_SKEIN_BAD_MESSAGE'> {
   return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `snapshot of the store: ${message}`, { path: 'snapshot' })
 }

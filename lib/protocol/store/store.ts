@@ -227,7 +227,7 @@ export class Store implements AsyncDisposable {
       if (!(error instanceof SkeinError) || error.code === 'ERR_SKEIN_INVALID_SPEC') throw error
     }
     if (decided === undefined || decided.length < ops.length) {
-      // A refusal or no-op may rest on stale tables: commands may be in flight, or this leader may be deposed. Commit an empty
+      // A rejection or no-op may rest on stale tables: commands may be in flight, or this leader may be deposed. Commit an empty
       // command, then decide again.
       await this.#submit([], { ...options, requestId: makeId(this.#random) })
       const answered =
@@ -248,7 +248,7 @@ export class Store implements AsyncDisposable {
     const data = encodeCommand({ requestId, fingerprints, atMs, wallMs, by, ops, who, audit })
     const outcome = await this.#propose(data, { requestId, deadlineMs, signal })
     if (outcome.ok) return outcome
-    throw refusalOf(outcome)
+    throw rejectionOf(outcome)
   }
 
   /**
@@ -326,7 +326,7 @@ function onlyFollows(): never {
 }
 
 /** The error a refused command's caller gets. */
-export function refusalOf({ code, message, detail }: Extract<Outcome, { ok: false }>): SkeinError {
+export function rejectionOf({ code, message, detail }: Extract<Outcome, { ok: false }>): SkeinError {
   // The casts are safe: code and detail come from a SkeinError that apply caught.
   return new SkeinError(
     code as ErrorCode,
@@ -344,7 +344,7 @@ function rejectionMessage(code: string, detail: unknown): string {
   return `this request was refused already (${[code, ...facts].join(', ')}); check the current state and send a new request`
 }
 
-/** Returns the command, or for malformed bytes a refusal that is the same on every replica. */
+/** Returns the command, or for malformed bytes a rejection that is the same on every replica. */
 function decoded(data: Uint8Array): ReturnType<typeof decodeEntry> | Extract<Outcome, { ok: false }> {
   try {
     return decodeEntry(data)

@@ -39,7 +39,7 @@ export async function transact<T>(
 }
 
 /**
- * Each attempt needs its own id, because refusals are remembered too. Derived ids let the caller's retry find the same outcomes.
+ * Each attempt needs its own id, because rejections are remembered too. Derived ids let the caller's retry find the same outcomes.
  */
 function retryId({ requestId }: SubmitOptions, attempt: number): { readonly requestId?: string } {
   return requestId === undefined ? {} : { requestId: `${requestId}.${attempt}` }

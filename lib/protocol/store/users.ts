@@ -12,7 +12,7 @@ type UsedKind = PayloadKind | 'network'
 const namedMax = 10
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function refuseUsed(view: View, kind: UsedKind, { id, name }: NamedHead): void {
+export function rejectInUse(view: View, kind: UsedKind, { id, name }: NamedHead): void {
   const users = servicesUsing(view, kind, id)
   if (users.length === 0) return
   const message = `${kind} ${name} is used by ${named(users)}; update or remove those services first`

@@ -53,7 +53,7 @@ function hearLeader(raft: Server, m: Message): void {
 /** Thesis §3.5: appends if the preceding entry matches. Otherwise rejects with a hint of where the logs may match. */
 export function handleAppend(raft: Server, m: Message): void {
   const { log } = raft
-  refuseOtherHistory(log, m)
+  rejectOtherHistory(log, m)
   if (m.index < log.committed) {
     // The message is stale. Committed entries match the leader's log, as far as they can be compared.
     raft.send('MsgAppResp', m.from, { index: log.committed })
@@ -74,15 +74,15 @@ export function handleAppend(raft: Server, m: Message): void {
  * Compacted entries cannot be compared.
  * @throws {RaftError} ERR_OTHER_HISTORY
  */
-function refuseOtherHistory(log: RaftLog, { index, logTerm, entries }: Message): void {
-  refuseOtherEntry(log, index, logTerm)
+function rejectOtherHistory(log: RaftLog, { index, logTerm, entries }: Message): void {
+  rejectOtherEntry(log, index, logTerm)
   for (const entry of entries) {
     if (entry.index > log.committed) return
-    refuseOtherEntry(log, entry.index, entry.term)
+    rejectOtherEntry(log, entry.index, entry.term)
   }
 }
 
-function refuseOtherEntry(log: RaftLog, index: number, term: number): void {
+function rejectOtherEntry(log: RaftLog, index: number, term: number): void {
   const ours = index > log.committed ? undefined : log.term(index)
   if (ours !== undefined && ours !== term) throw otherHistory({ index, ours, theirs: term })
 }
@@ -95,7 +95,7 @@ export function handleHeartbeat(raft: Server, m: Message): void {
 
 /** Thesis §5.1. Whether or not the snapshot is restored, the response reports the last index known to match. */
 export function handleSnapshot(raft: Server, m: Message): void {
-  if (m.snapshot !== null) refuseOtherEntry(raft.log, m.snapshot.index, m.snapshot.term)
+  if (m.snapshot !== null) rejectOtherEntry(raft.log, m.snapshot.index, m.snapshot.term)
   const restored = m.snapshot !== null && restore(raft, m.snapshot)
   raft.send('MsgAppResp', m.from, { index: restored ? raft.log.lastIndex() : raft.log.committed })
 }

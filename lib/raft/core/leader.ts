@@ -135,7 +135,7 @@ function propose(raft: Server, proposals: readonly Entry[]): DropReason | undefi
   return undefined
 }
 
-/** Replaces a configuration change that is not allowed now. The proposer takes the empty entry at its index as a refusal. */
+/** Replaces a configuration change that is not allowed now. The proposer takes the empty entry at its index as a rejection. */
 const NO_CHANGE: Entry = { type: 'EntryNormal', term: 0, index: 0, data: new Uint8Array(0) }
 
 /** One change at a time, and a joint configuration is left before anything else changes (thesis §4.1, §4.3). */

@@ -150,7 +150,7 @@ export class Raft implements Server {
         this.#answerStale(m)
         return
       }
-      if (this.#refusesToListen(m)) return
+      if (this.#shouldIgnore(m)) return
       this.#meetHigherTerm(m)
     }
     switch (m.type) {
@@ -188,7 +188,7 @@ export class Raft implements Server {
   }
 
   /** Thesis §4.2.3: a peer with an active leader ignores vote requests, except those of a leadership transfer. */
-  #refusesToListen(m: Message): boolean {
+  #shouldIgnore(m: Message): boolean {
     if (m.type !== 'MsgVote' && m.type !== 'MsgPreVote') return false
     const hearsLeader =
       this.isBound || (this.options.checkQuorum && this.lead !== NONE && this.electionElapsed < this.options.electionTick)

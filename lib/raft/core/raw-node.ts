@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
-import { refuseAsync } from '../../base/user-code.js'
+import { rejectAsync } from '../../base/user-code.js'
 import { votesAlone } from './campaign.js'
 import { encodeConfChange } from './conf-change.js'
 import { entriesSizeBytes } from './entries.js'
@@ -70,8 +70,8 @@ export class RawNode {
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
    */
   constructor(options: RaftOptions) {
-    refuseAsync('options', options, ['random'])
-    refuseAsync('storage', options.storage, ['initialState', 'entries', 'term', 'firstIndex', 'lastIndex', 'snapshot'])
+    rejectAsync('options', options, ['random'])
+    rejectAsync('storage', options.storage, ['initialState', 'entries', 'term', 'firstIndex', 'lastIndex', 'snapshot'])
     this.raft = new Raft(resolveRaftOptions(options))
     this.#lastSoftState = this.raft.softState
     this.#lastHardState = this.raft.hardState

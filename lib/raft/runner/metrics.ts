@@ -234,7 +234,7 @@ export function metricsOf(parts: Counted): RaftRunnerMetrics {
     ticksMissed: ticker.missed,
     proposals: counts.proposals,
     proposalsCommitted: proposals.committed,
-    proposalsRefused: proposals.refused,
+    proposalsRefused: proposals.rejected,
     proposalsUnknown: proposals.unknown,
     pendingProposals: proposals.size,
     commitSeconds: proposals.commitSeconds,

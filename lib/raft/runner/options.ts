@@ -3,7 +3,7 @@ import { unexpectedOption } from '../../base/errors.js'
 import { type Filled, withoutUndefined } from '../../base/filled.js'
 import type { AnySnapshot } from '../../base/machines/snapshot-chunks.js'
 import type { Random } from '../../base/random.js'
-import { refuseAsync } from '../../base/user-code.js'
+import { rejectAsync } from '../../base/user-code.js'
 import type { ConfState, RaftId } from '../core/index.js'
 import { MemoryFiles, nodeFiles, type WalFiles } from '../wal/index.js'
 import type { StateMachine } from './state-machine.js'
@@ -135,8 +135,8 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
   for (const hook of ['entriesOf', 'onSnapshotFailed'] as const)
     if (typeof resolved[hook] !== 'function') throw unexpectedOption(hook, resolved[hook], 'a function')
   for (const [name, methods] of Object.entries(parts)) part(resolved, name as keyof typeof parts, methods)
-  refuseAsync('clock', resolved.clock, ['now', 'wallMs', 'after', 'every'])
-  refuseAsync('options', resolved, ['random'])
+  rejectAsync('clock', resolved.clock, ['now', 'wallMs', 'after', 'every'])
+  rejectAsync('options', resolved, ['random'])
   return Object.freeze(resolved)
 }
 

@@ -35,7 +35,7 @@ import { Applier } from './requests/applier.js'
 import { type ConfirmOptions, Proposals, type ProposeOptions, type WaitOptions } from './requests/proposals.js'
 import { Proposer } from './requests/proposer.js'
 import { Reader } from './requests/reader.js'
-import { confChangeRefused, notAVoter, notLeader, stopped } from './requests/refusals.js'
+import { confChangeRejected, notAVoter, notLeader, stopped } from './requests/rejections.js'
 import { copyConf, type RaftEvent, RaftEvents, roleOf } from './role-events.js'
 import { IncomingSnapshots } from './snapshots/incoming-snapshots.js'
 import { isTooOldFor, OutgoingSnapshots } from './snapshots/outgoing-snapshots.js'
@@ -113,7 +113,7 @@ export class RaftRunner implements AsyncDisposable {
       { index, term, conf: confState },
       {
         command: (entry, result) => this.#proposals.resolve(entry.index, entry.term, result),
-        empty: (entry) => this.#proposals.refuse(entry.index, confChangeRefused('in-progress', 'another change is under way')),
+        empty: (entry) => this.#proposals.reject(entry.index, confChangeRejected('in-progress', 'another change is under way')),
         conf: (entry) => this.#applyConfChange(entry),
         respond: (responses) => this.#deliver(responses),
       },
@@ -268,7 +268,7 @@ export class RaftRunner implements AsyncDisposable {
    * @see Ongaro 2014 §6.4
    */
   async read(o: ConfirmOptions = {}): Promise<void> {
-    this.#refuseUnlessRunning()
+    this.#requireRunning()
     await this.#reader.confirmed(o)
   }
 
@@ -278,7 +278,7 @@ export class RaftRunner implements AsyncDisposable {
    * @see Ongaro 2014 §6.4.1
    */
   async readByLease<T>(look: () => T, o: WaitOptions = {}): Promise<T> {
-    this.#refuseUnlessRunning()
+    this.#requireRunning()
     return await this.#reader.readByLease(look, o)
   }
 
@@ -289,7 +289,7 @@ export class RaftRunner implements AsyncDisposable {
 
   /** Starts an election at once, if this peer is eligible. */
   campaign(): void {
-    this.#refuseUnlessRunning()
+    this.#requireRunning()
     this.#guard(() => this.#node.campaign())
     this.#wake()
   }
@@ -299,7 +299,7 @@ export class RaftRunner implements AsyncDisposable {
    * @throws {SkeinError} ERR_SKEIN_NOT_LEADER, ERR_SKEIN_PRECONDITION (`to` is not a voter), ERR_SKEIN_TIMEOUT (after two election timeouts)
    */
   async transferLeadership(to: RaftId): Promise<void> {
-    this.#refuseUnlessRunning()
+    this.#requireRunning()
     const status = this.#node.basicStatus()
     if (status.raftState !== 'StateLeader') throw notLeader(status)
     if (to === status.id) return
@@ -322,7 +322,7 @@ export class RaftRunner implements AsyncDisposable {
    * @throws {SkeinError} ERR_SKEIN_PRECONDITION (nothing is applied yet), ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED, or what the machine throws
    */
   async snapshot(): Promise<number> {
-    this.#refuseUnlessRunning()
+    this.#requireRunning()
     const taken = this.#snapshotter.request()
     this.#wake()
     return taken
@@ -357,7 +357,7 @@ export class RaftRunner implements AsyncDisposable {
    * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_WIRE_VERSION, ERR_SKEIN_BUSY, ERR_SKEIN_STOPPED
    */
   async receiveSnapshotPiece(from: RaftId, piece: Uint8Array): Promise<Uint8Array> {
-    this.#refuseUnlessRunning()
+    this.#requireRunning()
     this.#contacts.heard(from, this.#options.clock.now())
     return await this.#incoming.receive(from, piece)
   }
@@ -558,7 +558,7 @@ export class RaftRunner implements AsyncDisposable {
     } catch (error) {
       // Every peer rejects the same illegal change, so all configurations stay equal.
       if (!(error instanceof RaftError) && !isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
-      this.#proposals.refuse(entry.index, confChangeRefused('invalid', messageOf(error)))
+      this.#proposals.reject(entry.index, confChangeRejected('invalid', messageOf(error)))
       return this.#applier.conf
     }
     this.#counts.reconfigured(this.#applier.conf, conf)
@@ -602,13 +602,13 @@ export class RaftRunner implements AsyncDisposable {
   #propose(put: () => Promise<unknown>, entryCount = 1): Promise<unknown> {
     this.#counts.proposals += entryCount
     try {
-      this.#refuseUnlessRunning()
+      this.#requireRunning()
       const outcome = put()
       this.#wake()
       return outcome
     } catch (error) {
       if (error instanceof SkeinBug) this.#fail(error)
-      this.#proposals.refused += entryCount
+      this.#proposals.rejected += entryCount
       return Promise.reject(error as Error)
     }
   }
@@ -619,7 +619,7 @@ export class RaftRunner implements AsyncDisposable {
     return this.#options.electionTicks * this.#options.tickMs
   }
 
-  #refuseUnlessRunning(): void {
+  #requireRunning(): void {
     if (this.#phase === 'opened')
       throw new SkeinError('ERR_SKEIN_STOPPED', 'this peer has not started; call start() first', { what: 'raft' })
     if (this.#phase !== 'running') throw stopped(this.#failure)
@@ -661,7 +661,7 @@ export class RaftRunner implements AsyncDisposable {
     this.#guard(() => this.#outbox.close(cause === undefined && this.#phase !== 'failed' ? 'sent' : 'dropped'))
     this.#outgoing.end()
     void this.#incoming.end(stopped(cause))
-    this.#proposer.refuse(stopped(cause))
+    this.#proposer.rejectQueued(stopped(cause))
     this.#proposals.failAll('this peer stopped', cause)
     this.#reader.failAll(() => stopped(cause))
   }

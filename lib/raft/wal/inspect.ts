@@ -304,17 +304,17 @@ const readOnlyFiles: WalFiles = {
       },
       size: async () => (await handle.stat()).size,
       close: () => handle.close(),
-      write: refuse,
-      truncate: refuse,
-      sync: refuse,
+      write: reject,
+      truncate: reject,
+      sync: reject,
     }
   },
-  create: refuse,
-  rename: refuse,
-  remove: refuse,
-  syncDir: refuse,
+  create: reject,
+  rename: reject,
+  remove: reject,
+  syncDir: reject,
 }
 
-function refuse(): Promise<never> {
+function reject(): Promise<never> {
   return Promise.reject(new Error('this directory is opened read-only'))
 }

@@ -62,15 +62,15 @@ interface SegmentRead {
 export async function recover(files: WalFiles, dir: string, owner: Owner): Promise<Recovery | undefined> {
   const seqs = await cleanAndList(files, dir)
   if (seqs.length === 0) return undefined
-  refuseGaps(dir, seqs)
+  rejectGaps(dir, seqs)
 
   const reads: SegmentRead[] = []
   for (const seq of seqs) reads.push(await readSegment(files, join(dir, segmentName(seq)), seq, owner, reads.at(-1)))
   await dropUnfinishedRotation(files, dir, reads)
-  for (const read of reads.slice(0, -1)) refuseUnlessSealed(read)
+  for (const read of reads.slice(0, -1)) requireSealed(read)
 
   const last = reads.at(-1) as SegmentRead
-  refuseMissingSuccessor(dir, last)
+  rejectMissingSuccessor(dir, last)
   const repaired = await repairTail(files, dir, last)
   return { contents: replayAll(dir, reads), segments: reads.map(found), repaired }
 }
@@ -84,7 +84,7 @@ async function cleanAndList(files: WalFiles, dir: string): Promise<readonly numb
     .sort((a, b) => a - b)
 }
 
-function refuseGaps(dir: string, seqs: readonly number[]): void {
+function rejectGaps(dir: string, seqs: readonly number[]): void {
   for (let i = 1; i < seqs.length; i++) {
     const expected = (seqs[i - 1] as number) + 1
     if (seqs[i] !== expected) throw corrupt(join(dir, segmentName(expected)), undefined, 'the segment is missing')
@@ -102,7 +102,7 @@ async function readSegment(
   const bytes = Buffer.from(whole.buffer, whole.byteOffset, whole.byteLength)
   const head = decodeSegmentHeader(bytes)
   if (head.state === 'bad') throw corrupt(path, 0, head.why)
-  refuseOthers(path, head.header, owner)
+  rejectOthers(path, head.header, owner)
   if (head.header.seq !== seq) throw corrupt(path, 0, `the file holds segment ${head.header.seq}`)
   if (before?.sealed && head.header.previousCrc !== before.scan.crc) {
     throw corrupt(path, 0, 'the segment does not continue the one before it')
@@ -112,7 +112,7 @@ async function readSegment(
   return { path, header: head.header, fileBytes: bytes.length, scan, batches, sealed }
 }
 
-function refuseOthers(path: string, header: SegmentHeader, owner: Owner): void {
+function rejectOthers(path: string, header: SegmentHeader, owner: Owner): void {
   if (header.clusterId !== owner.clusterId) {
     throw new SkeinError(
       'ERR_SKEIN_OTHER_CLUSTER',
@@ -159,13 +159,13 @@ async function dropUnfinishedRotation(files: WalFiles, dir: string, reads: Segme
   reads.pop()
 }
 
-function refuseUnlessSealed({ path, scan, sealed }: SegmentRead): void {
+function requireSealed({ path, scan, sealed }: SegmentRead): void {
   const { tail } = scan
   if (tail.state !== 'clean') throw corrupt(path, tail.offset, `${tail.why}, and later segments exist`)
   if (!sealed) throw corrupt(path, tail.offset, 'the segment ends without its seal, and later segments exist')
 }
 
-function refuseMissingSuccessor(dir: string, last: SegmentRead): void {
+function rejectMissingSuccessor(dir: string, last: SegmentRead): void {
   if (last.scan.tail.state === 'corrupt') throw corrupt(last.path, last.scan.tail.offset, last.scan.tail.why)
   if (last.sealed) throw corrupt(join(dir, segmentName(last.header.seq + 1)), undefined, 'the segment is missing')
 }

@@ -85,7 +85,7 @@ export function observe(observed: TaskState, outcome: StepResult): Observation |
 }
 
 /** An attempt that never began was rejected; one that may have begun has failed. */
-function refusedState(observed: TaskState): 'rejected' | 'failed' {
+function stateAfterRejection(observed: TaskState): 'rejected' | 'failed' {
   return rank(observed) < rank('starting') ? 'rejected' : 'failed'
 }
 
@@ -129,7 +129,7 @@ function observation(observed: TaskState, outcome: StepResult): Observation {
         ...(outcome.code !== undefined && { exitCode: outcome.code }),
       }
     case 'refused':
-      return { state: refusedState(observed), reason: outcome.reason }
+      return { state: stateAfterRejection(observed), reason: outcome.reason }
     default:
       return unreachable(outcome)
   }

@@ -1,5 +1,5 @@
 /** Puts the entries of an archive where the tasks of a volume see them. */
-import { type Destination, type Entry, isAtOrBelow, Refusal, shownPath } from './mirror/changes.js'
+import { type Destination, type Entry, isAtOrBelow, PermanentMirrorError, shownPath } from './mirror/changes.js'
 import { rootName, stateFile } from './sent-archive.js'
 
 const content = `0/${rootName}`
@@ -13,7 +13,7 @@ export function seenPathOf({ isSent }: Destination): string {
 /**
  * A volume of sent files holds its state beside the folder that tasks mount, and so does its export. Any other archive holds the
  * folder itself. Either kind of archive goes into either kind of volume.
- * @throws {Refusal}
+ * @throws {PermanentMirrorError}
  */
 export async function* laidOut<Item extends { readonly entry: Entry }>(
   items: AsyncIterable<Item>,
@@ -28,7 +28,7 @@ export async function* laidOut<Item extends { readonly entry: Entry }>(
     if (from === undefined && item.entry.path === '0' && held.length === 1) continue
     from ??= isOfSentFiles(item.entry) ? content : '0'
     if (from === '0' && destination.top?.holds === 'one-file')
-      throw new Refusal('tasks mount it as a single file, and the archive holds a directory')
+      throw new PermanentMirrorError('tasks mount it as a single file, and the archive holds a directory')
     for (const each of held.splice(0)) yield* moved(each, from, to)
   }
   for (const each of held) yield* moved(each, '0', to)
@@ -42,13 +42,13 @@ function moved<Item extends { readonly entry: Entry }>(item: Item, from: string,
   const { path, type, link } = item.entry
   if (!isAtOrBelow(path, from)) {
     if (path === '0' || stateFiles.includes(path)) return from === to ? [item] : []
-    throw new Refusal(
+    throw new PermanentMirrorError(
       `the archive is an export of uploaded files, and ${shownPath(path)} lies outside its ${rootName}; move it there`,
     )
   }
   // An engine follows a link there on the host.
   if (path === from && type !== 'directory' && type !== 'file')
-    throw new Refusal(`${shownPath(path)} leads outside its directory`)
+    throw new PermanentMirrorError(`${shownPath(path)} leads outside its directory`)
   const move = (each: string): string => to + each.slice(from.length)
   return [{ ...item, entry: { ...item.entry, path: move(path), link: type === 'hard-link' ? move(link) : link } }]
 }

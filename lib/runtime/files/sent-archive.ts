@@ -39,10 +39,10 @@ export class ArchiveRules {
       this.#types.size === 0
         ? path === rootName
         : this.#types.get(parentOf(path)) === 'directory' && !/^\.{0,2}$|\0/.test(name) && !this.#types.has(path)
-    if (!isInside || Math.max(path.length, link.length) > pathBytesMax) throw this.#refusal(path, 'lies outside the folder')
-    if (type === 'other' || type === 'hard-link') throw this.#refusal(path, 'is not a file, a directory or a symbolic link')
+    if (!isInside || Math.max(path.length, link.length) > pathBytesMax) throw this.#rejection(path, 'lies outside the folder')
+    if (type === 'other' || type === 'hard-link') throw this.#rejection(path, 'is not a file, a directory or a symbolic link')
     // Through a link that a running task has made, such an entry could replace the root. An engine follows a link there on the host.
-    if (type === 'link' && name === rootName) throw this.#refusal(path, 'is a link with a reserved name; rename it')
+    if (type === 'link' && name === rootName) throw this.#rejection(path, 'is a link with a reserved name; rename it')
     this.#types.set(path, type)
     if (type === 'link') this.#links.set(path, link)
     this.#sizeBytes += sizeBytes
@@ -53,9 +53,9 @@ export class ArchiveRules {
 
   /** A link may lead through later links, so links are checked last. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
   end(): void {
-    if (this.#types.size === 0) throw this.#refusal(rootName, 'is missing')
+    if (this.#types.size === 0) throw this.#rejection(rootName, 'is missing')
     for (const [path, link] of this.#links)
-      if (!this.#staysInside(path)) throw this.#refusal(path, `is a link to ${readable(link)}, which leads outside the folder`)
+      if (!this.#staysInside(path)) throw this.#rejection(path, `is a link to ${readable(link)}, which leads outside the folder`)
   }
 
   #staysInside(path: string): boolean {
@@ -73,7 +73,7 @@ export class ArchiveRules {
     return true
   }
 
-  #refusal(path: string, why: string): SkeinError {
+  #rejection(path: string, why: string): SkeinError {
     return new SkeinError('ERR_SKEIN_INVALID_SPEC', `${this.#name}: ${shownPath(path)} ${why}`, { path: 'files' })
   }
 

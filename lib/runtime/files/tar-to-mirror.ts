@@ -7,8 +7,8 @@ import {
   type Entry,
   isAtOrBelow,
   mirrorBlockBytes,
+  PermanentMirrorError,
   parentOf,
-  Refusal,
   shownPath,
   zeroBlock,
 } from './mirror/changes.js'
@@ -29,7 +29,7 @@ interface ImportRules {
 /** For a directory that an archive has files in, but no entry for. */
 const unlisted = { mode: 0o755, uid: 0, gid: 0 }
 
-/** @throws {Refusal}, and what `readTar` throws */
+/** @throws {PermanentMirrorError}, and what `readTar` throws */
 export async function* changesOfTar(
   archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   remote: Pick<RemoteIndex, 'key' | 'enter' | 'block'> & { end(totalBytes: number): Iterable<Change> },
@@ -41,7 +41,9 @@ export async function* changesOfTar(
   function* parents(path: string, of: Entry): Generator<Change> {
     if (path === '' || directories.has(path)) return
     if (links.has(path))
-      throw new Refusal(`${shownPath(of.path)} lies behind the link ${shownPath(path)}, and may lead outside its directory`)
+      throw new PermanentMirrorError(
+        `${shownPath(of.path)} lies behind the link ${shownPath(path)}, and may lead outside its directory`,
+      )
     yield* parents(parentOf(path), of)
     directories.add(path)
     const { mode, uid, gid } = (isAtOrBelow(path, seenPath) && destination.top) || unlisted
@@ -55,7 +57,7 @@ export async function* changesOfTar(
     hasFiles ||= isAtOrBelow(path, seenPath) && (path !== seenPath || type === 'file')
     yield* parents(parentOf(path), entry)
     if (type !== 'directory' && ((path === '0' && !destination.mayBeFile) || directories.has(path)))
-      throw new Refusal(`${shownPath(path)} is both a directory and a ${type}`)
+      throw new PermanentMirrorError(`${shownPath(path)} is both a directory and a ${type}`)
     // Some archivers store a file that they meet twice as a link to itself.
     if (type === 'hard-link' && link === path) continue
     if (type === 'directory') directories.add(path)
@@ -68,11 +70,13 @@ export async function* changesOfTar(
   }
   // A rebuild also imports the exports of empty volumes.
   const wouldEmpty = !hasFiles && (destination.top?.holds ?? 'nothing') !== 'nothing'
-  if ((directories.size === 0 && !hasFiles) || wouldEmpty) throw new Refusal('the archive is empty')
+  if ((directories.size === 0 && !hasFiles) || wouldEmpty) throw new PermanentMirrorError('the archive is empty')
   const [outside] = allowsOutsideLinks ? [] : [...links].filter(([path]) => leadsOutside(path, links, seenPath))
   if (outside !== undefined) {
     const [path, link] = [shownPath(outside[0]), shownPath(outside[1])]
-    throw new Refusal(`the link ${path} leads outside its directory, to ${link}; remove it, or accept it with --outside-links`)
+    throw new PermanentMirrorError(
+      `the link ${path} leads outside its directory, to ${link}; remove it, or accept it with --outside-links`,
+    )
   }
   const warning = attributesWarning(withAttributes, attributed)
   if (warning !== undefined) onWarning?.(warning)
@@ -87,7 +91,8 @@ async function* itemsOf(archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array
 function entryOf({ path, type, link, mode, mask = mode, uid, gid, modifiedMs, sizeBytes, sparse, isPipe }: ReadEntry): Entry {
   const inside = insidePath(path)
   const own = isPipe ? 'pipe' : sparse === undefined ? type : 'file'
-  if (own === 'other') throw new Refusal(`${shownPath(inside)} is a device or of an unknown type; leave it out of the archive`)
+  if (own === 'other')
+    throw new PermanentMirrorError(`${shownPath(inside)} is a device or of an unknown type; leave it out of the archive`)
   return {
     path: inside,
     type: own,
@@ -103,8 +108,9 @@ function entryOf({ path, type, link, mode, mask = mode, uid, gid, modifiedMs, si
 
 function insidePath(path: string): string {
   const names = path.split('/').filter((name) => name !== '' && name !== '.')
-  if (path.startsWith('/') || names.includes('..')) throw new Refusal(`${shownPath(path)} leads outside its directory`)
-  if (path.length > pathBytesMax) throw new Refusal(`${shownPath(path)} is longer than ${pathBytesMax} bytes`)
+  if (path.startsWith('/') || names.includes('..'))
+    throw new PermanentMirrorError(`${shownPath(path)} leads outside its directory`)
+  if (path.length > pathBytesMax) throw new PermanentMirrorError(`${shownPath(path)} is longer than ${pathBytesMax} bytes`)
   return ['0', ...names].join('/')
 }
 

@@ -47,7 +47,7 @@ export class RoutedNetworks implements ContainerRoutes {
   }
 
   /** Removes the device until the leader sends a plan again. WireGuard would otherwise send the original's packets to this copy. */
-  refusedAsDuplicate(): void {
+  rejectedAsDuplicate(): void {
     if (this.#router !== undefined) void this.#change(() => this.#end('remove'))
   }
 

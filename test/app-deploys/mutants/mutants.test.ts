@@ -47,7 +47,7 @@ const mutants: Record<string, Mutation & { readonly fails: RegExp; readonly prog
   },
   'a development directory is accepted': {
     file: 'peer/joining/verify-cluster',
-    returns: ['refuseStandalone', 'undefined'],
+    returns: ['rejectStandalone', 'undefined'],
     program: peers,
     test: 'development directory',
     fails: /not ok.*development directory/,

@@ -40,18 +40,18 @@ t.test('a prefix of ff bytes only has no upper end', async (t) => {
 })
 
 t.test('arbitrary bytes are either parsed as a key or refused cleanly', async (t) => {
-  let refused = 0
+  let rejected = 0
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
       try {
         readKey(bytes)
       } catch (error) {
         t.match(error, { code: 'ERR_SKEIN_BAD_MESSAGE' })
-        refused++
+        rejected++
       }
     }),
   )
-  t.ok(refused > 0)
+  t.ok(rejected > 0)
 })
 
 function compareParts(a: readonly KeyPart[], b: readonly KeyPart[]): number {

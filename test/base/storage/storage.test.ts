@@ -139,9 +139,9 @@ t.test('with whenDamaged: empty, a damaged database is emptied and stays marked 
 })
 
 t.test('a full disk is recognized from both Node and LevelDB errors', (t) => {
-  const refused = Object.assign(new Error('ENOSPC: no space left on device, mkdir'), { code: 'ENOSPC' })
+  const rejected = Object.assign(new Error('ENOSPC: no space left on device, mkdir'), { code: 'ENOSPC' })
   const level = new Error('IO error: /data/db/000005.log: No space left on device')
-  for (const error of [refused, level])
+  for (const error of [rejected, level])
     t.match(diskFull('/data/db', error), {
       code: 'ERR_SKEIN_STORAGE',
       message: '/data/db: the disk is full (ENOSPC): free some space',

@@ -49,7 +49,7 @@ t.test('an encoded value never retains a much larger buffer', async (t) => {
 })
 
 t.test('mutated bytes decode to a value or to ERR_SKEIN_BAD_MESSAGE, never to anything else', async (t) => {
-  let refused = 0
+  let rejected = 0
   fc.assert(
     fc.property(plainValue, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 8 }), (value, changes) => {
       const bytes = Uint8Array.from(encode(value))
@@ -58,12 +58,12 @@ t.test('mutated bytes decode to a value or to ERR_SKEIN_BAD_MESSAGE, never to an
         decode(bytes, limitBytes)
       } catch (error) {
         if (!isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
-        refused++
+        rejected++
       }
     }),
     { numRuns: 2000 },
   )
-  t.ok(refused > 100, `${refused} of 2,000 refused`)
+  t.ok(rejected > 100, `${rejected} of 2,000 refused`)
 })
 
 t.test('random bytes either decode or are refused cleanly', async (t) => {
@@ -94,7 +94,7 @@ t.test('more bytes than the limit are refused unread', async (t) => {
   t.throws(() => decode(encode('hello'), 3), { code: 'ERR_SKEIN_BAD_MESSAGE', message: /at most 3/ })
 })
 
-const refusals: readonly (readonly [title: string, hex: string, fault: RegExp])[] = [
+const rejections: readonly (readonly [title: string, hex: string, fault: RegExp])[] = [
   ['nothing at all', '', /ends early/],
   ['an array that claims four billion items', 'ddffffffff', /claims 4294967295 values/],
   ['a map that claims more than is there', 'df7fffffff01', /claims/],
@@ -105,7 +105,7 @@ const refusals: readonly (readonly [title: string, hex: string, fault: RegExp])[
   ['an extension type', 'd40100', /not used/],
   ['the token nobody may use', 'c1', /not used/],
 ]
-for (const [title, hex, fault] of refusals) {
+for (const [title, hex, fault] of rejections) {
   t.test(`${title}: refused`, async (t) => {
     t.throws(() => decode(Buffer.from(hex, 'hex'), limitBytes), { code: 'ERR_SKEIN_BAD_MESSAGE', message: fault })
   })

@@ -41,16 +41,16 @@ await t.test('without a quorum each answer is marked or refused, and the writer 
   await worker.kv.put('present/w', '', { ephemeral: true })
   await second.stop()
   await eventually('the quorum is lost', async () => (await leader.nodes.list()).stale)
-  const refused = { code: 'ERR_SKEIN_NO_QUORUM' }
+  const rejected = { code: 'ERR_SKEIN_NO_QUORUM' }
   await Promise.all([
-    t.rejects(leader.secrets.matches('password', 'wrong'), refused),
-    t.rejects(leader.services.get('absent'), refused),
+    t.rejects(leader.secrets.matches('password', 'wrong'), rejected),
+    t.rejects(leader.services.get('absent'), rejected),
     t.rejects(
       leader
         .events({ since: new Date(Date.now() + 60_000) })
         [Symbol.asyncIterator]()
         .next(),
-      refused,
+      rejected,
     ),
     t.resolveMatch(leader.services.get('web'), { stale: true }),
     t.rejects(leader.stacks.get('unknown'), { code: 'ERR_SKEIN_NO_QUORUM' }),

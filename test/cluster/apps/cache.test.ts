@@ -59,13 +59,13 @@ t.test('below level 8 the cache stores nothing, and large messages are refused',
   const worker = await startPeer(t, { join: await client.invite('worker') })
   await client.level.hold()
   const cache = createCache(client, 'c')
-  const refusal = { code: 'ERR_SKEIN_PRECONDITION', message: /^a message over 64 KiB: .*level 8/ }
+  const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /^a message over 64 KiB: .*level 8/ }
   const check = async (): Promise<void> => {
     const calls = [cache.set('k', 1), cache.get('k', patient), cache.delete('k'), cache.getOrSet('k', () => 2), cache.clear()]
     t.strictSame(await Promise.all(calls), [false, undefined, false, 2, undefined])
     using messages = worker.subscribe('news')
     await messages.ready
-    await Promise.all([t.rejects(client.broadcast('news', large), refusal), client.broadcast('news', 'small')])
+    await Promise.all([t.rejects(client.broadcast('news', large), rejection), client.broadcast('news', 'small')])
     t.equal((await messages[Symbol.asyncIterator]().next()).value, 'small')
   }
   await check()

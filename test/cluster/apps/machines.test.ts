@@ -134,8 +134,8 @@ t.test('a worker catches up at each promotion, also from a Raft snapshot', async
 t.test('if no manager has the machine, the leader refuses with the remedy, and serves once it is named', async (t) => {
   const bare = await startPeer(t, { name: 'bare' })
   const b = await start(t, { join: await bare.invite('worker') })
-  const refusal = { code: 'ERR_SKEIN_PRECONDITION', message: /the leader, bare, does not have it; name it in createPeer/ }
-  await t.rejects(b.ledger.propose(ada, { deadlineMs: 600 }), refusal)
+  const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /the leader, bare, does not have it; name it in createPeer/ }
+  await t.rejects(b.ledger.propose(ada, { deadlineMs: 600 }), rejection)
   const proposed = b.ledger.propose(ada)
   await bare.replicate('ledger', new Ledger())
   t.equal(await proposed, 1)
@@ -178,8 +178,8 @@ t.test('a snapshot that throws is logged, and refuses only the commands of a new
   await first.ledger.propose(large)
   t.equal(await first.ledger.propose(ada), 2)
   t.match(errors, [/^machine ledger: snapshot failed: out of ink; correct the machine/])
-  const refusal = { code: 'ERR_SKEIN_MACHINE_FAILED', message: /out of ink/, detail: { step: 'snapshot' } }
-  await t.rejects((await first.peer.replicate('broken', broken)).propose(ada), refusal)
+  const rejection = { code: 'ERR_SKEIN_MACHINE_FAILED', message: /out of ink/, detail: { step: 'snapshot' } }
+  await t.rejects((await first.peer.replicate('broken', broken)).propose(ada), rejection)
   await first.peer.stop()
   t.equal(await (await start(t, { dir })).balance(), 2)
 })

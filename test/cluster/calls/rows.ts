@@ -57,7 +57,7 @@ const onOwnService = (...args: unknown[]): Row => ({
 })
 const missing = (...args: unknown[]): Row => ({ ...call('missing', ...args), fails: 'ERR_SKEIN_NOT_FOUND' })
 const unconfigured: Row = { ...call(o), fails: 'ERR_SKEIN_NOT_FOUND' }
-const refused = (row: Row): Row => ({ ...row, fails: 'ERR_SKEIN_PRECONDITION' })
+const rejected = (row: Row): Row => ({ ...row, fails: 'ERR_SKEIN_PRECONDITION' })
 const envOf =
   (suffix = '') =>
   async ({ leader, name }: Context) =>
@@ -94,12 +94,12 @@ const services: Record<string, Row> = {
   'services.restart': onOwnService(o),
   'services.stop': onOwnService({ wait: true }),
   'services.start': onOwnService(o),
-  'services.hold': refused(onWeb({ forMs: 1 })),
-  'services.release': refused(onWeb(o)),
-  'services.pauseRollout': refused(onWeb(o)),
-  'services.resumeRollout': refused(onWeb(o)),
-  'services.promoteRollout': refused(onWeb(o)),
-  'services.abortRollout': refused(onWeb(o)),
+  'services.hold': rejected(onWeb({ forMs: 1 })),
+  'services.release': rejected(onWeb(o)),
+  'services.pauseRollout': rejected(onWeb(o)),
+  'services.resumeRollout': rejected(onWeb(o)),
+  'services.promoteRollout': rejected(onWeb(o)),
+  'services.abortRollout': rejected(onWeb(o)),
   'services.rebalance': onOwnService(o),
   'services.remove': onOwnService({ wait: true }),
   'services.sendFiles': read(spec('planned'), o),
@@ -204,8 +204,8 @@ const data: Record<string, Row> = {
   'volumes.plan': { input: ({ web }) => ['remove', { services: [web] }], isRead: true },
   'volumes.reserve': call([spec('planned')], o),
   'volumes.move': missing('worker', o),
-  'volumes.moveBack': refused(call('missing', o)),
-  'volumes.cancel': refused(call('missing', o)),
+  'volumes.moveBack': rejected(call('missing', o)),
+  'volumes.cancel': rejected(call('missing', o)),
   'volumes.bind': missing('missing', o),
   'volumes.exportFile': { ...missing(), input: ({ dir, name }) => ['missing', join(dir, `${name}.tar`), o] },
   'volumes.import': missing([bytes], { to: 'missing' }),
@@ -224,9 +224,9 @@ const data: Record<string, Row> = {
   'backups.unpin': missing(o),
   'backups.unschedule': unconfigured,
   'rebuild.status': read(o),
-  'rebuild.start': refused(onWeb(o)),
-  'rebuild.endRehearsal': refused(call(o)),
-  'rebuild.restoreVolumes': refused({ input: (context) => [{ ...target(context), ...o }] }),
+  'rebuild.start': rejected(onWeb(o)),
+  'rebuild.endRehearsal': rejected(call(o)),
+  'rebuild.restoreVolumes': rejected({ input: (context) => [{ ...target(context), ...o }] }),
   'rebuild.restoreVolume': { ...missing(), input: (context) => ['missing', target({ ...context, name: 'leader' }), o] },
 }
 
@@ -260,7 +260,7 @@ const apps: Record<string, Row> = {
   cron: { input: ({ name }) => [`${name}-cron`, '0 0 1 1 *', noop, { timezone: 'UTC' }] },
   'duties.list': read(o),
   'duties.run': missing(o),
-  'duties.evict': refused(call(o)),
+  'duties.evict': rejected(call(o)),
   replicate: { ...call('list', { codec }, o), use: Object.keys },
   'machines.list': read(o),
   'machines.remove': missing(o),

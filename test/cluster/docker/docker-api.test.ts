@@ -17,7 +17,7 @@ t.setTimeout(180_000)
 const peer = await startPeer(t, { dir: freshDir(t), name: 'm1' })
 const api = await startApi(t, peer)
 const base64 = (text: string): string => Buffer.from(text).toString('base64')
-const refusal = (status: number, message: RegExp) => ({ status, body: { message } })
+const rejection = (status: number, message: RegExp) => ({ status, body: { message } })
 
 async function apiOf(t: Test, url: string): Promise<TestApi> {
   const client = await connect(url, { logger: silentLogger })
@@ -68,12 +68,12 @@ t.test('a node is updated by its version, and removed once it is down', async (t
   await eventually('a ready worker', async () => (await peer.nodes.get('w1')).state === 'ready')
   const { ID, Version, Spec } = (await api.ask('GET /nodes/w1')).body
   const update = (spec: object) => api.ask(`POST /nodes/w1/update?version=${Version.Index}`, { ...Spec, ...spec })
-  t.match(await update({ Role: 'chief' }), refusal(400, /invalid Role/))
+  t.match(await update({ Role: 'chief' }), rejection(400, /invalid Role/))
   t.equal((await update({ Availability: 'drain', Labels: { '': '' } })).status, 400)
   const both = await Promise.all([0, 1].map(() => update({ Availability: 'pause', Labels: { disk: 'ssd' } })))
   t.match(
     both.sort((a, b) => a.status - b.status),
-    [{ status: 200 }, refusal(500, /update out of sequence$/)],
+    [{ status: 200 }, rejection(500, /update out of sequence$/)],
   )
   t.hasStrict(await peer.nodes.get('w1'), { availability: 'pause' })
   t.strictSame((await peer.nodes.get('w1')).labels, { disk: 'ssd' })
@@ -82,10 +82,10 @@ t.test('a node is updated by its version, and removed once it is down', async (t
     [await found({}), await found({ 'node.label': ['disk=ssd'], name: ['w'] }), await found({ role: ['manager'] })],
     [2, 1, 1],
   )
-  t.match(await api.ask(`GET /nodes?${filtered({ colour: ['red'] })}`), refusal(400, /^invalid filter 'colour'$/))
-  t.match(await api.ask('GET /nodes/self'), refusal(404, /^node self not found$/))
-  t.match(await api.ask('DELETE /nodes/m1?force=1'), refusal(400, /must be demoted to worker before removal$/))
-  t.match(await api.ask('DELETE /nodes/w1'), refusal(400, /is not down and can't be removed$/))
+  t.match(await api.ask(`GET /nodes?${filtered({ colour: ['red'] })}`), rejection(400, /^invalid filter 'colour'$/))
+  t.match(await api.ask('GET /nodes/self'), rejection(404, /^node self not found$/))
+  t.match(await api.ask('DELETE /nodes/m1?force=1'), rejection(400, /must be demoted to worker before removal$/))
+  t.match(await api.ask('DELETE /nodes/w1'), rejection(400, /is not down and can't be removed$/))
   await worker.stop()
   await eventually('down', async () => (await api.ask(`GET /nodes/${ID}`)).body.Status.State === 'down')
   t.equal((await api.ask(`DELETE /nodes/${ID}`)).status, 200)
@@ -95,29 +95,32 @@ for (const kind of ['secret', 'config'] as const)
   t.test(`of a ${kind}, only the labels change`, async (t) => {
     const spec = { Name: 'one', Labels: { a: '1' }, Data: base64('value') }
     const { ID } = (await api.ask(`POST /${kind}s/create`, spec)).body
-    t.match(await api.ask(`POST /${kind}s/create`, spec), refusal(409, /AlreadyExists desc = \w+ one already exists$/))
+    t.match(await api.ask(`POST /${kind}s/create`, spec), rejection(409, /AlreadyExists desc = \w+ one already exists$/))
     const { Version, Spec } = (await api.ask(`GET /${kind}s/one`)).body
     t.strictSame(Spec, kind === 'config' ? spec : { Name: 'one', Labels: spec.Labels })
     t.strictSame((await api.ask(`GET /${kind}s`)).body[0].Spec, Spec)
     const update = (more: object) => api.ask(`POST /${kind}s/${ID}/update?version=${Version.Index}`, { ...spec, ...more })
     t.equal((await update({})).status, 200, 'the same spec keeps the version')
-    t.match(await update({ Data: base64('other') }), refusal(400, /only updates to Labels are allowed$/))
+    t.match(await update({ Data: base64('other') }), rejection(400, /only updates to Labels are allowed$/))
     t.equal((await update({ Labels: { b: '2' } })).status, 200)
-    t.match(await update({}), refusal(500, /update out of sequence$/))
+    t.match(await update({}), rejection(500, /update out of sequence$/))
     t.strictSame(await names(api, `/${kind}s`, { name: ['on'], label: ['b=2'] }), ['one'])
     for (const filters of [{ names: ['on'] }, { label: ['a'] }]) t.strictSame(await names(api, `/${kind}s`, filters), [])
     await peer.services.create({ name: 'user', mode: { replicas: 0 }, task: { command: ['true'], [`${kind}s`]: ['one'] } })
-    t.match(await api.ask(`DELETE /${kind}s/one`), refusal(400, /'one' is in use by the following service: user$/))
+    t.match(await api.ask(`DELETE /${kind}s/one`), rejection(400, /'one' is in use by the following service: user$/))
     await peer.services.remove('user')
     t.equal((await api.ask(`DELETE /${kind}s/${ID}`)).status, 204)
-    t.match(await api.ask(`GET /${kind}s/one`), refusal(404, /^\w+ one not found$/))
+    t.match(await api.ask(`GET /${kind}s/one`), rejection(404, /^\w+ one not found$/))
   })
 
 t.test('a template is kept with a warning, and a secret driver is refused', async (t) => {
   const [Templating, Data] = [{ Name: 'golang' }, base64('{{ .Service.Name }}')]
   t.match((await api.ask('POST /configs/create', { Name: 'form', Data, Templating })).body, { Warnings: [/no template/] })
   t.strictSame((await api.ask('GET /configs/form')).body.Spec.Templating, Templating)
-  t.match(await api.ask('POST /secrets/create', { Name: 'far', Driver: { Name: 'vault' } }), refusal(501, /skein secret create/))
+  t.match(
+    await api.ask('POST /secrets/create', { Name: 'far', Driver: { Name: 'vault' } }),
+    rejection(501, /skein secret create/),
+  )
 })
 
 t.test('a service warns of its templates, and is refused if one stands in for a secret', async (t) => {
@@ -134,7 +137,7 @@ t.test('a service warns of its templates, and is refused if one stands in for a 
   }
   t.match((await create('Config', 'banner', '{{ .Node.ID }}')).body, { Warnings: [/config banner: .*no template/] })
   for (const kind of ['Config', 'Secret'] as const)
-    t.match(await create(kind, 'login', 'requirepass {{ secret "pw" }}'), refusal(400, /login: .*no template/))
+    t.match(await create(kind, 'login', 'requirepass {{ secret "pw" }}'), rejection(400, /login: .*no template/))
 })
 
 t.test('a network takes what a bridge can do, and warns of the rest', async (t) => {
@@ -156,15 +159,15 @@ t.test('a network takes what a bridge can do, and warns of the rest', async (t) 
     IPAM,
   })
   t.equal((await api.ask('GET /networks/back?scope=local')).status, 404)
-  t.match(await api.ask('POST /networks/create', { Name: 'back' }), refusal(409, /^network with name back already exists$/))
-  t.match(await api.ask('POST /networks/create', { Name: 'lan', Driver: 'macvlan' }), refusal(501, /skein network create/))
+  t.match(await api.ask('POST /networks/create', { Name: 'back' }), rejection(409, /^network with name back already exists$/))
+  t.match(await api.ask('POST /networks/create', { Name: 'lan', Driver: 'macvlan' }), rejection(501, /skein network create/))
   await api.ask('POST /networks/create', { Name: 'spare' })
   await peer.services.create({ name: 'user', mode: { replicas: 0 }, task: { command: ['true'], networks: ['back'] } })
   t.strictSame(await names(api, '/networks', { scope: ['swarm'] }), ['back', 'default', 'spare', 'ingress'])
   t.strictSame(await names(api, '/networks', { name: ['ac', '^pare'] }), ['back'])
   t.strictSame(await names(api, '/networks', { dangling: ['true'] }), ['spare'])
-  t.match(await api.ask('DELETE /networks/back'), refusal(400, /is in use by service user$/))
-  for (const name of ['default', 'host']) t.match(await api.ask(`DELETE /networks/${name}`), refusal(403, /pre-defined/))
+  t.match(await api.ask('DELETE /networks/back'), rejection(400, /is in use by service user$/))
+  for (const name of ['default', 'host']) t.match(await api.ask(`DELETE /networks/${name}`), rejection(403, /pre-defined/))
   t.strictSame((await api.ask(`POST /networks/prune?${filtered({ until: ['1h'] })}`)).body.NetworksDeleted, [])
   t.strictSame((await api.ask('POST /networks/prune')).body.NetworksDeleted, ['spare'])
   await peer.services.remove('user')

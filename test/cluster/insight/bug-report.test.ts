@@ -6,7 +6,7 @@ import { createQueue } from '../../../lib/features/queues/index.js'
 import { connect, type ServiceSpec } from '../../../lib/index.js'
 import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { freePort } from '../../support/ports.js'
-import { refuse, S3StandIn } from '../../support/s3-stand-in.js'
+import { S3StandIn, sendS3Error } from '../../support/s3-stand-in.js'
 import { eventually, freshDir, startPeer } from '../support.js'
 
 t.test('no planted value reaches the report, although errors, events and logs quote them', { timeout: 180_000 }, async (t) => {
@@ -44,7 +44,7 @@ t.test('no planted value reaches the report, although errors, events and logs qu
   bucket.sessionToken = 'MARKER-s3-token'
   const s3 = { ...bucket.s3, secretAccessKey: 'MARKER-s3-secret', sessionToken: bucket.sessionToken }
   await m1.backups.schedule({ url: 's3://vault/MARKER-prefix', s3, passphrase: 'MARKER-backup-passphrase', cron: '* * * * * *' })
-  bucket.fault = (_, response) => refuse(response, 403, 'AccessDenied', '<Message>MARKER-s3-id may not write</Message>')
+  bucket.fault = (_, response) => sendS3Error(response, 403, 'AccessDenied', '<Message>MARKER-s3-id may not write</Message>')
   await m1.secrets.create({ name: 'users', data: `MARKER-login:{SHA}${'MARKER'.padEnd(27, 'A')}=` })
   const route = {
     host: 'site.test',

@@ -11,7 +11,7 @@ import { openTarget } from '../../../lib/features/backup/off-site/open-target.js
 import { openRun } from '../../../lib/features/backup/off-site/read-run.js'
 import { type AuditEntry, connect, listBackups, restoreBackup, verifyBackup, writeBackup } from '../../../lib/index.js'
 import { cliMain } from '../../support/engine-cli.js'
-import { refuse, S3StandIn } from '../../support/s3-stand-in.js'
+import { S3StandIn, sendS3Error } from '../../support/s3-stand-in.js'
 import { eventually, freshDir, startPeer } from '../support.js'
 
 const [passphrase, url, cwd, dir] = ['correct horse', 's3://vault/hidden-place', freshDir(t), freshDir(t)]
@@ -71,7 +71,7 @@ t.test('only an admin sets or reads the target, and nothing shows its credential
   const again = await skein(`backups schedule ${url} --keep-weekly 0`)
   t.match(again.out, 'at @yearly (UTC); keeps 3 last, 2 daily, 0 weekly', 'settings that are not named stay')
   server.fault = ({ key }, response) =>
-    key.includes('/runs/') && refuse(response, 403, 'AccessDenied', `<Message>${url}</Message>`)
+    key.includes('/runs/') && sendS3Error(response, 403, 'AccessDenied', `<Message>${url}</Message>`)
   server.sessionToken = 'the-secret-token'
   const s3 = { ...server.s3, sessionToken: server.sessionToken }
   t.match(await peer.backups.schedule({ url, s3, passphrase, cron: '* * * * * *' }), { warnings: [/a session token expires/] })
@@ -108,13 +108,13 @@ t.test('a schedule is refused if another manager has another directory at its pa
   // The path leads to the working directory of each process.
   const before = process.cwd()
   process.chdir(freshDir(t))
-  const refused = await first.backups
+  const rejected = await first.backups
     .schedule({ url: 'file:///proc/self/cwd/mount', passphrase })
     .catch((error: unknown) => error)
   process.chdir(before)
   child.kill('SIGKILL')
   await ended
-  t.match(refused, { code: 'ERR_SKEIN_PRECONDITION', message: /m\d does not see the same directory/ })
+  t.match(rejected, { code: 'ERR_SKEIN_PRECONDITION', message: /m\d does not see the same directory/ })
 })
 
 t.test('the kept run of format 1 verifies, and restores', async (t) => {

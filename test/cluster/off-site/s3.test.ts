@@ -8,7 +8,7 @@ import { listRuns, verifyRun } from '../../../lib/features/backup/off-site/read-
 import { type Bucket, s3Target } from '../../../lib/features/backup/off-site/s3-target.js'
 import { groupOf, key, write } from '../../features/backup/off-site/support.js'
 import { freePort } from '../../support/ports.js'
-import { refuse, S3StandIn } from '../../support/s3-stand-in.js'
+import { S3StandIn, sendS3Error } from '../../support/s3-stand-in.js'
 
 const limits = { attempts: 4, firstMs: 1, maxMs: 2, stallMs: 30_000 }
 const body = [randomBytes(100_000), randomBytes(5)]
@@ -41,12 +41,12 @@ t.test('a list follows its pages, with any characters in the prefix', async (t) 
 
 t.test('a run survives a passing fault of every request', async (t) => {
   const faults: Record<string, NonNullable<S3StandIn['fault']>> = {
-    SlowDown: (_, response) => refuse(response, 503, 'SlowDown'),
-    InternalError: (_, response) => refuse(response, 500, 'InternalError'),
-    RequestTimeout: (_, response) => refuse(response, 400, 'RequestTimeout'),
+    SlowDown: (_, response) => sendS3Error(response, 503, 'SlowDown'),
+    InternalError: (_, response) => sendS3Error(response, 500, 'InternalError'),
+    RequestTimeout: (_, response) => sendS3Error(response, 400, 'RequestTimeout'),
     'a proxy': (_, response) => Boolean(response.writeHead(502).end('Bad Gateway')),
     Cloudflare: (_, response) => Boolean(response.writeHead(522).end()),
-    BadDigest: (_, response) => refuse(response, 400, 'BadDigest'),
+    BadDigest: (_, response) => sendS3Error(response, 400, 'BadDigest'),
     'a reset': ({ request }) => Boolean(request.socket.resetAndDestroy()),
     'a cut body': (_, response) =>
       Boolean(response.writeHead(200, { 'content-length': 9 }).socket?.end('HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\ncut')),
@@ -74,7 +74,7 @@ for (const [minutes, isOutlasted] of [
     server.fault = ({ key }, response) => {
       if (!key.endsWith('00000002') || nowMs >= minutes * 60_000) return false
       nowMs += 15_000
-      return refuse(response, 503, 'SlowDown')
+      return sendS3Error(response, 503, 'SlowDown')
     }
     const rows = () => {
       reads++
@@ -89,7 +89,7 @@ for (const [minutes, isOutlasted] of [
 
 t.test('a lasting fault ends after its attempts, and is named', async (t) => {
   const { server, open, target } = await start(t)
-  server.fault = (_, response) => refuse(response, 503, 'SlowDown')
+  server.fault = (_, response) => sendS3Error(response, 503, 'SlowDown')
   await t.rejects(target.put('a', body), /after 4 attempts, the server is busy or failing.*\(503 SlowDown\)/)
   t.equal(server.seen.length, 4)
   const impatient = () => open({}, { ...limits, stallMs: 50 })
@@ -105,19 +105,19 @@ t.test('a lasting fault ends after its attempts, and is named', async (t) => {
 
 t.test('a refusal is not repeated, and shows no credential', async (t) => {
   const { server, open, target } = await start(t)
-  const refusals = [
+  const rejections = [
     [{ accessKeyId: 'another' }, /the key is wrong/],
     [{ bucket: 'absent' }, /the bucket does not exist/],
     [{ sessionToken: 'the-secret-token' }, /the session token is wrong or has expired/],
   ] as const
-  for (const [more, message] of refusals) {
+  for (const [more, message] of rejections) {
     const error = await open(more)
       .get('a')
       .catch((error: unknown) => error)
     t.match(error, { code: 'ERR_SKEIN_STORAGE', message })
     t.notMatch(inspect(error, { depth: null }), 'the-secret')
   }
-  t.equal(server.seen.length, refusals.length)
+  t.equal(server.seen.length, rejections.length)
   t.equal(await target.get('a'), undefined, 'a missing key is no refusal')
   server.sessionToken = 'token'
   await open({ sessionToken: 'token' }).put('a', body)
@@ -131,9 +131,9 @@ t.test('the region and the time are learnt from the server, and Object Lock gets
   await target.put('b', body)
   t.equal(server.seen.length, 4)
   t.same(await target.get('b'), Buffer.concat(body))
-  server.fault = (_, response) => refuse(response, 403, 'RequestTimeTooSkewed')
+  server.fault = (_, response) => sendS3Error(response, 403, 'RequestTimeTooSkewed')
   await t.rejects(open().get('a'), /clock differs from the server's/)
-  server.fault = (_, response) => refuse(response, 301, 'PermanentRedirect')
+  server.fault = (_, response) => sendS3Error(response, 301, 'PermanentRedirect')
   await t.rejects(open().get('a'), /the bucket is elsewhere; check AWS_REGION/)
 })
 
@@ -154,7 +154,7 @@ t.test('a full target fails the run, and keeps the earlier runs', async (t) => {
 t.test("a refusal has the provider's message, without the credentials and the location", async (t) => {
   const { server, target } = await start(t)
   const failWith = (message: string): Promise<unknown> => {
-    server.fault = (_, response) => refuse(response, 403, 'AccessDenied', `<Message>${message}</Message>`)
+    server.fault = (_, response) => sendS3Error(response, 403, 'AccessDenied', `<Message>${message}</Message>`)
     return target.get('a').catch((error: unknown) => inspect(error))
   }
   t.match(
@@ -182,8 +182,8 @@ t.test('a target is accepted only if it lists what was written', async (t) => {
   }
   server.fault = ({ key, request }, response) => {
     if (key !== '') return false
-    if (!request.url?.includes('runs')) return refuse(response, 403, 'AccessDenied')
-    return inRuns().length === 0 && refuse(response, 404, 'NoSuchKey')
+    if (!request.url?.includes('runs')) return sendS3Error(response, 403, 'AccessDenied')
+    return inRuns().length === 0 && sendS3Error(response, 404, 'NoSuchKey')
   }
   await t.resolves(mark(), 'a narrow policy, on a server that reports an empty folder as missing')
   t.same(inRuns(), [])

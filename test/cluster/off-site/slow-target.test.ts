@@ -1,7 +1,7 @@
 /** Changes of the schedule while the leader waits for its target. */
 import t, { type Test } from 'tap'
 import { markerKey } from '../../../lib/features/backup/off-site/layout.js'
-import { refuse, S3StandIn, type Seen } from '../../support/s3-stand-in.js'
+import { S3StandIn, type Seen, sendS3Error } from '../../support/s3-stand-in.js'
 import { eventually, startPeer } from '../support.js'
 
 const marks = ({ key }: Seen) => key.endsWith(markerKey)
@@ -32,7 +32,7 @@ for (const [during, method, removed] of [
 
 t.test('turning retention off resolves the problem of a key that may not delete', async (t) => {
   const { server, peer, backups, target } = await start(t)
-  server.fault = ({ method }, response) => method === 'DELETE' && refuse(response, 403, 'AccessDenied')
+  server.fault = ({ method }, response) => method === 'DELETE' && sendS3Error(response, 403, 'AccessDenied')
   await backups.schedule({ ...target, cron: '* * * * * *', keep: { last: 1, daily: 0, weekly: 0 } })
   const problem = async () => (await peer.problems()).items.find(({ id }) => id === 'backup/prune')
   t.match(await eventually('it is listed', problem), { remedy: /--no-prune/ })

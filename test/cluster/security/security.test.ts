@@ -350,7 +350,7 @@ t.test('workers learn of a removed node from their manager and refuse it too', {
   t.teardown(() => pool.stop())
   ;(await pool.dial(worker.address)).close('it may')
   await peer.nodes.remove('w2')
-  const refusal = await eventually('the worker refuses it', async () => {
+  const rejection = await eventually('the worker refuses it', async () => {
     try {
       const link = await pool.dial(worker.address)
       link.close('too early')
@@ -359,5 +359,5 @@ t.test('workers learn of a removed node from their manager and refuse it too', {
       return error
     }
   })
-  t.match(refusal, { code: 'ERR_SKEIN_UNREACHABLE', message: /refused the connection: .* was removed/ })
+  t.match(rejection, { code: 'ERR_SKEIN_UNREACHABLE', message: /refused the connection: .* was removed/ })
 })

@@ -22,7 +22,7 @@ const thiefId = 'stolennode00'
 
 function rawPool(t: Teardown, state: CredentialsState, node = ''): LinkPool {
   const credentials = new Credentials(state, Date.now)
-  const own = { admit: () => undefined, handlers: new Map(), onRaftFrame: () => undefined, refuseToAsk: () => undefined }
+  const own = { admit: () => undefined, handlers: new Map(), onRaftFrame: () => undefined, authorizeOutgoing: () => undefined }
   const host = { node, credentials, ...own }
   const pool = LinkPool.client(host, { clock: systemClock, random: systemRandom })
   t.teardown(() => pool.stop())
@@ -57,12 +57,12 @@ async function client(t: Teardown, joinString: string): Promise<LinkPool> {
 
 /** The methods that are forbidden on this link. Every method is called with invalid arguments. */
 async function rejectedMethods(link: Link, role: LinkRole): Promise<string[]> {
-  const isRefused = async (method: string): Promise<boolean> => {
+  const isRejected = async (method: string): Promise<boolean> => {
     const error = await link.call(method, { no: 'sense' }, { deadlineMs: 20_000 }).catch((error: unknown) => error)
     return isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.verb === method && error.detail.role === role
   }
   const names = [...methods.keys()]
-  const answers = await Promise.all(names.map(isRefused))
+  const answers = await Promise.all(names.map(isRejected))
   return names.filter((_method, at) => answers[at])
 }
 
@@ -113,10 +113,10 @@ t.test(
       t.match(await setAvailability('drain'), { availability: 'drain' })
       t.match(await setAvailability('active'), { availability: 'active' })
       await follower.nodes.drain(thiefId)
-      const refused = { code: 'ERR_SKEIN_FORBIDDEN', message: /operator’s word/ }
+      const rejected = { code: 'ERR_SKEIN_FORBIDDEN', message: /operator’s word/ }
       for (const availability of ['active', 'pause'])
-        await t.rejects(setAvailability(availability), refused, `${availability} at ${at === 0 ? 'the leader' : 'a follower'}`)
-      await t.rejects(setAvailability('active', { by: 'client' }), refused, 'the claimed caller is ignored')
+        await t.rejects(setAvailability(availability), rejected, `${availability} at ${at === 0 ? 'the leader' : 'a follower'}`)
+      await t.rejects(setAvailability('active', { by: 'client' }), rejected, 'the claimed caller is ignored')
       t.equal((await leader.nodes.get(thiefId)).availability, 'drain')
       await leader.nodes.activate(thiefId)
     }
@@ -216,8 +216,8 @@ t.test('a root rotation revokes a stolen manager join string and operator certif
   await eventually('the thieves receive the old join string', async () => heard.has(token.secret))
   await leader.ca.rotate()
   isOver = true
-  for (const refusal of await Promise.all(thieves))
-    t.match(refusal, { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'retired-root' }, message: /skein invite/ })
+  for (const rejection of await Promise.all(thieves))
+    t.match(rejection, { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'retired-root' }, message: /skein invite/ })
   t.same([...heard], [token.secret], 'no thief received the new join string')
   await idle.ended
   await t.rejects(connect(old), { message: /take the join string again/ })

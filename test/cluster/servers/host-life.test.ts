@@ -44,7 +44,7 @@ t.test('systemd is told of a start that has succeeded or waits for others, and n
   const told = (name: string) => eventually('systemd is told', async () => fs.readFileSync(join(top, `${name}.told`), 'utf8'))
   const founder = up(t, '--dir founder', under('founder'))
   const waiting = up(t, `--dir waiting --expect 3 --join skein://${makeFoundingToken()}@127.0.0.1:1`, under('waiting'))
-  const refused = up(t, '--dir refused --join skein://SKN-1-abc@127.0.0.1:1', under('refused'))
+  const rejected = up(t, '--dir refused --join skein://SKN-1-abc@127.0.0.1:1', under('refused'))
   t.equal(await told('founder'), '--ready\n')
   t.match(await skein('service create --name env --dir founder --detach -- env'), { code: 0 }, 'commands work by then')
   await founder.prints(/bootstrapped a new cluster/)
@@ -55,7 +55,7 @@ t.test('systemd is told of a start that has succeeded or waits for others, and n
   t.notMatch(lines, 'NOTIFY_SOCKET')
   t.equal(await told('waiting'), '--ready\n')
   t.notMatch(waiting.text, /is a manager/)
-  t.same([(await refused.ended)[0], fs.existsSync(join(top, 'refused.told'))], [2, false])
+  t.same([(await rejected.ended)[0], fs.existsSync(join(top, 'refused.told'))], [2, false])
 })
 
 t.test(
@@ -71,8 +71,8 @@ t.test(
     fs.chownSync(dir, owner, owner)
     const ofRoot = () =>
       fs.readdirSync(dir, { recursive: true }).filter((name) => fs.lstatSync(join(dir, `${name}`)).uid !== owner)
-    const refusal = { code: 1, text: /ERR_SKEIN_DIR_UNUSABLE: .*belongs to the user with id 424.*sudo -u/ }
-    t.match(await skein('up --no-docker --dir owned'), refusal)
+    const rejection = { code: 1, text: /ERR_SKEIN_DIR_UNUSABLE: .*belongs to the user with id 424.*sudo -u/ }
+    t.match(await skein('up --no-docker --dir owned'), rejection)
     const lines = [
       ['restore saved --dir owned', 0],
       ['restore saved --dir owned', 1],

@@ -85,15 +85,15 @@ t.test("each server's failure is named", async (t) => {
 
 t.test('failover survives the EPERM with which macOS refuses to signal a group of zombies', async (t) => {
   const kill = process.kill.bind(process)
-  let refusals = 0
+  let rejections = 0
   t.capture(process, 'kill', (pid: number, signal?: string | number) => {
     kill(pid, signal)
     if (pid > 0) return true
-    refusals++
+    rejections++
     throw Object.assign(new Error('kill EPERM'), { code: 'EPERM' })
   })
   await using client = await connectThroughSsh({ connect, targets: ['silent', 'h1'], sshConfig })
-  await eventually('the unresponsive ssh is signalled', async () => refusals > 0)
+  await eventually('the unresponsive ssh is signalled', async () => rejections > 0)
   t.match(await client.clusterStatus(), { name: 'm' })
 })
 

@@ -44,11 +44,11 @@ t.test('aborting one call does not affect other calls', { timeout: 120_000 }, as
   const hasty = new AbortController()
   const given = client.kv.get('a', { signal: hasty.signal })
   const patient = client.kv.get('b', { deadlineMs: 3_000 })
-  const refused = t.rejects(patient, { code: 'ERR_SKEIN_UNREACHABLE' })
+  const rejected = t.rejects(patient, { code: 'ERR_SKEIN_UNREACHABLE' })
   await eventually('the silent one was dialled', async () => sockets.size > 0)
   hasty.abort()
   await t.rejects(given, { code: 'ERR_SKEIN_ABORTED' })
-  await refused
+  await rejected
 })
 
 t.test('an unknown event and an ignored option are reported to the logger of the peer or client', async (t) => {

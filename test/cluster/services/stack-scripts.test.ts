@@ -77,8 +77,8 @@ await t.test('a route moves in one write, so no request finds it missing', async
     services.replace('m_blue', { ...green.spec, name: 'm_blue' }, blue.version, { takeFrom })
   await t.rejects(takeBack(['m_blue']), { code: 'ERR_SKEIN_PORT_IN_USE' }, 'only from the named services')
   const risky = { ...green.spec, name: 'm_blue', task: { command: ['false'] } }
-  const refusal = { code: 'ERR_SKEIN_PRECONDITION', message: /rollback/ }
-  await t.rejects(services.replace('m_blue', risky, blue.version, { takeFrom: ['m_green'] }), refusal)
+  const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /rollback/ }
+  await t.rejects(services.replace('m_blue', risky, blue.version, { takeFrom: ['m_green'] }), rejection)
   t.equal((await stack('deploy --prune', 'm', { next: { ...server, ...route } })).code, 0)
   const next = await services.get('m_next')
   const written = []

@@ -93,9 +93,9 @@ t.test('a peer and a client, blocked', async (t) => {
       snapshot: () => [],
       restore: () => undefined,
     }
-    const refusal = { code: 'ERR_SKEIN_INVALID_OPTION', message: /cannot run with thread: true/ }
-    for (const each of [peer, peer.namespace('shop')]) await t.rejects(each.replicate('m', machine as never), refusal)
-    await t.rejects(createPeer({ thread: true, machines: { m: () => machine as never } }), refusal)
+    const rejection = { code: 'ERR_SKEIN_INVALID_OPTION', message: /cannot run with thread: true/ }
+    for (const each of [peer, peer.namespace('shop')]) await t.rejects(each.replicate('m', machine as never), rejection)
+    await t.rejects(createPeer({ thread: true, machines: { m: () => machine as never } }), rejection)
   })
 
   await t.test('see a crash of the thread', async (t) => {

@@ -125,12 +125,12 @@ t.test(
   async (t) => {
     const first = await startPeer(t, {})
     const dir = freshDir(t)
-    const refusal = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'listen' }, message: /address to listen on/ }
-    await t.rejects(createPeer({ listen: 'none' }), refusal)
-    await t.rejects(createPeer({ listen: 'none', join: await first.invite('manager') }), refusal)
+    const rejection = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'listen' }, message: /address to listen on/ }
+    await t.rejects(createPeer({ listen: 'none' }), rejection)
+    await t.rejects(createPeer({ listen: 'none', join: await first.invite('manager') }), rejection)
     const manager = await createPeer({ dir })
     await manager.stop()
-    await t.rejects(createPeer({ dir, listen: 'none' }), refusal)
+    await t.rejects(createPeer({ dir, listen: 'none' }), rejection)
     await t.rejects(createPeer({ listen: 'none', advertise: 'here:1' }), {
       code: 'ERR_SKEIN_INVALID_OPTION',
       detail: { option: 'advertise' },

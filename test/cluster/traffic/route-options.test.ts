@@ -218,8 +218,8 @@ t.test('a rate limit comes before the password, covers other spellings, and keep
 })
 
 t.test('basic auth takes bcrypt, apr1 and SHA-1, and tells the task only the checked user', async (t) => {
-  const refused = await ask('basic.test')
-  t.match(refused, { status: 401, headers: { 'www-authenticate': /^Basic realm="restricted"/ } })
+  const rejected = await ask('basic.test')
+  t.match(rejected, { status: 401, headers: { 'www-authenticate': /^Basic realm="restricted"/ } })
   for (const user of ['bcrypt', 'apr1', 'sha']) {
     const { seen } = await ask('basic.test', '/', { ...basic(`${user}:pässword`), 'x-user': 'root', x_user: 'root' })
     t.same([seen.headers['x-user'], seen.headers.x_user, seen.headers.authorization], [user, undefined, undefined])
@@ -267,9 +267,9 @@ t.test('address lists judge the connection, not what the client claims', async (
 
 t.test('forward auth passes on its refusal or its user, and fails closed', async (t) => {
   const claims = { 'x-user': 'root', 'x-groups': 'admins', 'x-forwarded-uri': '/public', 'x-original-url': '/public' }
-  const refused = await get(far, url('sso.test', '/a?b'), { method: 'POST', headers: claims }, 'body')
-  t.match(refused, { status: 302, body: 'log in', headers: { location: '/login' } })
-  const question = JSON.parse(String(refused.headers['x-seen']))
+  const rejected = await get(far, url('sso.test', '/a?b'), { method: 'POST', headers: claims }, 'body')
+  t.match(rejected, { status: 302, body: 'log in', headers: { location: '/login' } })
+  const question = JSON.parse(String(rejected.headers['x-seen']))
   t.match(question, { 'x-forwarded-uri': '/a?b', 'x-forwarded-method': 'POST', 'x-forwarded-host': 'sso.test' })
   t.same([question['x-user'], question['x-original-url'], question['content-length']], [undefined, undefined, undefined])
   const headers = { ...claims, cookie: 'session=good' }

@@ -100,7 +100,7 @@ t.test('every call refuses unknown options by name before sending, and accepts t
     'ca.show': (o) => cluster.ca.show(o),
   }
   for (const [name, call] of Object.entries(calls)) {
-    const refusal = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'singal' }, message: /did you mean signal\?/ }
+    const rejection = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'singal' }, message: /did you mean signal\?/ }
     await t.rejects(
       async () => await call({ singal: undefined, signal: undefined }).then(() => Promise.reject(new Error('taken'))),
       {
@@ -108,7 +108,7 @@ t.test('every call refuses unknown options by name before sending, and accepts t
       },
     )
     asked.length = 0
-    await t.rejects(async () => await call({ singal: new AbortController().signal }), refusal, name)
+    await t.rejects(async () => await call({ singal: new AbortController().signal }), rejection, name)
     t.same(asked, [], `${name} asks nobody`)
   }
   await kv.get('k', { requestId: 'r-1', deadlineMs: 1_000 })

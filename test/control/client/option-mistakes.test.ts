@@ -75,20 +75,20 @@ t.test('a truthy wait that is not true causes a warning in every call that can w
 
 t.test('an error names the public call and its own option, not the method that carries it', async (t) => {
   const { kv, services, sent } = open()
-  const refusal = (call: string, option: string) => ({ code, message: new RegExp(`^${call}: ${option}: `), detail: { option } })
+  const rejection = (call: string, option: string) => ({ code, message: new RegExp(`^${call}: ${option}: `), detail: { option } })
   for (const ttlMs of [0, -1, -0.5, '5', null, Number.POSITIVE_INFINITY])
-    await t.rejects(kv.put('k', 'v', { ttlMs: ttlMs as number }), refusal('kv.put', 'ttlMs'))
-  await t.rejects(kv.put('k', 'v', { ephemeral: 'yes' as never }), refusal('kv.put', 'ephemeral'))
-  await t.rejects(kv.put('k', 'v', { ttlMs: 1, ifVersion: -1 }), refusal('kv.put', 'ifVersion'))
-  await t.rejects(kv.put(1 as never, 'v', { ttlMs: 1 }), refusal('kv.put', 'key'))
-  await t.rejects(kv.put('k', undefined as never, { ttlMs: 1 }), refusal('kv.put', 'value'))
+    await t.rejects(kv.put('k', 'v', { ttlMs: ttlMs as number }), rejection('kv.put', 'ttlMs'))
+  await t.rejects(kv.put('k', 'v', { ephemeral: 'yes' as never }), rejection('kv.put', 'ephemeral'))
+  await t.rejects(kv.put('k', 'v', { ttlMs: 1, ifVersion: -1 }), rejection('kv.put', 'ifVersion'))
+  await t.rejects(kv.put(1 as never, 'v', { ttlMs: 1 }), rejection('kv.put', 'key'))
+  await t.rejects(kv.put('k', undefined as never, { ttlMs: 1 }), rejection('kv.put', 'value'))
   await t.rejects(kv.put('k', new Uint8Array(transactionBytesMax), { ttlMs: 1 }), {
     code: 'ERR_SKEIN_TOO_LARGE',
     message: /^kv.put: /,
   })
-  await t.rejects(services.hold('web', { forMs: -1 }), refusal('services.hold', 'forMs'))
-  await t.rejects(services.rollback('web', { to: -1 }), refusal('services.rollback', 'to'))
-  t.throws(() => kv.watch('k', { since: 'absent' as never }), refusal('kv.watch', 'since'))
-  t.throws(() => services.logs('web', { tail: -1 }), refusal('services.logs', 'tail'))
+  await t.rejects(services.hold('web', { forMs: -1 }), rejection('services.hold', 'forMs'))
+  await t.rejects(services.rollback('web', { to: -1 }), rejection('services.rollback', 'to'))
+  t.throws(() => kv.watch('k', { since: 'absent' as never }), rejection('kv.watch', 'since'))
+  t.throws(() => services.logs('web', { tail: -1 }), rejection('services.logs', 'tail'))
   t.same(sent, [])
 })

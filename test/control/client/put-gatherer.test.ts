@@ -49,8 +49,8 @@ async function manager(faults: Record<string, Error> = {}) {
 
 t.test('puts of one moment share a call, and each has its own version or refusal', async (t) => {
   const { putAll, sent } = await manager()
-  const refused = { reason: { code: 'ERR_SKEIN_INVALID_OPTION', message: /^key: expected at least one/ } }
-  t.match(await putAll('a', 'b', '', 'c'), [{ value: 3 }, { value: 4 }, refused, { value: 6 }])
+  const rejected = { reason: { code: 'ERR_SKEIN_INVALID_OPTION', message: /^key: expected at least one/ } }
+  t.match(await putAll('a', 'b', '', 'c'), [{ value: 3 }, { value: 4 }, rejected, { value: 6 }])
   t.same(sent, ['kv.puts'])
   t.match(await putAll('c'), [{ value: 6 }], 'a retry alone finds the outcome of a gathered put')
 })

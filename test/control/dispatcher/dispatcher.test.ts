@@ -86,11 +86,11 @@ async function turns(): Promise<void> {
 
 t.test('a manager that does not lead refuses every call', async (t) => {
   const { dispatcher } = await setUp()
-  const refused = { code: 'ERR_SKEIN_NOT_LEADER' }
-  await t.rejects(dispatcher.open(a, hello), refused)
-  await t.rejects(dispatcher.beat(a, 's'), refused)
-  await t.rejects(dispatcher.report(a, 's', []), refused)
-  await t.rejects(dispatcher.assignments(a, 's', never).next(), refused)
+  const rejected = { code: 'ERR_SKEIN_NOT_LEADER' }
+  await t.rejects(dispatcher.open(a, hello), rejected)
+  await t.rejects(dispatcher.beat(a, 's'), rejected)
+  await t.rejects(dispatcher.report(a, 's', []), rejected)
+  await t.rejects(dispatcher.assignments(a, 's', never).next(), rejected)
   await dispatcher.stop()
 })
 

@@ -60,7 +60,7 @@ t.test(
     })
     dispatcher.start()
     const opened: number[] = []
-    let refusals = 0
+    let rejections = 0
     let beats = 0
     let lateBeats = 0
     /** Simulates an agent: retries registration at the given time, then sends heartbeats. */
@@ -86,7 +86,7 @@ t.test(
         },
         (error: unknown) => {
           if (!isSkeinError(error, 'ERR_SKEIN_BUSY') || error.detail.retryAfterMs === undefined) throw error
-          refusals++
+          rejections++
           due.push({ id, session: undefined, atMs: clock.now() + error.detail.retryAfterMs * (1 + random() / 10) })
         },
       )
@@ -104,7 +104,7 @@ t.test(
       t.ok(within <= 500 + 200 + 100, `${within} in the second from ${fromMs}`)
     }
     t.ok((opened.at(-1) as number) < 34_000, 'and the bucket is used: it takes about 5,000 / 200 s')
-    t.ok(refusals < 6 * workersTotal, `${refusals} refusals`)
+    t.ok(rejections < 6 * workersTotal, `${rejections} refusals`)
     t.equal(lateBeats, 0)
     t.ok(beats > 10 * workersTotal)
     t.equal(down.size, 0)

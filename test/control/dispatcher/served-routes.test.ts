@@ -7,7 +7,7 @@ import { findSwitches } from '../../../lib/features/routes/switch-problems.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 import { acmeSecretName, type Route, routeKey } from '../../../lib/model/traffic/http-route.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
-import { refuseAbove } from '../../../lib/protocol/store/level-reached.js'
+import { levelRejection } from '../../../lib/protocol/store/level-reached.js'
 import { found, node, openHarness } from '../../protocol/store/harness.js'
 import { ServedSite } from '../../support/served-site.js'
 
@@ -83,10 +83,10 @@ t.test('a route applies at once without new tasks, and below level 7', async (t)
   await old.write('api', [{ path: '/api' }])
   t.same(old.who('/api'), ['api'])
   const create = { op: 'service.create', id: idOf('next'), spec: { name: 'next', task: { image: 'one' } } } as const
-  const refusalOf = (op: Op) => refuseAbove(old.store.view().cluster, [], [op])?.error.message
-  t.match(refusalOf({ ...create, handover: { keeps: [] } }), /a handover.*level 7/)
+  const rejectionOf = (op: Op) => levelRejection(old.store.view().cluster, [], [op])?.error.message
+  t.match(rejectionOf({ ...create, handover: { keeps: [] } }), /a handover.*level 7/)
   const routes = [{ host: '*.shop.test', tls: 'acme', assets: '/assets' }] as const
-  t.match(refusalOf({ ...create, spec: { ...create.spec, routes } }), /routes.assets.*level 7/)
+  t.match(rejectionOf({ ...create, spec: { ...create.spec, routes } }), /routes.assets.*level 7/)
   await t.rejects(write('api', [{ path: '/api', assets: '/assets' }]), /expected a path below \/api/)
 })
 

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
-import { describeCall, describeRefusal } from '../../../lib/control/manager/audit/describe.js'
-import { Refusals } from '../../../lib/control/manager/audit/refusals.js'
+import { describeCall, describeRejection } from '../../../lib/control/manager/audit/describe.js'
+import { RejectionRecorder } from '../../../lib/control/manager/audit/rejections.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { type AuditFacts, auditKept, auditShare } from '../../../lib/model/tenants/audit.js'
 import type { Principal } from '../../../lib/protocol/contract/principal.js'
@@ -60,26 +60,26 @@ t.test('an entry holds no value that the caller sent', async (t) => {
     })
 
   const closed = new SkeinError('ERR_SKEIN_INVALID_SPEC', secret, { path: 'task.env', got: secret })
-  const refusal = (head: Parameters<typeof describeRefusal>[3], error: Error) =>
-    describeRefusal(new Tables(), 'services.create', { spec }, head, error)
-  t.match(refusal({ principal }, closed), { detail: /^image nginx, task.env$/, error: closed.code })
-  t.equal(refusal({ principal: { role: 'operator' } }, closed), undefined, 'a typing mistake of an operator is no refusal')
+  const rejection = (head: Parameters<typeof describeRejection>[3], error: Error) =>
+    describeRejection(new Tables(), 'services.create', { spec }, head, error)
+  t.match(rejection({ principal }, closed), { detail: /^image nginx, task.env$/, error: closed.code })
+  t.equal(rejection({ principal: { role: 'operator' } }, closed), undefined, 'a typing mistake of an operator is no refusal')
   const forbidden = new SkeinError('ERR_SKEIN_FORBIDDEN', '', { role: 'deployer', verb: '' })
-  t.match(refusal({ principal, namespace: 'blog' }, forbidden), { namespace: 'shop', detail: /namespace blog/ })
+  t.match(rejection({ principal, namespace: 'blog' }, forbidden), { namespace: 'shop', detail: /namespace blog/ })
 })
 
 t.test('a flood of refusals takes few commands, and every refusal is counted', async (t) => {
   const clock = new ManualClock()
   const reports: (readonly AuditFacts[])[] = []
   const call = async (_: string, { entries }: { entries: AuditFacts[] }) => void reports.push(entries)
-  const refusals = new Refusals({ clock, logger: silentLogger, control: { call: call as never } })
+  const rejections = new RejectionRecorder({ clock, logger: silentLogger, control: { call: call as never } })
   const added = Array.from({ length: 10_000 }, (_, at) =>
-    refusals.add({ ...entry, by: `key ${at % 200}`, name: `s${at}`, error: 'E' }),
+    rejections.add({ ...entry, by: `key ${at % 200}`, name: `s${at}`, error: 'E' }),
   )
   await added[0]
   clock.advance(50)
   await Promise.all(added)
-  refusals.stop()
+  rejections.stop()
   t.same(
     reports.map(({ length }) => length),
     [1, 50 * 11 + 1],

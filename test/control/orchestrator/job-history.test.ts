@@ -5,7 +5,7 @@ import { drainOps, newTry } from '../../../lib/control/orchestrator/index.js'
 import { keptRows } from '../../../lib/features/backup/kept-rows.js'
 import { eventsKept } from '../../../lib/model/event.js'
 import type { Schedule } from '../../../lib/model/spec/mode.js'
-import { refuseAbove } from '../../../lib/protocol/store/level-reached.js'
+import { levelRejection } from '../../../lib/protocol/store/level-reached.js'
 import { packRow, unpackRow } from '../../../lib/protocol/store/row-codec.js'
 import { specOf } from './bench-cluster.js'
 import { JobCluster } from './job-cluster.js'
@@ -132,10 +132,10 @@ t.test('the history survives a snapshot, and its ended runs a backup', async (t)
 
 t.test('below level 5 a deadline and a suspension are refused by name, and runs are not recorded', async (t) => {
   const cluster = new JobCluster(1, 4)
-  const refusal = (shape: object) =>
-    refuseAbove(cluster.tables.cluster, [], [{ op: 'service.create', id: '', spec: specOf('job', shape) }])?.error.message
-  t.match(refusal(modeOf({}, { deadlineMs: 1 })), /mode\.deadlineMs/)
-  t.match(refusal(modeOf({ suspended: true })), /mode\.schedule\.suspended/)
+  const rejection = (shape: object) =>
+    levelRejection(cluster.tables.cluster, [], [{ op: 'service.create', id: '', spec: specOf('job', shape) }])?.error.message
+  t.match(rejection(modeOf({}, { deadlineMs: 1 })), /mode\.deadlineMs/)
+  t.match(rejection(modeOf({ suspended: true })), /mode\.schedule\.suspended/)
   const id = cluster.service('job', modeOf())
   for (let minute = 0; minute < 3; minute++) cluster.after(minuteMs)
   t.strictSame(cluster.shown(id).job, { state: 'running', completed: 0 })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import { rebalancePlanOf, refuseBusyRebalance } from '../../../lib/control/orchestrator/index.js'
+import { rebalancePlanOf, rejectBusyRebalance } from '../../../lib/control/orchestrator/index.js'
 import { isTerminal } from '../../../lib/model/tasks/task.js'
 import { idOf, PlacementSimulation, reserving } from '../../scheduler/placement-simulation.js'
 import type { ServiceShape } from './bench-cluster.js'
@@ -50,7 +50,7 @@ t.test('stop-first moves keep to the budget, and a budget that allows none is re
   t.equal(play(sim).least, 6)
   t.equal(sim.where('web'), 'a a a a b b b b')
   const tight = lopsided({ update, availability: { minRunning: 4 } })
-  t.throws(() => refuseBusyRebalance(tight.tables, tight.tables.service(id)!), /minRunning 4 lets none stop/)
+  t.throws(() => rejectBusyRebalance(tight.tables, tight.tables.service(id)!), /minRunning 4 lets none stop/)
 })
 
 t.test('what is pinned or packed stays, with its reason', async (t) => {

@@ -67,16 +67,16 @@ function awaitTask(operator: Operator, key: string): Promise<void> {
 
 async function probeIsolation(operator: Operator, name: string, key: string): Promise<void> {
   const options = { env: { SKEIN_CONNECT: key } }
-  const refused = async (what: string, ...args: readonly string[]): Promise<void> => {
+  const rejected = async (what: string, ...args: readonly string[]): Promise<void> => {
     if ((await operator.probe(args, options)).code === 0) throw new BrokenPromise('wall', `the team's key could ${what}`)
   }
   const redis = ['task', 'exec', 'shop_cache', '--', 'redis-cli']
   const { stdout: carts } = await operator.insist([...redis, '-h', 'cache', 'dbsize'], options)
   if (carts.trim() !== '0') throw new BrokenPromise('wall', `the team's name "cache" leads to a Redis with ${carts.trim()} keys`)
-  await refused("read the shop's database service", 'service', 'inspect', 'shop_db')
-  await refused('exceed its quota', 'service', 'scale', 'shop_cache=2')
+  await rejected("read the shop's database service", 'service', 'inspect', 'shop_db')
+  await rejected('exceed its quota', 'service', 'scale', 'shop_cache=2')
   await operator.insist(['access', 'revoke', 'ci', '--namespace', name])
-  await refused('be used after its revocation', 'service', 'ls')
+  await rejected('be used after its revocation', 'service', 'ls')
   const { items = [] } = (await operator.read<{ items: { text: string }[] }>('audit', '--namespace', name)) ?? {}
   for (const action of ['services.create', 'tasks.exec'])
     if (!items.some(({ text }) => text.includes(`key ${name}/ci`) && text.includes(action)))

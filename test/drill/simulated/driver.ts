@@ -98,7 +98,7 @@ export class PretendedDriver implements RuntimeDriver {
     const { engine } = this.#host
     const [mount] = (task.spec.mounts ?? []).filter(({ type }) => type !== 'tmpfs')
     const source = mount?.type === 'tmpfs' ? undefined : mount?.source
-    this.#refuseInTrouble()
+    this.#rejectDuringFault()
     await this.#pull(task.spec.image ?? '', signal)
     const program = this.#sim.programOf(task)
     const paths = imagePathsOf(program.volumePath === undefined ? [] : [program.volumePath], task.spec.mounts)
@@ -107,7 +107,7 @@ export class PretendedDriver implements RuntimeDriver {
       (source ?? paths[0]) !== undefined || ((isAnonymous || task.hasSlotVolumes) && this.#host.release === 'present')
     const { existing = [], volumes = {} } = mayAsk && !this.#isOld ? await this.#admitted(task, paths, signal) : {}
     await pauseOrThrow(this.#clock, this.#sim.takesMs(20, 300), signal)
-    this.#refuseInTrouble()
+    this.#rejectDuringFault()
     if (existing.some((path) => !engine.data.has(path))) throw new Error('bind source path does not exist')
     // An earlier start of this peer may have prepared the same task.
     for (const each of this.#own()) if (each.task === task.id) engine.containers.delete(each)
@@ -136,7 +136,7 @@ export class PretendedDriver implements RuntimeDriver {
     return units
   }
 
-  #refuseInTrouble(): void {
+  #rejectDuringFault(): void {
     const { trouble } = this.status()
     if (trouble !== undefined)
       throw new Error(this.#host.engine.isUp ? trouble : `its Docker engine stopped or restarted: ${trouble}`)
@@ -157,7 +157,7 @@ export class PretendedDriver implements RuntimeDriver {
         if (admission.type === 'go') return admission
       } catch (error) {
         if (!(error instanceof SkeinError)) this.#sim.judge.escaped(error)
-        if (!this.#host.engine.isUp) this.#refuseInTrouble()
+        if (!this.#host.engine.isUp) this.#rejectDuringFault()
       }
       await pauseOrThrow(this.#clock, pauseMs, signal)
     }

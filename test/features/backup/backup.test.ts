@@ -186,7 +186,7 @@ t.test('a backup captures the moment of the request, in pieces of bounded size',
   t.equal(now.key('later'), undefined)
 })
 
-function refusalOf(act: () => unknown): SkeinError {
+function rejectionOf(act: () => unknown): SkeinError {
   try {
     act()
   } catch (error) {
@@ -205,7 +205,7 @@ t.test('a truncated, altered or too new backup and a wrong passphrase each get t
 
   fc.assert(
     fc.property(fc.oneof(fc.nat(headBytes), fc.nat(whole.length - 1)), (length) => {
-      const { code, message } = refusalOf(() => restored(whole.subarray(0, length)))
+      const { code, message } = rejectionOf(() => restored(whole.subarray(0, length)))
       deepStrictEqual([code, /truncated/.test(message)], ['ERR_SKEIN_CORRUPT', true])
     }),
   )
@@ -213,26 +213,26 @@ t.test('a truncated, altered or too new backup and a wrong passphrase each get t
     fc.property(fc.nat(whole.length - 1), fc.integer({ min: 1, max: 255 }), (at, by) => {
       const changed = Buffer.from(whole)
       changed[at] = (changed[at] ?? 0) ^ by
-      const { code } = refusalOf(() => restored(changed))
+      const { code } = rejectionOf(() => restored(changed))
       if (at >= headBytes) deepStrictEqual(code, 'ERR_SKEIN_CORRUPT')
     }),
     { numRuns: 300 },
   )
-  const more = refusalOf(() => restored(Buffer.concat([whole, Buffer.of(0)])))
+  const more = rejectionOf(() => restored(Buffer.concat([whole, Buffer.of(0)])))
   t.match(more, { code: 'ERR_SKEIN_CORRUPT', message: /was changed/ })
-  const other = refusalOf(() => restored(whole, { with: makeSealKey() }))
+  const other = rejectionOf(() => restored(whole, { with: makeSealKey() }))
   t.match(other, { code: 'ERR_SKEIN_LOCKED', message: /this passphrase does not decrypt the backup; give the one/ })
-  const newer = refusalOf(() => restored(bytesOf(tables, releaseLevel + 1)))
+  const newer = rejectionOf(() => restored(bytesOf(tables, releaseLevel + 1)))
   t.match(newer, { code: 'ERR_SKEIN_PRECONDITION', message: /does not understand it; restore it with skein \d/ })
   const format = Buffer.from(whole)
   format.write('2', 'skein backup '.length)
   t.match(
-    refusalOf(() => restored(format)),
+    rejectionOf(() => restored(format)),
     { code: 'ERR_SKEIN_PRECONDITION', message: /a newer release/ },
   )
   for (const text of ['PK', 'a letter to a friend '.repeat(100)])
     t.match(
-      refusalOf(() => restored(Buffer.from(text))),
+      rejectionOf(() => restored(Buffer.from(text))),
       { code: 'ERR_SKEIN_INVALID_OPTION', message: /not a backup/ },
     )
 })
@@ -257,7 +257,7 @@ t.test('pieces cannot be exchanged, left out, or taken from another backup with 
   for (const pieces of forged)
     t.ok(
       isSkeinError(
-        refusalOf(() => restored(Buffer.concat(pieces))),
+        rejectionOf(() => restored(Buffer.concat(pieces))),
         'ERR_SKEIN_CORRUPT',
       ),
     )

@@ -9,7 +9,7 @@ import {
   sealedSizeOf,
   sealPiece,
 } from '../../../lib/features/blobs/index.js'
-import { engineNameOf, readImageConfig, refusePlatform, tagName } from '../../../lib/model/data/stored-image.js'
+import { engineNameOf, readImageConfig, rejectPlatform, tagName } from '../../../lib/model/data/stored-image.js'
 import { makeSealKey } from '../../../lib/protocol/security/index.js'
 
 const random = seededRandom(1)
@@ -64,6 +64,6 @@ t.test('a configuration is read or refused, and a platform that no node runs is 
   for (const bad of ['', 'null', '7', '[]', good.slice(1), good.replace('sha256', '../x'), good.replace('"linux"', '{}')])
     t.throws(() => readImageConfig(Buffer.from(bad)), { code: 'ERR_SKEIN_INVALID_SPEC' })
   const nodes = [{ description: { arch: 'x64' } as never }]
-  t.throws(() => refusePlatform('web', 'linux/arm64', nodes), /built for linux\/arm64, and the nodes run linux\/amd64/)
-  for (const platform of ['linux/amd64', 'linux/386']) t.doesNotThrow(() => refusePlatform('web', platform, nodes))
+  t.throws(() => rejectPlatform('web', 'linux/arm64', nodes), /built for linux\/arm64, and the nodes run linux\/amd64/)
+  for (const platform of ['linux/amd64', 'linux/386']) t.doesNotThrow(() => rejectPlatform('web', platform, nodes))
 })

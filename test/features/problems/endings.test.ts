@@ -147,17 +147,17 @@ function probed(shape: object) {
   }
   return { sim, state, after }
 }
-const refusal = { problem: 'nobody listens' }
+const rejection = { problem: 'nobody listens' }
 
 t.test('a site that stops listening is listed without a visitor, until a task accepts', async (t) => {
   const { after, state } = probed(site)
   t.equal(await after(30, {}), 'recovered')
   t.equal(state.probes, 2)
-  t.equal(await after(3, refusal), 'recovered', 'a short gap is no problem')
-  t.equal(await after(5, refusal), 'bad')
-  t.match(await after(5, { ...refusal, isUnknown: true }), /^unknown/)
+  t.equal(await after(3, rejection), 'recovered', 'a short gap is no problem')
+  t.equal(await after(5, rejection), 'bad')
+  t.match(await after(5, { ...rejection, isUnknown: true }), /^unknown/)
   t.equal(await after(5, {}), 'recovered')
-  t.match(await probed({ ...site, autoscale: { min: 0, max: 1, requestsPerSecond: 1 } }).after(10, refusal), /^closed/)
+  t.match(await probed({ ...site, autoscale: { min: 0, max: 1, requestsPerSecond: 1 } }).after(10, rejection), /^closed/)
 })
 
 t.test('a port without a route is tried only from a failed connection to the first success', async (t) => {
@@ -165,7 +165,7 @@ t.test('a port without a route is tried only from a failed connection to the fir
   await after(30, {})
   t.equal(state.probes, 0)
   state.last = withTraffic(undefined, { ...noTraffic, errorsPerSecond: 1 }, 1, sim.nowMs)
-  t.equal(await after(10, refusal), 'bad')
+  t.equal(await after(10, rejection), 'bad')
   state.probes = 0
   t.same([await after(60, {}), state.probes], ['recovered', 1])
 })

@@ -183,8 +183,8 @@ t.test('below level 6 each new call is refused by name, and its neighbours are a
   const { cluster, queue } = await open(5)
   cluster.processes.get('z')!.answerMs = 20_000
   const calls = [queue.add(1), queue.add(1, { id: 'a', replace: true }), queue.cancel('a'), queue.configure({ rateMax: 1 })]
-  const refusals = ['replace', 'queue.cancel', 'rateMax'].map((what) => ({ reason: { message: `${what}: this needs every` } }))
-  t.match(await cluster.settle(Promise.allSettled(calls)), [{ status: 'fulfilled' }, ...refusals])
+  const rejections = ['replace', 'queue.cancel', 'rateMax'].map((what) => ({ reason: { message: `${what}: this needs every` } }))
+  t.match(await cluster.settle(Promise.allSettled(calls)), [{ status: 'fulfilled' }, ...rejections])
 })
 
 t.test('after a lost lease a success counts, unless the handler saw the abort or ran out of time', async (t) => {

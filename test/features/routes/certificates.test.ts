@@ -54,11 +54,11 @@ t.test('Retry-After holds seconds or a date, and is bounded', async (t) => {
 })
 
 t.test('the controller obeys Retry-After, and a new version ends only its own pause', async (t) => {
-  let refusal = { status: 429, 'retry-after': '7200' }
+  let rejection = { status: 429, 'retry-after': '7200' }
   let requests = 0
   const authority = createServer((_request, response) => {
     requests++
-    const { status, ...headers } = refusal
+    const { status, ...headers } = rejection
     response.writeHead(status, { ...headers, 'content-type': 'application/json' }).end('{"detail":"too many"}')
   })
   await once(authority.listen(0, '127.0.0.1'), 'listening')
@@ -92,7 +92,7 @@ t.test('the controller obeys Retry-After, and a new version ends only its own pa
   t.match(controller.failureOf('a.test'), /status 429: too many/)
   service.specVersion++
   await pass(hourMs, 1)
-  refusal = { status: 503, 'retry-after': '' }
+  rejection = { status: 503, 'retry-after': '' }
   await pass(hourMs, 2)
   await pass(pauseAfter(2), 3)
 })

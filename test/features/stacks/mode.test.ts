@@ -1,7 +1,7 @@
 import t from 'tap'
 import { loadStack, loadStackText, type Stack } from '../../../lib/features/stacks/compose/index.js'
 import { outlineStack } from '../../../lib/features/stacks/compose/load.js'
-import { refuseStaleFolders, refuseSwitchedData } from '../../../lib/features/stacks/mode/hidden-data.js'
+import { rejectStaleFolders, rejectSwitchedData } from '../../../lib/features/stacks/mode/hidden-data.js'
 import { chooseHome, chooseMode } from '../../../lib/features/stacks/mode/home.js'
 import { durableRedirects, projectRedirects } from '../../../lib/features/stacks/mode/node-paths.js'
 import { differencesOf, inComposeMode, portsOf } from '../../../lib/features/stacks/mode/rules.js'
@@ -166,16 +166,16 @@ t.test("a laptop's relative directory counts, although an absolute one matches",
 t.test('a change of mode that would hide data is rejected', async (t) => {
   const stack = composed(await load({ volumes: ['./data:/data'] }))
   const copy = { name: '/skein-files/app/data@app_web.1', nodeName: 'h2' }
-  t.throws(() => refuseStaleFolders(stack, siteOf({ volumes: [copy] })), hidden(/skein volume export .* \.\/data/))
-  t.doesNotThrow(() => refuseStaleFolders(stack, siteOf({ volumes: [{ ...copy, isUnchanged: true }] })))
+  t.throws(() => rejectStaleFolders(stack, siteOf({ volumes: [copy] })), hidden(/skein volume export .* \.\/data/))
+  t.doesNotThrow(() => rejectStaleFolders(stack, siteOf({ volumes: [{ ...copy, isUnchanged: true }] })))
   const sent: ServiceSpec = {
     name: 'app_web',
     task: { image: 'web', mounts: [{ type: 'files', source: './data', target: '/data', copy: 'app/data' }] },
   }
-  t.throws(() => refuseSwitchedData('app', [sent], siteOf({ running: stack.services })), hidden(/\/srv\/app\/data/))
+  t.throws(() => rejectSwitchedData('app', [sent], siteOf({ running: stack.services })), hidden(/\/srv\/app\/data/))
   const loose = await load({ volumes: ['/srv/db:/db'] })
   t.throws(
-    () => refuseSwitchedData('app', loose.services, siteOf({ running: composed(loose).services })),
+    () => rejectSwitchedData('app', loose.services, siteOf({ running: composed(loose).services })),
     hidden(/without its \/srv\/db/),
   )
 })

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { refuseConflicts } from '../../../lib/features/stacks/deploy/selection.js'
+import { rejectConflicts } from '../../../lib/features/stacks/deploy/selection.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 
@@ -14,7 +14,7 @@ const port = { ports: ['8080:80'] }
 const volume = { task: { mounts: [{ type: 'volume', source: 'shop_data', target: '/data' }] } }
 
 /** The service `new` is deployed alone. `old` runs with `held`, and its file says `kept`. */
-for (const [why, wanted, held, kept, refusal] of [
+for (const [why, wanted, held, kept, rejection] of [
   ['a route', route, route, {}, /shop_new would take a route or port from shop_old.*deploy old too/],
   ['a port', port, port, {}, /a route or port/],
   ['a volume', volume, volume, {}, /the volume shop_data/],
@@ -24,12 +24,12 @@ for (const [why, wanted, held, kept, refusal] of [
   t.test(why, async (t) => {
     const current = [{ name: 'shop_old', spec: specOf('old', held as object) }] as never
     const check = () =>
-      refuseConflicts(
+      rejectConflicts(
         { name: 'shop', mode: 'swarm' },
         [specOf('new', wanted as object)],
         [specOf('old', kept as object)],
         current,
       )
-    if (refusal === undefined) t.doesNotThrow(check)
-    else t.throws(check, refusal)
+    if (rejection === undefined) t.doesNotThrow(check)
+    else t.throws(check, rejection)
   })

@@ -475,7 +475,7 @@ t.test('--secret and --config are understood in Docker’s long form', async (t)
       { config: 'b', target: '/etc/b.conf' },
     ],
   })
-  const refusals = [
+  const rejections = [
     ['--secret target=x', /--secret target=x: add source=NAME, the secret/],
     ['--secret source=a,uid=103', /uid: files belong to the user that the peer and its tasks run as; leave it out/],
     ['--secret source=a,mode=0444', /mode: files of secrets have 0400 and no other/],
@@ -485,5 +485,5 @@ t.test('--secret and --config are understood in Docker’s long form', async (t)
     ['--config source=a,target=', /expected a value in target=/],
     ['--config source=a,', /expected a value in/],
   ] as const
-  for (const [flag, message] of refusals) t.match(await uses(flag), new RegExp(`^2 [^]*${message.source}`), flag)
+  for (const [flag, message] of rejections) t.match(await uses(flag), new RegExp(`^2 [^]*${message.source}`), flag)
 })

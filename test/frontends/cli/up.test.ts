@@ -287,8 +287,8 @@ t.test('a manager logs leader changes, node changes and task failures with times
 })
 
 t.test('wrong flags exit 2 wherever they are detected, including an empty --dir', async (t) => {
-  const refusal = new SkeinError('ERR_SKEIN_INVALID_OPTION', 'managers: expected 1 or more', { option: 'managers', got: 0 })
-  const { deps } = fakePeer({}, { createPeer: () => Promise.reject(refusal) })
+  const rejection = new SkeinError('ERR_SKEIN_INVALID_OPTION', 'managers: expected 1 or more', { option: 'managers', got: 0 })
+  const { deps } = fakePeer({}, { createPeer: () => Promise.reject(rejection) })
   t.equal(await run(deps, 'up --dir d --managers 0'), 2)
   t.equal(await run(fakePeer().deps, 'up --dir', ''), 2)
 })

@@ -8,7 +8,7 @@ import { messageOf } from '../../../lib/base/errors.js'
 import { loadStack, parseStack, type Stack } from '../../../lib/features/stacks/compose/index.js'
 import {
   promiseWarnings,
-  refuseStaleRoutes,
+  rejectStaleRoutes,
   splitFolderWarnings,
   unroutedWarnings,
 } from '../../../lib/frontends/docker-api/service-spec/promises.js'
@@ -33,7 +33,7 @@ const copy: Mount = { type: 'files', source: './data', target: '/data', digest, 
 /** Updates `was` with what Docker's client can express of `file`. */
 function deployed(was: ServiceSpec, file: ServiceSpec, stack = [was]): { spec: ServiceSpec; output: string } {
   const { spec, warnings } = toSkein(toDocker({ spec: file, desired: 1 }), { spec: was, desired: 1 })
-  refuseStaleRoutes(was, spec, stack)
+  rejectStaleRoutes(was, spec, stack)
   return { spec, output: [...warnings, ...promiseWarnings(was, spec)].join('\n') }
 }
 

@@ -64,9 +64,9 @@ t.test('skein does not take its own socket for an engine', async (t) => {
   t.equal(findEngineSocket({ DOCKER_HOST: `unix://${other}` }), other)
   t.equal(findEngineSocket({ DOCKER_HOST: host }), findEngineSocket({}))
   t.equal(findEngineSocket({ XDG_RUNTIME_DIR: dirname(path) }), findEngineSocket({}))
-  const refusal = { code: 'ERR_SKEIN_UNREACHABLE', message: /socket of `skein docker-socket`, not of a Docker engine/ }
-  await t.rejects(new Engine(path).greet(60_000), refusal)
-  await t.rejects(new Engine(path).call('POST', '/echo'), refusal)
+  const rejection = { code: 'ERR_SKEIN_UNREACHABLE', message: /socket of `skein docker-socket`, not of a Docker engine/ }
+  await t.rejects(new Engine(path).greet(60_000), rejection)
+  await t.rejects(new Engine(path).call('POST', '/echo'), rejection)
 })
 
 t.test('TCP serves only clients with a certificate of the authority', async (t) => {

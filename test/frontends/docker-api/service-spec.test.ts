@@ -222,7 +222,7 @@ t.test('a field that skein cannot honour is a warning, or a refusal if it guards
   for (const [more, message] of warned) t.match(toSkein(readDockerSpec(specWith(more))).warnings, [message])
   const perSlot = { ...mount({ Source: 'data-{{.Task.Slot}}' }), Mode: { Replicated: { Replicas: 2 } } }
   t.strictSame(toSkein(readDockerSpec(specWith(perSlot))).warnings, [])
-  const refused: [Record<string, unknown>, RegExp][] = [
+  const rejected: [Record<string, unknown>, RegExp][] = [
     [mount({ VolumeOptions: { Subpath: 'a' } }), /only whole volumes/],
     [mount({ Type: 'cluster' }), /no mounts of type cluster/],
     [mount({ Type: 'bind', Source: '/', BindOptions: { NonRecursive: true } }), /hidden or read-only/],
@@ -235,7 +235,7 @@ t.test('a field that skein cannot honour is a warning, or a refusal if it guards
     [{ 'UpdateConfig.Order': 'sideways' }, /UpdateConfig.Order: expected one of/],
     [{ Labels: [] }, /cannot unmarshal array/],
   ]
-  for (const [more, message] of refused) t.throws(() => store(specWith(more)), message)
+  for (const [more, message] of rejected) t.throws(() => store(specWith(more)), message)
 })
 
 t.test('any value in any field is stored or refused, and any note is shown', async (t) => {

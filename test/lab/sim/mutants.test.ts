@@ -55,7 +55,7 @@ class AcknowledgesTooMuch extends RawNode {
   }
 }
 
-class CountsRefusalsAsVotes extends RawNode {
+class CountsRejectionsAsVotes extends RawNode {
   override step(m: Message): void {
     super.step(m.type === 'MsgVoteResp' ? { ...m, reject: false } : m)
   }
@@ -206,7 +206,7 @@ const mutants: readonly Mutant[] = [
     breaks: 'election-safety',
     within: 200,
     skip: ['leader-completeness'],
-    hooks: nodes((config) => new CountsRefusalsAsVotes(config)),
+    hooks: nodes((config) => new CountsRejectionsAsVotes(config)),
   },
   {
     name: 'a candidate that asks for votes before its term is durable, as etcd does with asynchronous storage',

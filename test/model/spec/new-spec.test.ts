@@ -7,7 +7,7 @@ import type { RestartPolicy, ServiceSpec } from '../../../lib/model/spec/service
 
 const web: ServiceSpec = { name: 'web', task: { command: ['node'] } }
 
-function refusalOf(restart: RestartPolicy, was?: ServiceSpec): string | undefined {
+function rejectionOf(restart: RestartPolicy, was?: ServiceSpec): string | undefined {
   try {
     newServiceSpec({ ...web, restart }, was)
     return undefined
@@ -29,16 +29,16 @@ const windows: readonly (readonly [RestartPolicy, boolean])[] = [
 ]
 for (const [restart, isAccepted] of windows) {
   t.test(`restart ${JSON.stringify(restart)} is ${isAccepted ? 'accepted' : 'refused'}`, async (t) => {
-    const refusal = refusalOf(restart)
-    if (isAccepted) t.equal(refusal, undefined)
-    else t.match(refusal, /^restart\.windowMs: is too short for restart\.attemptsMax: .*choose more than \d+ ms/)
+    const rejection = rejectionOf(restart)
+    if (isAccepted) t.equal(rejection, undefined)
+    else t.match(rejection, /^restart\.windowMs: is too short for restart\.attemptsMax: .*choose more than \d+ ms/)
   })
 }
 
 t.test('a service stored with too short a window can be scaled, but a new short window is refused', async (t) => {
   const restart = { attemptsMax: 2, delayMs: 1_000, windowMs: 1_000 }
-  t.equal(refusalOf(restart, { ...web, restart }), undefined)
-  t.match(refusalOf({ ...restart, windowMs: 500 }, { ...web, restart }), /too short/)
+  t.equal(rejectionOf(restart, { ...web, restart }), undefined)
+  t.match(rejectionOf({ ...restart, windowMs: 500 }, { ...web, restart }), /too short/)
 })
 
 t.test('another order or notation of the same lists is the same spec', async (t) => {

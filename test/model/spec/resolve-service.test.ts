@@ -7,7 +7,7 @@ import { checkName, replicasMax, resolveServiceSpec } from '../../../lib/model/i
 const minimal = { name: 'web', task: { command: ['node', 'server.js'] } }
 
 /** Returns the error from resolving a spec with these changes. */
-function refusal(value: unknown): { readonly path: string; readonly message: string } {
+function rejection(value: unknown): { readonly path: string; readonly message: string } {
   try {
     resolveServiceSpec(value)
   } catch (error) {
@@ -142,7 +142,7 @@ t.test('every malformed spec is refused naming the key path, what was got and th
     [{ ...minimal, restart: { attemptsMax: Number.POSITIVE_INFINITY } }, 'restart.attemptsMax', /finite/],
   ]
   for (const [value, path, message] of cases) {
-    const got = refusal(value)
+    const got = rejection(value)
     t.equal(got.path, path, got.message)
     t.match(got.message, message)
   }
@@ -151,7 +151,7 @@ t.test('every malformed spec is refused naming the key path, what was got and th
 t.test('cyclic data is refused', async (t) => {
   const loop: { self?: unknown } = {}
   loop.self = loop
-  t.match(refusal({ ...minimal, task: { ...minimal.task, options: loop } }).message, /refers to itself/)
+  t.match(rejection({ ...minimal, task: { ...minimal.task, options: loop } }).message, /refers to itself/)
 })
 
 t.test('another driver may do without a command', async (t) => {

@@ -4,7 +4,7 @@ import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { newestFieldOf } from '../../../lib/model/spec/spec-level.js'
 import { levelOfTask } from '../../../lib/model/tasks/task-level.js'
-import { refuseAbove } from '../../../lib/protocol/store/level-reached.js'
+import { levelRejection } from '../../../lib/protocol/store/level-reached.js'
 
 const specWith = (more: object, task: object = {}) => ({ name: 'web', ...more, task: { command: ['x'], ...task } }) as ServiceSpec
 
@@ -31,6 +31,9 @@ t.test('a task with an unlisted field goes to no older worker', async (t) => {
 
 t.test('a refusal below the level names the field', async (t) => {
   const op = { op: 'service.create', id: 'a', spec: specWith({ ports: [{ target: 80, unlisted: 1 }] }) }
-  const refusal = refuseAbove({ level: 4 } as never, [], [op as never])
-  t.match(refusal?.error.message, new RegExp(`^ports\\.unlisted of web: .*level ${releaseLevel}, and the cluster is at level 4`))
+  const rejection = levelRejection({ level: 4 } as never, [], [op as never])
+  t.match(
+    rejection?.error.message,
+    new RegExp(`^ports\\.unlisted of web: .*level ${releaseLevel}, and the cluster is at level 4`),
+  )
 })

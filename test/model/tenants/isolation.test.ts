@@ -56,9 +56,9 @@ t.test('a setting needs the group that its value calls for', async (t) => {
   t.strictSame(groupsOfNetwork({ internal: true, driverOptions: { 'com.docker.network.driver.mtu': '1400' } }), [])
   for (const engine of [{ subnet: '192.0.2.0/24' }, { existing: 'bridge' }, { driverOptions: { name: 'eth0' } }])
     t.strictSame(groupsOfNetwork(engine), ['foreign-networks'])
-  const refused = (settings: object) => objectionsToBuild({ name: 'shop' }, settings).map(({ path }) => path)
-  t.strictSame(refused({ image: 'app', network: 'none', args: { A: 'b' } }), [])
-  t.strictSame(refused({ image: 'app', network: 'host', later: false }), ['network', 'later'])
+  const rejected = (settings: object) => objectionsToBuild({ name: 'shop' }, settings).map(({ path }) => path)
+  t.strictSame(rejected({ image: 'app', network: 'none', args: { A: 'b' } }), [])
+  t.strictSame(rejected({ image: 'app', network: 'host', later: false }), ['network', 'later'])
 })
 
 t.test('a field that declares nothing is closed, and every field of today declares', async (t) => {

@@ -83,13 +83,13 @@ t.test('every packet reads back as it was written, in exactly the bytes that wer
 })
 
 t.test('bytes of a stranger are refused with a path, and nothing else happens', async (t) => {
-  const refusals = { count: 0 }
+  const rejections = { count: 0 }
   const attempt = (bytes: Uint8Array): void => {
     try {
       decodePacket(bytes)
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
-      refusals.count++
+      rejections.count++
     }
   }
   fc.assert(fc.property(fc.uint8Array({ maxLength: 1300 }), attempt), { numRuns: 2000 })
@@ -102,7 +102,7 @@ t.test('bytes of a stranger are refused with a path, and nothing else happens', 
     }),
     { numRuns: 1000 },
   )
-  t.ok(refusals.count > 1000, 'most were refused')
+  t.ok(rejections.count > 1000, 'most were refused')
 })
 
 t.test('a truncated packet, one with bytes too many and one of another version say what is wrong', async (t) => {

@@ -92,7 +92,7 @@ t.test('the newest version both speak is agreed', async (t) => {
   t.match([dialler, acceptor], [{ version: 3 }, { version: 3 }])
 })
 
-const refuse = (): never => {
+const reject = (): never => {
   throw new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'certificate (expired): long ago', { reason: 'expired' })
 }
 const removed = new SkeinError('ERR_SKEIN_REMOVED', 'node was removed', { node: a })
@@ -106,13 +106,13 @@ const wrong: readonly (readonly [
   [
     'a dialler whose certificate proves nothing',
     {},
-    { identify: refuse },
+    { identify: reject },
     { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: /^there:1 refused the connection: your certificate/ },
     { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: /^here:2: certificate/ },
   ],
   [
     'an acceptor whose certificate proves nothing',
-    { identify: refuse },
+    { identify: reject },
     {},
     { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: /^there:1: certificate/ },
     { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: /^here:2 refused the connection: your certificate/ },
@@ -156,17 +156,17 @@ for (const [title, dialler, acceptor, atDialler, atAcceptor] of wrong) {
 }
 
 t.test('only a manager’s refusal can be fatal, and other refusals fail only the dial', async (t) => {
-  const errorFor = (identify: Self['identify'], refusal: SkeinError) =>
-    shake(self({ identify }), acceptorSelf({ admit: () => refusal })).dialler
+  const errorFor = (identify: Self['identify'], rejection: SkeinError) =>
+    shake(self({ identify }), acceptorSelf({ admit: () => rejection })).dialler
   const double = new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as this node', { kind: 'node', name: a })
   const worker = (): Identity => ({ ...manager(b), role: 'worker' })
-  for (const refusal of [removed, double]) {
+  for (const rejection of [removed, double]) {
     t.match(
-      errorFor(() => manager(b), refusal),
-      { type: 'failed', error: { code: refusal.code } },
+      errorFor(() => manager(b), rejection),
+      { type: 'failed', error: { code: rejection.code } },
     )
-    for (const identify of [refuse, worker])
-      t.match(errorFor(identify, refusal), {
+    for (const identify of [reject, worker])
+      t.match(errorFor(identify, rejection), {
         error: { code: 'ERR_SKEIN_UNREACHABLE', message: /not authenticated as a manager/ },
       })
   }
@@ -177,8 +177,8 @@ t.test('only a manager’s refusal can be fatal, and other refusals fail only th
 t.test('a holder of a node’s own key can report a duplicate but not a removal', async (t) => {
   const double = new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as this node', { kind: 'node', name: a })
   for (const role of ['worker', 'manager'] as const) {
-    const stolen = (refusal: SkeinError) =>
-      shake(self({ role, identify: () => ({ ...manager(a), role }) }), acceptorSelf({ admit: () => refusal })).dialler
+    const stolen = (rejection: SkeinError) =>
+      shake(self({ role, identify: () => ({ ...manager(a), role }) }), acceptorSelf({ admit: () => rejection })).dialler
     t.match(stolen(double), { error: { code: 'ERR_SKEIN_ALREADY_EXISTS' } })
     t.match(stolen(removed), { error: { code: 'ERR_SKEIN_UNREACHABLE', message: /not authenticated as a manager/ } })
   }
@@ -210,7 +210,7 @@ t.test('a refusal carries a certificate chain, except to unauthenticated peers',
   }
   shake(self({ identify }), acceptorSelf({ admit: () => removed, chain: [Uint8Array.of(7)] }))
   t.same(chains, [[Uint8Array.of(7)]])
-  const stranger = shake(self({ identify }), acceptorSelf({ identify: refuse, chain: [Uint8Array.of(7)] }))
+  const stranger = shake(self({ identify }), acceptorSelf({ identify: reject, chain: [Uint8Array.of(7)] }))
   t.match(stranger.dialler, { error: { code: 'ERR_SKEIN_BAD_CERTIFICATE' } })
   t.equal(chains.length, 1)
 })

@@ -65,13 +65,13 @@ for (const network of networks()) {
       t.equal((await link.ended).evidence, 'closed')
     })
 
-    const refusals: readonly (readonly [title: string, dialler: HostWishes, code: string, admit?: SkeinError])[] = [
+    const rejections: readonly (readonly [title: string, dialler: HostWishes, code: string, admit?: SkeinError])[] = [
       ['a certificate that expired', { credentials: issuedAgo(91 * dayMs) }, 'ERR_SKEIN_BAD_CERTIFICATE'],
       ['a certificate not yet valid', { credentials: issuedAgo(-25 * hourMs) }, 'ERR_SKEIN_BAD_CERTIFICATE'],
       ['another cluster that knows our name', { credentials: disguised() }, 'ERR_SKEIN_OTHER_CLUSTER'],
       ['a removed node', {}, 'ERR_SKEIN_REMOVED', new SkeinError('ERR_SKEIN_REMOVED', 'removed', { node: 'x' })],
     ]
-    for (const [title, wishes, code, admit] of refusals) {
+    for (const [title, wishes, code, admit] of rejections) {
       t.test(`${title} is ${code} at both ends`, async (t) => {
         const pools = new Pools(t, network)
         const server = await pools.listen('server', makeHost({ admit: () => admit }))

@@ -9,21 +9,21 @@ t.test('apps together leave half of the places to others, however many certifica
   const quotas = new LinkQuotas(16)
   const ends = Array.from({ length: 8 }, (_, at) => {
     const { promise, resolve } = deferred()
-    t.equal(quotas.refusal(identity('app', `key ${at}`)), undefined)
+    t.equal(quotas.rejection(identity('app', `key ${at}`)), undefined)
     quotas.take({ identity: identity('app', `key ${at}`), ended: promise })
     return resolve
   })
-  t.match(quotas.refusal(identity('app', 'another')), { code: 'ERR_SKEIN_BUSY', detail: { limit: 'links of apps' } })
-  for (const role of ['worker', 'operator'] as const) t.equal(quotas.refusal(identity(role, 'another')), undefined, role)
+  t.match(quotas.rejection(identity('app', 'another')), { code: 'ERR_SKEIN_BUSY', detail: { limit: 'links of apps' } })
+  for (const role of ['worker', 'operator'] as const) t.equal(quotas.rejection(identity(role, 'another')), undefined, role)
   ends[0]?.()
   await new Promise((resolve) => setImmediate(resolve))
-  t.equal(quotas.refusal(identity('app', 'another')), undefined)
+  t.equal(quotas.rejection(identity('app', 'another')), undefined)
 })
 
 t.test('a node has its places by its id, however often it asks for a new key', async (t) => {
   const quotas = new LinkQuotas(16)
   const ended = deferred().promise
   for (const key of ['first', 'second']) quotas.take({ identity: identity('worker', key, 'w1'), ended })
-  t.match(quotas.refusal(identity('worker', 'third', 'w1')), { code: 'ERR_SKEIN_BUSY', detail: { limit: 'links of one node' } })
-  t.equal(quotas.refusal(identity('worker', 'first', 'w2')), undefined)
+  t.match(quotas.rejection(identity('worker', 'third', 'w1')), { code: 'ERR_SKEIN_BUSY', detail: { limit: 'links of one node' } })
+  t.equal(quotas.rejection(identity('worker', 'first', 'w2')), undefined)
 })

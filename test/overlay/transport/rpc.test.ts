@@ -482,12 +482,12 @@ for (const network of networks()) {
         await over.promise
       }
       const { link } = await connect(t, network, { 'session.report': hold }, { role: 'worker' })
-      const refused: unknown[] = []
-      const busy = (): number => refused.filter((error) => isSkeinError(error, 'ERR_SKEIN_BUSY')).length
+      const rejected: unknown[] = []
+      const busy = (): number => rejected.filter((error) => isSkeinError(error, 'ERR_SKEIN_BUSY')).length
       for (let wave = 0; wave < 2; wave++) {
         const stop = new AbortController()
         const calls = Array.from({ length: 600 }, () =>
-          link.call('session.report', null, { signal: stop.signal }).catch((error: unknown) => refused.push(error)),
+          link.call('session.report', null, { signal: stop.signal }).catch((error: unknown) => rejected.push(error)),
         )
         await until(() => underWay + busy() === 600 * (wave + 1))
         stop.abort()
@@ -552,7 +552,7 @@ t.test('mutated messages are read or refused with ERR_SKEIN_BAD_MESSAGE', async 
     params: { a: 1 },
     deadlineMs: 30_000,
   })
-  let refused = 0
+  let rejected = 0
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(bytes.length - 1), fc.nat(255)), { minLength: 1, maxLength: 4 }), (changes) => {
       const changed = Uint8Array.from(bytes)
@@ -561,12 +561,12 @@ t.test('mutated messages are read or refused with ERR_SKEIN_BAD_MESSAGE', async 
         decodeRpc(changed)
       } catch (error) {
         if (!isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
-        refused++
+        rejected++
       }
     }),
     { numRuns: 2000 },
   )
-  t.ok(refused > 100, `${refused} refused`)
+  t.ok(rejected > 100, `${rejected} refused`)
 })
 
 async function collect(stream: AsyncIterable<unknown>): Promise<unknown[]> {

@@ -193,8 +193,8 @@ t.test('a listener that closes leaves no timer behind, however far each connecti
     const dialled = dialling.then((connection) => connection.destroy())
     for (let turn = 0; turn < opened; turn++) await setImmediate()
     const closing = listener.close()
-    const refused = await Promise.allSettled(sockets)
-    for (const socket of refused) if (socket.status === 'fulfilled') socket.value.destroy()
+    const rejected = await Promise.allSettled(sockets)
+    for (const socket of rejected) if (socket.status === 'fulfilled') socket.value.destroy()
     gaveUp.abort()
     await Promise.allSettled([dialled])
     await closing

@@ -1,7 +1,7 @@
 /** The newest good deploy runs, unless it has reported a failure with an expected reason. Repeating it must then succeed. */
 import type { SkeinError } from '../../../lib/base/errors.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
-import { type Attempt, findRefusal, type Refusal, reasonOf } from '../refusals.js'
+import { type Attempt, type ExpectedRejection, findRejection, reasonOf } from '../rejections.js'
 import type { Given } from '../simulation/operator.js'
 import { isGood, versionOf } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
@@ -21,7 +21,7 @@ export interface Rollout {
 export class ProgressJudge {
   readonly rollouts: Rollout[] = []
   /** One entry for each expected error. */
-  readonly refusals: Refusal[] = []
+  readonly rejections: ExpectedRejection[] = []
   readonly #sim: PairSimulation
 
   constructor(sim: PairSimulation) {
@@ -40,9 +40,9 @@ export class ProgressJudge {
   failed(attempt: Attempt, error: SkeinError): boolean {
     const [sim, { label, sinceMs, about, version }, reason] = [this.#sim, attempt, reasonOf(error)]
     sim.judge.record()
-    const refusal = findRefusal(reason, attempt, sim)
+    const rejection = findRejection(reason, attempt, sim)
     const text = `${label} fails with ${reason}: ${error.message}`
-    if (refusal !== undefined) this.refusals.push(refusal)
+    if (rejection !== undefined) this.rejections.push(rejection)
     else
       sim.judge.finds({
         promise: 'progress',
@@ -54,7 +54,7 @@ export class ProgressJudge {
         hosts: sim.hostsOf(about, sinceMs).concat(attempt.target ?? []),
         text,
       })
-    return refusal !== undefined
+    return rejection !== undefined
   }
 
   /** Call at rest, when the containers are known to run the version of the spec. */

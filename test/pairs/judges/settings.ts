@@ -40,7 +40,7 @@ export class SettingsJudge {
     }
   }
 
-  refused(label: string, before: Service, after: Service): void {
+  rejected(label: string, before: Service, after: Service): void {
     const hasRolledBack = after.specVersion !== before.specVersion && after.rollout?.rollback?.isAutomatic
     if (!hasRolledBack && !isDeepStrictEqual([before.spec, before.specVersion], [after.spec, after.specVersion]))
       this.#finds(`${label} is refused, but has changed the service`)

@@ -65,10 +65,10 @@ export const rollouts = {
       if (!isRolling(await operator.read())) await underWay(sim, await deploy(sim, operator.newVersion('good')))
       ledger.pausedUntilMs = Number.POSITIVE_INFINITY
       const askedAtMs = sim.time.nowMs
-      const refusal = await operator.run({ label: 'pause', write: () => services.pauseRollout(names.service) })
-      await (refusal === undefined ? judgePause(sim, askedAtMs, meanwhile) : meanwhile())
+      const rejection = await operator.run({ label: 'pause', write: () => services.pauseRollout(names.service) })
+      await (rejection === undefined ? judgePause(sim, askedAtMs, meanwhile) : meanwhile())
       // A stopped service takes no resume, and its pause outlasts the start.
-      if (refusal === undefined) await sim.within(120_000, () => !sim.records.service()?.stopped)
+      if (rejection === undefined) await sim.within(120_000, () => !sim.records.service()?.stopped)
       ledger.pausedUntilMs = sim.time.nowMs
       await (await roll(sim, 'resume', () => services.resumeRollout(names.service))).ended
     },

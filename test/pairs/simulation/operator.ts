@@ -3,7 +3,7 @@ import { isSkeinError, SkeinError } from '../../../lib/base/errors.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Doubt } from '../judges/evidence.js'
 import type { Rollout } from '../judges/progress.js'
-import type { Attempt } from '../refusals.js'
+import type { Attempt } from '../rejections.js'
 import type { Settings } from './ledger.js'
 import { names, type Quality, replicasMax, versionOf } from './shapes.js'
 import type { PairSimulation } from './simulation.js'
@@ -97,7 +97,7 @@ export class Operator {
       if (attempt.outcome === 'refused') {
         ledger.settings = { ...settings, ...ledger.settings }
         const after = await this.read()
-        if (number === this.commands) judge.settings.refused(label, before, after)
+        if (number === this.commands) judge.settings.rejected(label, before, after)
       }
       return { isAccepted: false, ended: Promise.resolve(error as SkeinError) }
     }

@@ -11,8 +11,8 @@ t.test('connect names a missing URL and a logger that is not one', async (t) => 
 })
 
 t.test('connect refuses a misspelt option, but accepts undefined and shared options', async (t) => {
-  const refusal = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'singal' }, message: /did you mean signal\?/ }
-  await t.rejects(connect('no join string', { singal: new AbortController().signal } as object), refusal)
+  const rejection = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'singal' }, message: /did you mean signal\?/ }
+  await t.rejects(connect('no join string', { singal: new AbortController().signal } as object), rejection)
   for (const o of [{ singal: undefined }, { signal: undefined, deadlineMs: 1_000 }])
     await t.rejects(connect('no join string', o as object), { code: 'ERR_SKEIN_BAD_JOIN_STRING' })
 })

@@ -160,10 +160,10 @@ t.test(
 
 t.test('a file that cannot be read or written gives a directory error, not a raw system error', async (t) => {
   const dir = await openStateDir(t.testdir({ 'identity.json': { in: 'the way' }, 'control.json': { in: 'the way' } }))
-  const refused = { code: 'ERR_SKEIN_DIR_UNUSABLE', detail: { dir: dir.path } }
-  await t.rejects(readIdentity(dir), refused)
-  await t.rejects(writeIdentity(dir, identity), refused)
-  await t.rejects(writeControlFile(dir, 'skein://x@127.0.0.1:1', 'disk'), refused)
+  const rejected = { code: 'ERR_SKEIN_DIR_UNUSABLE', detail: { dir: dir.path } }
+  await t.rejects(readIdentity(dir), rejected)
+  await t.rejects(writeIdentity(dir, identity), rejected)
+  await t.rejects(writeControlFile(dir, 'skein://x@127.0.0.1:1', 'disk'), rejected)
 })
 
 t.test('the format names the oldest release that opens it, not the release that wrote it', async (t) => {

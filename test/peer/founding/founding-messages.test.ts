@@ -67,7 +67,7 @@ t.test('corrupted founding messages either parse or fail as bad messages', async
     [encode(answer), (bytes) => readMeetAnswer(decode(bytes, 1e6))],
     [value, readBeginning],
   ]
-  let refused = 0
+  let rejected = 0
   for (const [whole, read] of readers) {
     t.doesNotThrow(() => read(whole))
     fc.assert(
@@ -78,14 +78,14 @@ t.test('corrupted founding messages either parse or fail as bad messages', async
           read(spoilt.subarray(0, Math.max(length, at + 1)))
           return true
         } catch (error) {
-          refused++
+          rejected++
           return isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')
         }
       }),
       { numRuns: 1_000 },
     )
   }
-  t.ok(refused > 1_000, `${refused} of 3,000 were refused`)
+  t.ok(rejected > 1_000, `${rejected} of 3,000 were refused`)
 })
 
 t.test('an oversized value, address list or name is refused', async (t) => {

@@ -15,7 +15,7 @@ function setUp(names: string[] | undefined, manager?: { leaderNode(): string | u
   const demoted = new Map<string, readonly string[]>()
   const follower = { reports: [] as string[] }
   const dialled: string[] = []
-  const refusals: string[] = []
+  const rejections: string[] = []
   let managers: readonly ManagerAddress[] = [{ node: 'ma', address: '10.0.0.1:7946' }]
   const pool = {
     link: (node: string) => {
@@ -32,7 +32,7 @@ function setUp(names: string[] | undefined, manager?: { leaderNode(): string | u
   } as unknown as LinkPool
   const rediscovery = new ManagerRediscovery({
     node: 'me',
-    refused: ({ code }) => refusals.push(code),
+    onRejected: ({ code }) => rejections.push(code),
     seeds: names && new Seeds(['managers.example:7946'], async () => [...names], clock),
     pool,
     clock,
@@ -49,7 +49,7 @@ function setUp(names: string[] | undefined, manager?: { leaderNode(): string | u
       for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
     }
   }
-  return { rediscovery, clock, here, linked, refusals, demoted, follower, dialled, pass, managers: () => managers }
+  return { rediscovery, clock, here, linked, rejections, demoted, follower, dialled, pass, managers: () => managers }
 }
 
 t.test('a worker that lost all known managers finds them by resolving its join string again', async (t) => {
@@ -137,12 +137,12 @@ t.test('a manager that is known by a name is found at its address once, and its 
 })
 
 t.test('a removed node learns of its removal from any current manager', async (t) => {
-  const { rediscovery, here, pass, refusals } = setUp(['10.0.0.8'])
+  const { rediscovery, here, pass, rejections } = setUp(['10.0.0.8'])
   here.set('10.0.0.8:7946', { node: 'strict', role: 'manager' })
   rediscovery.start()
   await pass(4_000)
   rediscovery.stop()
-  t.same(refusals, ['ERR_SKEIN_REMOVED'])
+  t.same(rejections, ['ERR_SKEIN_REMOVED'])
 })
 
 t.test('a manager without a leader soon learns from a follower where the leader has moved', async (t) => {

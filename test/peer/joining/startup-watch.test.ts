@@ -131,9 +131,9 @@ t.test('the remedy for an unknown key is logged only if the key stays unknown', 
   const { subject, clock, messages, missed } = standing()
   const done = deferred()
   const waited = subject.waitFor('a leader is known', done.promise)
-  const refused = new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'join again with an empty directory', { reason: 'retired-root' })
+  const rejected = new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'join again with an empty directory', { reason: 'retired-root' })
   for (let second = 0; second < 36; second++) {
-    missed(refused)
+    missed(rejected)
     clock.advance(1_000)
   }
   t.same(messages, [

@@ -277,8 +277,8 @@ t.test('after managers restarted one by one workers are even again within two mi
       return isOpen ? [] : [at]
     })
     clock.advance(100)
-    const refused = (await Promise.all(finding)).flat()
-    if (refused.length > 0) await connect(refused)
+    const rejected = (await Promise.all(finding)).flat()
+    if (rejected.length > 0) await connect(rejected)
   }
   await connect([...workers.keys()])
   const through = (at: number): string => {

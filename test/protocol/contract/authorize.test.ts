@@ -1,7 +1,7 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { installHandlers } from '../../../lib/peer/rpc/peer-handlers.js'
-import { authorize, authorizeNode, methods, refuseToAsk } from '../../../lib/protocol/contract/authorize.js'
+import { authorize, authorizeNode, authorizeOutgoing, methods } from '../../../lib/protocol/contract/authorize.js'
 import { methodNames } from '../../../lib/protocol/contract/control.js'
 import type { Identity, LinkRole } from '../../../lib/protocol/security/index.js'
 
@@ -68,7 +68,7 @@ t.test('an operator may call operator methods but not peer methods', async (t) =
 })
 
 t.test('a non-manager is only sent calls that its own key would permit', async (t) => {
-  const code = (role: LinkRole, method: string): string | undefined => refuseToAsk(role, method, 'operator')?.code
+  const code = (role: LinkRole, method: string): string | undefined => authorizeOutgoing(role, method, 'operator')?.code
   for (const method of [...names, 'not.there']) t.equal(code('manager', method), undefined, method)
   const asked = names.filter((method) => code('worker', method) === undefined)
   const relayed = asked.filter((method) => method.startsWith('control.'))
@@ -98,7 +98,10 @@ t.test('a non-manager is only sent calls that its own key would permit', async (
 
 t.test('a caller that reaches a worker is redirected only if a manager would allow the call', async (t) => {
   const method = 'control.nodes.availability'
-  t.match(refuseToAsk('worker', method, 'operator'), { code: 'ERR_SKEIN_NOT_LEADER', message: /ask by --dir of a manager/ })
-  t.match(refuseToAsk('worker', method, 'app'), { code: 'ERR_SKEIN_FORBIDDEN', message: /^an app may not .* --dir of a manager/ })
-  t.equal(refuseToAsk('worker', 'control.status', 'app'), undefined)
+  t.match(authorizeOutgoing('worker', method, 'operator'), { code: 'ERR_SKEIN_NOT_LEADER', message: /ask by --dir of a manager/ })
+  t.match(authorizeOutgoing('worker', method, 'app'), {
+    code: 'ERR_SKEIN_FORBIDDEN',
+    message: /^an app may not .* --dir of a manager/,
+  })
+  t.equal(authorizeOutgoing('worker', 'control.status', 'app'), undefined)
 })

@@ -42,10 +42,10 @@ t.test('a method that only lists or gets is a read, so it is linearizable', asyn
 })
 
 t.test('an older peer’s refusal of a method names the release that knows it', async (t) => {
-  const refusal = errorFromWire('ERR_SKEIN_UNKNOWN_METHOD', 'no method control.volumes.bind', {}, 'control.volumes.bind')
-  t.match(refusal.message, /^no method control.volumes.bind, which needs 0.5.0; that peer runs an older release/)
-  const passedOn = errorFromWire(refusal.code, refusal.message, {}, 'control.volumes.bind')
-  t.equal(passedOn.message, refusal.message)
+  const rejection = errorFromWire('ERR_SKEIN_UNKNOWN_METHOD', 'no method control.volumes.bind', {}, 'control.volumes.bind')
+  t.match(rejection.message, /^no method control.volumes.bind, which needs 0.5.0; that peer runs an older release/)
+  const passedOn = errorFromWire(rejection.code, rejection.message, {}, 'control.volumes.bind')
+  t.equal(passedOn.message, rejection.message)
 })
 
 t.test('no error repeats a hidden parameter', async (t) => {

@@ -125,9 +125,9 @@ t.test('any serial, time and id round-trips through a certificate', async (t) =>
 })
 
 t.test('junk is refused as malformed, never thrown as something else', async (t) => {
-  const refused = { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'malformed' } }
-  t.throws(() => readCertificate(new Uint8Array()), refused)
-  t.throws(() => readCertificate(new Uint8Array(5000)), refused)
+  const rejected = { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'malformed' } }
+  t.throws(() => readCertificate(new Uint8Array()), rejected)
+  t.throws(() => readCertificate(new Uint8Array(5000)), rejected)
   fc.assert(
     fc.property(fc.nat(nodeDer.length - 1), fc.integer({ min: 1, max: 255 }), (at, flip) => {
       const bytes = Uint8Array.from(nodeDer)
@@ -135,7 +135,7 @@ t.test('junk is refused as malformed, never thrown as something else', async (t)
       try {
         t.notOk(isIssuedBy(readCertificate(bytes), readCertificate(rootDer)), `a changed byte at ${at} must not verify`)
       } catch (error) {
-        t.match(error, refused)
+        t.match(error, rejected)
       }
     }),
     { numRuns: 200 },

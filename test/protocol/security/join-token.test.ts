@@ -74,8 +74,8 @@ t.test('a join string may come with quotes and white space around it', async (t)
 
 t.test('a second join string behind the first is not repeated in the error, however it is written', async (t) => {
   for (const second of [text, text.toLowerCase(), text.toUpperCase()]) {
-    const refused = { code: 'ERR_SKEIN_BAD_JOIN_STRING', message: /, another join string behind the first; give one$/ }
-    t.throws(() => parseJoinString(`skein://${text}@a:1,skein://${second}@a:1`), refused)
+    const rejected = { code: 'ERR_SKEIN_BAD_JOIN_STRING', message: /, another join string behind the first; give one$/ }
+    t.throws(() => parseJoinString(`skein://${text}@a:1,skein://${second}@a:1`), rejected)
   }
 })
 

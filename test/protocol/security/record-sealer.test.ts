@@ -4,7 +4,7 @@ import { encode } from '../../../lib/base/wire/codec.js'
 import { isSealed, LogSealing, makeSealKey, RecordSealer, sealedExtraBytes } from '../../../lib/protocol/security/index.js'
 
 const sealing = { cluster: 'cluster00001', dataKey: makeSealKey() }
-const refused = { code: 'ERR_SKEIN_CORRUPT', message: /^a test cannot be opened: .*join again as a new node/ }
+const rejected = { code: 'ERR_SKEIN_CORRUPT', message: /^a test cannot be opened: .*join again as a new node/ }
 const location = Buffer.from('here')
 
 t.test('any process with the data key opens a sealed record, and sealing adds 41 bytes', (t) => {
@@ -26,20 +26,20 @@ t.test('a record fails to open if altered or truncated, or with the wrong place,
   fc.assert(
     fc.property(fc.nat(sealed.length * 8 - 1), (bit) => {
       const spoilt = Uint8Array.from(sealed, (byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte))
-      t.throws(() => sealer.open(spoilt, 'a test', location), refused, `bit ${bit}`)
+      t.throws(() => sealer.open(spoilt, 'a test', location), rejected, `bit ${bit}`)
     }),
     { numRuns: 500 },
   )
   for (let length = 0; length < sealed.length; length++)
-    t.throws(() => sealer.open(sealed.subarray(0, length), 'a test', location), refused, `${length} bytes`)
-  t.throws(() => sealer.open(sealed, 'a test', Buffer.from('there')), refused)
-  t.throws(() => sealer.open(sealed, 'a test'), refused)
+    t.throws(() => sealer.open(sealed.subarray(0, length), 'a test', location), rejected, `${length} bytes`)
+  t.throws(() => sealer.open(sealed, 'a test', Buffer.from('there')), rejected)
+  t.throws(() => sealer.open(sealed, 'a test'), rejected)
   for (const other of [
     new RecordSealer('snapshots', sealing),
     new RecordSealer('raft log', { ...sealing, cluster: 'cluster00002' }),
     new RecordSealer('raft log', { ...sealing, dataKey: makeSealKey() }),
   ])
-    t.throws(() => other.open(sealed, 'a test', location), refused)
+    t.throws(() => other.open(sealed, 'a test', location), rejected)
   t.same(Buffer.from(sealer.open(sealed, 'a test', location)).toString(), 'a command of some length')
   t.end()
 })

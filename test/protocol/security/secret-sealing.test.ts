@@ -13,11 +13,11 @@ t.test('a sealed secret opens again and shows nothing of its value', async (t) =
 
 t.test('a secret fails to open with the wrong id, cluster or key, or with a flipped bit', async (t) => {
   const sealed = sealSecret('secret000001', data, context)
-  const refused = { code: 'ERR_SKEIN_CORRUPT' }
-  t.throws(() => openSecret({ id: 'secret000002', sealed }, context), refused)
-  t.throws(() => openSecret({ id: 'secret000001', sealed }, { ...context, cluster: 'cluster00002' }), refused)
-  t.throws(() => openSecret({ id: 'secret000001', sealed }, { ...context, dataKey: makeSealKey() }), refused)
+  const rejected = { code: 'ERR_SKEIN_CORRUPT' }
+  t.throws(() => openSecret({ id: 'secret000002', sealed }, context), rejected)
+  t.throws(() => openSecret({ id: 'secret000001', sealed }, { ...context, cluster: 'cluster00002' }), rejected)
+  t.throws(() => openSecret({ id: 'secret000001', sealed }, { ...context, dataKey: makeSealKey() }), rejected)
   const spoilt = Uint8Array.from(sealed, (byte, index) => (index === 20 ? byte ^ 1 : byte))
-  t.throws(() => openSecret({ id: 'secret000001', sealed: spoilt }, context), refused)
-  t.throws(() => openSecret({ id: 'secret000001', sealed: new Uint8Array() }, context), refused)
+  t.throws(() => openSecret({ id: 'secret000001', sealed: spoilt }, context), rejected)
+  t.throws(() => openSecret({ id: 'secret000001', sealed: new Uint8Array() }, context), rejected)
 })

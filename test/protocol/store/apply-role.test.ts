@@ -28,7 +28,7 @@ function founded() {
   const become = (id: string, role: NodeRole, raftId: number): Outcome => apply({ op: 'node.become', id, role, raftId })
   return { tables, apply, desire, become }
 }
-const refused = { ok: false, code: 'ERR_SKEIN_PRECONDITION' }
+const rejected = { ok: false, code: 'ERR_SKEIN_PRECONDITION' }
 
 t.test('a desired role is stored until it takes effect, and both steps update the cluster record', async (t) => {
   const { tables, desire, become } = founded()
@@ -49,7 +49,7 @@ t.test('a demoted manager’s raft id is never reused, and its manager certifica
   t.match(tables.node(m2), { role: 'worker', becoming: undefined, raftId: undefined })
   t.match(tables.cluster, { removedRaftIds: [2], demotedNodes: [m2], removedNodes: [] })
   desire(m2, 'manager')
-  t.match(become(m2, 'manager', 2), refused)
+  t.match(become(m2, 'manager', 2), rejected)
   t.match(become(m2, 'manager', 3), { ok: true })
   t.match(tables.cluster, { removedRaftIds: [2], demotedNodes: [] }, 'a manager again')
 })
@@ -58,22 +58,22 @@ t.test('a withdrawn role change cannot be completed', async (t) => {
   const { tables, desire, become } = founded()
   desire(m2, 'worker')
   desire(m2, 'manager')
-  t.match(become(m2, 'worker', 2), refused)
+  t.match(become(m2, 'worker', 2), rejected)
   t.match(tables.node(m2), { role: 'manager', becoming: undefined, raftId: 2 })
   desire(w1, 'manager')
   desire(w1, 'worker')
-  t.match(become(w1, 'manager', 7), refused)
-  t.match(become(m1, 'worker', 1), refused, 'never wished')
+  t.match(become(w1, 'manager', 7), rejected)
+  t.match(become(m1, 'worker', 1), rejected, 'never wished')
   desire(m2, 'worker')
-  t.match(become(m2, 'worker', 9), refused, 'the raft id is not the node’s current id')
+  t.match(become(m2, 'worker', 9), rejected, 'the raft id is not the node’s current id')
 })
 
 t.test('the last manager cannot be demoted, even while a promotion is pending', async (t) => {
   const { tables, desire } = founded()
   t.match(desire(m1, 'worker'), { ok: true })
-  t.match(desire(m2, 'worker'), { ...refused, message: /last manager/ })
+  t.match(desire(m2, 'worker'), { ...rejected, message: /last manager/ })
   desire(w1, 'manager')
-  t.match(desire(m2, 'worker'), refused)
+  t.match(desire(m2, 'worker'), rejected)
   t.match(tables.node(m2), { role: 'manager', becoming: undefined })
 })
 

@@ -122,7 +122,7 @@ t.test('task states never go back, assignments never change, and task ids are ne
 })
 
 t.test('a refused command leaves every public row as it was', async (t) => {
-  let refused = 0
+  let rejected = 0
   fc.assert(
     fc.property(commands, (all) => {
       const tables = new Tables()
@@ -130,14 +130,14 @@ t.test('a refused command leaves every public row as it was', async (t) => {
         const before = publicRows(tables)
         const { outcome, changes } = applyCommand(tables, each, at + 1)
         if (outcome.ok) continue
-        refused++
+        rejected++
         deepStrictEqual(changes, [])
         deepStrictEqual(publicRows(tables), before)
       }
     }),
     { numRuns: 100 },
   )
-  t.ok(refused > 100, `the generator made ${refused} refused commands`)
+  t.ok(rejected > 100, `the generator made ${rejected} refused commands`)
 })
 
 function publicRows(tables: Tables) {

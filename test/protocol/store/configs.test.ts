@@ -67,7 +67,7 @@ t.test('a service’s configs must exist, and their paths may not escape or over
     detail: { kind: 'config', ref: 'nobody' },
   })
   const at = (...targets: string[]) => targets.map((target) => ({ config: 'nginx.conf', target }))
-  const refused = [
+  const rejected = [
     ...['../up', 'a/../b', './a', 'a/.', '..', '/', 'a/', '//a', 'a//b', 'a b', 'a\0', '', 'x'.repeat(256)].map((each) =>
       at(each),
     ),
@@ -76,7 +76,7 @@ t.test('a service’s configs must exist, and their paths may not escape or over
     at('a', 'a/b'),
     at('a/b/c', 'a/b'),
   ]
-  for (const configs of refused) {
+  for (const configs of rejected) {
     const detail = { path: /^task\.configs\[\d\]/ }
     await t.rejects(submit(web(configs)), { code: 'ERR_SKEIN_INVALID_SPEC', detail }, JSON.stringify(configs))
   }

@@ -54,9 +54,9 @@ t.test('resolving specs on the leader gives the same services as resolving them 
 
 t.test('at level 2 a refusal is stored without its message, and a retry gets a generic message', async (t) => {
   const tables = new Tables()
-  const refused: StoreCommand = { requestId: 'r', atMs: 1, by: 'client', ops: [{ op: 'service.remove', id: 'service00001' }] }
+  const rejected: StoreCommand = { requestId: 'r', atMs: 1, by: 'client', ops: [{ op: 'service.remove', id: 'service00001' }] }
   applyCommand(tables, { requestId: 'f', atMs: 1, by: 'leader', ops: [found, { op: 'cluster.level', level: 2 }] }, 1)
-  t.match(applyCommand(tables, refused, 2).outcome, { code: 'ERR_SKEIN_NOT_FOUND', message: /there is none/ })
+  t.match(applyCommand(tables, rejected, 2).outcome, { code: 'ERR_SKEIN_NOT_FOUND', message: /there is none/ })
   t.match(tables.outcomeOf('r'), { code: 'ERR_SKEIN_NOT_FOUND', message: '', detail: { kind: 'service' } })
 })
 

@@ -21,19 +21,19 @@ async function* streamed(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Arra
 
 t.test('the log, snapshots and backups of level 5 keep their bytes', async (t) => {
   const hashes = { log: createHash('sha256'), snapshots: createHash('sha256'), backups: createHash('sha256') }
-  const refused: string[] = []
+  const rejected: string[] = []
   let tables = new Tables()
   for (const [at, op] of history.entries()) {
     const entry = encodeCommand({ requestId: `r${at}`, atMs: 1_700_000_000_000, by: 'leader', ops: decide(tables, [op]) })
     const { outcome } = applyCommand(tables, decodeCommand(entry), at + 1, 1)
-    if (!outcome.ok) refused.push(`${op.op}: ${outcome.message}`)
+    if (!outcome.ok) rejected.push(`${op.op}: ${outcome.message}`)
     hashes.log.update(entry)
     const chunks = [...snapshotChunks(tables)]
     for (const chunk of chunks) hashes.snapshots.update(chunk)
     for (const row of keptRows(tables.rows(), ({ sealed }) => sealed.toReversed())) hashes.backups.update(encode(packRow(row)))
     tables = await tablesFromChunks(streamed(chunks))
   }
-  t.strictSame(refused, [])
+  t.strictSame(rejected, [])
   t.strictSame(Object.fromEntries(Object.entries(hashes).map(([name, hash]) => [name, hash.digest('hex').slice(0, 16)])), {
     log: '27f96a1593939154',
     snapshots: '7c869929137aebeb',

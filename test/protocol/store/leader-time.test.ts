@@ -1,5 +1,5 @@
 import t from 'tap'
-import { refusedNodes } from '../../../lib/model/cluster.js'
+import { rejectedNodes } from '../../../lib/model/cluster.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { decodeCommand } from '../../../lib/protocol/store/index.js'
 import { found, type Harness, openHarness, put, service } from './harness.js'
@@ -60,7 +60,7 @@ t.test('a wall clock error on a follower is forgotten once it is corrected', asy
 for (const level of [2, 3]) {
   t.test(`at level ${level} a former node is refused until its certificate expires by the wall clock`, async (t) => {
     const { store, clock, submit, log } = await afterJump(level)
-    const refusedAfterForgetting = async (id: string): Promise<readonly string[] | undefined> => {
+    const rejectedAfterForgetting = async (id: string): Promise<readonly string[] | undefined> => {
       const create: Op = {
         op: 'node.create',
         id,
@@ -75,12 +75,12 @@ for (const level of [2, 3]) {
       await submit(create, { op: 'node.certify', id, key: 'key', root: 'root', notAfterMs: clock.wallMs() + 1_000 })
       await submit({ op: 'node.status', id, state: 'down', message: '' }, { op: 'nodes.forget', nodes: [id] })
       const { cluster } = store.view()
-      return cluster && refusedNodes(cluster)
+      return cluster && rejectedNodes(cluster)
     }
-    await refusedAfterForgetting('node00000001')
-    t.same(await refusedAfterForgetting('node00000002'), ['node00000001', 'node00000002'])
+    await rejectedAfterForgetting('node00000001')
+    t.same(await rejectedAfterForgetting('node00000002'), ['node00000001', 'node00000002'])
     clock.advance(1_001)
-    t.same(await refusedAfterForgetting('node00000003'), ['node00000003'])
+    t.same(await rejectedAfterForgetting('node00000003'), ['node00000003'])
     t.equal(
       log.some((entry) => decodeCommand(entry).wallMs !== undefined),
       level === 3,

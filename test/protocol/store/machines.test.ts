@@ -2,7 +2,7 @@ import t from 'tap'
 import { type Machine, machinesMax, tailBytesMax } from '../../../lib/model/apps/machine.js'
 import { brokenInvariants, type Tables } from '../../../lib/protocol/store/index.js'
 import type { MachineOp } from '../../../lib/protocol/store/resources/machine/ops.js'
-import { refuseFullTail } from '../../../lib/protocol/store/resources/machine/ops.js'
+import { fullTailRejection } from '../../../lib/protocol/store/resources/machine/ops.js'
 import { description, found, openHarness } from './harness.js'
 
 const [name, data] = ['m', Uint8Array.of(1)]
@@ -60,9 +60,9 @@ t.test('the number of machines and the tail are limited', async (t) => {
   const { submit, record } = await open()
   for (let count = 1; count < machinesMax; count++) await submit({ op: 'machine.open', name: `m${count}` })
   await t.rejects(submit({ op: 'machine.open', name: 'more' }), { code: 'ERR_SKEIN_TOO_LARGE', message: /machines.remove/ })
-  t.equal(refuseFullTail({ ...record(), tailBytes: tailBytesMax - 65 }, data), undefined)
-  t.match(refuseFullTail({ ...record(), tailBytes: tailBytesMax }, data), { code: 'ERR_SKEIN_BUSY' })
-  t.match(refuseFullTail({ ...record(), tailBytes: tailBytesMax - 64 }, data, 'why'), {
+  t.equal(fullTailRejection({ ...record(), tailBytes: tailBytesMax - 65 }, data), undefined)
+  t.match(fullTailRejection({ ...record(), tailBytes: tailBytesMax }, data), { code: 'ERR_SKEIN_BUSY' })
+  t.match(fullTailRejection({ ...record(), tailBytes: tailBytesMax - 64 }, data, 'why'), {
     code: 'ERR_SKEIN_TOO_LARGE',
     message: /: why$/,
   })

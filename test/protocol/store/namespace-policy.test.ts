@@ -48,7 +48,7 @@ t.test('apply refuses a write that the leader decided before the namespace chang
 
 t.test('each host and port belongs to one namespace', async (t) => {
   const cluster = new TenantCluster({ shop: { hosts: ['*.shop.test'], ports: ['8000-8001', '30000'] }, blog: {} })
-  const refusals = [
+  const rejections = [
     ['shop/a', { routes: [{ path: '/' }] }, /must name its host/],
     ['shop/a', { routes: [{ host: 'shop.test' }] }, /host shop.test is not given/],
     ['shop/a', { ports: ['8000:80', '8001-8002:81-82'] }, /ports\[1\]: port 8002 is not given/],
@@ -56,7 +56,7 @@ t.test('each host and port belongs to one namespace', async (t) => {
     ['default/a', { ports: ['8001:80'] }, /8001 is given to a namespace/],
     ['default/a', { routes: [{ host: 'x.shop.test', path: '/x' }] }, /x.shop.test is given to a namespace/],
   ] as const
-  for (const [path, more, message] of refusals) t.throws(() => cluster.write(path, more), message)
+  for (const [path, more, message] of rejections) t.throws(() => cluster.write(path, more), message)
   const published = (id: string) => cluster.resolved(id).ports?.map((port) => port.published)
   t.strictSame(published(cluster.write('default/old', { ports: ['80'], routes: [{}, { host: 'old.test' }] })), [30_001])
   const web = { ports: ['80', '81', '82'], routes: [{ host: 'www.shop.test' }] }

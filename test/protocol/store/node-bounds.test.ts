@@ -15,11 +15,11 @@ t.test('the number of nodes is limited, and removing a node makes room', async (
   const { store, submit } = await openHarness()
   await submit(found)
   for (let from = 0; from < nodesMax; from += 5_000) await submit(...Array.from({ length: 5_000 }, (_, at) => create(from + at)))
-  const refused = { code: 'ERR_SKEIN_TOO_LARGE', message: /has 15000 nodes already.*remove/, detail: { limit: nodesMax } }
-  await t.rejects(submit(create(nodesMax)), refused)
+  const rejected = { code: 'ERR_SKEIN_TOO_LARGE', message: /has 15000 nodes already.*remove/, detail: { limit: nodesMax } }
+  await t.rejects(submit(create(nodesMax)), rejected)
   t.equal(store.view().node(idOf(nodesMax)), undefined)
   await submit({ op: 'node.remove', id: idOf(0) }, create(nodesMax))
-  await t.rejects(submit(create(nodesMax + 1)), refused)
+  await t.rejects(submit(create(nodesMax + 1)), rejected)
 })
 
 t.test('down ephemeral workers are deleted to make room for a new node, oldest first', async (t) => {
@@ -47,9 +47,9 @@ t.test('the total size of node records is limited, but a record may always shrin
   await submit(found, ...node('aaaa00000000'))
   const full = Math.floor(nodesBytesMax / (16 * 4_012))
   for (let at = 0; at < full; at++) await submit(create(at, many('a', 16)))
-  const refused = { code: 'ERR_SKEIN_TOO_LARGE', message: /remove nodes/, detail: { what: 'all nodes together' } }
-  await t.rejects(submit(create(full, many('a', 16))), refused, 'who joins')
-  await t.rejects(submit({ op: 'node.update', id: 'aaaa00000000', labels: many('b', 16) }), refused, 'an operator')
+  const rejected = { code: 'ERR_SKEIN_TOO_LARGE', message: /remove nodes/, detail: { what: 'all nodes together' } }
+  await t.rejects(submit(create(full, many('a', 16))), rejected, 'who joins')
+  await t.rejects(submit({ op: 'node.update', id: 'aaaa00000000', labels: many('b', 16) }), rejected, 'an operator')
 
   const left = Array.from({ length: 64 }, (_, at) => `${at}`.padStart(63, 'd'))
   const statusOp: Op = { op: 'node.status', id: 'aaaa00000000', state: 'ready', message: 'ready', description }

@@ -20,16 +20,16 @@ async function setUp() {
   }
 }
 
-const refused = { code: 'ERR_SKEIN_FORBIDDEN', message: /operator’s word.*manager/, detail: { role: 'worker' } }
+const rejected = { code: 'ERR_SKEIN_FORBIDDEN', message: /operator’s word.*manager/, detail: { role: 'worker' } }
 
 t.test('a node can undo its own drain or pause, but not an operator’s', async (t) => {
   const { own, operator } = await setUp()
   for (const availability of ['drain', 'pause', 'drain', 'active', 'active'] as const)
     t.equal(await own(availability), availability)
   await operator('drain')
-  for (const availability of ['active', 'pause'] as const) await t.rejects(own(availability), refused, availability)
+  for (const availability of ['active', 'pause'] as const) await t.rejects(own(availability), rejected, availability)
   t.equal(await own('drain'), 'drain', 'repeating the operator’s setting does not make it the node’s own')
-  await t.rejects(own('active'), refused)
+  await t.rejects(own('active'), rejected)
   t.equal(await operator('active'), 'active')
 })
 
@@ -45,11 +45,11 @@ t.test('an operator’s setting wins, whether it comes before or after the node�
   const { own, operator } = await setUp()
   await operator('pause')
   t.equal(await own('drain'), 'drain', 'the node may restrict itself further')
-  await t.rejects(own('active'), refused)
+  await t.rejects(own('active'), rejected)
   await operator('active')
   await own('drain')
   await operator('drain')
-  await t.rejects(own('active'), refused, 'an operator set the same availability')
+  await t.rejects(own('active'), rejected, 'an operator set the same availability')
 })
 
 t.test('isOwnAvailability survives other changes and encoding, and is absent in older records', async (t) => {

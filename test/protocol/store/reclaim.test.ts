@@ -1,5 +1,5 @@
 import t from 'tap'
-import { refuseEndState } from '../../../lib/control/manager/api/present/end-state.js'
+import { rejectEndState } from '../../../lib/control/manager/api/present/end-state.js'
 import { planBlobs } from '../../../lib/features/blobs/leader/placement.js'
 import { keyIn } from '../../../lib/model/apps/lease.js'
 import { jobKey } from '../../../lib/model/apps/queue.js'
@@ -102,7 +102,7 @@ t.test('volumes count from the specs, and a namespace that is then over its quot
   cluster.write('shop/all', { mode: 'global', task: mounting('bb', 'aa') })
   t.throws(() => cluster.write('shop/more', { task: mounting('cc') }), /quota volumes/)
   const services = ['a', 'b'].map((name) => ({ name, task: mounting(name + name) }))
-  t.throws(() => refuseEndState(tables, findNamespace(tables, 'blog'), { services }), /service b: over the quota volumes/)
+  t.throws(() => rejectEndState(tables, findNamespace(tables, 'blog'), { services }), /service b: over the quota volumes/)
   const task = mounting('slot-{{.Task.Slot}}')
   cluster.write('blog/db', { task })
   t.throws(() => cluster.write('blog/db', { task, mode: { replicas: 2 } }), /quota volumes/)

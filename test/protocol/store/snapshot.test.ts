@@ -107,14 +107,14 @@ t.test('a command reads back as it was, and a malformed one is refused with its 
     { numRuns: 50 },
   )
   const good = { requestId: 'r', atMs: 1, by: 'leader' }
-  const refused = (value: unknown, message: RegExp): void => {
+  const rejected = (value: unknown, message: RegExp): void => {
     t.throws(() => decodeCommand(encode(value)), { code: 'ERR_SKEIN_BAD_MESSAGE', message })
   }
-  refused({ ...good, requestId: '', ops: [] }, /requestId/)
-  refused({ ...good, ops: [{ op: 'volumes.create' }] }, /ops\[0\].op/)
-  refused({ ...good, ops: [{ op: 'tasks.remove', tasks: ['x'] }] }, /ops\[0\].tasks\[0\]/)
-  refused({ ...good, ops: [{ op: 'kv.put', key: 'k', value: 'text' }] }, /ops\[0\].value/)
-  refused('nothing', /command/)
+  rejected({ ...good, requestId: '', ops: [] }, /requestId/)
+  rejected({ ...good, ops: [{ op: 'volumes.create' }] }, /ops\[0\].op/)
+  rejected({ ...good, ops: [{ op: 'tasks.remove', tasks: ['x'] }] }, /ops\[0\].tasks\[0\]/)
+  rejected({ ...good, ops: [{ op: 'kv.put', key: 'k', value: 'text' }] }, /ops\[0\].value/)
+  rejected('nothing', /command/)
   const value = new Uint8Array(900_000)
   const tooLarge = { ...good, ops: ['a', 'b'].map((key) => ({ op: 'kv.put' as const, key, value })) }
   t.throws(() => encodeCommand(tooLarge), { code: 'ERR_SKEIN_TOO_LARGE', detail: { what: 'command' } })

@@ -125,7 +125,7 @@ t.test('the plan gives a reason for each wait', async (t) => {
 })
 
 t.test('options out of range are refused by name', async (t) => {
-  const refused: [string, object][] = [
+  const rejected: [string, object][] = [
     ['autopilot.voters', {}],
     ['autopilot.voters', { voters: 0 }],
     ['autopilot.voters', { voters: 2.5 }],
@@ -134,7 +134,7 @@ t.test('options out of range are refused by name', async (t) => {
     ['autopilot.deadMs', { voters: 3, deadMs: 1_999 }],
     ['autopilot.lagEntriesMax', { voters: 3, lagEntriesMax: Number.NaN }],
   ]
-  for (const [option, given] of refused) {
+  for (const [option, given] of rejected) {
     t.throws(
       () => resolveAutopilotOptions(given as { voters: number }, electionMs),
       { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } },

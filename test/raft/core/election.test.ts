@@ -351,7 +351,7 @@ t.test('a follower that forgets its leader stays in its term, may vote, and reme
   follower.take()
   follower.node.forgetLeader()
   t.match(follower.node.basicStatus(), { lead: 0, term: 1, raftState: 'StateFollower' })
-  t.equal(follower.proposalRefused(), 'no-leader')
+  t.equal(follower.proposalRejected(), 'no-leader')
   follower.step('MsgPreVote', 3, 2)
   t.match(follower.take(), [{ type: 'MsgPreVoteResp', reject: false }])
   follower.step('MsgHeartbeat', 2, 1)

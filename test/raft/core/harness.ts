@@ -147,7 +147,7 @@ export class Peer {
   }
 
   /** Why a proposal was dropped; undefined if it was not. */
-  proposalRefused(act: () => void = () => this.propose('x')): DropReason | undefined {
+  proposalRejected(act: () => void = () => this.propose('x')): DropReason | undefined {
     try {
       act()
       return undefined

@@ -6,8 +6,8 @@ function acked(indexes: Record<number, number>): { ackedIndex(id: number): numbe
   return { ackedIndex: (id) => indexes[id] ?? 0 }
 }
 
-function votes(granted: readonly number[], refused: readonly number[]): Map<number, boolean> {
-  return new Map([...granted.map((id) => [id, true] as const), ...refused.map((id) => [id, false] as const)])
+function votes(granted: readonly number[], rejected: readonly number[]): Map<number, boolean> {
+  return new Map([...granted.map((id) => [id, true] as const), ...rejected.map((id) => [id, false] as const)])
 }
 
 t.test('a majority commits what a bare majority has acknowledged', (t) => {
@@ -32,7 +32,7 @@ t.test('a majority commits what a bare majority has acknowledged', (t) => {
 })
 
 t.test('a majority elects with more than half of all votes, cast or not', (t) => {
-  const rows: [ids: number[], granted: number[], refused: number[], result: string][] = [
+  const rows: [ids: number[], granted: number[], rejected: number[], result: string][] = [
     [[], [], [], 'VoteWon'],
     [[1], [], [], 'VotePending'],
     [[1], [1], [], 'VoteWon'],
@@ -46,8 +46,8 @@ t.test('a majority elects with more than half of all votes, cast or not', (t) =>
     [[1, 2, 3, 4], [1, 2], [3, 4], 'VoteLost'],
     [[1, 2, 3, 4], [1, 2, 3], [4], 'VoteWon'],
   ]
-  for (const [ids, granted, refused, result] of rows) {
-    t.equal(new Majority(ids).voteResult(votes(granted, refused)), result, `voters ${ids}: ${granted} for, ${refused} against`)
+  for (const [ids, granted, rejected, result] of rows) {
+    t.equal(new Majority(ids).voteResult(votes(granted, rejected)), result, `voters ${ids}: ${granted} for, ${rejected} against`)
   }
   t.equal(new Majority([1, 2, 3]).voteResult(votes([7, 8, 9], [])), 'VotePending', 'a non-voter does not count')
   t.end()

@@ -55,7 +55,7 @@ t.test('a change that is dropped does not stand in the way of the next', (t) => 
   const leader = new Peer(1, { voters: [1], maxUncommittedEntriesSize: 3 }).becomeLeader().settle()
   leader.propose('abc')
   t.equal(
-    leader.proposalRefused(() => leader.node.proposeConfChange(change('v4'))),
+    leader.proposalRejected(() => leader.node.proposeConfChange(change('v4'))),
     'too-much-uncommitted',
   )
   leader.take()
@@ -179,7 +179,7 @@ t.test('a leader that is removed or made a learner takes no proposals; asked to,
       leader.node.proposeConfChange(change(`${type}1`))
       cluster.settle()
       t.equal(leader.state, stepDownOnRemoval ? 'StateFollower' : 'StateLeader')
-      if (type === 'r') t.equal(leader.proposalRefused(), stepDownOnRemoval ? 'no-leader' : 'not-a-member')
+      if (type === 'r') t.equal(leader.proposalRejected(), stepDownOnRemoval ? 'no-leader' : 'not-a-member')
       leader.node.campaign()
       t.not(leader.state, 'StateCandidate', 'nor does it campaign')
     }

@@ -175,14 +175,14 @@ t.test('diverged logs are brought together in a few probes, not one for each ent
     const leader = new Peer(1, { log: leading, hardState: { term: 9, vote: 0, commit: 0 } })
     const follower = new Peer(2, { log: following, hardState: { term: 8, vote: 0, commit: 0 } })
     const cluster = new Group([leader, follower, new Peer(3)])
-    let refusals = 0
+    let rejections = 0
     cluster.lost = (m) => {
-      if (m.type === 'MsgAppResp' && m.reject && m.from === 2) refusals++
+      if (m.type === 'MsgAppResp' && m.reject && m.from === 2) rejections++
       return false
     }
     cluster.elect(1)
     t.same(follower.terms(), leader.terms())
-    t.ok(refusals < probes, `${refusals} refusals for [${following}] under [${leading}]`)
+    t.ok(rejections < probes, `${rejections} refusals for [${following}] under [${leading}]`)
   }
   t.end()
 })
@@ -193,7 +193,7 @@ t.test(
     const leader = leaderOfTwo({ maxUncommittedEntriesSize: 20 })
     leader.propose('0123456789012345678901234') // larger than the bound, and the first
     t.equal(
-      leader.proposalRefused(() => leader.propose('1')),
+      leader.proposalRejected(() => leader.propose('1')),
       'too-much-uncommitted',
     )
     leader.propose('')
@@ -203,7 +203,7 @@ t.test(
     t.equal(leader.node.raft.uncommittedBytes, 0, 'applied is applied')
     for (const text of ['0123456789', '0123456789']) leader.propose(text)
     t.equal(
-      leader.proposalRefused(() => leader.propose('1')),
+      leader.proposalRejected(() => leader.propose('1')),
       'too-much-uncommitted',
     )
     t.equal(leader.node.raft.uncommittedBytes, 20)
@@ -213,16 +213,16 @@ t.test(
 
 t.test('a follower passes proposals on, unless it knows no leader or is told not to', (t) => {
   const follower = new Peer(2)
-  t.equal(follower.proposalRefused(), 'no-leader')
+  t.equal(follower.proposalRejected(), 'no-leader')
   follower.step('MsgHeartbeat', 1, 1)
   follower.take()
   follower.propose('x')
   t.match(follower.take(), [{ type: 'MsgProp', to: 1, from: 2, term: 0 }])
   const strict = new Peer(2, { disableProposalForwarding: true })
   strict.step('MsgHeartbeat', 1, 1)
-  t.equal(strict.proposalRefused(), 'forwarding-disabled')
+  t.equal(strict.proposalRejected(), 'forwarding-disabled')
   strict.node.campaign()
-  t.equal(strict.proposalRefused(), 'campaigning')
+  t.equal(strict.proposalRejected(), 'campaigning')
   t.throws(() => strict.propose('x'), { code: 'ERR_PROPOSAL_DROPPED', message: 'raft proposal dropped' })
   t.end()
 })

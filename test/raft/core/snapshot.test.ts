@@ -16,13 +16,13 @@ function toThree(messages: readonly Message[]): string[] {
 }
 
 /** Follower 3 says that it has nothing. */
-function refuse(leader: Peer): void {
+function reject(leader: Peer): void {
   leader.step('MsgAppResp', 3, 1, { index: leader.node.status().progress.get(3)!.next - 1, reject: true })
 }
 
 t.test('§5.1: a follower whose entries are gone gets a snapshot, and nothing else until it has arrived', (t) => {
   const leader = compactedLeader()
-  refuse(leader)
+  reject(leader)
   t.same(toThree(leader.take()), ['MsgSnap'])
   t.match(leader.node.status().progress.get(3), { state: 'StateSnapshot', pendingSnapshot: 3, next: 4 })
   leader.propose('c')
@@ -54,7 +54,7 @@ t.test(
     ]
     for (const [ok, next, after] of rows) {
       const leader = compactedLeader()
-      refuse(leader)
+      reject(leader)
       leader.take()
       leader.node.reportSnapshot(3, ok)
       t.match(leader.node.status().progress.get(3), { state: 'StateProbe', next, paused: true, pendingSnapshot: 0 })
@@ -69,7 +69,7 @@ t.test(
 
 t.test('a report about a snapshot that is no longer under way changes nothing [SnapshotAbort]', (t) => {
   const leader = compactedLeader()
-  refuse(leader)
+  reject(leader)
   leader.take()
   leader.step('MsgAppResp', 3, 1, { index: 3 })
   leader.take()
@@ -85,7 +85,7 @@ t.test('a snapshot that storage does not have yet is asked for again', (t) => {
   storage.snapshot = () => {
     throw ErrSnapshotTemporarilyUnavailable
   }
-  refuse(leader)
+  reject(leader)
   t.same(toThree(leader.take()), [])
   storage.snapshot = () => snapshot
   leader.step('MsgHeartbeatResp', 3, 1)
@@ -93,7 +93,7 @@ t.test('a snapshot that storage does not have yet is asked for again', (t) => {
   storage.snapshot = () => {
     throw new Error('disk')
   }
-  refuse(leader)
+  reject(leader)
   leader.node.reportSnapshot(3, false)
   t.throws(() => leader.step('MsgHeartbeatResp', 3, 1), { message: 'disk' }, 'other errors are not swallowed')
   t.end()

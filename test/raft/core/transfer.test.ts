@@ -89,12 +89,12 @@ t.test(
   (t) => {
     const cluster = stuckTransfer()
     const leader = cluster.peer(1)
-    t.equal(leader.proposalRefused(), 'transferring')
+    t.equal(leader.proposalRejected(), 'transferring')
     leader.tick(9)
     t.equal(transferee(leader), 3)
     leader.tick()
     t.equal(transferee(leader), 0)
-    t.equal(leader.proposalRefused(), undefined)
+    t.equal(leader.proposalRejected(), undefined)
     t.equal(leader.state, 'StateLeader')
     t.end()
   },
@@ -131,7 +131,7 @@ t.test('a second target replaces the first; asking for oneself calls it off [Lea
   const other = stuckTransfer().peer(1)
   other.node.transferLeader(1)
   t.equal(transferee(other), 0)
-  t.equal(other.proposalRefused(), undefined)
+  t.equal(other.proposalRejected(), undefined)
   t.end()
 })
 

@@ -73,8 +73,8 @@ t.test('every number among the options is refused outside its range, by its name
 t.test('every flag among the options is refused when it is neither true nor false', (t) => {
   for (const option of flags.filter((name) => Object.hasOwn(resolveRunnerOptions(good), name))) {
     for (const got of [0, 1, 'true', null, {}]) {
-      const refusal = { code: 'ERR_SKEIN_INVALID_OPTION', message: new RegExp(`^${option}: expected `), detail: { option } }
-      t.throws(() => resolveRunnerOptions({ ...good, [option]: got } as never), refusal, `${option}: ${String(got)}`)
+      const rejection = { code: 'ERR_SKEIN_INVALID_OPTION', message: new RegExp(`^${option}: expected `), detail: { option } }
+      t.throws(() => resolveRunnerOptions({ ...good, [option]: got } as never), rejection, `${option}: ${String(got)}`)
     }
   }
   t.end()
@@ -133,8 +133,8 @@ t.test('Raft.open refuses an invalid id, bootstrap list or state machine by name
     ['electionTicks', [1, '10']],
   ] as const) {
     for (const got of values) {
-      const refused = Raft.open({ ...options, bootstrap: [1], [option]: got } as never)
-      await t.rejects(refused, { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } }, `${option}: ${JSON.stringify(got)}`)
+      const rejected = Raft.open({ ...options, bootstrap: [1], [option]: got } as never)
+      await t.rejects(rejected, { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } }, `${option}: ${JSON.stringify(got)}`)
     }
   }
 })

@@ -38,7 +38,7 @@ function segmentPaths(disk: FaultyDisk): string[] {
   return disk.paths().filter((path) => path.endsWith('.wal'))
 }
 
-async function refusal(promise: Promise<unknown>): Promise<SkeinError> {
+async function rejection(promise: Promise<unknown>): Promise<SkeinError> {
   try {
     await promise
   } catch (error) {
@@ -142,7 +142,7 @@ t.test('a flipped bit before the tail is refused, naming file, offset and remedy
   const path = segmentPaths(disk)[0] as string
   const whole = disk.bytes(path)
   const recordBytes = (lastRecordEnd(whole) - 88) / 6
-  let refused = 0
+  let rejected = 0
   for (let at = 0; at < lastRecordEnd(whole) - recordBytes - 8; at++) {
     const damaged = disk.copy()
     const bytes = Buffer.from(whole)
@@ -150,7 +150,7 @@ t.test('a flipped bit before the tail is refused, naming file, offset and remedy
     damaged.put(path, bytes)
     const opened = await open(damaged).catch((error: unknown) => error)
     if (isSkeinError(opened, 'ERR_SKEIN_CORRUPT')) {
-      refused++
+      rejected++
       if (opened.detail.file !== path || opened.detail.offset === undefined || !/join again/.test(opened.message))
         t.fail(opened.message)
     } else if (opened instanceof Error || opened === undefined) {
@@ -161,7 +161,7 @@ t.test('a flipped bit before the tail is refused, naming file, offset and remedy
       if (contents.entries.length !== 6) t.fail(`byte ${at}: silently lost ${6 - contents.entries.length} entries`)
     }
   }
-  t.ok(refused > 300, `${refused} refusals`)
+  t.ok(rejected > 300, `${rejected} refusals`)
 })
 
 t.test('a flipped bit in the last record never loses the records before it', async (t) => {
@@ -197,7 +197,7 @@ t.test('damage in an earlier segment, a missing one, or one of another place in 
   const damaged = disk.copy()
   const bytes = damaged.bytes(second)
   damaged.put(second, bytes.subarray(0, 150))
-  t.match(await refusal(open(damaged)), { code: 'ERR_SKEIN_CORRUPT', detail: { file: second } }, 'cut short')
+  t.match(await rejection(open(damaged)), { code: 'ERR_SKEIN_CORRUPT', detail: { file: second } }, 'cut short')
 
   for (const [missing, why] of [
     [first, /missing/],
@@ -206,22 +206,22 @@ t.test('damage in an earlier segment, a missing one, or one of another place in 
   ] as const) {
     const gap = disk.copy()
     await gap.remove(missing)
-    t.match(await refusal(open(gap)), { code: 'ERR_SKEIN_CORRUPT', message: why }, `without ${missing}`)
+    t.match(await rejection(open(gap)), { code: 'ERR_SKEIN_CORRUPT', message: why }, `without ${missing}`)
   }
 
   const swapped = disk.copy()
   swapped.put(second, disk.bytes(third))
-  t.match(await refusal(open(swapped)), { code: 'ERR_SKEIN_CORRUPT', detail: { file: second, offset: 0 } }, 'renamed')
+  t.match(await rejection(open(swapped)), { code: 'ERR_SKEIN_CORRUPT', detail: { file: second, offset: 0 } }, 'renamed')
 })
 
 t.test('the log of another cluster or another raft id is refused', async (t) => {
   const disk = new FaultyDisk()
   await (await open(disk)).wal.close()
-  t.match(await refusal(open(disk, { clusterId: 'o2t3h4e5r6c7' })), {
+  t.match(await rejection(open(disk, { clusterId: 'o2t3h4e5r6c7' })), {
     code: 'ERR_SKEIN_OTHER_CLUSTER',
     detail: { ours: 'o2t3h4e5r6c7', theirs: owner.clusterId },
   })
-  t.match(await refusal(open(disk, { nodeId: 5 })), { code: 'ERR_SKEIN_DIR_UNUSABLE' })
+  t.match(await rejection(open(disk, { nodeId: 5 })), { code: 'ERR_SKEIN_DIR_UNUSABLE' })
 })
 
 for (const [method, code] of [
@@ -233,10 +233,10 @@ for (const [method, code] of [
     const { wal } = await open(disk)
     await wal.append([{ entries: run(1, 2), hardState: hard(1, 0, 0) }])
     disk.fault = (operation) => (operation.method === method ? systemError(code, method) : undefined)
-    t.match(await refusal(wal.append([{ entries: run(3, 3) }])), { code: 'ERR_SKEIN_STORAGE', detail: { syscall: method } })
+    t.match(await rejection(wal.append([{ entries: run(3, 3) }])), { code: 'ERR_SKEIN_STORAGE', detail: { syscall: method } })
     disk.fault = () => undefined
-    t.match(await refusal(wal.append([{ entries: run(3, 3) }])), { code: 'ERR_SKEIN_STORAGE' })
-    t.match(await refusal(wal.release()), { code: 'ERR_SKEIN_STORAGE' })
+    t.match(await rejection(wal.append([{ entries: run(3, 3) }])), { code: 'ERR_SKEIN_STORAGE' })
+    t.match(await rejection(wal.release()), { code: 'ERR_SKEIN_STORAGE' })
   })
 }
 

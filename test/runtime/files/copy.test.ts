@@ -8,7 +8,7 @@ import { EntryRules } from '../../../lib/runtime/files/copy/entry-rules.js'
 import { packCopy, unpackCopy } from '../../../lib/runtime/files/copy/index.js'
 import { archiveEnd, headerOf, paddingOf, type TarEntry } from '../../../lib/runtime/files/tar.js'
 
-const refused = { code: 'ERR_SKEIN_BAD_MESSAGE' }
+const rejected = { code: 'ERR_SKEIN_BAD_MESSAGE' }
 const entry = (type: TarEntry['type'], path: string, link = '') =>
   headerOf({ type, path, link, mode: 0o755, sizeBytes: 0, modifiedMs: 0 })
 const file = (path: string, mode = 0o644) =>
@@ -38,7 +38,7 @@ t.test('no archive writes outside its destination', async (t) => {
     const target = join(root, name)
     mkdirSync(target)
     symlinkSync(outside, join(target, 'there'))
-    await t.rejects(unpackCopy(archive(top, ...entries), 'top', target), refused, name)
+    await t.rejects(unpackCopy(archive(top, ...entries), 'top', target), rejected, name)
   }
   await unpackCopy(archive(top, entry('link', 'top/l', `${outside}/victim`), file('top/l', 0o4755)), 'top', join(root, 'in'))
   t.equal(lstatSync(join(root, 'in/l')).mode, 0o100755, 'a file replaces a link, and is not set-user-ID')
@@ -53,7 +53,7 @@ t.test('an upload is refused before the entry that leads outside is passed on', 
     const [rules, passed] = [new EntryRules(), [] as Uint8Array[]]
     await t.rejects(async () => {
       for await (const chunk of checkedTar(archive(top, ...bad), (each) => void rules.add(each))) passed.push(chunk)
-    }, refused)
+    }, rejected)
     t.notOk(Buffer.concat(passed).includes('new'))
   }
 })
@@ -62,9 +62,9 @@ t.test('an archive that is cut anywhere is a failure, and leaves the old file wh
   const whole = Buffer.concat([top, file('top/a'), archiveEnd])
   t.strictSame(await buffer(checkedTar(Readable.from([whole.subarray(0, 700), whole.subarray(700)]))), whole)
   for (const length of [0, 100, 512, 1025, 1536])
-    await t.rejects(buffer(checkedTar(Readable.from([whole.subarray(0, length)]))), refused, `${length} bytes`)
+    await t.rejects(buffer(checkedTar(Readable.from([whole.subarray(0, length)]))), rejected, `${length} bytes`)
   const dir = t.testdir({ a: 'old' })
-  await t.rejects(unpackCopy(Readable.from([whole.subarray(0, 1025)]), 'top', dir), refused)
+  await t.rejects(unpackCopy(Readable.from([whole.subarray(0, 1025)]), 'top', dir), rejected)
   t.strictSame([readdirSync(dir), readFileSync(join(dir, 'a'), 'utf8')], [['a'], 'old'])
 })
 

@@ -3,7 +3,7 @@ import * as fs from 'node:fs'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { maskOf } from '../../../lib/runtime/files/mirror/attributes.js'
-import { mirrorBlockBytes, Refusal } from '../../../lib/runtime/files/mirror/changes.js'
+import { mirrorBlockBytes, PermanentMirrorError } from '../../../lib/runtime/files/mirror/changes.js'
 import { Receiver } from '../../../lib/runtime/files/mirror/receiver.js'
 import { RemoteIndex } from '../../../lib/runtime/files/mirror/remote-index.js'
 import { checkSeals, writeSeals } from '../../../lib/runtime/files/mirror/seal.js'
@@ -111,7 +111,7 @@ t.test('what leads outside its directory is refused by name', async (t) => {
   fs.symlinkSync('..', `${dir}/to/l`)
   const [{ entry } = t.bailout('no entry') as never] = walk([`${dir}/secret`])
   for (const path of ['0/l/secret', '0/../secret', '0/l\u012fsecret', '1/secret'])
-    await t.rejects(pass(new Receiver([`${dir}/to`]), [{ type: 'entry', entry: { ...entry, path } }]), Refusal)
+    await t.rejects(pass(new Receiver([`${dir}/to`]), [{ type: 'entry', entry: { ...entry, path } }]), PermanentMirrorError)
   t.equal(fs.readFileSync(`${dir}/secret`, 'utf8'), 'kept')
 })
 

@@ -167,7 +167,7 @@ t.test('cp follows the rules of docker cp', { timeout }, async (t) => {
   t.match(await attempt('skein compose cp src/a app:/tmp'), { code: 0, stderr: /\/tmp\/a is not in a volume/ })
   await out('skein compose cp --index 2 src/a two:/; skein task cp copy_two.2:/a second')
 
-  const refusals = {
+  const rejections = {
     'skein compose cp app:/data/none x': /does not exist/,
     'skein compose cp none app:/data': /does not exist/,
     'skein compose cp src/a app:/data/none/': /not a directory/,
@@ -181,7 +181,7 @@ t.test('cp follows the rules of docker cp', { timeout }, async (t) => {
     'tar c src/a | head -c 1024 | skein compose cp - app:/data': /ends too early/,
     'tar cP --transform s,src,.., src/a | skein compose cp - app:/data': /leads outside/,
   }
-  for (const [line, stderr] of Object.entries(refusals)) t.match(await attempt(line), { code: /^[12]$/, stderr }, line)
+  for (const [line, stderr] of Object.entries(rejections)) t.match(await attempt(line), { code: /^[12]$/, stderr }, line)
   t.match(await out('skein audit'), /copy from \/data\/sub/)
 })
 

@@ -18,31 +18,31 @@ t.test('two servers', { skip, timeout }, async (t) => {
     servers.skein(['server', ...commandLine.split(' '), '--ssh-config', sshConfig, ...more])
 
   await t.test('each obstacle is named before anything changes', async (t) => {
-    const refuses = async (commandLine: string, text: RegExp, code = 1) =>
+    const rejects = async (commandLine: string, text: RegExp, code = 1) =>
       t.match(await server(`add ${commandLine}`), { code, stderr: text }, commandLine)
-    await refuses('admin@h1 admin@h2:23 -y', /admin@h2:23 cannot be reached: .*refused\n.*nothing was changed/, 5)
-    await refuses('admin@h1', /no terminal to ask on; add --yes/, 2)
+    await rejects('admin@h1 admin@h2:23 -y', /admin@h2:23 cannot be reached: .*refused\n.*nothing was changed/, 5)
+    await rejects('admin@h1', /no terminal to ask on; add --yes/, 2)
     await on(
       2,
       `useradd -m ann; cp -r /root/.ssh /home/ann; chown -R ann /home/ann; echo 'ann ALL=(ALL) ALL' >/etc/sudoers.d/ann`,
     )
-    await refuses('ann@h2 nobody@h1 -y', /ann@h2: sudo requires a password.*\n.*nobody@h1: it refuses the login/)
+    await rejects('ann@h2 nobody@h1 -y', /ann@h2: sudo requires a password.*\n.*nobody@h1: it refuses the login/)
     const knownHosts = join(sshConfig, '../known_hosts')
     const known = readFileSync(knownHosts, 'utf8')
     const [, otherKey] = (await on(2, 'cat /root/.ssh/authorized_keys')).split(' ')
     writeFileSync(knownHosts, `10.77.0.2 ssh-ed25519 ${otherKey}\n`)
-    await refuses('admin@h1 admin@h2 -y', /admin@h2: its host key has changed.*ssh-keygen -f/)
+    await rejects('admin@h1 admin@h2 -y', /admin@h2: its host key has changed.*ssh-keygen -f/)
     writeFileSync(knownHosts, known)
     await on(
       2,
       'systemd-run -u web busybox httpd -fp 80; mount -t tmpfs -o size=5m small /opt; until ss -lnt | grep :80; do sleep .1; done',
     )
-    await refuses('admin@h1 admin@h2 -y', /h2: port 80 is taken by busybox.*\n.*h2: the disk of \/opt\/skein is full/)
+    await rejects('admin@h1 admin@h2 -y', /h2: port 80 is taken by busybox.*\n.*h2: the disk of \/opt\/skein is full/)
     await on(
       2,
       'systemctl stop web; umount /opt; iptables -A INPUT -p tcp --dport 7470 -j REJECT --reject-with icmp-host-prohibited',
     )
-    await refuses('admin@h1 admin@h2 -y', /admin@h1: it cannot reach 10.77.0.2:7470/)
+    await rejects('admin@h1 admin@h2 -y', /admin@h1: it cannot reach 10.77.0.2:7470/)
     await on(2, 'iptables -F INPUT')
     t.strictSame([await on(1, written), await on(2, written)], ['', ''])
   })

@@ -34,8 +34,8 @@ t.test('servers come one at a time, and go', { skip, timeout }, async (t) => {
   writeFileSync(join(servers.home, 'compose.yaml'), JSON.stringify({ name: 'a', services, volumes: { data: {} } }))
   t.match(await skein(['deploy', '-y']), { code: 0 })
   const holder = /a_data +local +(h\d)/.exec((await skein(['volume', 'ls'])).stdout)?.[1]
-  const refused = await server(`rm ${holder} -y --purge --force`)
-  t.match(refused, { code: 1, stderr: /a_data has its data there; move it first: skein volume move a_data --to h\d/ })
+  const rejected = await server(`rm ${holder} -y --purge --force`)
+  t.match(rejected, { code: 1, stderr: /a_data has its data there; move it first: skein volume move a_data --to h\d/ })
   if (holder !== 'h4') t.match(await skein(['volume', 'move', 'a_data', '--to', 'h4']), { code: 0 })
 
   await servers.cut(1)

@@ -156,17 +156,17 @@ t.test("a failed job's stack has only the app's frames", async (t) => {
 })
 
 t.test('a generator is no handler', async (t) => {
-  const [peer, refused] = [await startPeer(t, {}), /is a generator/]
+  const [peer, rejected] = [await startPeer(t, {}), /is a generator/]
   async function* body() {}
   const queue = createQueue(peer, 'mail')
-  t.throws(() => queue.work(body), refused)
-  t.throws(() => peer.singleton('one', body.bind(undefined)), refused)
-  t.throws(() => peer.cron('one', '* * * * *', body), refused)
-  await t.rejects(peer.locks.with('door', body), refused)
-  await t.rejects(createCache(peer, 'pages').getOrSet('a', body), refused)
+  t.throws(() => queue.work(body), rejected)
+  t.throws(() => peer.singleton('one', body.bind(undefined)), rejected)
+  t.throws(() => peer.cron('one', '* * * * *', body), rejected)
+  await t.rejects(peer.locks.with('door', body), rejected)
+  await t.rejects(createCache(peer, 'pages').getOrSet('a', body), rejected)
   queue.work(() => body())
   await queue.add({}, { id: 'a', attemptsMax: 1 })
-  await t.rejects(queue.result('a'), refused)
+  await t.rejects(queue.result('a'), rejected)
 })
 
 t.test('a loader that asks for its own key fails, and other callers still share a slow load', async (t) => {

@@ -39,12 +39,12 @@ export function isOfSomebodyElse(error: unknown): boolean {
 }
 
 /** True if the cluster has removed `node`. The same code with another id means that this peer refused the other end. */
-export function isRefusalOf(node: string, error: unknown): error is SkeinError<'ERR_SKEIN_REMOVED'> {
+export function isRejectionOf(node: string, error: unknown): error is SkeinError<'ERR_SKEIN_REMOVED'> {
   return isSkeinError(error, 'ERR_SKEIN_REMOVED') && error.detail.node === node
 }
 
-function isOwnRefusal(node: string | undefined, error: unknown): boolean {
-  return node !== undefined && isSkeinError(error, 'ERR_SKEIN_REMOVED') && !isRefusalOf(node, error)
+function isOwnRejection(node: string | undefined, error: unknown): boolean {
+  return node !== undefined && isSkeinError(error, 'ERR_SKEIN_REMOVED') && !isRejectionOf(node, error)
 }
 
 /** True for a transient error. Here that includes a failed precondition, such as a cluster that is still being founded. */
@@ -92,7 +92,7 @@ export async function askManagers<T>(options: AskOptions, ask: (link: Link) => P
         return await orAborted(ask(link))
       } catch (error) {
         const isPassing = mayPass(error)
-        const isSomebodyElse = link === undefined && (isOfSomebodyElse(error) || isOwnRefusal(options.node, error))
+        const isSomebodyElse = link === undefined && (isOfSomebodyElse(error) || isOwnRejection(options.node, error))
         if (!isPassing && !isSomebodyElse) throw error
         hope ||= isPassing
         missed.set(address, error)

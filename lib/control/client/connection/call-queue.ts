@@ -53,20 +53,20 @@ export class CallQueue implements ControlCaller {
     const [clock, { deadlineMs, signal }] = [this.#clock, head]
     const endMs = clock.now() + deadlineMs
     return new Promise((resolve, reject) => {
-      let isRefused = false
+      let isRejected = false
       let unlisten: (() => void) | undefined
-      const refuse = (error: SkeinError): void => {
-        isRefused = true
+      const fail = (error: SkeinError): void => {
+        isRejected = true
         cancel()
         unlisten?.()
         reject(error)
       }
-      const cancel = clock.after(deadlineMs / 2, () => refuse(busy(method, `it waited ${deadlineMs / 2} ms behind other calls`)))
+      const cancel = clock.after(deadlineMs / 2, () => fail(busy(method, `it waited ${deadlineMs / 2} ms behind other calls`)))
       unlisten = whenAborted(signal, () =>
-        refuse(new SkeinError('ERR_SKEIN_ABORTED', `${method} was aborted by its caller`, { what: method })),
+        fail(new SkeinError('ERR_SKEIN_ABORTED', `${method} was aborted by its caller`, { what: method })),
       )
       void this.#semaphore.pass(async () => {
-        if (isRefused) return
+        if (isRejected) return
         cancel()
         unlisten?.()
         const sentMs = clock.now()

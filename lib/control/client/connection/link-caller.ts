@@ -34,7 +34,7 @@ export interface Move {
 export interface LinkChoice {
   /**
    * Returns a live link to a manager, replacing a lost link if necessary.
-   * @throws ERR_SKEIN_UNREACHABLE and the handshake's refusals
+   * @throws ERR_SKEIN_UNREACHABLE and the handshake's rejections
    */
   link(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link>
   /** If the manager at `than` knows no leader, switches to a manager that does. True if it switched. Never rejects. */
@@ -92,7 +92,7 @@ export class LinkCaller implements ControlCaller {
       if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${method} was aborted by its caller`, { what: method })
       const leftMs = Math.max(1, endMs - clock.now())
       link = await choice.link(leftMs, head.signal)
-      refuseOldPeer(link, head)
+      rejectOldPeer(link, head)
       const envelope = callEnvelope(params, { ...head, deadlineMs: leftMs }, 'direct')
       // Wait slightly longer than the manager does, so that the caller gets the manager's error instead of a bare timeout.
       const o = { deadlineMs: leftMs + 500, ...(head.signal && { signal: head.signal }) }
@@ -166,8 +166,8 @@ export class LinkCaller implements ControlCaller {
   }
 
   /** Whether to retry a call that was refused for lack of a leader. Nothing was written, so a retry is safe. */
-  async #mayFindLeader(link: Link, refusal: unknown, beginMs: number, head: CallHead): Promise<boolean> {
-    if (!isSkeinError(refusal, 'ERR_SKEIN_NO_QUORUM')) return false
+  async #mayFindLeader(link: Link, rejection: unknown, beginMs: number, head: CallHead): Promise<boolean> {
+    if (!isSkeinError(rejection, 'ERR_SKEIN_NO_QUORUM')) return false
     const { clock } = this.#deps
     const isFound = await this.#hasBetter(link, beginMs + head.deadlineMs - clock.now(), head.signal)
     return isFound || clock.now() < beginMs + noQuorumMs
@@ -196,7 +196,7 @@ export class LinkCaller implements ControlCaller {
       let link: Link | undefined
       try {
         link = await this.#deps.choice.link(10_000, signal)
-        refuseOldPeer(link, head)
+        rejectOldPeer(link, head)
         const envelope = streamEnvelope(cursor?.request() ?? params, head, 'direct')
         for await (const item of this.#read(link, method, envelope, signal, cursor)) {
           attempt = 0
@@ -259,7 +259,7 @@ export class LinkCaller implements ControlCaller {
 }
 
 /** Release 0.1.0 would ignore the namespace, and act in `default`. */
-function refuseOldPeer({ version }: Link, { namespace }: StreamHead): void {
+function rejectOldPeer({ version }: Link, { namespace }: StreamHead): void {
   if (namespace === undefined || version >= namespacesLevel || isFoundInEveryRelease(namespace)) return
   const message = `namespace ${namespace}: this needs feature level ${namespacesLevel}, and the peer that was reached has level ${version}; upgrade it`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })

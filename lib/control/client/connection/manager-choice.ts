@@ -16,7 +16,7 @@ export interface OtherManager {
 
 /** The managers that a caller knows, and how to reach them. */
 export interface ManagersInReach {
-  /** Returns a link to any available manager. @throws {SkeinError} ERR_SKEIN_UNREACHABLE and the handshake's refusals */
+  /** Returns a link to any available manager. @throws {SkeinError} ERR_SKEIN_UNREACHABLE and the handshake's rejections */
   any(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link>
   /** All known managers except, as far as can be determined, the peer of this link. */
   others(than: Link): readonly OtherManager[]

@@ -38,7 +38,7 @@ function present({ atMs, wallMs = atMs, ...facts }: StoredAudit): AuditEntry {
   const { by, from, action, name, detail, error, count } = facts
   const who = from === '' || by.endsWith(` at ${from}`) ? by : `${by} at ${from}`
   const what = [action, name, facts.namespace && `in ${facts.namespace}`, detail && `(${detail})`].filter(Boolean).join(' ')
-  const refusal = error === undefined ? '' : `: refused${count === undefined ? '' : ` ${count} times`} with ${error}`
+  const rejection = error === undefined ? '' : `: refused${count === undefined ? '' : ` ${count} times`} with ${error}`
   const outcome = error === undefined ? 'allowed' : 'refused'
-  return { ...facts, at: new Date(wallMs), namespace: namespaceOf(facts), outcome, text: `${who}: ${what}${refusal}` }
+  return { ...facts, at: new Date(wallMs), namespace: namespaceOf(facts), outcome, text: `${who}: ${what}${rejection}` }
 }

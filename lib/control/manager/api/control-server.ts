@@ -20,7 +20,7 @@ import {
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
 import type { Status } from '../../../protocol/contract/status.js'
-import { refusalOfKey } from '../../../protocol/store/resources/access-key/queries.js'
+import { rejectionOfKey } from '../../../protocol/store/resources/access-key/queries.js'
 import { findNamespace } from '../../../protocol/store/resources/namespace/queries.js'
 import { Auditor } from '../audit/auditor.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
@@ -94,7 +94,7 @@ export class ControlServer implements ControlCaller {
     return retry(attempt, async (error) => {
       const kind = retryClassOf(error)
       if (kind === 'unknown' && 'isSentOnce' in traitsOf(method)) throw outcomeUnknown(method, head, error)
-      // If an earlier attempt may have been executed, a later refusal does not settle the outcome.
+      // If an earlier attempt may have been executed, a later rejection does not settle the outcome.
       if (kind === 'refused' && isOpen(method, lastError)) throw outcomeUnknown(method, head, lastError)
       if (kind === 'refused' || kind === undefined) throw error
       if (error !== noLeader && retryClassOf(lastError) !== 'unknown') lastError = error
@@ -167,7 +167,7 @@ export class ControlServer implements ControlCaller {
     if (traits.effect === 'read') {
       await this.#deps.linearizable(Math.min(head.deadlineMs, this.#deps.leaderWaitMs))
       if (traits.isList) await this.#listTurn()
-    } else this.#refuseWithoutQuorum(method)
+    } else this.#requireQuorum(method)
     return await this.#handle(method, params, head)
   }
 
@@ -199,9 +199,9 @@ export class ControlServer implements ControlCaller {
   #admit<M extends AnyMethod>(method: M, principal: Principal): ((answer: Result<M>) => Result<M>) | undefined {
     if (principal.key === undefined) return undefined
     const { store, clock } = this.#deps
-    const refusal = refusalOfKey(store.view(), principal.key.id, clock.wallMs())
+    const rejection = rejectionOfKey(store.view(), principal.key.id, clock.wallMs())
     // A new leader may not have applied the key yet, for which the follower vouches.
-    if (refusal !== undefined && refusal.detail.reason !== 'unknown') throw refusal
+    if (rejection !== undefined && rejection.detail.reason !== 'unknown') throw rejection
     return redactionOf(method, principal, () => store.view())
   }
 
@@ -276,7 +276,7 @@ export class ControlServer implements ControlCaller {
   }
 
   /** A leader that has lost its majority refuses writes at once. Proposing them would leave their outcome unknown. */
-  #refuseWithoutQuorum(method: UnaryMethod): void {
+  #requireQuorum(method: UnaryMethod): void {
     const { voters, reachable } = this.#deps.quorum()
     if (reachable > voters / 2) return
     throw new SkeinError(

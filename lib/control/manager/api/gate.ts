@@ -88,7 +88,7 @@ export class Gate {
     }
   }
 
-  /** The first manager that a call reaches records its refusal, also one that comes from the leader. */
+  /** The first manager that a call reaches records its rejection, also one that comes from the leader. */
   #auditorOf(origin: Origin): ControlServer['audit'] | undefined {
     return origin === 'forwarded' ? undefined : this.#deps.server()?.audit
   }
@@ -117,8 +117,8 @@ function admit<M extends AnyMethod>(methodName: M, given: unknown, principal: Pr
   if (scope instanceof SkeinError) throw scope
   const params = readParams(methodName, given)
   const { ref, restrictedTo }: { readonly ref?: string; readonly restrictedTo?: string } = params as object
-  const refusal = scope === 'own' ? authorizeNode(principal, wireName, ref) : undefined
-  if (refusal !== undefined) throw refusal
+  const rejection = scope === 'own' ? authorizeNode(principal, wireName, ref) : undefined
+  if (rejection !== undefined) throw rejection
   if (traitsOf(methodName).access !== 'restricted' || isOperator(principal)) return params
   // A worker that relays a client's call has already named the client's role.
   return { ...params, restrictedTo: restrictedTo ?? principal.role }

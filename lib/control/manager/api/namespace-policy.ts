@@ -1,4 +1,4 @@
-/** Refuses what a namespace may not use, before the leader asks any engine or registry about it. Pure. */
+/** Rejects what a namespace may not use, before the leader asks any engine or registry about it. Pure. */
 
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -9,17 +9,17 @@ import { homeOf } from '../../../protocol/contract/principal.js'
 import { objectionsOfOthers } from '../../../protocol/store/resources/namespace/grants.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { CallContext } from './handlers.js'
-import { refuseEndState } from './present/end-state.js'
+import { rejectEndState } from './present/end-state.js'
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED */
-export function refuseClosedSpec(view: View, namespace: string, spec: ServiceSpec): void {
-  isolation.refuseObjections(namespace, `service ${spec.name}`, objectionsTo(view, namespace, spec))
+export function rejectClosedSpec(view: View, namespace: string, spec: ServiceSpec): void {
+  isolation.rejectViolations(namespace, `service ${spec.name}`, objectionsTo(view, namespace, spec))
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED */
-export function refuseClosedBuild(view: View, namespace: string, settings: { readonly image: string }): void {
+export function rejectClosedBuild(view: View, namespace: string, settings: { readonly image: string }): void {
   const tenant = view.namespace(namespace)
-  if (tenant) isolation.refuseObjections(namespace, `build of ${settings.image}`, isolation.objectionsToBuild(tenant, settings))
+  if (tenant) isolation.rejectViolations(namespace, `build of ${settings.image}`, isolation.objectionsToBuild(tenant, settings))
 }
 
 function objectionsTo(view: View, namespace: string, given: unknown): readonly isolation.Objection[] {
@@ -47,6 +47,6 @@ export function checkChange(view: View, { namespace, principal }: CallContext, c
     ),
     ...builds.flatMap((settings) => of('build', settings.image, isolation.objectionsToBuild(tenant, settings))),
   ]
-  if (problems.length === 0) refuseEndState(view, tenant, change)
+  if (problems.length === 0) rejectEndState(view, tenant, change)
   return problems
 }

@@ -10,7 +10,7 @@ import { formatSubnet } from '../../../model/traffic/subnet.js'
 import type { Network, networkMethods } from '../../../protocol/contract/networks.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNetwork } from '../../../protocol/store/index.js'
-import { refuseTakenName } from '../../../protocol/store/resources/network/ops.js'
+import { rejectTakenName } from '../../../protocol/store/resources/network/ops.js'
 import type { View } from '../../../protocol/store/view.js'
 import { within } from '../../../protocol/store/within.js'
 import type { ControlDeps } from './deps.js'
@@ -33,7 +33,7 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
   /** Two concurrent creations could otherwise choose the same subnet, and the second would fail. */
   const oneAtATime = limited(1)
   const createRouted = async (op: Extract<Op, { op: 'network.create' }>, context: CallContext): Promise<void> => {
-    refuseTakenName(view(), op.name, op.namespace)
+    rejectTakenName(view(), op.name, op.namespace)
     const ofHosts = await surveyFor(deps, [op], context)
     await oneAtATime(() => submit([{ ...op, routedSubnet: chooseSubnets(view(), [op], ofHosts)[0] as string }], context))
     await awaitNodeReports(deps, context)

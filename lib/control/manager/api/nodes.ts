@@ -5,7 +5,7 @@ import { replacedError } from '../../../base/installation.js'
 import { levelOf } from '../../../model/level.js'
 import type { Node, nodeMethods } from '../../../protocol/contract/nodes.js'
 import { findNode } from '../../../protocol/store/index.js'
-import { drainOps, refuseDrainOverBudget, shutdownProgress } from '../../orchestrator/index.js'
+import { drainOps, rejectDrainOverBudget, shutdownProgress } from '../../orchestrator/index.js'
 import { checkDiallable, checkOthersLinked } from '../dials/guards.js'
 import { checkHosts } from '../engines/check-hosts.js'
 import { checkPromotable } from '../members/quorum-guard.js'
@@ -57,7 +57,7 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handl
       const { id } = node
       const isDrain = availability === 'drain'
       // A node that drains itself is about to stop. Refusing would only make it stop without moving its tasks.
-      if (isDrain && context.principal.node === undefined) refuseDrainOverBudget(view(), node)
+      if (isDrain && context.principal.node === undefined) rejectDrainOverBudget(view(), node)
       await submit(
         [{ op: 'node.update', id, availability }, ...(isDrain ? drainOps(view(), node, context.principal.node, holdMs) : [])],
         context,

@@ -9,7 +9,7 @@ import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { rolloutMethods } from '../../../protocol/contract/rollouts.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNode, findService } from '../../../protocol/store/index.js'
-import { refuseStopped } from '../../../protocol/store/resources/service/stopped.js'
+import { rejectStopped } from '../../../protocol/store/resources/service/stopped.js'
 import { within } from '../../../protocol/store/within.js'
 import {
   dryRun,
@@ -17,8 +17,8 @@ import {
   newTry,
   promotionOps,
   rebalancePlanOf,
-  refuseBusyRebalance,
-  refuseDrainOverBudget,
+  rejectBusyRebalance,
+  rejectDrainOverBudget,
   requestedAbort,
   requestedRollback,
 } from '../../orchestrator/index.js'
@@ -26,7 +26,7 @@ import { prepareSpec } from '../engines/prepare-spec.js'
 import type { ControlDeps } from './deps.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { containerWarnings } from './present/container-warnings.js'
-import { refuseEndState } from './present/end-state.js'
+import { rejectEndState } from './present/end-state.js'
 import { presentService, withWarnings } from './present/present.js'
 import { presentVersions } from './present/present-rollout.js'
 import { withChanges } from './present/version-changes.js'
@@ -40,7 +40,7 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
   const find = (ref: string, visibility: Visibility) => findService(within(view(), visibility), ref)
   const findStarted = (ref: string, visibility: Visibility) => {
     const service = find(ref, visibility)
-    refuseStopped(service)
+    rejectStopped(service)
     return service
   }
   const shown = (ref: string, visibility: Visibility) => presentService(view(), find(ref, visibility))
@@ -71,7 +71,7 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
     },
     'nodes.planDrain': async ({ ref }, context) => {
       const node = findNode(view(), ref)
-      refuseDrainOverBudget(view(), node)
+      rejectDrainOverBudget(view(), node)
       const options = { version: view().version, nowMs: store.time.peek(), missing: 'refuse' } as const
       const plans = await inSlices(dryRunDrain(store.rows(), node, options), clock, context)
       const services = plans.flatMap(({ name, namespace }) => view().serviceByName(name, namespace) ?? [])
@@ -86,7 +86,7 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
       const service = findStarted(ref, context)
       const plan = rebalancePlanOf(view(), service, store.time.peek())
       await once(context, async () => {
-        refuseBusyRebalance(view(), service)
+        rejectBusyRebalance(view(), service)
         if (plan.count > 0) await submit([{ op: 'rebalance.begin', id: service.id, isAutomatic: false }], context)
       })
       return plan
@@ -100,7 +100,7 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
         specs.push((await prepareSpec(deps, write)).spec)
       }
       const tenant = view().namespace(context.namespace)
-      if (tenant) refuseEndState(view(), tenant, { services: specs, removed })
+      if (tenant) rejectEndState(view(), tenant, { services: specs, removed })
       const bindings = await deps.features().offers.bindingsFor(specs, context.namespace)
       const options = {
         bindings,

@@ -21,9 +21,9 @@ import { formatSubnet, freeSubnet, overlaps, subnetOf } from '../../../model/tra
 import type { NetworkRouting } from '../../../protocol/contract/networks.js'
 import { hasRole } from '../../../protocol/contract/principal.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
-import { refuseOverQuota } from '../../../protocol/store/resources/namespace/quotas.js'
+import { rejectOverQuota } from '../../../protocol/store/resources/namespace/quotas.js'
 import { takesRoutedPlan, whyUnable } from '../../../protocol/store/resources/routed/queries.js'
-import { rangesOfNetworks, rangesOfRemovedNetworks, refuseOverlap } from '../../../protocol/store/resources/routed/subnets.js'
+import { rangesOfNetworks, rangesOfRemovedNetworks, rejectOverlap } from '../../../protocol/store/resources/routed/subnets.js'
 import { brokenTunnelsOf } from '../../../protocol/store/resources/routed/tunnels.js'
 import type { View } from '../../../protocol/store/view.js'
 import { lookUpMs } from '../engines/engines.js'
@@ -49,12 +49,12 @@ export async function surveyFor(
   await levelReached(store, [{ what: 'a routed network', level: routedLevel }], deps.clock, context)
   for (const [at, { name, engine }] of networks.entries()) {
     checkRoutedEngine(engine)
-    refuseOverQuota(store.view(), inNamespace(context.namespace)?.namespace, 'routedNetworks', {
+    rejectOverQuota(store.view(), inNamespace(context.namespace)?.namespace, 'routedNetworks', {
       subject: `network ${name}`,
       more: at + 1,
     })
     if (engine?.subnet === undefined) continue
-    refuseUnlessAdmin(name, context)
+    requireAdmin(name, context)
     // A stack that is removed and deployed again asks for the subnet that its nodes are just releasing.
     const wanted = subnetOf(engine.subnet)
     await waitBriefly(
@@ -79,7 +79,7 @@ export function chooseSubnets(view: View, networks: readonly NewNetwork[], ofHos
   const used = [...rangesOfNetworks(view), ...ofHosts]
   return networks.map(({ name, engine }) => {
     const subnet = engine?.subnet === undefined ? subnetFromPool(view, name, used) : formatSubnet(subnetOf(engine.subnet))
-    refuseOverlap(name, subnet, used)
+    rejectOverlap(name, subnet, used)
     used.push({ subnet, user: `the network ${name}` })
     return subnet
   })
@@ -130,7 +130,7 @@ function subnetFromPool(view: View, name: string, used: readonly UsedRange[]): s
 }
 
 /** A subnet can hide hosts that skein cannot see, such as those of a peered VPC. */
-function refuseUnlessAdmin(name: string, { principal }: CallContext): void {
+function requireAdmin(name: string, { principal }: CallContext): void {
   if (hasRole(principal, 'clusterAdmin')) return
   const message = `network ${name}: only the cluster's admin may choose the subnet of a routed network; leave it out`
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: principal.role, verb: 'control.networks.create' })

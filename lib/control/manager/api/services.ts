@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
 import { levelOf } from '../../../model/level.js'
-import { refuseAccidentalProcess } from '../../../model/spec/built-container.js'
+import { rejectAccidentalProcess } from '../../../model/spec/built-container.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
 import { scaledMode } from '../../../model/spec/resolve-mode.js'
@@ -22,11 +22,11 @@ import type { Op } from '../../../protocol/store/command.js'
 import { findService, transact } from '../../../protocol/store/index.js'
 import { decide } from '../../../protocol/store/resources/service/decide.js'
 import { preDeployJobOf } from '../../../protocol/store/resources/service/migrations.js'
-import { refuseStopped } from '../../../protocol/store/resources/service/stopped.js'
+import { rejectStopped } from '../../../protocol/store/resources/service/stopped.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { View } from '../../../protocol/store/view.js'
 import { within } from '../../../protocol/store/within.js'
-import { dependenciesIn, newDeploy, newTry, refuseUpdateOverBudget, startOps, wakeOps } from '../../orchestrator/index.js'
+import { dependenciesIn, newDeploy, newTry, rejectUpdateOverBudget, startOps, wakeOps } from '../../orchestrator/index.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import type { ControlDeps } from './deps.js'
 import { byName, fits } from './filter.js'
@@ -76,12 +76,12 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
       const record = find(ref, context)
       checkName(record, given)
       // The leader has checked the writes of a release when it was submitted.
-      if (context.amend === undefined && !isOnlyScaled(record.spec, given)) refuseStopped(record)
+      if (context.amend === undefined && !isOnlyScaled(record.spec, given)) rejectStopped(record)
       const write = { service: record.id, spec: newServiceSpec(given, record.spec), context: { ...context, acceptMissingImage } }
       const { spec, ops } = await prepareSpec(deps, write)
       await pauseIfLarge(spec)
-      refuseAccidentalProcess(record.spec, spec)
-      refuseUpdateOverBudget(view(), record, spec)
+      rejectAccidentalProcess(record.spec, spec)
+      rejectUpdateOverBudget(view(), record, spec)
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
       await submit(
         [
@@ -110,7 +110,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
     },
     'services.stop': async ({ ref }, context) => {
       const { id, spec } = find(ref, context)
-      refuseOneOff(spec)
+      rejectOneOff(spec)
       await submit([{ op: 'service.stop', id, by: callerName(view(), context) }], context)
       const stopped = shown(id, context)
       await deps.features().offers.holdVolumes(id)
@@ -169,7 +169,7 @@ function releases(view: View, holders: readonly string[], taker: ServiceRecord, 
       what: 'level',
       reason: 'upgrade-required',
     })
-  refuseRollout(view, taker, spec)
+  rejectRollout(view, taker, spec)
   const wanted = claimsOf(spec)
   const own = within(view, { namespace: namespaceOf(taker) })
   return [...new Set(holders.map((ref) => findService(own, ref)))].flatMap(({ id, spec: held, specVersion, version }): Op[] => {
@@ -179,7 +179,7 @@ function releases(view: View, holders: readonly string[], taker: ServiceRecord, 
 }
 
 /** A rollback would restore the taker's earlier spec, and leave the routes and ports to nobody. */
-function refuseRollout(view: View, { id, rollout }: ServiceRecord, spec: ServiceSpec): void {
+function rejectRollout(view: View, { id, rollout }: ServiceRecord, spec: ServiceSpec): void {
   const [write] = decide(view, [{ op: 'service.update', id, spec }])
   if (!(write?.op === 'service.write' && write.isNewSpec) && (rollout === undefined || hasEnded(rollout))) return
   const message = `takeFrom: ${spec.name} would lose the routes and ports in a rollback; first roll out its tasks without them, and wait for the end`
@@ -236,7 +236,7 @@ function isOnlyScaled({ note: _was, ...was }: ServiceSpec, { note: _now, ...spec
 }
 
 /** Its caller, or its service, would wait for it forever. */
-function refuseOneOff(spec: ServiceSpec): void {
+function rejectOneOff(spec: ServiceSpec): void {
   if (!isOneOff(spec)) return
   const message = `${spec.name} is a one-off job, which cannot be stopped; end it with skein service rm ${spec.name}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'one-off job', reason: 'not-applicable' })

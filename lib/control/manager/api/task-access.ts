@@ -24,23 +24,23 @@ export async function* accessTask(
   }
   const task = runningTask(view, visibility, ref)
   const node = task.node === undefined ? undefined : view.node(task.node)
-  const refusal = (why: string, what: string): SkeinError =>
+  const rejection = (why: string, what: string): SkeinError =>
     new SkeinError('ERR_SKEIN_PRECONDITION', `task ${ref}: ${why}`, {
       what,
       reason: what === 'driver' ? 'upgrade-required' : 'task-not-running',
     })
-  if (node === undefined) throw refusal(`it has no node; see \`skein task why ${ref}\``, 'task is not running')
-  if (node.state === 'down') throw refusal(`its node ${node.name} is down`, 'task is not running')
+  if (node === undefined) throw rejection(`it has no node; see \`skein task why ${ref}\``, 'task is not running')
+  if (node.state === 'down') throw rejection(`its node ${node.name} is down`, 'task is not running')
   if (askTask === undefined || nodeLevelOf(node) < 3)
-    throw refusal(`the release on its node ${node.name} has no ${request.type}; upgrade that node`, 'driver')
+    throw rejection(`the release on its node ${node.name} has no ${request.type}; upgrade that node`, 'driver')
   const hasSettings = request.type === 'exec' && (request.env ?? request.workingDir ?? request.user) !== undefined
   if (hasSettings && nodeLevelOf(node) < 5)
-    throw refusal(
+    throw rejection(
       `the release on its node ${node.name} has no env, workingDir and user for a command; upgrade that node`,
       'driver',
     )
   if (isNewer && nodeLevelOf(node) < 8)
-    throw refusal(`the release on its node ${node.name} cannot copy files or attach; upgrade that node`, 'driver')
+    throw rejection(`the release on its node ${node.name} cannot copy files or attach; upgrade that node`, 'driver')
   yield* askTask(node.id, taskId(task), request, signal)
 }
 

@@ -16,7 +16,7 @@ export function visibilityOf(principal: Principal, asked: string | undefined, me
   const namespace = home ?? defaultNamespace
   if (asked === undefined) return { namespace }
   if (asked !== allNamespaces) {
-    refuseForeign(principal, asked, method)
+    rejectForeign(principal, asked, method)
     return { namespace: asked }
   }
   if (traitsOf(method).effect === 'write') {
@@ -28,7 +28,7 @@ export function visibilityOf(principal: Principal, asked: string | undefined, me
 }
 
 /** The message does not depend on whether the namespace exists. @throws {SkeinError} ERR_SKEIN_FORBIDDEN */
-export function refuseForeign(principal: Principal, namespace: string, method: AnyMethod): void {
+export function rejectForeign(principal: Principal, namespace: string, method: AnyMethod): void {
   const home = homeOf(principal)
   if (home === undefined || home === namespace) return
   const message = `this key reaches namespace ${home} only, and not ${namespace}; the cluster's admin can create an access key for that`

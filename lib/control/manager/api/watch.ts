@@ -23,10 +23,10 @@ export async function* watch(
   { kinds, prefix, since }: Params<'watch'>,
   { signal, ...visibility }: StreamContext,
 ): AsyncGenerator<Change> {
-  const refusalFor = (kind: Kind) =>
+  const rejectionFor = (kind: Kind) =>
     authorizeKey(visibility.principal, 'watch', kind === 'kv' ? 'coordinator' : 'viewer', `watch the kind ${kind}`)
-  const wanted = kinds ?? allKinds.filter((kind) => refusalFor(kind) === undefined)
-  for (const refusal of wanted.map(refusalFor)) if (refusal !== undefined) throw refusal
+  const wanted = kinds ?? allKinds.filter((kind) => rejectionFor(kind) === undefined)
+  for (const rejection of wanted.map(rejectionFor)) if (rejection !== undefined) throw rejection
   const changes = deps.store.watch({
     kinds: wanted,
     prefix,

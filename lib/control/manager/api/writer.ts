@@ -4,7 +4,7 @@ import { levelOf } from '../../../model/level.js'
 import { fencesLevel } from '../../../model/stacks/release.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { refusalOf } from '../../../protocol/store/index.js'
+import { rejectionOf } from '../../../protocol/store/index.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { CallContext } from './handlers.js'
@@ -22,7 +22,7 @@ export function writerOf(store: Store): Writer {
       store.submit(fenced(store.view(), ops, context), submissionOf(context)).then(({ version }) => version),
     async once(context, act) {
       const outcome = store.view().outcomeOf(context.requestId, context.fingerprints)
-      if (outcome?.ok === false) throw refusalOf(outcome)
+      if (outcome?.ok === false) throw rejectionOf(outcome)
       if (outcome === undefined) await act()
       return null
     },

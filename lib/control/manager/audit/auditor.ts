@@ -6,8 +6,8 @@ import type { StreamHead } from '../../../protocol/contract/call.js'
 import { type AnyMethod, traitsOf } from '../../../protocol/contract/control.js'
 import type { Principal } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
-import { auditingOf, describeCall, describeRefusal } from './describe.js'
-import { Refusals, type RejectionDeps } from './refusals.js'
+import { auditingOf, describeCall, describeRejection } from './describe.js'
+import { type RejectionDeps, RejectionRecorder } from './rejections.js'
 
 export interface AuditorDeps extends RejectionDeps {
   view(): View
@@ -22,11 +22,11 @@ interface Caller {
 
 export class Auditor {
   readonly #deps: AuditorDeps
-  readonly #refusals: Refusals
+  readonly #rejections: RejectionRecorder
 
   constructor(deps: AuditorDeps) {
     this.#deps = deps
-    this.#refusals = new Refusals(deps)
+    this.#rejections = new RejectionRecorder(deps)
   }
 
   /** The entry that the call's commands carry. A node that drains itself leaves an event, and no entry. */
@@ -55,17 +55,17 @@ export class Auditor {
     head: StreamHead & { readonly principal: Principal },
     error: unknown,
   ): Promise<void> {
-    const facts = describeRefusal(this.#deps.view(), method, params, head, error)
-    if (facts !== undefined) await this.refused(facts)
+    const facts = describeRejection(this.#deps.view(), method, params, head, error)
+    if (facts !== undefined) await this.recordRejection(facts)
   }
 
   /** Never rejects. */
-  async refused(facts: AuditFacts): Promise<void> {
-    if (this.#isKept) await this.#refusals.add(facts)
+  async recordRejection(facts: AuditFacts): Promise<void> {
+    if (this.#isKept) await this.#rejections.add(facts)
   }
 
   stop(): void {
-    this.#refusals.stop()
+    this.#rejections.stop()
   }
 
   get #isKept(): boolean {

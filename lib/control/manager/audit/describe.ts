@@ -76,10 +76,10 @@ export function describeCall(
 }
 
 /**
- * Undefined for an error that is no refusal, and for an operator's own mistakes in `default`. An error's message may quote what the
+ * Undefined for an error that is no rejection, and for an operator's own mistakes in `default`. An error's message may quote what the
  * caller sent, so the entry has only its code, and the setting or limit that it names.
  */
-export function describeRefusal(
+export function describeRejection(
   view: View,
   method: AnyMethod,
   params: unknown,
@@ -92,7 +92,7 @@ export function describeRefusal(
   const named = asked === allNamespaces ? undefined : asked
   const namespace = homeOf(principal) ?? named ?? defaultNamespace
   if (code !== 'ERR_SKEIN_FORBIDDEN') {
-    const isOpen = retryClassOf(error) !== undefined || notRefusals.has(code)
+    const isOpen = retryClassOf(error) !== undefined || notRejections.has(code)
     const isWatched = principal.key !== undefined || namespace !== defaultNamespace
     if (isOpen || !isWatched || !isAudited(method)) return undefined
   }
@@ -109,7 +109,7 @@ function isReadOfStack(method: AnyMethod, params: unknown, { key }: Principal): 
 }
 
 /** The call may have happened, or its caller simply tries again. */
-const notRefusals = new Set<string>([
+const notRejections = new Set<string>([
   'ERR_SKEIN_ABORTED',
   'ERR_SKEIN_BUSY',
   'ERR_SKEIN_NO_QUORUM',

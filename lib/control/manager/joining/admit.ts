@@ -1,7 +1,7 @@
 /** Decides which authenticated peers may link to a manager. Pure. */
 import { SkeinError } from '../../../base/errors.js'
-import { isRefused } from '../../../model/cluster.js'
-import { refuseOldManager } from '../../../model/level.js'
+import { isNodeRejected } from '../../../model/cluster.js'
+import { oldManagerRejection } from '../../../model/level.js'
 import { type Identity, outdatedClient } from '../../../protocol/security/index.js'
 import type { View } from '../../../protocol/store/view.js'
 import { supersededAdvice } from './superseded-key.js'
@@ -9,10 +9,10 @@ import { supersededAdvice } from './superseded-key.js'
 /** Returns the reason to refuse the link, if there is one. */
 export function admit(view: View, { node, role, key }: Identity, version: number): SkeinError | undefined {
   if (role === 'manager') {
-    const tooOld = refuseOldManager(view.cluster, version)
+    const tooOld = oldManagerRejection(view.cluster, version)
     if (tooOld !== undefined) return tooOld
   }
-  if (view.cluster !== undefined && isRefused(view.cluster, node)) {
+  if (view.cluster !== undefined && isNodeRejected(view.cluster, node)) {
     const message = `node ${node} was removed from this cluster; join again with an empty directory`
     return new SkeinError('ERR_SKEIN_REMOVED', message, { node })
   }

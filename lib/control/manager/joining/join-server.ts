@@ -1,6 +1,6 @@
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { below, type Random } from '../../../base/random.js'
-import { type Cluster, isRefused, refusedNodes } from '../../../model/cluster.js'
+import { type Cluster, isNodeRejected, rejectedNodes } from '../../../model/cluster.js'
 import type { RequestIdentity } from '../../../model/command.js'
 import { levelOf } from '../../../model/level.js'
 import type { Access, NodeCertificate } from '../../../model/nodes/access.js'
@@ -81,16 +81,16 @@ export class JoinServer implements JoinApi {
 
   async join(request: JoinRequest, binding: Uint8Array): Promise<JoinAnswer> {
     const { id, role } = request
-    await this.#refuseSecret(role, request.secret)
+    await this.#rejectSecret(role, request.secret)
     checkProof('join', id, request, binding)
-    this.#refuseRemoved(id)
+    this.#rejectRemoved(id)
     if (request.isReturning) return await this.#takeBack(request)
     if (role === 'manager' && request.address === '') {
       const message = 'listen: a manager must accept connections; give it an address to listen on, or join as a worker'
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'listen', got: 'none' })
     }
     const known = this.#deps.store.view().node(id)
-    if (known !== undefined) this.#refuseOtherKey(known, request.publicKey)
+    if (known !== undefined) this.#rejectOtherKey(known, request.publicKey)
     else await this.#deps.replaceLost?.(request)
     const { publicKey, address } = request
     // Create the record and register its key in one command, so that no other caller can claim the node id in between.
@@ -109,10 +109,10 @@ export class JoinServer implements JoinApi {
   /** Certifies a node whose certificate has expired, or whose key is superseded. The caller has checked the token and the proof. */
   async #takeBack(request: JoinRequest): Promise<JoinAnswer> {
     const { id, publicKey } = request
-    // A refusal stops the peer, so it must not rest on stale tables.
+    // A rejection stops the peer, so it must not rest on stale tables.
     await this.#deps.confirm()
     // The token may have been rotated meanwhile, and the old secret must not count as fresh.
-    const cluster = await this.#refuseSecret(request.role, request.secret)
+    const cluster = await this.#rejectSecret(request.role, request.secret)
     const view = this.#deps.store.view()
     const known = view.node(id)
     if (known === undefined || known.isEphemeral) {
@@ -142,9 +142,9 @@ export class JoinServer implements JoinApi {
     binding: Uint8Array,
   ): Promise<RenewAnswer> {
     checkProof('renew', node, request, binding)
-    this.#refuseRemoved(node)
+    this.#rejectRemoved(node)
     const known = this.#node(node)
-    refuseOldKey(known, keyBefore)
+    rejectOldKey(known, keyBefore)
     // Managers must be dialable. A promoted node that restarted without an address stays a worker until it has one.
     const raftId = known.becoming === 'manager' && known.address !== '' ? this.#newRaftId() : undefined
     // Commit the Raft id together with the certificate. If the answer is lost, a retry finds the same id in the record.
@@ -169,7 +169,7 @@ export class JoinServer implements JoinApi {
    * Throws if the token's secret is wrong. An unknown secret may be new, so this manager catches up and checks again.
    * @returns the cluster record against which the token was verified
    */
-  async #refuseSecret(role: TokenRole, secret: string): Promise<Cluster> {
+  async #rejectSecret(role: TokenRole, secret: string): Promise<Cluster> {
     const check = (cluster: Cluster): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> | undefined =>
       checkSecret(cluster.access, this.#authority(), role, secret)
     if (check(this.#cluster())?.detail.part === 'secret') await this.#deps.confirm()
@@ -185,7 +185,7 @@ export class JoinServer implements JoinApi {
     if (token === undefined && caller.role === 'newcomer')
       throw new SkeinError('ERR_SKEIN_FORBIDDEN', 'a newcomer needs a join token', { role: caller.role, verb: 'join.credential' })
     // Issue from the record that verified the token. A root created meanwhile to lock out that token must not sign for it.
-    const { id, access } = token === undefined ? this.#cluster() : await this.#refuseSecret(token.role, token.secret)
+    const { id, access } = token === undefined ? this.#cluster() : await this.#rejectSecret(token.role, token.secret)
     checkProof('credential', request.id, request, binding)
     const role: CertifiedRole = (token?.role ?? caller.role) === 'manager' ? 'operator' : 'app'
     const certificate = this.#issue(access, { cluster: id, role, id: request.id }, request.publicKey, lifetimes.clientMs)
@@ -214,7 +214,7 @@ export class JoinServer implements JoinApi {
     const keyring = to === 'member' ? this.#keyring(access) : undefined
     return {
       trust: trustOf(id, access),
-      removed: refusedNodes(cluster),
+      removed: rejectedNodes(cluster),
       demoted: demotedNodes,
       called: this.#calledNodes(),
       keyring,
@@ -316,7 +316,7 @@ export class JoinServer implements JoinApi {
   #recordOf(request: JoinRequest): Op {
     const { id, role, name, address, isEphemeral } = request
     const raftId = role === 'manager' ? this.#newRaftId() : undefined
-    refuseManyLabels({}, request.labels)
+    rejectManyLabels({}, request.labels)
     const isOwnAvailability = role === 'worker' && request.availability !== 'active'
     const [known, oldNodes] = [this.#deps.store.view().nodeByName(name), this.#cluster().rebuild?.nodes]
     const old = known !== undefined && isRestoredNode(known) ? known : oldNodes?.find((each) => each.name === name)
@@ -377,15 +377,15 @@ export class JoinServer implements JoinApi {
     return role === 'manager' ? this.#deps.dataKey : undefined
   }
 
-  #refuseRemoved(node: string): void {
-    if (!isRefused(this.#cluster(), node)) return
+  #rejectRemoved(node: string): void {
+    if (!isNodeRejected(this.#cluster(), node)) return
     throw new SkeinError('ERR_SKEIN_REMOVED', `node ${node} was removed from this cluster; join with an empty directory`, {
       node,
     })
   }
 
   /** A join token does not prove a node's identity. Only the node's key does. */
-  #refuseOtherKey({ id, certificate }: Node, publicKey: Uint8Array): void {
+  #rejectOtherKey({ id, certificate }: Node, publicKey: Uint8Array): void {
     if (certificate?.key === fingerprint(publicKey)) return
     const message = `node id ${id} belongs to another key; join with an empty directory`
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name: id })
@@ -402,12 +402,12 @@ export class JoinServer implements JoinApi {
 /** Handles a node that exited before it received its join answer and was restarted under another name. */
 function renamed({ id, name, labels: were }: Node, { name: requested, labels }: JoinRequest): Op[] {
   if (name === requested) return []
-  refuseManyLabels(were, labels)
+  rejectManyLabels(were, labels)
   return [{ op: 'node.update', id, name: requested, labels }]
 }
 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
-function refuseManyLabels(were: Node['labels'], brought: Node['labels']): void {
+function rejectManyLabels(were: Node['labels'], brought: Node['labels']): void {
   const size = labelsBytes({ ...were, ...brought })
   if (size <= broughtLabelsBytesMax || size <= labelsBytes(were)) return
   const message = `labels: ${size} bytes together, at most ${broughtLabelsBytesMax} of a node that joins; join with fewer, and let an operator set the others`
@@ -415,7 +415,7 @@ function refuseManyLabels(were: Node['labels'], brought: Node['labels']): void {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_FORBIDDEN */
-function refuseOldKey(node: Node, key: string): void {
+function rejectOldKey(node: Node, key: string): void {
   const { id, name, certificate } = node
   if (certificate === undefined || certificate.key === key || certificate.before === key) return
   const message = `join.renew: node ${name} (${id}) has another key since; ${supersededAdvice(node)}`

@@ -7,7 +7,7 @@ import { holderOf, hourOf, idOfKey, type KeyAnchor, type KeyHolder, labelOfKey }
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import { chainToAnchor, type KeyDesk, serverNameOfPin, trustOf } from '../../../protocol/security/index.js'
-import { refusalOfKey, unknownKey } from '../../../protocol/store/resources/access-key/queries.js'
+import { rejectionOfKey, unknownKey } from '../../../protocol/store/resources/access-key/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { ControlServer } from '../api/control-server.js'
 
@@ -20,7 +20,7 @@ export interface KeyLinksDeps {
   open(anchor: KeyAnchor): Uint8Array
 }
 
-type Refusal = SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'>
+type Rejection = SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'>
 
 /** A revoked key must lose its streams within a second, and a follower learns of the revocation up to a heartbeat late. */
 const checkIntervalMs = 250
@@ -73,19 +73,19 @@ export class KeyLinks implements KeyDesk {
     return key.fingerprint === fingerprint ? holderOf(key) : undefined
   }
 
-  refusal(fingerprint: string): Refusal | undefined {
+  rejection(fingerprint: string): Rejection | undefined {
     const { view, clock } = this.#deps
     const key = this.holder(fingerprint)
-    return key === undefined ? unknownKey() : refusalOfKey(view(), key.id, clock.wallMs())
+    return key === undefined ? unknownKey() : rejectionOfKey(view(), key.id, clock.wallMs())
   }
 
-  /** Like `refusal`, for a new link. A link that is admitted is watched from then on. */
+  /** Like `rejection`, for a new link. A link that is admitted is watched from then on. */
   admit(fingerprint: string, remote: string): SkeinError | undefined {
     if (this.#isStopped) return new SkeinError('ERR_SKEIN_STOPPED', 'this manager is stopping', { what: 'manager' })
-    const refusal = this.refusal(fingerprint)
-    if (refusal !== undefined) {
-      this.#audit(fingerprint, remote, refusal)
-      return refusal
+    const rejection = this.rejection(fingerprint)
+    if (rejection !== undefined) {
+      this.#audit(fingerprint, remote, rejection)
+      return rejection
     }
     this.#cancelChecks ??= this.#deps.clock.every(checkIntervalMs, () => this.#check())
     this.#noteUse(fingerprint)
@@ -101,7 +101,7 @@ export class KeyLinks implements KeyDesk {
   }
 
   /** An unknown key has no name and no namespace, and anybody can make any number of them. */
-  #audit(fingerprint: string, remote: string, { code, detail }: Refusal): void {
+  #audit(fingerprint: string, remote: string, { code, detail }: Rejection): void {
     const key = this.holder(fingerprint)
     if (key === undefined) return
     const from = parseHostPort(remote)?.host ?? remote
@@ -110,14 +110,14 @@ export class KeyLinks implements KeyDesk {
     const view = this.#deps.view()
     const isFormer =
       (view.revokedKey(key.id)?.revokedAtMs ?? Number.POSITIVE_INFINITY) <= (view.namespace(namespaceOf(key))?.createdAtMs ?? 0)
-    void this.#deps.control.audit.refused({ ...facts, ...(!isFormer && inNamespace(key.namespace)) })
+    void this.#deps.control.audit.recordRejection({ ...facts, ...(!isFormer && inNamespace(key.namespace)) })
   }
 
   #check(): void {
     for (const link of this.#deps.pool.linksOfRole('key')) {
-      const refusal = this.refusal(link.identity.key)
-      if (refusal === undefined) this.#noteUse(link.identity.key)
-      else link.close(closeReasons[refusal.detail.reason])
+      const rejection = this.rejection(link.identity.key)
+      if (rejection === undefined) this.#noteUse(link.identity.key)
+      else link.close(closeReasons[rejection.detail.reason])
     }
     void this.#report()
   }

@@ -102,7 +102,7 @@ export async function leaveForGood(deps: DepartureDeps): Promise<void> {
   const { clock, logger, node, random, pool } = deps
   const endMs = clock.now() + leaveWithinMs
   const requestId = makeId(random)
-  let refusal: unknown
+  let rejection: unknown
   let isRemoved = false
   // The removal usually closes the link before the answer arrives. A refused reconnect then confirms the removal.
   const undo = pool.observe((event) => {
@@ -119,14 +119,17 @@ export async function leaveForGood(deps: DepartureDeps): Promise<void> {
         isRemoved = true
       } catch (error) {
         isRemoved ||= isOneOf(error, ['ERR_SKEIN_REMOVED', 'ERR_SKEIN_NOT_FOUND'])
-        refusal = error
+        rejection = error
       }
     }
     if (!isRemoved) await pause(clock, recheckMs)
   }
   undo()
-  if (!isRemoved && refusal !== undefined && stayingManagers(deps).length > 0)
-    logger.warn({ error: messageOf(refusal) }, `this manager is stopping but could not leave the cluster: ${messageOf(refusal)}`)
+  if (!isRemoved && rejection !== undefined && stayingManagers(deps).length > 0)
+    logger.warn(
+      { error: messageOf(rejection) },
+      `this manager is stopping but could not leave the cluster: ${messageOf(rejection)}`,
+    )
 }
 
 /** If this manager leads, makes another manager a voter if necessary and transfers leadership. Gives up at `endMs`. */

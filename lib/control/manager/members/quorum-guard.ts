@@ -1,4 +1,4 @@
-/** Refuses removals, demotions and promotions that could cost the quorum. Pure. */
+/** Rejects removals, demotions and promotions that could cost the quorum. Pure. */
 import { SkeinError } from '../../../base/errors.js'
 import { softwareOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'

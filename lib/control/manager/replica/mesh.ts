@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.js'
-import { Refusals } from '../../../model/cluster.js'
+import { RejectedNodeTracker } from '../../../model/cluster.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../../protocol/contract/peers/session.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -27,7 +27,7 @@ export class Mesh {
   readonly #deps: MeshDeps
   readonly #kept = new Set<string>()
   readonly #goodbyes = new Map<string, () => void>()
-  readonly #refusals = new Refusals()
+  readonly #rejectedNodeTracker = new RejectedNodeTracker()
 
   constructor(deps: MeshDeps) {
     this.#deps = deps
@@ -41,7 +41,7 @@ export class Mesh {
     const wanted = managers.length > 0 ? this.#deps.managers().map(({ id, address }) => ({ node: id, address })) : known
     for (const { node: id, address } of wanted) if (id !== node) this.#keep(id, address)
     for (const id of this.#kept) if (!wanted.some((each) => each.node === id)) this.#takeLeave(id)
-    for (const gone of this.#refusals.since(view().cluster)) {
+    for (const gone of this.#rejectedNodeTracker.since(view().cluster)) {
       this.#stay(gone)
       this.#kept.delete(gone)
       pool.forget(gone)

@@ -76,7 +76,7 @@ export function scalableOf(
         return undefined
       } catch (error) {
         if (!(error instanceof SkeinError)) throw error
-        // The refusal's own text has the present use, and so would differ at every count.
+        // The rejection's own text has the present use, and so would differ at every count.
         if (!isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) return error.message
         return `namespace ${service.namespace} has reached its quota ${error.detail.quota}, which the cluster's admin can raise`
       }

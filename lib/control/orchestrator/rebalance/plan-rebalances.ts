@@ -108,7 +108,7 @@ export function rebalancePlanOf(view: View, service: Service, nowMs: number): Re
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the tasks could move, but not now */
-export function refuseBusyRebalance(view: View, service: Service): void {
+export function rejectBusyRebalance(view: View, service: Service): void {
   const obstacle = obstacleOf(view, service, view.spec(service.id, service.specVersion) as ResolvedServiceSpec)
   if (obstacle === undefined || obstacle.kind === 'pinned' || service.rebalance?.state === 'moving') return
   const remedy = obstacle.kind === 'budget' ? 'lower it, or add replicas' : 'try again afterwards'

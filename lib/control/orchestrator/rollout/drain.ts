@@ -65,7 +65,7 @@ function namesOf(view: View, tasks: readonly Task[]): readonly string[] {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the drain would have to break the budget of a service */
-export function refuseDrainOverBudget(view: View, node: Node): void {
+export function rejectDrainOverBudget(view: View, node: Node): void {
   if (node.state === 'down' || node.availability === 'drain') return
   for (const service of view.services()) {
     const { name, availability } = service.spec
@@ -101,7 +101,7 @@ function leastRunningInDrain(view: View, service: Service, drained: Node): numbe
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the update must stop running tasks first and the budget allows none to stop */
-export function refuseUpdateOverBudget(view: View, was: Service, spec: ServiceSpec): void {
+export function rejectUpdateOverBudget(view: View, was: Service, spec: ServiceSpec): void {
   const minRunning = spec.availability?.minRunning ?? 0
   if (minRunning === 0 || view.runningOfService(was.id).size === 0 || isDeepStrictEqual(was.spec.task, spec.task)) return
   const { resolved } = resolveServiceSpec(spec, undefined, was.namespace)

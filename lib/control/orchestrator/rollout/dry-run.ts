@@ -27,7 +27,7 @@ import { decide } from '../../../protocol/store/resources/service/decide.js'
 import { portWaitOf } from '../../../protocol/store/resources/service/port-wait.js'
 import { boundVolumesOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { Row } from '../../../protocol/store/rows.js'
-import { refusalOf } from '../../../protocol/store/store.js'
+import { rejectionOf } from '../../../protocol/store/store.js'
 import { Tables } from '../../../protocol/store/tables.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
 import { type PlacementReport, placementSteps } from '../../../scheduler/index.js'
@@ -36,7 +36,7 @@ import { newDeploy } from '../new-try.js'
 import { planService } from '../replicated.js'
 import { isMeantToRun, nodeIsGone } from '../task-facts.js'
 import { arrivalOps, arrivalsOf } from './arrivals.js'
-import { drainOps, refuseUpdateOverBudget } from './drain.js'
+import { drainOps, rejectUpdateOverBudget } from './drain.js'
 import { promotionOps } from './rollback.js'
 import { StepLog } from './step-log.js'
 import { unplacedOf } from './unplaced.js'
@@ -185,7 +185,7 @@ class Stage {
     const tables = this.#tables
     const was = tables.serviceByName(spec.name, this.#namespace)
     const id = was?.id ?? this.#newId()
-    if (was !== undefined) refuseUpdateOverBudget(tables, was, spec)
+    if (was !== undefined) rejectUpdateOverBudget(tables, was, spec)
     // The plan assumes that dependencies become ready and that the pre-deploy task succeeds.
     const { dependsOn: _dependsOn, preDeploy: _preDeploy, ...ungated } = spec
     const write: Op = was
@@ -299,7 +299,7 @@ class Stage {
     const index = this.#tables.version + 1
     const command = { requestId: String(index), atMs: this.#nowMs, by: 'leader', ops: decide(this.#tables, ops) }
     const { outcome, changes } = applyCommand(this.#tables, command, index)
-    if (!outcome.ok) throw refusalOf(outcome)
+    if (!outcome.ok) throw rejectionOf(outcome)
     return changes
   }
 

@@ -1,7 +1,7 @@
 /** Decides the spec after a rollback: the kept version, with the settings that were changed apart from a version since. Pure. */
 
 import { SkeinError } from '../../../base/errors.js'
-import { refuseCycle } from '../../../model/spec/checks/check-order.js'
+import { rejectCycle } from '../../../model/spec/checks/check-order.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../model/spec/service.js'
 import { changedSettings, haveSameTemplate } from '../../../model/spec/spec-settings.js'
 import type { RollbackCause } from '../../../model/tasks/rollout.js'
@@ -18,7 +18,7 @@ import { type Carried, carrySettings } from './carry-settings.js'
 export interface Restored {
   readonly spec: ServiceSpec
   /** Why the store would refuse the spec. */
-  readonly refusal?: SkeinError
+  readonly rejection?: SkeinError
 }
 
 /** Each try validates a whole spec on the leader. A field with more changes is kept or undone as a whole. */
@@ -38,8 +38,8 @@ export function restoredSpec(view: View, service: Service, cause: RollbackCause)
 }
 
 /** A port of the node may be why the tasks found no capacity, and would then fail the rescue too. */
-function bindsUntriedPort(good: ResolvedServiceSpec | undefined, { spec, refusal }: Restored): boolean {
-  if (good === undefined || refusal !== undefined) return false
+function bindsUntriedPort(good: ResolvedServiceSpec | undefined, { spec, rejection }: Restored): boolean {
+  if (good === undefined || rejection !== undefined) return false
   const tried = claimsOfTask(good.task)
   return claimsOf(spec).bound.some((claim) => !tried.some((other) => collide(claim, other)))
 }
@@ -55,7 +55,7 @@ function restoredWith(view: View, service: Service, cause: RollbackCause, change
   const whole = mayOpen
     ? checked(view, service, cause, guardingReturned(present, carrySettings(source, changes), source))
     : guarded(changes)
-  if (whole.refusal === undefined || (!isRescue && whole.refusal.code === 'ERR_SKEIN_OVER_QUOTA')) return whole
+  if (whole.rejection === undefined || (!isRescue && whole.rejection.code === 'ERR_SKEIN_OVER_QUOTA')) return whole
   // The version's own routes, ports or dependencies may be impossible by now. A rescue then leaves the present ones.
   const fallbacks = isRescue ? [[], ['routes'], ['ports'], ['dependsOn'], ['routes', 'ports', 'dependsOn']] : [[]]
   for (const fields of fallbacks) {
@@ -109,7 +109,7 @@ function withWhatFits(changes: readonly Carried[], attempt: (some: readonly Carr
     if (found !== undefined && group.every((change) => taken.has(change))) continue
     const more = new Set([...taken, ...group])
     const tried = attempt(changes.filter((change) => more.has(change)))
-    if (tried.refusal === undefined) [taken, found] = [more, tried]
+    if (tried.rejection === undefined) [taken, found] = [more, tried]
   }
   return found
 }
@@ -121,12 +121,12 @@ function checked(view: View, service: Service, { failure }: RollbackCause, given
   const count = countAfterWrite(view, service, spec, { isNewVersion: true, atMs: 0 })
   try {
     const resolved = withReplicas(resolveIn(view, namespace, spec).resolved, count?.replicas)
-    refuseCycle(spec, (name) => view.serviceByName(name, namespace)?.spec)
+    rejectCycle(spec, (name) => view.serviceByName(name, namespace)?.spec)
     admitService(view, { id, spec, resolved, isRescue: failure !== undefined })
     claimPorts(view, id, resolved, 'rollback')
     return { spec }
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
-    return { spec, refusal: error }
+    return { spec, rejection: error }
   }
 }

@@ -80,8 +80,8 @@ function defaultTarget(view: View, service: Service): number | undefined {
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the version needs something that is gone, taken, closed or over a quota */
 export function rollbackOp(view: View, service: Service, rollback: RollbackCause): Op {
-  const { spec, refusal } = restoredSpec(view, service, rollback)
-  if (refusal === undefined) return { op: 'service.update', id: service.id, spec, ifVersion: service.version, rollback }
-  const message = `version ${rollback.to} of ${spec.name} cannot be restored: ${refusal.message}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rollback', reason: 'no-rollback' }, { cause: refusal })
+  const { spec, rejection } = restoredSpec(view, service, rollback)
+  if (rejection === undefined) return { op: 'service.update', id: service.id, spec, ifVersion: service.version, rollback }
+  const message = `version ${rollback.to} of ${spec.name} cannot be restored: ${rejection.message}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rollback', reason: 'no-rollback' }, { cause: rejection })
 }

@@ -65,7 +65,7 @@ export function* planCopies(
     const failed = last?.phase === 'failed' ? last.to.node : undefined
     const target = isOnlyEngine(view, node) ? node : copyTargetFor(view, version, node, failed)
     const plan = { ...copyPlan(view, id, names, node, target ?? node, servingTaskOf(view, schedule)), scheduledAtMs: wallMs }
-    const failure = absenceOf(node) ?? (target === undefined ? noOtherNode : refusalOf(view, plan))
+    const failure = absenceOf(node) ?? (target === undefined ? noOtherNode : rejectionOf(view, plan))
     yield { ops: [{ op: 'transfer.begin', ...plan, ...(failure && { failure }) }], wakeAtMs: undefined }
   }
 }
@@ -118,7 +118,7 @@ export function copyTargetFor(
   return best
 }
 
-function refusalOf(view: View, plan: TransferPlan): string | undefined {
+function rejectionOf(view: View, plan: TransferPlan): string | undefined {
   try {
     checkPlan(view, plan)
     return undefined

@@ -3,7 +3,7 @@ import { abortable } from '../../../base/async/abort.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { TaskAnswer } from '../../../protocol/contract/peers/task-access.js'
-import { refusal } from '../../volumes/transfers/begin.js'
+import { transferError } from '../../volumes/transfers/begin.js'
 
 /** The end of stderr goes into the manifest and the list of problems. */
 const stderrCharsMax = 300
@@ -34,7 +34,7 @@ export async function* commandOutput(
   let [leftMs, stderr, firstBytes] = [timeoutMs, '', Buffer.alloc(0)]
   const failure = (how: string): SkeinError => {
     const output = stderr.replace(/[\s\p{Cc}]+/gu, ' ').trim()
-    return refusal(`its backup command ${how}${output && `: ${output}`}`)
+    return transferError(`its backup command ${how}${output && `: ${output}`}`)
   }
   const next = async (): Promise<TaskAnswer> => {
     const [sinceMs, cancel] = [clock.now(), clock.after(Math.max(0, Math.min(leftMs, silenceMs)), () => over.abort())]
@@ -75,7 +75,7 @@ export async function* atMost(bytesMax: number, what: string, chunks: AsyncItera
   let sizeBytes = 0
   for await (const chunk of chunks) {
     sizeBytes += chunk.length
-    if (sizeBytes > bytesMax) throw refusal(`the output of its backup command exceeds ${what}`)
+    if (sizeBytes > bytesMax) throw transferError(`the output of its backup command exceeds ${what}`)
     yield chunk
   }
 }

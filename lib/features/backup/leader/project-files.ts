@@ -20,7 +20,7 @@ import {
 } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import type { View } from '../../../protocol/store/view.js'
-import { Refusal } from '../../../runtime/files/mirror/changes.js'
+import { PermanentMirrorError } from '../../../runtime/files/mirror/changes.js'
 import { tarOf } from '../../../runtime/files/mirror-to-tar.js'
 import { readFiles } from '../../volumes/stacks/read-files.js'
 import { plannedIn } from '../../volumes/transfers/adopt.js'
@@ -97,9 +97,9 @@ export async function* archiveFiles(
   let why: string | undefined
   try {
     const node = store.view().nodeByName(stack.node)
-    if (node === undefined) throw new Refusal(`${stack.node} is gone`)
+    if (node === undefined) throw new PermanentMirrorError(`${stack.node} is gone`)
     // An empty directory in its place must not push out the backups that have the files.
-    if (stack.awaited.includes(path)) throw new Refusal(`${node.name} lacks it`)
+    if (stack.awaited.includes(path)) throw new PermanentMirrorError(`${node.name} lacks it`)
     for await (const change of tarOf(readFiles(deps, node, project, signal), new Uint8Array())) {
       if (change.type === 'data') yield { type: 'data', bytes: change.bytes }
       if (change.type === 'warning') omissions.push(`${path}: ${change.text}`)

@@ -20,7 +20,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { activeTransferOf, groupOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import { changesIn } from '../../../runtime/files/mirror/changes.js'
-import { refusal, senderOf } from '../../volumes/transfers/begin.js'
+import { senderOf, transferError } from '../../volumes/transfers/begin.js'
 import { exportFrames } from '../../volumes/transfers/export.js'
 import { isTooCostly } from '../../volumes/transfers/snapshot-costs.js'
 import { throwIfAborted } from '../off-site/target.js'
@@ -76,7 +76,8 @@ export class RunData {
       const { names, choice } = readingOf(store.view(), name, group)
       const bindings = describeBindings(store.view(), names)
       yield { type: 'group', bindings }
-      if (names.some((each) => store.view().volume(each)?.awaits === 'restore')) throw refusal('its restore is not complete')
+      if (names.some((each) => store.view().volume(each)?.awaits === 'restore'))
+        throw transferError('its restore is not complete')
       if (choice !== undefined) {
         for (const { binding, heldBy } of bindings) if (heldBy === undefined) yield* this.#unpaused.read(binding, choice, signal)
         return yield { type: 'end' }
@@ -123,7 +124,7 @@ export class RunData {
       this.waiting.claim(names)
       const progress = `${other.id} ${other.phase} ${other.copiedBytes}`
       if (progress !== last.progress || other.kind === 'copy') last = { progress, atMs: clock.now() }
-      if (clock.now() - last.atMs > stuckMs) throw refusal(`its ${other.kind} makes no progress: ${other.reason}`)
+      if (clock.now() - last.atMs > stuckMs) throw transferError(`its ${other.kind} makes no progress: ${other.reason}`)
     }
   }
 
@@ -153,6 +154,6 @@ export class RunData {
       reason = isTooCostly(transfer) ? `${transfer.reason}; ${modesAdvice}` : transfer.reason
       if (transferReasonOf(transfer)?.code !== 'disk-full') break
     }
-    throw refusal(`its snapshot has failed: ${reason}`)
+    throw transferError(`its snapshot has failed: ${reason}`)
   }
 }

@@ -28,7 +28,7 @@ export function scheduleHandlers(
   return {
     'backups.schedule': ({ url, s3, salt, key, ...named }, context) =>
       once(context, async () => {
-        refuseBadTimes(rulesAfter(named, undefined))
+        rejectBadTimes(rulesAfter(named, undefined))
         await atLevel(context)
         const location = resolveTarget({ url, s3 }, {})
         const targetBefore = store.view().backupSchedule()?.target
@@ -70,7 +70,7 @@ function rulesAfter(named: Pick<BackupScheduleSpec, Rule>, was: ScheduleRecord |
   return { cron, timezone, keep: { ...present.keep, ...withoutUndefined({ ...named.keep }) }, ...(prune === false && { prune }) }
 }
 
-function refuseBadTimes({ cron, timezone }: Pick<ScheduleRecord, Rule>): void {
+function rejectBadTimes({ cron, timezone }: Pick<ScheduleRecord, Rule>): void {
   for (const [option, fault] of Object.entries({ cron: cronFault(cron), timezone: timezoneFault(timezone) }))
     if (fault !== undefined) throw invalidOption(option, `${option}: ${fault}`, undefined)
 }

@@ -20,9 +20,9 @@ import { withoutScopes } from '../../../model/tenants/scope.js'
 import type { GroupItem } from '../../../protocol/contract/data/off-site.js'
 import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
-import { changesIn, Refusal } from '../../../runtime/files/mirror/changes.js'
+import { changesIn, PermanentMirrorError } from '../../../runtime/files/mirror/changes.js'
 import { rootName } from '../../../runtime/files/sent-archive.js'
-import { faultOfData, inspectTimeoutMs, refusal, senderOf } from '../../volumes/transfers/begin.js'
+import { faultOfData, inspectTimeoutMs, senderOf, transferError } from '../../volumes/transfers/begin.js'
 import { exportFrames } from '../../volumes/transfers/export.js'
 import { PermanentError, runBefore } from '../../volumes/transfers/passes.js'
 import { type ArchiveListener, type Directory, directoriesTo, storedArchive, storedFile } from '../command-archive.js'
@@ -58,13 +58,13 @@ export class UnpausedData {
     const remarks: Remarks = { omissions: [] }
     const { omissions } = remarks
     if (nodeLevelOf(node) < modesLevel)
-      throw refusal(`the backup mode ${mode} needs a newer release on ${node.name}; upgrade that node`)
+      throw transferError(`the backup mode ${mode} needs a newer release on ${node.name}; upgrade that node`)
     const chunks = mode === 'live' ? this.#live(binding, node, omissions, signal) : this.#inTurn(choice, node, remarks, signal)
     for await (const bytes of chunks) yield { type: 'data', bytes }
     if (remarks.misfit === undefined) return yield { type: 'archived', binding, omissions }
     // The error makes the backup incomplete also for an older client, which does not keep the archive.
     yield { type: 'archived', binding, omissions: [...omissions, remarks.misfit], isMisplaced: true }
-    throw refusal(remarks.misfit)
+    throw transferError(remarks.misfit)
   }
 
   async *#live(name: string, node: Node, omissions: string[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
@@ -78,7 +78,7 @@ export class UnpausedData {
         omissions.push(change.text)
       }
     } catch (error) {
-      throw (error instanceof PermanentError ? refusal : again)(withoutScopes(messageOf(error)))
+      throw (error instanceof PermanentError ? transferError : again)(withoutScopes(messageOf(error)))
     }
   }
 
@@ -86,7 +86,7 @@ export class UnpausedData {
     const [{ clock }, { binding, setting }] = [this.#deps, choice]
     const untilMs = clock.now() + (setting.timeoutMs ?? defaultCommandTimeoutMs)
     while (this.#running.has(binding)) {
-      if (clock.now() > untilMs) throw refusal('its backup command is still running for another backup')
+      if (clock.now() > untilMs) throw transferError('its backup command is still running for another backup')
       await pause(clock, pollMs, signal)
       throwIfAborted(signal)
     }
@@ -133,8 +133,8 @@ export class UnpausedData {
       else yield* limited(storedArchive(output, directories, clock.wallMs(), listener))
     } catch (error) {
       if (!running().includes(task)) throw again('the task was stopped during its backup command')
-      if (!(error instanceof Refusal) && !isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
-      throw refusal(
+      if (!(error instanceof PermanentMirrorError) && !isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
+      throw transferError(
         `the output of its backup command cannot be restored: ${error.message}; print an uncompressed tar archive, or set file`,
       )
     }
@@ -198,11 +198,11 @@ export class UnpausedData {
       faultOfData(this.#deps, [binding], node.id, false),
       this.#deps.engines.ask(node.id, 'lookAtData', { places }, inspectTimeoutMs, signal),
     ]).catch((error: unknown) => Promise.reject(again(withoutScopes(messageOf(error)))))
-    if (fault !== undefined) throw refusal(fault)
+    if (fault !== undefined) throw transferError(fault)
     const directories = paths.map((path, at): Directory => {
       const top = inspections[at]?.top
       if (top !== undefined && top.holds !== 'one-file') return { ...top, path }
-      throw refusal(
+      throw transferError(
         `${posix.join(setting.target, path)} is not a directory, so the output of its backup command cannot be restored there`,
       )
     })

@@ -5,11 +5,11 @@ import { timerMaxMs } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { withoutUndefined } from '../../../base/filled.js'
 import type { ClientDeps } from '../../../control/client/calls.js'
-import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import { rejectNonBooleans, Workflow } from '../../../control/client/workflow.js'
 import { scheduleDefaults } from '../../../model/data/off-site.js'
-import { refuseUnknownIn } from '../../../model/options.js'
+import { rejectUnknownOptionsIn } from '../../../model/options.js'
 import type { Call } from '../../../protocol/contract/call.js'
-import { refuseUnknown, signalOf } from '../../../protocol/contract/call-options.js'
+import { rejectUnknownOptions, signalOf } from '../../../protocol/contract/call-options.js'
 import type {
   BackupEvent,
   BackupRun,
@@ -37,9 +37,9 @@ const inspectTimeoutMs = 5_000
 
 export async function run(deps: ClientDeps, given: SealedTarget, options?: BackupRunOptions): Promise<BackupRun> {
   const { onRetry, pin, ...o } = options ?? {}
-  refuseNonFlags('backups.run', { pin })
+  rejectNonBooleans('backups.run', { pin })
   const flow = new Workflow<BackupEvent>(deps, 'backups.run', o as LongCall<unknown>)
-  refuseUnknown(flow.name, given, ['url', 's3', 'passphrase'])
+  rejectUnknownOptions(flow.name, given, ['url', 's3', 'passphrase'])
   const [{ caller, clock, call }, location, late] = [deps, resolveTarget(given), new AbortController()]
   const { key, warnings } = await keyFor(deps, { ...location, passphrase: given.passphrase }, o)
   const signal = anySignal([late.signal, o.signal ?? [], caller.stopping ?? []].flat())
@@ -92,9 +92,9 @@ async function forecast({ call, clock }: ClientDeps, location: BackupTarget, don
 
 /** Resolves with warnings. */
 export async function schedule(deps: ClientDeps, spec: BackupScheduleSpec, o: Call): Promise<readonly string[]> {
-  refuseUnknown('backups.schedule', spec, ['url', 's3', 'passphrase', 'cron', 'timezone', 'keep', 'prune'])
+  rejectUnknownOptions('backups.schedule', spec, ['url', 's3', 'passphrase', 'cron', 'timezone', 'keep', 'prune'])
   const { url, s3 } = resolveTarget(spec)
-  refuseUnknownIn('keep', spec.keep, Object.keys(scheduleDefaults.keep))
+  rejectUnknownOptionsIn('keep', spec.keep, Object.keys(scheduleDefaults.keep))
   const { cron, timezone, prune, passphrase } = spec
   const rules = withoutUndefined({ cron, timezone, prune, keep: withoutUndefined({ ...spec.keep }) })
   const { key, warnings } = await keyFor(deps, { url, s3, passphrase }, o)

@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Clock } from '../../../base/clock.js'
 import { type S3Access, s3From } from '../../../model/data/off-site.js'
-import { invalidOption, refuseUnknownIn } from '../../../model/options.js'
+import { invalidOption, rejectUnknownOptionsIn } from '../../../model/options.js'
 import type { BackupTarget } from '../../../protocol/contract/data/off-site.js'
 import { fileTarget } from './file-target.js'
 import { s3Target } from './s3-target.js'
@@ -32,26 +32,26 @@ export function isDirectory(url: string): boolean {
 
 /** Checks a target, and fills in the environment. No error repeats the URL, which may hold a password by mistake. */
 export function resolveTarget(given: BackupTarget, env: Env = process.env): { readonly url: string; readonly s3: S3Access } {
-  const refuse = (option: string, message: string) => invalidOption(option, `${option}: ${message}`, undefined)
+  const invalid = (option: string, message: string) => invalidOption(option, `${option}: ${message}`, undefined)
   const url = typeof given?.url === 'string' ? given.url.replace(/(?<=[^/])\/+$/, '') : ''
   // A client on Windows may schedule backups to a directory of the managers, which has no drive.
   if (/^file:\/[^?#]*$/.test(url) && (isPath(url) || isPath(url, { windows: false }))) return { url, s3: {} }
   const [, prefix] = /^s3:\/\/[a-z0-9][-\w.]{1,254}((?:\/[^/\p{Cc}\p{Cs}]+)*)$/iu.exec(url) ?? []
   if (prefix === undefined || /\/\.\.?(?:\/|$)/.test(prefix) || Buffer.byteLength(prefix) > prefixBytesMax)
-    throw refuse('url', `expected s3://bucket/prefix with a prefix of at most ${prefixBytesMax} bytes, or file:///path`)
-  refuseUnknownIn('s3', given.s3, ['accessKeyId', 'secretAccessKey', 'sessionToken', 'region', 'endpoint'])
+    throw invalid('url', `expected s3://bucket/prefix with a prefix of at most ${prefixBytesMax} bytes, or file:///path`)
+  rejectUnknownOptionsIn('s3', given.s3, ['accessKeyId', 'secretAccessKey', 'sessionToken', 'region', 'endpoint'])
   const s3 = s3From(env, given.s3)
   const { accessKeyId, secretAccessKey, sessionToken = 'none', region = 'none', endpoint = 'https://none' } = s3
   if (accessKeyId === undefined || secretAccessKey === undefined)
-    throw refuse(
+    throw invalid(
       's3',
       'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; skein reads no AWS_PROFILE, no file and no metadata service',
     )
   if (![accessKeyId, sessionToken].every((text) => /^[!-~]+$/.test(text)))
-    throw refuse('s3', 'AWS_ACCESS_KEY_ID or AWS_SESSION_TOKEN holds a space or a line break; remove it')
-  if (!/^[-\w]{1,64}$/.test(region)) throw refuse('s3.region', 'expected a name like eu-central-1 (env AWS_REGION)')
+    throw invalid('s3', 'AWS_ACCESS_KEY_ID or AWS_SESSION_TOKEN holds a space or a line break; remove it')
+  if (!/^[-\w]{1,64}$/.test(region)) throw invalid('s3.region', 'expected a name like eu-central-1 (env AWS_REGION)')
   if (!/^https?:\/\/[^@?#\s]+$/.test(endpoint) || !URL.canParse(endpoint))
-    throw refuse('s3.endpoint', 'expected http://HOST or https://HOST, without a user or a query (env AWS_ENDPOINT_URL)')
+    throw invalid('s3.endpoint', 'expected http://HOST or https://HOST, without a user or a query (env AWS_ENDPOINT_URL)')
   return { url, s3 }
 }
 

@@ -62,16 +62,16 @@ export async function pinRun(
   run: string,
   o: { readonly isPinned: boolean; readonly signal: AbortSignal },
 ): Promise<void> {
-  const refuseMissing = async (): Promise<void> => {
+  const rejectMissing = async (): Promise<void> => {
     if ((await listRuns(target, o.signal)).some(({ name, manifest }) => name === run && manifest !== undefined)) return
     const message = `backup ${run}: the schedule's target has no finished backup of this name; see skein backups ls`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'run', ref: run })
   }
-  await refuseMissing()
+  await rejectMissing()
   if (!o.isPinned) return await target.delete(keyOf(run, pinnedName), o.signal)
   await target.put(keyOf(run, pinnedName), [], o.signal)
   // Retention may have begun to remove it meanwhile.
-  await refuseMissing()
+  await rejectMissing()
 }
 
 function keptOf(runs: readonly ListedRun[], { keep, timezone }: Policy): readonly ListedRun[] {

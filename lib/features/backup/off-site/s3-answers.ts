@@ -58,7 +58,7 @@ export function isPassing(status: number, code: string): boolean {
 }
 
 /** @param explanation The server's own message, without credentials and without the bucket's name. */
-export function refusalIn(status: number, code: string, explanation: string): string {
+export function describeS3Error(status: number, code: string, explanation: string): string {
   const answer = `${status} ${code}`.trim()
   const byCode = status === 507 ? targetFullMessage : remedies.find(([codes]) => codes.test(answer))?.[1]
   // Backblaze B2 reports a cap as AccessDenied, and only its message tells the two apart.

@@ -11,7 +11,7 @@ import { systemRandom } from '../../../base/system.js'
 import { providerMessage } from '../../../base/text/provider-message.js'
 import type { S3Access } from '../../../model/data/off-site.js'
 import { targetOutage } from './outages.js'
-import { type Answer, isPassing, pageIn, refusalIn, textIn } from './s3-answers.js'
+import { type Answer, describeS3Error, isPassing, pageIn, textIn } from './s3-answers.js'
 import { objectBytesMax, type StoredObject, type Target, targetFault, throwIfAborted } from './target.js'
 
 export interface Bucket extends S3Access {
@@ -66,7 +66,7 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
     }).finally(() => sent.destroy())
   }
 
-  /** True if the refusal says how to mend the request. Requests that were sent together all learn the same. */
+  /** True if the rejection says how to mend the request. Requests that were sent together all learn the same. */
   function learnFrom({ headers, body }: Answer, code: string, attempt: number): boolean {
     const region = String(headers['x-amz-bucket-region'] ?? textIn(body, 'Region'))
     const serverMs = Date.parse(textIn(body, 'ServerTime') || (headers.date ?? ''))
@@ -91,7 +91,8 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
         if (value !== undefined) return value
         const code = /^\w{1,64}$/.exec(textIn(answer.body, 'Code'))?.[0] ?? ''
         if (answer.status === 404 && code === 'NoSuchKey' && request.method !== 'PUT') return undefined
-        if (answer.status >= 300) why = refusalIn(answer.status, code, providerMessage(textIn(answer.body, 'Message'), secrets))
+        if (answer.status >= 300)
+          why = describeS3Error(answer.status, code, providerMessage(textIn(answer.body, 'Message'), secrets))
         if (answer.status >= 300 && !isPassing(answer.status, code)) {
           if (learnFrom(answer, code, attempt)) continue
           throw targetFault(url, why)
@@ -106,11 +107,11 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
    * Some servers report an empty folder as NoSuchKey. If the whole bucket is reported so too, the server has taken the bucket's
    * name for a key. Cloudflare's dashboard shows an endpoint that causes this.
    */
-  async function refuseBucketInEndpoint(signal: AbortSignal | undefined): Promise<void> {
+  async function rejectBucketInEndpoint(signal: AbortSignal | undefined): Promise<void> {
     if (endpoint === undefined) return
     const { hostname, pathname } = new URL(endpoint)
     if (!pathname.split('/').includes(bucket) && !hostname.startsWith(`${bucket}.`)) return
-    // A key may be limited to its prefix, so a refusal proves nothing.
+    // A key may be limited to its prefix, so a rejection proves nothing.
     const top = await ask({ method: 'GET', path: '?list-type=2&max-keys=1', signal }, () => true).catch(() => true)
     if (top === undefined)
       throw targetFault(url, "the server cannot list the bucket; remove the bucket's name from AWS_ENDPOINT_URL")
@@ -131,7 +132,7 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
         tokens.add(token)
         const path: string = `?list-type=2&prefix=${escaped(prefix + folder)}${token && `&continuation-token=${escaped(token)}`}`
         const page: ReturnType<typeof pageIn> = await ask({ method: 'GET', path, signal }, pageIn)
-        if (page === undefined) await refuseBucketInEndpoint(signal)
+        if (page === undefined) await rejectBucketInEndpoint(signal)
         for (const each of page?.objects ?? []) found.push({ ...each, key: each.key.slice(prefix.length) })
         token = page?.next
       }

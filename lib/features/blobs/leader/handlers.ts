@@ -16,7 +16,7 @@ import type { Params, Result } from '../../../protocol/contract/control.js'
 import type { blobMethods } from '../../../protocol/contract/data/blobs.js'
 import { makeSealKey } from '../../../protocol/security/index.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { refuseAbove } from '../../../protocol/store/level-reached.js'
+import { levelRejection } from '../../../protocol/store/level-reached.js'
 import { missingBlob } from '../../../protocol/store/resources/blob/ops.js'
 import { withLayers } from '../../../protocol/store/resources/blob/queries.js'
 import { sealedSizeOf } from '../index.js'
@@ -50,9 +50,9 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handler
         const sealed = deps.sealSecret(id, makeSealKey())
         return { op: 'blob.reserve', ...inNamespace(namespace), digest, sizeBytes, id, sealed, ...(uploadAt && { uploadAt }) }
       }
-      for (const { sizeBytes } of missing) refuseSize(sizeBytes)
-      // Below the level, the refusal by `submit` is the one to give.
-      const isTooEarly = missing[0] && refuseAbove(store.view().cluster, store.view().nodes(), [opOf(missing[0], undefined)])
+      for (const { sizeBytes } of missing) rejectSize(sizeBytes)
+      // Below the level, the rejection by `submit` is the one to give.
+      const isTooEarly = missing[0] && levelRejection(store.view().cluster, store.view().nodes(), [opOf(missing[0], undefined)])
       const receivers = isTooEarly
         ? new Map(missing.map(({ digest }) => [digest, deps.node]))
         : await receiversOf(deps, missing, context)
@@ -90,7 +90,7 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handler
   }
 }
 
-function refuseSize(size: number): void {
+function rejectSize(size: number): void {
   if (size <= blobBytesMax) return
   const message = `one file or layer may have ${memory(blobBytesMax)}, and this has ${memory(size)}`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'blob', size, limit: blobBytesMax })
@@ -111,16 +111,16 @@ async function receiversOf(
   const nodes = best.map(({ id }) => id).sort((a, b) => rank(a) - rank(b))
   const sizeBytes = missing.reduce((sum, each) => sum + sealedSizeOf(each.sizeBytes), 0)
   const request = { type: 'room', sizeBytes, ...(begun && { part: `${begun.id}.part` }) } as const
-  const refusals: unknown[] = []
+  const rejections: unknown[] = []
   for (const node of nodes.length === 0 ? [deps.node] : nodes.slice(0, askedMax)) {
     try {
       await deps.askBlobStore(node, request, signal).catch(ofNode(view, node))
       return new Map(missing.map(({ digest }) => [digest, node]))
     } catch (error) {
-      refusals.push(error)
+      rejections.push(error)
     }
   }
-  throw noSpaceError('no node can take it', refusals) ?? refusals.find((each) => !isSkeinError(each, 'ERR_SKEIN_STORAGE'))
+  throw noSpaceError('no node can take it', rejections) ?? rejections.find((each) => !isSkeinError(each, 'ERR_SKEIN_STORAGE'))
 }
 
 /** @throws {SkeinError} ERR_SKEIN_STORAGE if every node that could take a second copy has a full disk */
@@ -140,9 +140,9 @@ function copiesOf(deps: BlobHandlerDeps, digests: readonly string[], namespace: 
   return why === undefined ? { state: 'safe' } : controller.isCopying ? { state: 'copying' } : { state: 'waiting', why }
 }
 
-/** Undefined unless all refusals are about disks. */
-function noSpaceError(what: string, refusals: readonly unknown[]): SkeinError | undefined {
-  if (!refusals.every((each) => isSkeinError(each, 'ERR_SKEIN_STORAGE'))) return undefined
-  const message = `${what} (${refusals.slice(0, 3).map(messageOf).join('; ')}); the cluster's admin can free disk space there`
+/** Undefined unless all rejections are about disks. */
+function noSpaceError(what: string, rejections: readonly unknown[]): SkeinError | undefined {
+  if (!rejections.every((each) => isSkeinError(each, 'ERR_SKEIN_STORAGE'))) return undefined
+  const message = `${what} (${rejections.slice(0, 3).map(messageOf).join('; ')}); the cluster's admin can free disk space there`
   return new SkeinError('ERR_SKEIN_STORAGE', message, { file: 'blobs' })
 }

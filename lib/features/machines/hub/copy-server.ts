@@ -8,8 +8,8 @@ import type { CallHead } from '../../../protocol/contract/call.js'
 import { countdown, invalidOption } from '../../../protocol/contract/call-options.js'
 import { unknownOutcome } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
-import { type Accepted, refusalOf } from '../../../protocol/store/index.js'
-import { checkCapacityForCommand, refuseFullTail } from '../../../protocol/store/resources/machine/ops.js'
+import { type Accepted, rejectionOf } from '../../../protocol/store/index.js'
+import { checkCapacityForCommand, fullTailRejection } from '../../../protocol/store/resources/machine/ops.js'
 import {
   answerOf,
   briefRestoreMs,
@@ -185,13 +185,13 @@ async function append(deps: MachineDeps, checkpoints: Checkpoints, proposal: Pro
       ])
     )
       throw error
-    // A refusal means that nothing was written. An attempt under the previous leader may not have reached the tables yet.
+    // A rejection means that nothing was written. An attempt under the previous leader may not have reached the tables yet.
     await deps.linearizable(Math.max(left().deadlineMs, namingMs))
     if (store.view().outcomeOf(requestId) === undefined) throw error
   }
   const fingerprints = fingerprintsOf('machines.propose', proposal)
   const outcome = store.view().outcomeOf(requestId, fingerprints)
-  if (outcome?.ok === false) throw refusalOf(outcome)
+  if (outcome?.ok === false) throw rejectionOf(outcome)
   const { deadlineMs } = left()
   const { name, command: data, version } = proposal
   const op = { op: 'machine.append', name, data, ...(version !== undefined && { version }) } as const
@@ -222,13 +222,13 @@ async function prepare(deps: MachineDeps, checkpoints: Checkpoints, proposal: Pr
     await checkReady(deps, copy, proposal, left())
   }
   const writing = checkpoints.check(copy)
-  const refusal = () => {
+  const rejection = () => {
     const now = record()
-    return now && refuseFullTail(now, data, checkpoints.failureOf(name))
+    return now && fullTailRejection(now, data, checkpoints.failureOf(name))
   }
   // A full tail waits for the checkpoint that empties it.
-  if (writing !== undefined && refusal() !== undefined) await settlesWithin(writing, clock, left().deadlineMs / 2)
-  const error = refusal()
+  if (writing !== undefined && rejection() !== undefined) await settlesWithin(writing, clock, left().deadlineMs / 2)
+  const error = rejection()
   if (error !== undefined) throw error
   if (tenantOf(name) !== undefined) await checkQuota(deps, checkpoints, copy, data, left)
 }

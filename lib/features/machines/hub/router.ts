@@ -211,7 +211,7 @@ export class Router {
   async #awaitSwitch(name: string, switching: Promise<void>, { deadlineMs }: CallHead): Promise<void> {
     if (await settlesWithin(switching, this.#deps.clock, deadlineMs * 0.9)) return await switching
     const message = `machine ${plainName(name)}: it is changing its version, and the checkpoint for that is not stored yet; try again, or allow a longer deadlineMs`
-    // An earlier attempt may have written the command, so this is no refusal.
+    // An earlier attempt may have written the command, so this is no rejection.
     throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'machine', timeoutMs: deadlineMs })
   }
 

@@ -4,7 +4,7 @@ import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { byFilter, type ClientDeps, callsOver } from '../../../control/client/calls.js'
 import { callerIn } from '../../../control/client/namespaces.js'
 import { tasksOver } from '../../../control/client/tasks.js'
-import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import { rejectNonBooleans, Workflow } from '../../../control/client/workflow.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import { uncheckedHost } from '../../../model/nodes/host-problem.js'
 import { allNamespaces } from '../../../model/tenants/namespace.js'
@@ -33,7 +33,7 @@ export async function diagnose(
   const own = ['node', 'only', 'health']
   headOf('doctor', o, own)
   const { node, only, health = false } = o ?? {}
-  refuseNonFlags('doctor', { health })
+  rejectNonBooleans('doctor', { health })
   if (health && (node ?? only) !== undefined)
     throw invalidOption('health', 'doctor: health checks the whole cluster, so it takes neither a node nor only', health)
   if (only !== undefined && only !== 'hosts') throw invalidOption('only', 'doctor: only: expected hosts', only)

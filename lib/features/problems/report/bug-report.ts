@@ -14,7 +14,7 @@ import { processFacts } from './process-facts.js'
 
 /** These keep the file small enough to attach. */
 const [itemsMax, peersMax] = [1_000, 32]
-const refusals = ['ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_BAD_ACCESS_KEY'] as const
+const rejectionCodes = ['ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_BAD_ACCESS_KEY'] as const
 
 export async function collectBugReport(deps: ClientDeps, o: BugReportOptions | undefined): Promise<BugReport> {
   headOf('bugReport', o, ['node'])
@@ -63,11 +63,11 @@ async function askFirst({ calls, call }: Workflow, ref: string | undefined, gaps
   try {
     return await calls.call('nodes.report', ref === undefined ? {} : { ref }, call)
   } catch (error) {
-    if (isOneOf(error, ['ERR_SKEIN_NOT_FOUND', 'ERR_SKEIN_INVALID_OPTION', ...refusals])) throw error
+    if (isOneOf(error, ['ERR_SKEIN_NOT_FOUND', 'ERR_SKEIN_INVALID_OPTION', ...rejectionCodes])) throw error
     // A manager before release 0.7.0 lacks the method. This one needs the same rights, which are checked before the quorum.
     if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
       await calls.call('webhook.get', {}, call).catch((second: unknown) => {
-        if (isOneOf(second, refusals)) throw second
+        if (isOneOf(second, rejectionCodes)) throw second
       })
     gaps.failed(`log of ${ref ?? 'the connected manager'}`, error)
     return undefined

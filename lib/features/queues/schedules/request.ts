@@ -1,7 +1,7 @@
 /** Validates what an app passes to `schedule`. Pure. */
 import { defaultTimezone } from '../../../model/apps/cron.js'
 import { isScheduleId, scheduleIdMessage, type Timing } from '../../../model/apps/job-schedule.js'
-import { refuseUnknown } from '../../../protocol/contract/call-options.js'
+import { rejectUnknownOptions } from '../../../protocol/contract/call-options.js'
 import type { Params } from '../../../protocol/contract/control.js'
 import { checkCron, invalid, unexpected } from '../../coordination/duty-options.js'
 import { defaultOptions, newJobOf, numberOf } from '../input.js'
@@ -18,7 +18,7 @@ export function scheduleOf(
   defaults: JobDefaults,
 ): Omit<Params<'queues.schedule'>, 'queue'> {
   if (!isScheduleId(id)) throw unexpected(label, 'id', scheduleIdMessage, id)
-  refuseUnknown(`${label}: job`, o.job, ['group', ...defaultOptions])
+  rejectUnknownOptions(`${label}: job`, o.job, ['group', ...defaultOptions])
   return {
     timing: timingOf(label, o),
     job: newJobOf(label, data, o.job ?? {}, defaults, id),

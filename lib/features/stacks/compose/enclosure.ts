@@ -3,7 +3,7 @@
 import { prefixOf, relative, resolve } from '../../../base/paths.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Place } from '../../../model/stacks/note.js'
-import { type Findings, refuse, warn } from './notes.js'
+import { type Findings, recordError, warn } from './notes.js'
 import { valueBytes } from './source/budget.js'
 
 export interface Enclosure {
@@ -19,16 +19,20 @@ export interface Enclosure {
 export const notEnclosed = 'NOT_ENCLOSED'
 export const notEnclosedMessage = 'it is not among the `files` that came with the text'
 
-/** Refuses a relative path on the nodes if there is no directory for it to start at, and returns whether it did. */
+/** Rejects a relative path on the nodes if there is no directory for it to start at, and returns whether it did. */
 export function lacksDirectory(path: string, at: Place, enclosure: Enclosure | undefined, findings: Findings): boolean {
   if (enclosure === undefined || path.startsWith('/')) return false
   if (/^~(?:\/|$)/.test(path)) {
-    refuse(at, `${path} starts at a home directory; pass HOME in \`env\`, or use a named volume or an absolute path`, findings)
+    recordError(
+      at,
+      `${path} starts at a home directory; pass HOME in \`env\`, or use a named volume or an absolute path`,
+      findings,
+    )
     return true
   }
   if (enclosure.hasDirectory) return false
   const remedy = 'use a named volume or an absolute path, or pass `dir`'
-  refuse(at, `${path} is relative, and a stack that is given as text has no directory; ${remedy}`, findings)
+  recordError(at, `${path} is relative, and a stack that is given as text has no directory; ${remedy}`, findings)
   return true
 }
 
@@ -46,7 +50,7 @@ export function enclosedBuild(
     const why = `${path} cannot be read (${notEnclosedMessage})`
     return hasImage
       ? warn(at, `${why}; the image is pulled instead`, findings)
-      : refuse(at, `${why}; add it, or give \`image\``, findings)
+      : recordError(at, `${why}; add it, or give \`image\``, findings)
   }
   const prefix = prefixOf(context)
   const inside = [...files].filter(([each]) => each.startsWith(prefix))

@@ -206,7 +206,7 @@ export function accepted({
     return { ...note, why: named(note.why), line: location.line, file: named(location.file) }
   }
   if (findings.problems.length > 0)
-    throw refusalOfStack(files, [...findings.problems].sort((a, b) => a.line - b.line).map(located))
+    throw invalidStackError(files, [...findings.problems].sort((a, b) => a.line - b.line).map(located))
   const placed = (note: Note): Note =>
     note.file === undefined && lines.placeOf(note.line).file === files[0] ? { ...note, why: named(note.why) } : located(note)
   const [notHonoured, warnings] = [findings.notHonoured.map(placed), findings.warnings.map(placed)]
@@ -338,23 +338,23 @@ async function readPayloadFile(
 }
 
 async function readText(file: string, cwd: string, read: ReadFile): Promise<string> {
-  const refuse = (why: string, cause?: unknown): SkeinError =>
+  const invalid = (why: string, cause?: unknown): SkeinError =>
     new SkeinError('ERR_SKEIN_INVALID_STACK', `${shown(file)}: ${why}; nothing was created`, { file }, { cause })
   let bytes: Uint8Array
   try {
     bytes = await read(file === standardInput ? file : resolve(cwd, file), sizeBytesMax + 1)
   } catch (error) {
-    throw refuse(`cannot be read (${whyUnreadable(error)})`, error)
+    throw invalid(`cannot be read (${whyUnreadable(error)})`, error)
   }
-  if (bytes.length > sizeBytesMax) throw refuse(`larger than ${sizeBytesMax} bytes`)
+  if (bytes.length > sizeBytesMax) throw invalid(`larger than ${sizeBytesMax} bytes`)
   const text = textOf(decodeText(bytes))
   if (typeof text === 'string') return text
-  throw refuse(text.why)
+  throw invalid(text.why)
 }
 
 type Problem = Note & { readonly file: string }
 
-export function refusalOfStack(files: readonly string[], sorted: readonly Problem[]): SkeinError<'ERR_SKEIN_INVALID_STACK'> {
+export function invalidStackError(files: readonly string[], sorted: readonly Problem[]): SkeinError<'ERR_SKEIN_INVALID_STACK'> {
   const problems = sorted.slice(0, problemsShownMax).map(({ file, line, path, why }) => ({ file, line, path, why }))
   const lines = problems.map(({ file, path, line, why }) =>
     visible(`  ${basename(shown(file))}:${line}  ${path === '' ? '' : `${path}: `}${why}`),

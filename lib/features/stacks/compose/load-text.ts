@@ -3,7 +3,7 @@ import { isAbsolute } from 'node:path'
 import { types } from 'node:util'
 import { copyInput } from '../../../base/copy.js'
 import { nodePath, resolve } from '../../../base/paths.js'
-import { invalidOption, refuseUnknown } from '../../../model/options.js'
+import { invalidOption, rejectUnknownOptions } from '../../../model/options.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
 import { notEnclosed, notEnclosedMessage } from './enclosure.js'
@@ -41,7 +41,7 @@ const noDirectory = '/(stack)'
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK with every problem, among them each missing file and variable; ERR_SKEIN_INVALID_OPTION
  */
 export async function loadStackText(text: string | readonly string[], options: LoadStackTextOptions): Promise<Stack> {
-  refuseUnknown('loadStackText', options, ['stack', 'env', 'files', 'dir', 'nodes', 'services', 'enable', 'reading'])
+  rejectUnknownOptions('loadStackText', options, ['stack', 'env', 'files', 'dir', 'nodes', 'services', 'enable', 'reading'])
   return await loadProject(supplyOfText(text, copyInput(options)), { reading: options?.reading })
 }
 

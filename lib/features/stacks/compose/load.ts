@@ -2,7 +2,7 @@
 
 import { readStreamAtMost } from '../../../base/async/read-stream.js'
 import { copyInput } from '../../../base/copy.js'
-import { refuseUnknown } from '../../../model/options.js'
+import { rejectUnknownOptions } from '../../../model/options.js'
 import type { Stack, StackOutline } from '../../../model/stacks/loaded-stack.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
 import type { Wishes } from './choose-reading.js'
@@ -49,7 +49,7 @@ export interface LoadStackOptions {
  * for (const spec of stack.services) console.log(spec.name, spec.task.image)
  */
 export async function loadStack(file: string | readonly string[], options: LoadStackOptions): Promise<Stack> {
-  refuseUnknown('loadStack', options, ['stack', 'env', 'cwd', 'read', 'nodes', 'services', 'enable', 'reading'])
+  rejectUnknownOptions('loadStack', options, ['stack', 'env', 'cwd', 'read', 'nodes', 'services', 'enable', 'reading'])
   return await loadProject(supplyOf([file].flat(), copyInput(options)), { reading: options.reading })
 }
 

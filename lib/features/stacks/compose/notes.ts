@@ -17,7 +17,7 @@ export function noFindings(): Findings {
 }
 
 /** Records an error that makes the file invalid. */
-export function refuse({ path, line }: Place, why: string, findings: Findings): undefined {
+export function recordError({ path, line }: Place, why: string, findings: Findings): undefined {
   findings.problems.push({ path, line, why })
 }
 

@@ -6,7 +6,7 @@ import type { StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { Place } from '../../../model/stacks/note.js'
 import { type Enclosure, notEnclosedMessage } from './enclosure.js'
 import { type Field, readFlag } from './fields.js'
-import { type Findings, refuse } from './notes.js'
+import { type Findings, recordError } from './notes.js'
 import { defined, fieldAt } from './readers.js'
 import type { FileContext } from './service/file-context.js'
 import { valueBytes } from './source/budget.js'
@@ -67,7 +67,7 @@ export function pathsOf(
   if (code === undefined) return paths
   const at = fieldAt(field, 'x-skein-files')
   const files = enclosure && enclosedAt(code, enclosure, at, findings)
-  if (enclosure !== undefined && files === undefined) refuse(at, `${code} cannot be read (${notEnclosedMessage})`, findings)
+  if (enclosure !== undefined && files === undefined) recordError(at, `${code} cannot be read (${notEnclosedMessage})`, findings)
   return [...paths, { ...pathOf(code), ...(enclosure && { files: files ?? null }) }]
 }
 

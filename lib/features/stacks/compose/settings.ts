@@ -8,7 +8,7 @@ import type { StackMode } from '../../../model/stacks/stack-mode.js'
 import { type Content, Contents, type ReadFile } from './source/contents.js'
 import { readLaterEnvText, settingsAmong, valuesOf } from './source/env-file.js'
 import { readEnvOption, warningsOf } from './source/env-option.js'
-import { type Environment, Refusal, valueIn } from './source/interpolate.js'
+import { type Environment, InterpolationError, valueIn } from './source/interpolate.js'
 import { Variables } from './source/variables.js'
 
 /** The caller's settings for a project. */
@@ -84,7 +84,7 @@ export async function earlySettingsOf(request: Request, dialect: StackMode, load
     try {
       return new Variables(env, { paths: [path], contents }).lookUp(name)
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error
+      if (!(error instanceof InterpolationError)) throw error
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', error.message, { option: 'env-file', got: path })
     }
   }

@@ -9,7 +9,7 @@ import { pathTo } from '../../../model/validate.js'
 import { enclosedBuild } from './enclosure.js'
 import { type Field, readMap, readText, wrong } from './fields.js'
 import { knownTopLevelKeys } from './keys.js'
-import { type Findings, noFindings, refuse } from './notes.js'
+import { type Findings, noFindings, recordError } from './notes.js'
 import { choiceOf, defined, fieldAt } from './readers.js'
 import type { Reading } from './reading.js'
 import { pathsOf } from './sending.js'
@@ -198,7 +198,7 @@ function networksUsed(services: readonly ServiceSpec[], { stack, networks }: Fil
 function without(inactive: ReadonlySet<string>, services: Field, findings: Findings): Field {
   const { source } = services
   if (source.kind !== 'map') return services
-  if (source.entries.length === 0) refuse(services, 'expected a map of services, and it is empty', findings)
+  if (source.entries.length === 0) recordError(services, 'expected a map of services, and it is empty', findings)
   return { ...services, source: { ...source, entries: source.entries.filter(({ key }) => !inactive.has(key)) } }
 }
 
@@ -231,7 +231,7 @@ function readServices(
     const { own, name } = service
     const spec = specOf(service, context, middlewares, own)
     checkSpec(spec, service.field, own, [...own.problems])
-    if (names.has(name)) refuse(service.field, `another service is called ${name} in the cluster; rename one of them`, own)
+    if (names.has(name)) recordError(service.field, `another service is called ${name} in the cluster; rename one of them`, own)
     names.add(name)
     if (spec.routes !== undefined && service.given['x-skein-routes'] === undefined) routedByLabels.push(name)
     paths.push(...pathsOf(service, spec.task.mounts ?? [], context, own))

@@ -8,12 +8,12 @@ import type { PayloadKind } from '../../../model/data/payload.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { dataVolumeOf } from '../../../model/stacks/folder-copies.js'
 import type { Stack, StackConfig } from '../../../model/stacks/loaded-stack.js'
-import { groupsOfSpec, refuseObjections } from '../../../model/tenants/isolation.js'
+import { groupsOfSpec, rejectViolations } from '../../../model/tenants/isolation.js'
 import { defaultNamespace, type InNamespace } from '../../../model/tenants/namespace.js'
 import type { ClosedSetting } from '../../../protocol/contract/namespaces.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { type DeployPlan, namespaceLabel } from '../compose/deploy-plan.js'
-import { originOf, refusalOfStack } from '../compose/load-from.js'
+import { invalidStackError, originOf } from '../compose/load-from.js'
 import type { Setting } from '../compose/locations.js'
 import type { PayloadPlan } from './payloads.js'
 import { isInside, writablePaths } from './travel.js'
@@ -42,9 +42,9 @@ export async function admitDeploy(flow: Workflow, namespace: string | undefined,
   const [first] = problems
   if (first === undefined) return
   const origin = originOf(writes.stack)
-  if (origin === undefined) refuseObjections(namespace ?? defaultNamespace, `${first.kind} ${first.name}`, problems)
+  if (origin === undefined) rejectViolations(namespace ?? defaultNamespace, `${first.kind} ${first.name}`, problems)
   else
-    throw refusalOfStack(
+    throw invalidStackError(
       origin.files,
       problems
         .map((problem) => ({ ...origin.locationOf(problem), why: adviceOn(problem, writes, origin) }))

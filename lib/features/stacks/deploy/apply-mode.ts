@@ -22,8 +22,8 @@ import { formatClaim } from '../../../model/traffic/port.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { originOf } from '../compose/load-from.js'
-import { refuseStaleFolders, refuseSwitchedData } from '../mode/hidden-data.js'
-import { chooseHome, chooseMode, refuseHiddenData } from '../mode/home.js'
+import { rejectStaleFolders, rejectSwitchedData } from '../mode/hidden-data.js'
+import { chooseHome, chooseMode, rejectHiddenData } from '../mode/home.js'
 import { durableRedirects, isTemporary, lostWithNode, projectRedirects, type Redirect, redirected } from '../mode/node-paths.js'
 import { differencesOf, inComposeMode, portsOf } from '../mode/rules.js'
 import { bindsOf, isBound, isMounted, recordedHostOf, type Site } from '../mode/site.js'
@@ -63,7 +63,7 @@ export async function applyMode(
   // The specs of an earlier release are translated already.
   const mode = chooseMode(given, o.isRollback ? given.services : running, o.mode)
   const translates = mode === 'compose' && !o.isRollback
-  if (translates) await refuseLowLevel(flow)
+  if (translates) await rejectLowLevel(flow)
   const isUndecided = running.length === 0 && o.mode === undefined && given.written?.isPlain === true
   const needsSite =
     mode === 'compose' ||
@@ -86,7 +86,7 @@ export async function applyMode(
   )
   const moved = isOnNode ? [] : durableRedirects({ ...stack, services: placed }, site, namespace)
   const services = redirected(placed, moved)
-  refuseSwitchedData(given.name, services, site)
+  rejectSwitchedData(given.name, services, site)
   const differences = translates || isUndecided ? differencesOf(given, site, services) : []
   const fromSwarm = mode === 'swarm' ? await compareWithSwarm(given, o.isPlan ? [] : current.map(({ spec }) => spec)) : []
   const remarks = [
@@ -105,7 +105,7 @@ async function compareWithSwarm(stack: Stack, deployed: readonly ServiceSpec[]):
   return swarmDifferencesOf(stack, await configTextsOf(stack, added), deployed)
 }
 
-async function refuseLowLevel(flow: Workflow): Promise<void> {
+async function rejectLowLevel(flow: Workflow): Promise<void> {
   if (!(await isBelowLevel(flow, composeModeLevel))) return
   const message = `Compose mode needs feature level ${composeModeLevel}; upgrade the managers (skein level show); nothing was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
@@ -116,7 +116,7 @@ function translated(given: Stack, site: Site) {
   const isText = file !== '-' && !isAbsolute(file)
   const home = chooseHome(given, site, isText ? undefined : (originOf(given)?.dir ?? dirname(file)))
   const isOnNode = home.host.isCaller && !isText
-  if (isText) refuseTextOverFolders(given, site)
+  if (isText) rejectTextOverFolders(given, site)
   const onNode = isOnNode || isText || home.dir === undefined ? [] : projectRedirects(given, site, home.dir)
   const declined = paths.filter(({ send }) => send === false).map(({ path }) => path)
   const sent = lostWithNode(onNode, site, home).filter(({ path }) => !declined.includes(path) && existsSync(localPath(path)))
@@ -126,12 +126,12 @@ function translated(given: Stack, site: Site) {
     .map((each) => (sent.some(({ path }) => path === each.path) ? { ...each, send: true } : each))
   const composed = inComposeMode({ ...given, services: redirected(given.services, kept) }, site, home)
   const stack = onNode.length === 0 ? composed : { ...composed, paths: others }
-  if (isOnNode) refuseStaleFolders(stack, site)
+  if (isOnNode) rejectStaleFolders(stack, site)
   return { stack, kept, sent, isOnNode }
 }
 
 /** A text cannot reach the project directory on the node, unless its caller names that directory. */
-function refuseTextOverFolders({ name: stack, paths = [] }: Stack, { running }: Site): void {
+function rejectTextOverFolders({ name: stack, paths = [] }: Stack, { running }: Site): void {
   const lines = paths.flatMap(({ service, target, path, name }) =>
     running
       .filter((spec) => spec.name === service && spec.labels?.[modeLabels.dir] !== undefined)
@@ -139,7 +139,7 @@ function refuseTextOverFolders({ name: stack, paths = [] }: Stack, { running }: 
       .filter((mount) => mount.target === target && !mount.readOnly && mount.source !== path)
       .map(({ source }) => `./${name} is ${source} on its node; deploy from the files, or pass the project directory as \`dir\``),
   )
-  refuseHiddenData(`a stack that is given as text would hide data of ${stack}`, lines)
+  rejectHiddenData(`a stack that is given as text would hide data of ${stack}`, lines)
 }
 
 function modeRemarks(

@@ -78,7 +78,7 @@ export async function deployLoaded(
   const { ifVersion, confirm } = o
   const isConfirmed = confirm !== undefined && !o.acceptsAny
   const first = await prepareDeploy(flow, given, o)
-  refuseChangedStack(first, ifVersion)
+  rejectChangedStack(first, ifVersion)
   await remarkOnChange(flow, first)
   await suggestRouting(
     flow,
@@ -109,10 +109,10 @@ export async function deployLoaded(
       : prepareDeploy(flow, { ...built, builds: unbuilt }, { ...o, build: o.build === 'missing' && o.build })
   // Builds can take minutes, so the cluster is read again afterwards.
   let prepared = built === given ? first : await prepareAgain()
-  refuseChangedStack(prepared, ifVersion)
+  rejectChangedStack(prepared, ifVersion)
   if (prepared !== first) await warnOfInterruptions(flow, prepared)
   const prunesMore = prepared.services.remove.some(({ id }) => !first.services.remove.some((shown) => shown.id === id))
-  if (isConfirmed && prunesMore) refuseChangedStack(prepared, versionOf(first))
+  if (isConfirmed && prunesMore) rejectChangedStack(prepared, versionOf(first))
   flow.throwIfOver()
   await prepareImages(flow, given.name, { forget: [...first.unprepared] })
   if (o.allowEmpty) await acceptEmptyData(flow, prepared.idle, flow.call)
@@ -132,7 +132,7 @@ export async function deployLoaded(
     // What was confirmed, and the choice of a rollback's target, hold only for the state that was read.
     const expected = !isConfirmed && target === undefined ? ifVersion : versionOf(prepared)
     prepared = await prepareAgain()
-    refuseChangedStack(prepared, expected)
+    rejectChangedStack(prepared, expected)
   }
 }
 
@@ -210,7 +210,7 @@ async function beginRelease(
 }
 
 /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a service of the stack was written since the plan was made */
-function refuseChangedStack(prepared: PreparedDeploy, expected: number | undefined): void {
+function rejectChangedStack(prepared: PreparedDeploy, expected: number | undefined): void {
   const version = versionOf(prepared)
   if (expected === undefined || expected === version) return
   const message = `stack ${prepared.stack.name} has changed since the plan of version ${expected}; plan again; nothing was changed`

@@ -30,8 +30,8 @@ export async function networksToMake(
   o: RoutingOption,
 ): Promise<NetworkPlan> {
   const { services } = stack
-  if (o.routed) await refuseBelowLevel(flow, '--routed (the option routed)')
-  else if (stack.networks.some(({ routed }) => routed)) await refuseBelowLevel(flow, 'x-skein-routed')
+  if (o.routed) await rejectBelowLevel(flow, '--routed (the option routed)')
+  else if (stack.networks.some(({ routed }) => routed)) await rejectBelowLevel(flow, 'x-skein-routed')
   const used = new Set(services.flatMap(({ task }) => task.networks ?? []))
   const { items } = used.size === 0 ? { items: [] } : await flow.cluster.networks.list({}, flow.call)
   const stored = new Map(items.map((network) => [network.name, network]))
@@ -75,7 +75,7 @@ export async function planSubnets(
   return new Map(networks.map(({ name }, at) => [name, subnets[at]]))
 }
 
-async function refuseBelowLevel(flow: Workflow, what: string): Promise<void> {
+async function rejectBelowLevel(flow: Workflow, what: string): Promise<void> {
   if (!(await isBelowLevel(flow, routedLevel))) return
   const message = `${what} needs feature level ${routedLevel}; upgrade the managers (skein level show); nothing was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })

@@ -1,6 +1,6 @@
 /** Checks the options of a plan, a deploy and a rollback. */
 
-import { refuseNonFlags, type Workflow } from '../../../control/client/workflow.js'
+import { rejectNonBooleans, type Workflow } from '../../../control/client/workflow.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { DeployOptions, PlanOptions } from '../../../protocol/contract/stacks.js'
 import { checkServices } from './selection.js'
@@ -23,9 +23,9 @@ export const planOptions = [
 export function checkPlanOptions({ name }: Workflow, o: PlanOptions | undefined) {
   const { prune = false, build = true, shareVolumes = false, recreate = false, start = false } = o ?? {}
   const { mode, pull, services, dependencies, anonymousVolumes, routed } = o ?? {}
-  refuseNonFlags(name, { prune, shareVolumes, recreate, start, routed, dependencies, ...(build !== 'missing' && { build }) })
-  refuseOthers(name, 'pull', pull, ['always', 'missing'])
-  refuseOthers(name, 'anonymousVolumes', anonymousVolumes, ['keep', 'renew'])
+  rejectNonBooleans(name, { prune, shareVolumes, recreate, start, routed, dependencies, ...(build !== 'missing' && { build }) })
+  rejectOthers(name, 'pull', pull, ['always', 'missing'])
+  rejectOthers(name, 'anonymousVolumes', anonymousVolumes, ['keep', 'renew'])
   checkServices(name, services)
   return { prune, build, shareVolumes, recreate, start, mode, pull, services, dependencies, anonymousVolumes, routed }
 }
@@ -34,7 +34,7 @@ export function checkPlanOptions({ name }: Workflow, o: PlanOptions | undefined)
 export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined) {
   const { wait = true, ifVersion, confirm, acceptsAny = false, allowEmpty = false } = o ?? {}
   const planned = checkPlanOptions(flow, o)
-  refuseNonFlags(flow.name, { wait, acceptsAny, allowEmpty })
+  rejectNonBooleans(flow.name, { wait, acceptsAny, allowEmpty })
   if (ifVersion !== undefined && !Number.isInteger(ifVersion))
     throw invalidOption('ifVersion', `${flow.name}: ifVersion: expected the version of a plan`, ifVersion)
   if (confirm !== undefined && typeof confirm !== 'function')
@@ -42,7 +42,7 @@ export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined)
   return { ...planned, wait, ifVersion, confirm, acceptsAny, allowEmpty }
 }
 
-function refuseOthers(call: string, option: string, value: string | undefined, choices: readonly string[]): void {
+function rejectOthers(call: string, option: string, value: string | undefined, choices: readonly string[]): void {
   if (value !== undefined && !choices.includes(value))
     throw invalidOption(option, `${call}: ${option}: expected ${choices.join(' or ')}`, value)
 }

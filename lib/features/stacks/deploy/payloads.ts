@@ -46,7 +46,7 @@ export async function planPayloads(
     const present = given.some((own) => own.name === name) ? undefined : presentGeneration(kind, name, stored, services)
     if (present !== undefined) names.set(name, present.name)
   }
-  refuseMissing(kind, stack, new Set([...taken, ...names.keys()]))
+  rejectMissing(kind, stack, new Set([...taken, ...names.keys()]))
   const inUse = new Set(services.flatMap(({ spec }) => namesUsed(spec, kind)))
   const kept: (Stored & StackConfig)[] = []
   const outdated: Stored[] = []
@@ -141,7 +141,7 @@ async function holds(
   return Buffer.compare((await cluster.configs.get(id, call)).data, data) === 0
 }
 
-function refuseMissing(kind: PayloadKind, { services }: Stack, known: ReadonlySet<string>): void {
+function rejectMissing(kind: PayloadKind, { services }: Stack, known: ReadonlySet<string>): void {
   for (const spec of services) {
     const missing = namesUsed(spec, kind).find((name) => !known.has(name))
     if (missing === undefined) continue

@@ -7,7 +7,7 @@ import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { levelOfSpec, newestFieldOf } from '../../../model/spec/spec-level.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
-import { refusePartialDuring, refuseTakenAddresses, sharedVolumeWarnings } from '../../../model/stacks/release-conflicts.js'
+import { rejectPartialDuring, rejectTakenAddresses, sharedVolumeWarnings } from '../../../model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { isPeriodic } from '../../../model/tasks/short-runs.js'
@@ -23,16 +23,16 @@ import { type DeployPlan, deployPlan, orphansOf } from '../compose/deploy-plan.j
 import { withGenerations } from '../compose/generations.js'
 import { defined } from '../compose/readers.js'
 import { inStartOrder } from '../compose/service/relations.js'
-import { refuseLostRoutes } from '../compose/traefik/withheld-routes.js'
+import { rejectLostRoutes } from '../compose/traefik/withheld-routes.js'
 import { outdatedImages, withKnownImages } from '../images/known.js'
 import { movedTagWarnings } from '../images/moved-tags.js'
 import { withoutRejectedImages } from '../images/rejected.js'
 import { possibleBuilds, withImagesPinned } from '../images/resolve.js'
-import { readMemory, refuseWithoutMemory } from '../memory.js'
+import { readMemory, rejectWithoutMemory } from '../memory.js'
 import { newContainerNotes, routedContainerWarnings } from '../mode/new-containers.js'
 import { withEffectiveEndpointMode } from '../routing/choose.js'
 import { type RoutingHint, routingHints } from '../routing/hints.js'
-import { refuseNewTemplates } from '../swarm/templates.js'
+import { rejectNewTemplates } from '../swarm/templates.js'
 import { admitDeploy, namespaceOfDeploy } from './admit.js'
 import { type AppliedMode, applyMode, type ModeOptions } from './apply-mode.js'
 import { downtimeNotes } from './downtime.js'
@@ -42,9 +42,9 @@ import { networksToMake, planSubnets } from './networks.js'
 import { secondWriters } from './orphaned-writers.js'
 import { type PayloadPlan, planPayloads } from './payloads.js'
 import { toDiscard, toRecreate, withAnonymousVolumes } from './recreate.js'
-import { refuseRemoteLacks } from './remote.js'
+import { rejectUnsupportedOnRemote } from './remote.js'
 import { admitSecondWriters } from './second-writers.js'
-import { refuseConflicts, select, withoutAbsentDependencies } from './selection.js'
+import { rejectConflicts, select, withoutAbsentDependencies } from './selection.js'
 import { planStopped } from './stopped.js'
 
 export interface PreparedDeploy extends AppliedMode {
@@ -100,20 +100,20 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const { items: current, stale, version: since } = await flow.cluster.services.list({}, flow.call)
   if (stale) flow.note('stale', 'this manager has no quorum')
   if (o.services !== undefined || pull === 'missing' || build === 'missing' || o.anonymousVolumes !== undefined)
-    await refuseWithoutMemory(
+    await rejectWithoutMemory(
       flow,
       o.services === undefined ? 'keeping the images and volumes of a stack' : 'a deploy of selected services',
     )
   const memory = await readMemory(flow, files.name)
   const whole = withKnownImages(files, memory, { pull, build })
   const { stack: given, named, isPartial } = select(whole, o)
-  if (isPartial && !o.isOneOff) refusePartialDuring(given.name, memory.unfinished)
-  if (!o.isRollback) refuseNewTemplates(given, [...current.map(({ spec }) => spec), ...memory.removed])
+  if (isPartial && !o.isOneOff) rejectPartialDuring(given.name, memory.unfinished)
+  if (!o.isRollback) rejectNewTemplates(given, [...current.map(({ spec }) => spec), ...memory.removed])
   const secrets = await planPayloads(flow, 'secret', given, current, o)
   const configs = await planPayloads(flow, 'config', given, current, o)
   const { networks, routed, remarks: ofNetworks } = await networksToMake(flow, given, current, o)
   const namespace = await namespaceOfDeploy(flow, current)
-  await refuseRemoteLacks(flow, build ? given : { ...given, builds: [] }, inNamespace(namespace))
+  await rejectUnsupportedOnRemote(flow, build ? given : { ...given, builds: [] }, inNamespace(namespace))
   // The mounts of a service depend on the others, and must not differ between a partial deploy and a whole one.
   const applied = await applyMode(flow, whole, { current, removed: memory.removed }, namespace, o)
   const isSelected = (name: string): boolean => !given.leftOut.includes(name)
@@ -140,13 +140,13 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     services: pinned.map((spec) => withAnonymousVolumes(spec, running.get(spec.name), memory, volumesOf(spec))),
   }
   const written = o.isOneOff ? { ...stack, services: [] } : stack
-  refuseConflicts({ name: stack.name, mode: applied.mode }, written.services, others, current)
+  rejectConflicts({ name: stack.name, mode: applied.mode }, written.services, others, current)
   const services = deployPlan(current, written, { prune })
-  refuseImpossible(services)
+  rejectImpossible(services)
   const stopped = planStopped(services, current, o)
-  refuseLostRoutes(stack.notHonoured, services)
+  rejectLostRoutes(stack.notHonoured, services)
   if (namespace !== undefined || !stale) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
-  if (!stale) refuseTakenAddresses(new ReleasePlanner(intentOf(written.services, services, o)), stack.name, current)
+  if (!stale) rejectTakenAddresses(new ReleasePlanner(intentOf(written.services, services, o)), stack.name, current)
   const orphans = prune || o.isOneOff ? [] : orphansOf(current, stack)
   const sharedVolumes = [
     ...sharedVolumeWarnings(stack.name, stack.services, current),
@@ -211,7 +211,7 @@ function orphanNotes(orphans: readonly Service[]): readonly Remark[] {
   return orphans.length === 0 ? [] : [{ type: 'note', about: 'removal', text }]
 }
 
-function refuseImpossible({ taken: [taken], create, update }: DeployPlan<Service>): void {
+function rejectImpossible({ taken: [taken], create, update }: DeployPlan<Service>): void {
   if (taken !== undefined) {
     const message = `${taken.name}: a service outside the stack has this name; remove it or deploy under another stack name; nothing was changed`
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'service', name: taken.name })

@@ -1,4 +1,4 @@
-/** Refuses a stack that needs more than its remote drivers have, with the lines of its files, before any of it is built or written. */
+/** Rejects a stack that needs more than its remote drivers have, with the lines of its files, before any of it is built or written. */
 
 import { existsSync } from 'node:fs'
 import type { Workflow } from '../../../control/client/workflow.js'
@@ -10,10 +10,10 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { InNamespace } from '../../../model/tenants/namespace.js'
 import { invalid } from '../../../model/validate.js'
-import { originOf, refusalOfStack } from '../compose/load-from.js'
+import { invalidStackError, originOf } from '../compose/load-from.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_STACK, or ERR_SKEIN_INVALID_SPEC for a stack without files */
-export async function refuseRemoteLacks(flow: Workflow, stack: Stack, owner?: InNamespace): Promise<void> {
+export async function rejectUnsupportedOnRemote(flow: Workflow, stack: Stack, owner?: InNamespace): Promise<void> {
   const candidates = stack.services.filter(({ task }) => abilitiesOf(driverOf(task)).isAssumed)
   if (candidates.length === 0) return
   // A key may lack the right to list nodes. The leader checks each write in any case.
@@ -31,7 +31,7 @@ export async function refuseRemoteLacks(flow: Workflow, stack: Stack, owner?: In
   const origin = originOf(stack)
   if (origin === undefined) throw invalid(first.path, `${first.name}: ${first.why}`, undefined)
   const placed = problems.map((problem) => ({ ...origin.locationOf(problem), why: problem.why }))
-  throw refusalOfStack(
+  throw invalidStackError(
     origin.files,
     placed.sort((a, b) => a.line - b.line),
   )

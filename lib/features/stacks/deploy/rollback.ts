@@ -2,7 +2,7 @@
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { ClientDeps } from '../../../control/client/calls.js'
-import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import { rejectNonBooleans, Workflow } from '../../../control/client/workflow.js'
 import { dataSwitchWarnings } from '../../../model/data/data-switch.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
@@ -44,7 +44,7 @@ export async function rollBackStack(deps: ClientDeps, name: string, o: StackRoll
 export async function planRollback(deps: ClientDeps, name: string, o: RollbackPlanOptions | undefined): Promise<StackPlan> {
   const flow = new Workflow<StackEvent>(deps, 'stacks.planRollback', o, ['to', 'start'])
   const start = o?.start ?? false
-  refuseNonFlags(flow.name, { start })
+  rejectNonBooleans(flow.name, { start })
   const { stack, target } = await restoredStack(flow, name, o?.to)
   return { ...(await planLoaded(flow, stack, { ...wholly, start })), rollbackTo: target.number }
 }

@@ -72,7 +72,7 @@ export function withoutAbsentDependencies(spec: ServiceSpec, { leftOut }: Stack,
  * @param others The final specs that the files give to the other services.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
-export function refuseConflicts(
+export function rejectConflicts(
   { name: stack, mode }: { readonly name: string; readonly mode: StackMode },
   selected: readonly ServiceSpec[],
   others: readonly ServiceSpec[],
@@ -83,7 +83,7 @@ export function refuseConflicts(
     const holder = running.get(other.name)
     if (holder === undefined) continue
     if (modeOfService(holder.spec) !== mode)
-      throw refusal(`${holder.name} would stay in the other mode`, 'deploy the whole stack')
+      throw rejection(`${holder.name} would stay in the other mode`, 'deploy the whole stack')
     const [held, stillWanted] = [claimsOf(holder.spec, holder.ports), claimsOf(other).volumes]
     for (const spec of selected) {
       const [wanted, was] = [claimsOf(spec), running.get(spec.name)]
@@ -91,12 +91,13 @@ export function refuseConflicts(
       const volume = wanted.volumes.find((each) => held.volumes.includes(each) && !stillWanted.includes(each))
       const takesAddress = contest(wanted, held) && !(had && contest(had, held))
       const taken = takesAddress ? 'a route or port' : volume && !had?.volumes.includes(volume) && `the volume ${volume}`
-      if (taken) throw refusal(`${spec.name} would take ${taken} from ${holder.name}`, `deploy ${keyOf(stack, holder.name)} too`)
+      if (taken)
+        throw rejection(`${spec.name} would take ${taken} from ${holder.name}`, `deploy ${keyOf(stack, holder.name)} too`)
     }
   }
 }
 
-function refusal(problem: string, remedy: string): SkeinError {
+function rejection(problem: string, remedy: string): SkeinError {
   const message = `${problem}, because only some services are deployed; ${remedy}; nothing was changed`
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'services', reason: 'in-use' })
 }

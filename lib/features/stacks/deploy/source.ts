@@ -4,7 +4,7 @@ import type { Workflow } from '../../../control/client/workflow.js'
 import { passWarnings } from '../../../model/call-warnings.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { memoryOf, type StackMode } from '../../../model/stacks/stack-mode.js'
-import { invalidOption, refuseUnknown } from '../../../protocol/contract/call-options.js'
+import { invalidOption, rejectUnknownOptions } from '../../../protocol/contract/call-options.js'
 import type { StackFromFiles, StackFromText, StackSource } from '../../../protocol/contract/stacks.js'
 import { deployedIn } from '../compose/deployed.js'
 import { supplyOf } from '../compose/load.js'
@@ -40,12 +40,12 @@ export async function loadSource(
   if ([file, text, loaded].filter((each) => each !== undefined).length !== 1)
     throw invalidOption('source', `${call}: expected exactly one of { file }, { name, text } and { loaded }`, undefined)
   if (loaded !== undefined) {
-    refuseUnknown(call, source, ['loaded'])
+    rejectUnknownOptions(call, source, ['loaded'])
     if (typeof loaded?.name === 'string' && loadedLists.every((key) => Array.isArray(loaded[key])))
       return warned(noted(flow, loaded, await settled(loaded, mode, deployed)))
     throw invalidOption('loaded', `${call}: loaded: expected what loadStack or loadStackText of skein/compose returns`, undefined)
   }
-  refuseUnknown(call, source, [
+  rejectUnknownOptions(call, source, [
     'name',
     'env',
     'profiles',

@@ -16,7 +16,7 @@ import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { PlannedFiles, StackEvent } from '../../../protocol/contract/stacks.js'
 import { ignoreRemedy, withCode } from '../../blobs/spec-files.js'
 import { readUpload, reserveUpload, sendUpload, type Upload, withRemedy } from '../../blobs/upload.js'
-import { refuseHiddenData } from '../mode/home.js'
+import { rejectHiddenData } from '../mode/home.js'
 import { isBelowLevel } from './read-site.js'
 import {
   groupsOf,
@@ -242,7 +242,7 @@ class FilesPlan {
       const left = [earlier, ...more].join(' or ')
       this.#report('warn', `${source} is now ${path} on the nodes; the tasks do not see data that is still in ${left}`)
     } else if (earlier !== undefined) {
-      this.#refuseOtherProject(group, earlier)
+      this.#rejectOtherProject(group, earlier)
       kept = earlier
       this.#report(
         this.#onNode ? 'warn' : 'note',
@@ -255,9 +255,9 @@ class FilesPlan {
   }
 
   /** A project that was stopped may have been copied to another disk, or another app may have the same name. */
-  #refuseOtherProject({ path, source, uses }: PathGroup, earlier: string): void {
+  #rejectOtherProject({ path, source, uses }: PathGroup, earlier: string): void {
     if (this.#onNode === undefined || uses.some(({ service }) => this.#onNode?.active.includes(service))) return
-    refuseHiddenData(`${source} is ${path} here, but ${this.#stack.name} has its data in ${earlier}`, [
+    rejectHiddenData(`${source} is ${path} here, but ${this.#stack.name} has its data in ${earlier}`, [
       `to use ${path}, rename or delete ${earlier}`,
       `to use ${earlier}, deploy from its project directory, or write that path in the file`,
       'if this is another app, give it another project name',

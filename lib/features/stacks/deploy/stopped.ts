@@ -26,7 +26,7 @@ export function planStopped(
   const stopped = [...update.map(({ current }) => current), ...unchanged].filter((service) => service.stopped)
   const starts = start ? stopped : []
   const staying = all.filter((service) => service.stopped && !starts.some(({ id }) => id === service.id))
-  const refuse = (name: string, fact: string): never => {
+  const reject = (name: string, fact: string): never => {
     const remedy = stopped.some((each) => each.name === name)
       ? 'add --start (the option start)'
       : `start it with skein service start ${name}`
@@ -38,12 +38,12 @@ export function planStopped(
     ...[...update, ...starts.filter((each) => unchanged.includes(each))].map(({ spec }) => spec),
   ]
   for (const { name, dependsOn = [] } of tried) {
-    if (staying.some((each) => each.name === name)) refuse(name, `${name} is stopped, and would change`)
+    if (staying.some((each) => each.name === name)) reject(name, `${name} is stopped, and would change`)
     for (const { service, required, condition } of dependsOn.map(resolveDependency)) {
       const other = staying.find((each) => each.name === service)
       const hasCompleted = condition === 'service_completed_successfully' && other?.job?.state === 'succeeded'
       if (other !== undefined && !(start && (hasCompleted || !required)))
-        refuse(service, `${name} depends on ${service}, which is stopped`)
+        reject(service, `${name} depends on ${service}, which is stopped`)
     }
   }
   const note = (text: string): Remark => ({ type: 'note', about: 'rollout', text })

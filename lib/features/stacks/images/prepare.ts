@@ -3,7 +3,7 @@
 import { limited } from '../../../base/async/limited.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { ClientDeps } from '../../../control/client/calls.js'
-import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import { rejectNonBooleans, Workflow } from '../../../control/client/workflow.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { imageText } from '../../../model/stacks/kept-service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
@@ -17,7 +17,7 @@ import type {
 import { isPinned } from '../../images/choose-pin.js'
 import { checkServices, select } from '../deploy/selection.js'
 import { loadSource } from '../deploy/source.js'
-import { prepareImages, readMemory, refuseWithoutMemory } from '../memory.js'
+import { prepareImages, readMemory, rejectWithoutMemory } from '../memory.js'
 import { pinsAtOnceMax, possibleBuilds, withImagePinned, withImagesBuilt } from './resolve.js'
 
 export async function pullStack(deps: ClientDeps, source: StackSource, o: StackPullOptions | undefined) {
@@ -48,7 +48,7 @@ export async function pullStack(deps: ClientDeps, source: StackSource, o: StackP
 export async function buildStack(deps: ClientDeps, source: StackSource, o: StackBuildOptions | undefined) {
   const flow = new Workflow<StackEvent>(deps, 'stacks.build', o, ['services', 'pull', 'noCache'])
   const { pull, noCache } = o ?? {}
-  refuseNonFlags(flow.name, { pull, noCache })
+  rejectNonBooleans(flow.name, { pull, noCache })
   const { whole, selected } = await load(flow, source, o?.services)
   const builds = possibleBuilds(flow, selected).map((each) => ({ ...each, ...(pull && { pull }), ...(noCache && { noCache }) }))
   const { services } = await withImagesBuilt(flow, { ...whole, builds }, undefined)
@@ -65,7 +65,7 @@ async function load(flow: Workflow, source: StackSource, services: readonly stri
   checkServices(flow.name, services)
   const whole = await loadSource(flow, source, { enable: services })
   const { stack: selected } = select(whole, { services, dependencies: false })
-  await refuseWithoutMemory(flow, flow.name)
+  await rejectWithoutMemory(flow, flow.name)
   return { whole, selected }
 }
 

@@ -9,7 +9,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { bringBackCommand, folderOfCopy } from '../../../model/stacks/folder-copies.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
-import { refuseHiddenData } from './home.js'
+import { rejectHiddenData } from './home.js'
 import { bindsOf, hostsFor, isMounted, type Site } from './site.js'
 
 /**
@@ -17,7 +17,7 @@ import { bindsOf, hostsFor, isMounted, type Site } from './site.js'
  * @param stack In Compose mode.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
-export function refuseStaleFolders({ name: stack, paths = [] }: Stack, site: Site): void {
+export function rejectStaleFolders({ name: stack, paths = [] }: Stack, site: Site): void {
   const direct = paths.filter(({ send, path }) => send === false && !isMounted(path, site))
   const plain = (path: string): string => `${path}/`.replace(/^\.\/+/, '')
   const copies = site.volumes.flatMap((volume) => {
@@ -29,7 +29,7 @@ export function refuseStaleFolders({ name: stack, paths = [] }: Stack, site: Sit
     return folder !== undefined && direct.some(({ name }) => overlaps(plain(name), plain(folder))) ? { ...volume, folder } : []
   })
   const stop = site.running.length > 0 ? `run \`skein stack rm ${stack}\`, and then` : 'run'
-  refuseHiddenData(
+  rejectHiddenData(
     `Compose mode would mount folders of ${stack} whose newer data is in a copy`,
     copies.flatMap(({ name, folder, namespace, nodeName }) => {
       const same = copies.filter((each) => each.folder === folder && each.nodeName === nodeName).map((each) => each.name)
@@ -45,13 +45,13 @@ export function refuseStaleFolders({ name: stack, paths = [] }: Stack, site: Sit
 }
 
 /** @param final The specs that the deploy writes. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function refuseSwitchedData(stack: string, final: readonly ServiceSpec[], site: Site): void {
+export function rejectSwitchedData(stack: string, final: readonly ServiceSpec[], site: Site): void {
   const lines = final.flatMap((spec) => {
     const before = site.running.find(({ name }) => name === spec.name)
     if (before === undefined || modeOfService(before) === modeOfService(spec)) return []
     return [...switchedMounts(before, spec, site), ...(modeOfService(spec) === 'swarm' ? looseMounts(spec, site) : [])]
   })
-  refuseHiddenData(`the change of mode would hide data of ${stack}`, lines)
+  rejectHiddenData(`the change of mode would hide data of ${stack}`, lines)
 }
 
 function switchedMounts(before: ServiceSpec, { name, task: { mounts = [] } }: ServiceSpec, site: Site): readonly string[] {

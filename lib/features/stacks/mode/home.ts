@@ -70,7 +70,7 @@ export function chooseHome(stack: Stack, site: Site, dir: string | undefined): H
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'mode', reason: 'node-unavailable' })
   }
   const away = anchors.filter(({ hosts }) => hosts.length > 0 && !hosts.includes(host))
-  refuseHiddenData(
+  rejectHiddenData(
     `Compose mode would run ${stack.name} on ${host.name}, away from its data`,
     away.map((each) => `${each.what} is on ${each.hosts.map(({ name }) => name).join(', ')}; ${each.remedy(host.name)}`),
   )
@@ -79,7 +79,7 @@ export function chooseHome(stack: Stack, site: Site, dir: string | undefined): H
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION unless `lines` is empty */
-export function refuseHiddenData(headline: string, lines: readonly string[]): void {
+export function rejectHiddenData(headline: string, lines: readonly string[]): void {
   if (lines.length === 0) return
   const message = [`${headline}; nothing was changed`, ...new Set(lines)].join('\n  ')
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'mode', reason: 'data-would-be-hidden' })

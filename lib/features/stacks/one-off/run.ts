@@ -3,7 +3,7 @@
 import { isSkeinError } from '../../../base/errors.js'
 import type { ClientDeps } from '../../../control/client/calls.js'
 import { streamOptions } from '../../../control/client/jobs.js'
-import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import { rejectNonBooleans, Workflow } from '../../../control/client/workflow.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
@@ -17,7 +17,7 @@ import { select } from '../deploy/selection.js'
 import { loadSource } from '../deploy/source.js'
 import { sendFiles } from '../deploy/stack-files.js'
 import { rememberImage } from '../images/prepare.js'
-import { refuseWithoutMemory } from '../memory.js'
+import { rejectWithoutMemory } from '../memory.js'
 import { withVolumes } from './extra-volumes.js'
 import { runSpecOf } from './run-spec.js'
 
@@ -34,14 +34,14 @@ export async function runFromFiles(
 ): Promise<JobRun> {
   const flow = new Workflow<StackEvent>(deps, 'stacks.run', o, [...settings, ...streamOptions])
   const { mode, dependencies = true, input, terminal, onOutput } = o
-  refuseNonFlags(flow.name, { dependencies })
+  rejectNonBooleans(flow.name, { dependencies })
   if (typeof service !== 'string') throw invalidOption('service', `${flow.name}: expected the name of a service`, undefined)
   for (const [option, list] of Object.entries({ command, volumes: o.volumes ?? [] }))
     if (!Array.isArray(list) || list.some((each) => typeof each !== 'string'))
       throw invalidOption(option, `${flow.name}: ${option}: expected a list of strings`, undefined)
   const whole = await loadSource(flow, source, { enable: [service] })
   const { named, stack: needed } = select(whole, { services: [service], dependencies })
-  await refuseWithoutMemory(flow, flow.name)
+  await rejectWithoutMemory(flow, flow.name)
   const prepare = async () => {
     const selection = { services: named, dependencies: false, prune: false, isOneOff: true }
     const prepared = await prepareDeploy(flow, whole, { ...selection, ...knownImages, mode })

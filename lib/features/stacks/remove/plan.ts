@@ -1,7 +1,7 @@
 /** Works out what `stacks.remove` will remove. Looks up all stacks first, so that a typo removes nothing. */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
-import { refuseNonFlags, type Workflow } from '../../../control/client/workflow.js'
+import { rejectNonBooleans, type Workflow } from '../../../control/client/workflow.js'
 import { isOneOff, preDeployNameOf } from '../../../model/spec/one-off.js'
 import { membersNamed } from '../../../model/stacks/members.js'
 import { routedStackLabel } from '../../../model/stacks/routed-stack.js'
@@ -11,7 +11,7 @@ import type { Call } from '../../../protocol/contract/call.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { RemoveStackOptions, StackDetails } from '../../../protocol/contract/stacks.js'
-import { readMemory, refuseWithoutMemory } from '../memory.js'
+import { readMemory, rejectWithoutMemory } from '../memory.js'
 import { getStack, runsOf } from '../read.js'
 import { releasesOver, withoutHistory } from '../releases.js'
 import type { Removal } from './doomed-volumes.js'
@@ -36,7 +36,7 @@ export async function planRemoval(
 ) {
   checkOptions(flow.name, stacks, o)
   if (o.services || o.keepHistory || o.keepSettings || o.volumes)
-    await refuseWithoutMemory(flow, 'a removal of services or volumes, or one that keeps the history,')
+    await rejectWithoutMemory(flow, 'a removal of services or volumes, or one that keeps the history,')
   const all = await Promise.all(stacks.map((stack) => removalOf(flow, stack, o)))
   const ofAll = o.volumes ? await chooseVolumes(flow, all) : undefined
   const isDue = await Promise.all(
@@ -49,7 +49,7 @@ export async function planRemoval(
   const volumes = ofAll && { ...ofAll, doomed: ofAll.doomed.filter(isRemoved), unbound: ofAll.unbound.filter(isRemoved) }
   const confirmsEnd = o.services !== undefined || o.keepHistory === true || o.keepSettings === true
   if (confirmsEnd)
-    await refuseOfflineTasks(
+    await rejectOfflineTasks(
       flow,
       removals.flatMap(({ services }) => services),
     )
@@ -64,7 +64,7 @@ export async function planRemoval(
 }
 
 /** The next step of an app's instructions may copy the files of a task that still runs. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-async function refuseOfflineTasks({ cluster, call }: Workflow, services: readonly string[]): Promise<void> {
+async function rejectOfflineTasks({ cluster, call }: Workflow, services: readonly string[]): Promise<void> {
   for (const service of services) {
     const { items } = await cluster.tasks.list({ service }, call).catch((error: unknown) => ({ items: noneIfGone(error) }))
     const task = items.find(({ away, observed }) => away && !isTerminal(observed))
@@ -80,7 +80,7 @@ function checkOptions(
   stacks: readonly string[],
   { wait, keepHistory, keepSettings, services, volumes, confirm }: RemoveStackOptions,
 ): void {
-  refuseNonFlags(call, { wait, keepHistory, keepSettings, ...(!isNames(volumes) && { volumes }) })
+  rejectNonBooleans(call, { wait, keepHistory, keepSettings, ...(!isNames(volumes) && { volumes }) })
   if (services !== undefined && !isNames(services))
     throw invalidOption('services', `${call}: services: expected a list of names`, undefined)
   if ((services !== undefined || isNames(volumes)) && stacks.length !== 1)
@@ -159,16 +159,16 @@ async function isToBeRemoved(flow: Workflow, stack: string, call: Call, isKnown:
   const removal = call.requestId === undefined ? undefined : (await recall())?.removal
   if (removal !== undefined) return removal === 'begun'
   if (isKnown) return true
-  await refuseUnknownStack(flow, stack).catch(async (error: unknown) => {
+  await rejectUnknownStack(flow, stack).catch(async (error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
     // The first write of a deploy replaces its announcement, and may have come just now.
-    if (!(await recall().catch(() => undefined))?.isAnnounced) await refuseUnknownStack(flow, stack)
+    if (!(await recall().catch(() => undefined))?.isAnnounced) await rejectUnknownStack(flow, stack)
   })
   return true
 }
 
 /** A stack whose objects were removed one by one still has its history. */
-async function refuseUnknownStack({ cluster, calls, call }: Workflow, name: string): Promise<void> {
+async function rejectUnknownStack({ cluster, calls, call }: Workflow, name: string): Promise<void> {
   await getStack(cluster, name, call).catch(async (error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
     await releasesOver(calls)

@@ -79,7 +79,7 @@ export async function removeStacks(
     ...(await removeInOrder(flow, services, { wait, claim }, (name) => record('service', name))),
   ]
   const ended = await removeServices().catch((error: unknown) => failed(undefined, error))
-  if (confirmsEnd) refuseUnconfirmed(ended)
+  if (confirmsEnd) rejectUnconfirmed(ended)
   for (const kind of ['secret', 'config', 'network'] as const)
     for (const { id, name, labels } of stacks.flatMap((stack) => [...stack[`${kind}s`]])) {
       try {
@@ -119,7 +119,7 @@ export async function removeStacks(
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if a node went offline during the removal */
-function refuseUnconfirmed(ended: readonly GoalOutcome[]): void {
+function rejectUnconfirmed(ended: readonly GoalOutcome[]): void {
   const away = ended.flatMap((outcome) => outcome.away)
   if (away.length === 0) return
   const message = `the services are removed, but ${away.join(', ')} may still run and write: the node is offline, and stops it when it returns`

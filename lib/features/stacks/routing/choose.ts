@@ -19,7 +19,7 @@ export interface RoutingOption {
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if a network exists with the other setting, ERR_SKEIN_INVALID_SPEC
  */
 export function chooseRouting(stack: Stack, stored: ReadonlyMap<string, Network>, o: RoutingOption): readonly StackNetwork[] {
-  refuseWrongExternals(stack, stored)
+  rejectWrongExternals(stack, stored)
   const routesAll = o.routed === true || isRoutedStack(stack.name, [...stored.values()])
   const isWanted = ({ name, routed }: StackNetwork): boolean => {
     const existing = stored.get(name)
@@ -37,7 +37,7 @@ export function chooseRouting(stack: Stack, stored: ReadonlyMap<string, Network>
     // Older managers do not know the field, even if it is false.
     const { routed: _, ...network } = given
     if (!isWanted(given)) return network
-    refuseUnroutable(network)
+    rejectUnroutable(network)
     return { ...network, routed: true, labels: { ...network.labels, ...(routesAll && { [routedStackLabel]: 'true' }) } }
   })
 }
@@ -48,7 +48,7 @@ export function withEffectiveEndpointMode(spec: ServiceSpec, routed: readonly st
   return endpointMode === undefined || spec.task.networks?.some((name) => routed.includes(name)) ? spec : rest
 }
 
-function refuseUnroutable({ name, engine }: StackNetwork): void {
+function rejectUnroutable({ name, engine }: StackNetwork): void {
   try {
     checkRoutedEngine(engine)
   } catch (error) {
@@ -58,7 +58,7 @@ function refuseUnroutable({ name, engine }: StackNetwork): void {
   }
 }
 
-function refuseWrongExternals({ externalRouting = {}, services }: Stack, stored: ReadonlyMap<string, Network>): void {
+function rejectWrongExternals({ externalRouting = {}, services }: Stack, stored: ReadonlyMap<string, Network>): void {
   for (const [name, routed] of Object.entries(externalRouting)) {
     if (routed === Boolean(stored.get(name)?.routed) || !services.some(({ task }) => task.networks?.includes(name))) continue
     const create = `skein network create${routed ? ' --routed' : ''}`

@@ -9,11 +9,11 @@ import { checkChange } from '../../../control/manager/api/namespace-policy.js'
 import { presentService } from '../../../control/manager/api/present/present.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { levelOf } from '../../../model/level.js'
-import { refuseUnsent } from '../../../model/spec/checks/check-files.js'
+import { rejectUnsent } from '../../../model/spec/checks/check-files.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Release } from '../../../model/stacks/release.js'
-import { refuseTakenAddresses } from '../../../model/stacks/release-conflicts.js'
+import { rejectTakenAddresses } from '../../../model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import {
   awaitedVersions,
@@ -24,11 +24,11 @@ import {
   type ReleaseRun,
 } from '../../../model/stacks/release-run.js'
 import { storedWarnings, warningsOf } from '../../../model/stacks/release-warnings.js'
-import { refuseObjections } from '../../../model/tenants/isolation.js'
+import { rejectViolations } from '../../../model/tenants/isolation.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { releaseRunMethods } from '../../../protocol/contract/release-runs.js'
 import { measured } from '../../../protocol/store/resources/release/capture.js'
-import { displaced, overtakingOfRemoval, refuseOvertaken } from '../../../protocol/store/resources/release/fence-ops.js'
+import { displaced, overtakingOfRemoval, rejectOvertaken } from '../../../protocol/store/resources/release/fence-ops.js'
 import { rejectedImagesOf } from '../rejected-images.js'
 import { verdictOn } from '../release-verdict.js'
 import { submittedIntent } from './submission.js'
@@ -46,18 +46,18 @@ export function releaseRunHandlers({
   const checked = (specs: readonly ServiceSpec[], { namespace }: CallContext) =>
     specs.map((given) => {
       const spec = newServiceSpec(given, view().serviceByName(given.name, namespace)?.spec)
-      refuseUnsent(spec.task)
+      rejectUnsent(spec.task)
       return spec
     })
   /** The client has checked this before its builds. The cluster may have changed since. */
-  const refuseImpossible = (planner: ReleasePlanner, stack: string, context: CallContext): void => {
+  const rejectImpossible = (planner: ReleasePlanner, stack: string, context: CallContext): void => {
     const problems = checkChange(view(), context, { services: [...planner.specs.values()], removed: planner.pruned })
-    refuseObjections(context.namespace, `service ${problems[0]?.name}`, problems)
+    rejectViolations(context.namespace, `service ${problems[0]?.name}`, problems)
     const existing = Array.from(view().servicesIn(context.namespace), ({ id, spec, specVersion }) => ({
       spec,
       ports: view().spec(id, specVersion)?.ports,
     }))
-    refuseTakenAddresses(planner, stack, existing)
+    rejectTakenAddresses(planner, stack, existing)
   }
   return {
     'releases.announce': ({ stack, place }, context) =>
@@ -71,11 +71,11 @@ export function releaseRunHandlers({
         const { stack, id, place, withinMs, builtImages } = params
         const ref = { ...stackIn(stack, context), id }
         const release = view().releasesOf(ref).at(-1)
-        refuseOvertaken(view(), { ...ref, place })
+        rejectOvertaken(view(), { ...ref, place })
         if (release?.id !== id) throw displaced(view(), ref)
         const specs = checked(params.specs, context)
         const planner = new ReleasePlanner(submittedIntent(view(), release, { ...params, specs }))
-        refuseImpossible(planner, stack, context)
+        rejectImpossible(planner, stack, context)
         const { role: _role, ...submitter } = context.principal
         const rejectedImages = rejectedImagesOf(view(), ref, store.time.peek()).slice(-builtImagesMax)
         const run: ReleaseRun = {

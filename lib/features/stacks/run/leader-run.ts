@@ -34,7 +34,7 @@ import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { ControlCaller } from '../../../protocol/contract/control.js'
 import type { Principal } from '../../../protocol/contract/principal.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { refusalOfKey } from '../../../protocol/store/resources/access-key/queries.js'
+import { rejectionOfKey } from '../../../protocol/store/resources/access-key/queries.js'
 import { servicesOfStack } from '../../../protocol/store/resources/release/capture.js'
 import { displaced, overtakingOf } from '../../../protocol/store/resources/release/fence-ops.js'
 import { isMigration } from '../../../protocol/store/resources/service/migrations.js'
@@ -191,8 +191,9 @@ class LeaderRun {
     if (run === undefined) return displaced(view, this.#ref)
     if (run.failure !== undefined || type === 'end') return undefined
     const { key } = run.submitter
-    const refusal = overtakingOf(view, { ...this.#ref, place: run.place }) ?? (key && refusalOfKey(view, key.id, clock.wallMs()))
-    if (refusal !== undefined) return refusal
+    const rejection =
+      overtakingOf(view, { ...this.#ref, place: run.place }) ?? (key && rejectionOfKey(view, key.id, clock.wallMs()))
+    if (rejection !== undefined) return rejection
     if (run.stoppedService !== undefined) {
       const message = `the deploy of ${stack} was cancelled, because ${run.stoppedService} was stopped`
       return new SkeinError('ERR_SKEIN_ABORTED', message, { what: 'stacks.deploy' })
@@ -284,7 +285,7 @@ class LeaderRun {
       this.#planner.intent.services.some((each) => each.name === step.name && each.starts)
     // A key that is no longer valid permits only restoring.
     const principalFor = (isChange: boolean): Principal =>
-      key && isChange && !(failure && refusalOfKey(store.view(), key.id, clock.wallMs()))
+      key && isChange && !(failure && rejectionOfKey(store.view(), key.id, clock.wallMs()))
         ? { ...named, role: 'key', key }
         : { ...named, role: 'operator' }
     return {

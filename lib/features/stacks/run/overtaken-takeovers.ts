@@ -11,7 +11,7 @@ import { isProven, lastGood } from '../../../model/tasks/rollout.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import { claimsOf, excludes, isSetAside } from '../../../model/traffic/handover.js'
-import { refusalOfKey } from '../../../protocol/store/resources/access-key/queries.js'
+import { rejectionOfKey } from '../../../protocol/store/resources/access-key/queries.js'
 import { servicesOfStack } from '../../../protocol/store/resources/release/capture.js'
 import { verdictOnReplaced } from '../../../protocol/store/resources/service/version-verdict.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -71,7 +71,7 @@ function endingOf(
   if (rivals.length === 0) return mayStillWrite(view, service, others.filter(isNewer)) ? wait : { type: 'start', service, spec }
   if (rivals.some((rival) => isProven(rival))) {
     const isPruned = intent.services.some((each) => each.name === name && each.action === 'prune')
-    const isAllowed = submitter.key === undefined || refusalOfKey(view, submitter.key.id, wallMs) === undefined
+    const isAllowed = submitter.key === undefined || rejectionOfKey(view, submitter.key.id, wallMs) === undefined
     return isPruned && isAllowed ? { type: 'remove', service } : undefined
   }
   // As in the release itself, only a successor that it has created, and that has never worked, makes way again.

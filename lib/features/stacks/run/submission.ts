@@ -18,7 +18,7 @@ import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Params } from '../../../protocol/contract/control.js'
 import { displaced } from '../../../protocol/store/resources/release/fence-ops.js'
 import { foundIn } from '../../../protocol/store/resources/release/queries.js'
-import { refuseStopped } from '../../../protocol/store/resources/service/stopped.js'
+import { rejectStopped } from '../../../protocol/store/resources/service/stopped.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /**
@@ -49,7 +49,7 @@ export function submittedIntent(view: View, release: Release, given: Params<'rel
     if (found && service?.stopped && action !== 'prune') {
       // The stop may be newer than the client's reading, and older clients know of no stops.
       if (starts && service.version === seen?.version) return [{ name, action, ...(spec && { spec }), found, starts }]
-      if (starts || action === 'write') refuseStopped(service)
+      if (starts || action === 'write') rejectStopped(service)
       return [{ name, action: 'leave', found, staysStopped: true }]
     }
     // The files equal the version that the client read, so that version must work.

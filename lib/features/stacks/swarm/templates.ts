@@ -1,12 +1,12 @@
-/** Refuses unsupported templates in `hostname` and `driver_opts`. The loader cannot, because deployed services may have them. Pure. */
+/** Rejects unsupported templates in `hostname` and `driver_opts`. The loader cannot, because deployed services may have them. Pure. */
 
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { templateAdvice, unknownTemplates } from '../../../model/tasks/task-templates.js'
-import { originOf, refusalOfStack } from '../compose/load-from.js'
+import { invalidStackError, originOf } from '../compose/load-from.js'
 
 /** @param deployed A template that the service already has among these stays as text. */
-export function refuseNewTemplates(stack: Stack, deployed: readonly ServiceSpec[]): void {
+export function rejectNewTemplates(stack: Stack, deployed: readonly ServiceSpec[]): void {
   const origin = originOf(stack)
   if (origin === undefined) return
   const problems = stack.services.flatMap((spec) => {
@@ -18,7 +18,7 @@ export function refuseNewTemplates(stack: Stack, deployed: readonly ServiceSpec[
         why: `${template} is not filled in by this version; ${templateAdvice}`,
       }))
   })
-  if (problems.length > 0) throw refusalOfStack(origin.files, problems)
+  if (problems.length > 0) throw invalidStackError(origin.files, problems)
 }
 
 function unsupportedIn({ task: { container, mounts = [] } }: ServiceSpec) {

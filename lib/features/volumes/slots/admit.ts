@@ -15,7 +15,7 @@ import {
   recordsSlotVolumes,
 } from '../../../protocol/store/resources/volume/slot-queries.js'
 import { anonymousUseOf, chooseVolume, type Use, volumeSlotOf } from './choice.js'
-import { whyTaskIsRefused } from './dropped-database.js'
+import { taskRejectionReason } from './dropped-database.js'
 import { inspectionOps, isCandidate } from './survey.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
@@ -58,7 +58,7 @@ export async function admitSlotVolumes(
   const chosenBefore = choose().map(({ name }) => name)
   const unused = ownVolumesOfTask(store.view(), task).filter(({ name }) => !chosenBefore.includes(name))
   const dropped = unused.filter(({ name }) => !imagePaths.includes(pathOf(name)))
-  const why = dropped.length === 0 ? undefined : await whyTaskIsRefused(deps, task, dropped)
+  const why = dropped.length === 0 ? undefined : await taskRejectionReason(deps, task, dropped)
   if (why !== undefined) return { type: 'refuse', why }
   const passedOver = unused.filter((each) => !dropped.includes(each) && isCandidate(store.view(), each))
   const holds = (await Promise.all(passedOver.map((binding) => databaseOps(deps, binding)))).flat()

@@ -1,5 +1,5 @@
 /**
- * Refuses an image that no longer declares the VOLUME which holds a service's database. An image's paths are known only after a
+ * Rejects an image that no longer declares the VOLUME which holds a service's database. An image's paths are known only after a
  * pull, so the spec is refused if the node has the image already, and otherwise its first task is.
  */
 
@@ -21,7 +21,7 @@ import { databaseIn } from './hidden-database.js'
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export async function refuseDroppedDatabase(deps: Deps, service: Service | undefined, next: ServiceSpec): Promise<void> {
+export async function rejectDroppedDatabase(deps: Deps, service: Service | undefined, next: ServiceSpec): Promise<void> {
   const [view, { image }] = [deps.store.view(), next.task]
   // Under a bare tag, the engine may have another image than the tasks will get.
   if (service === undefined || !image?.includes('@') || image === service.spec.task.image) return
@@ -35,7 +35,7 @@ export async function refuseDroppedDatabase(deps: Deps, service: Service | undef
   if (found === undefined) return
   const declared = imagePathsOf(found.volumes ?? [])
   const dropped = bindings.filter(({ name }) => !declared.includes(pathOf(name)))
-  const why = await whyRefused(deps, service, next, dropped)
+  const why = await rejectionReason(deps, service, next, dropped)
   if (why !== undefined)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `${next.name} was not updated: ${why}`, {
       what: 'volume',
@@ -44,7 +44,11 @@ export async function refuseDroppedDatabase(deps: Deps, service: Service | undef
 }
 
 /** @param dropped The slot's volumes that the task would not mount. */
-export async function whyTaskIsRefused(deps: Deps, task: Task, dropped: readonly VolumeBinding[]): Promise<string | undefined> {
+export async function taskRejectionReason(
+  deps: Deps,
+  task: Task,
+  dropped: readonly VolumeBinding[],
+): Promise<string | undefined> {
   const view = deps.store.view()
   const service = view.service(task.service)
   // Refusing a rollback, or a restart of an earlier version, would leave the service down.
@@ -52,10 +56,10 @@ export async function whyTaskIsRefused(deps: Deps, task: Task, dropped: readonly
   const hasRun = [...view.tasksOfSlot(task.service, task.slot)].some(
     (each) => each.specVersion === task.specVersion && hasStarted(each),
   )
-  return hasRun ? undefined : await whyRefused(deps, service, service.spec, dropped)
+  return hasRun ? undefined : await rejectionReason(deps, service, service.spec, dropped)
 }
 
-async function whyRefused(
+async function rejectionReason(
   deps: Deps,
   service: Service,
   next: ServiceSpec,

@@ -1,4 +1,4 @@
-/** Refuses a spec that mounts an empty volume or directory over a database in the image's VOLUME. */
+/** Rejects a spec that mounts an empty volume or directory over a database in the image's VOLUME. */
 
 import { posix } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
@@ -22,7 +22,7 @@ type Deps = Pick<ControlDeps, 'store' | 'engines'>
 const inspectTimeoutMs = 3 * lookUpMs
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export async function refuseHiddenDatabase(deps: Deps, service: Service | undefined, next: ServiceSpec): Promise<void> {
+export async function rejectHiddenDatabase(deps: Deps, service: Service | undefined, next: ServiceSpec): Promise<void> {
   const view = deps.store.view()
   const present = service && view.spec(service.id, service.specVersion)
   if (service === undefined || present === undefined || next.task.mounts === undefined) return
@@ -43,7 +43,7 @@ export async function refuseHiddenDatabase(deps: Deps, service: Service | undefi
     const source = cover && sourceOfCover(cover, scopeOf(present.task))
     const state = source === undefined ? 'data' : await stateOf(deps, source, binding)
     if (cover !== undefined && source !== undefined && state !== 'data')
-      throw refusal(deps, service, binding, { cover, source, state })
+      throw rejection(deps, service, binding, { cover, source, state })
   }
 }
 
@@ -78,7 +78,7 @@ async function stateOf({ store, engines }: Deps, source: string, { name }: Volum
   return states.includes('empty') ? 'empty' : 'missing'
 }
 
-function refusal(
+function rejection(
   { store }: Deps,
   { spec, namespace }: Service,
   { name }: VolumeBinding,

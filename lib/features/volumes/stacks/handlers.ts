@@ -26,7 +26,7 @@ import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { surveyNode } from '../slots/controller.js'
-import { refusal } from '../transfers/begin.js'
+import { transferError } from '../transfers/begin.js'
 import { nodeForStack, placeOp, prepareMove } from './move.js'
 import { presentFileWarning, presentPaths } from './present-files.js'
 import { type FilesDeps, stateOfFiles } from './read-files.js'
@@ -57,8 +57,8 @@ export function stackMoveHandlers(deps: FilesDeps, { submit, once }: Writer): Ha
         return { ...result, warnings, ...(warnings.length > 0 && { services: [] }) }
       }
       if (membersOf(view(), stack).every(({ spec }) => stackConstraintOf(spec) === undefined))
-        throw refusal(`every service of stack ${name} has its own placement; change \`deploy.placement\` in the file`)
-      if (projectPathsOf(view(), stack).length > 0) refuseWithoutHostPaths(view(), context)
+        throw transferError(`every service of stack ${name} has its own placement; change \`deploy.placement\` in the file`)
+      if (projectPathsOf(view(), stack).length > 0) rejectWithoutHostPaths(view(), context)
       // A volume from before level 8 may have no record yet.
       if (from.state === 'ready') await surveyNode(deps, from, (ops) => deps.store.submit(ops, { by: 'leader' }))
       const id = idFrom(context.requestId)
@@ -111,7 +111,7 @@ function stackNamed(view: View, { namespace }: CallContext, name: string): Stack
 
 /** Only a service's mount gives the right to a path of the host. @throws {SkeinError} */
 function writableNodeOf(view: View, context: CallContext, stack: StackNode, path: string) {
-  refuseWithoutHostPaths(view, context)
+  rejectWithoutHostPaths(view, context)
   if (!projectPathsOf(view, stack).some((each) => each.path === path))
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', `stack ${stack.stack} mounts no project files at ${path}`, {
       kind: 'volume',
@@ -119,14 +119,14 @@ function writableNodeOf(view: View, context: CallContext, stack: StackNode, path
     })
   const node = view.nodeByName(stack.node)
   const absence = node === undefined ? `${stack.node} is gone` : absenceOf(node)
-  if (node === undefined || absence !== undefined) throw refusal(`${path} cannot be restored: ${absence}`)
+  if (node === undefined || absence !== undefined) throw transferError(`${path} cannot be restored: ${absence}`)
   return node
 }
 
 /** A namespace's services may outlast the permission with which they were deployed. */
-function refuseWithoutHostPaths(view: View, { namespace }: CallContext): void {
+function rejectWithoutHostPaths(view: View, { namespace }: CallContext): void {
   if (namespace === defaultNamespace || isAllowed('host-paths', view.namespace(namespace)?.allow)) return
-  throw refusal(
+  throw transferError(
     `namespace ${namespace} needs the permission host-paths to write project files to a node; ask the cluster's admin`,
   )
 }

@@ -17,7 +17,7 @@ import {
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
 import { activeTransferOf } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { movePlan, refusal } from '../transfers/begin.js'
+import { movePlan, transferError } from '../transfers/begin.js'
 import { hostPathsOf, unmovedVolumesOf } from './left-behind.js'
 import { askWithinMs, digestOfFiles, type FilesDeps, readFiles, stateOfFiles } from './read-files.js'
 import { FilesWriter } from './write-files.js'
@@ -45,12 +45,12 @@ export function nodeForStack(view: View, stack: StackNode, planned: readonly Tra
   const [why = 'there is no other node'] = [...view.nodes()].flatMap((node) =>
     node.id === from?.id ? [] : (absenceOf(node) ?? unsuitabilityOf(view, names, node, stack) ?? []),
   )
-  throw refusal(`no node can take stack ${stack.stack}: ${why}`)
+  throw transferError(`no node can take stack ${stack.stack}: ${why}`)
 }
 
 /** The operation for a stack without bound data on its node. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export function placeOp(view: View, stack: StackNode, to: Node, has: readonly string[] = []): Op {
-  refuseUnfit(view, stack, to)
+  rejectUnfit(view, stack, to)
   return { op: 'stackNode.place', stack: stack.stack, ...inNamespace(stack.namespace), from: stack.node, to: to.name, has }
 }
 
@@ -58,12 +58,12 @@ export function placeOp(view: View, stack: StackNode, to: Node, has: readonly st
 export async function prepareMove(deps: FilesDeps, stack: StackNode, from: Node, request: MoveRequest): Promise<PreparedMove> {
   const [view, { id, to }] = [deps.store.view(), request]
   if (from.state !== 'ready')
-    throw refusal(
+    throw transferError(
       `stack ${stack.stack} cannot be moved: ${from.name} is ${from.state}; bring it back, or give it up with \`skein node rm ${from.name}\` and restore the stack`,
     )
-  refuseUnfit(view, stack, to)
+  rejectUnfit(view, stack, to)
   const warnings = [...(await hostPathsLeft(deps, stack, from, to)), ...(await unmovedVolumesOf(deps, stack, from.id))]
-  refuseLeaving(stack, request, warnings)
+  rejectLeaving(stack, request, warnings)
   const paths = projectPathsOf(view, stack)
   // The plan's inspection of a bound directory creates the parents of that directory, so this one comes first.
   const states = await Promise.all(paths.map(({ path }) => stateOfFiles(deps, to.id, path)))
@@ -83,7 +83,7 @@ export async function prepareMove(deps: FilesDeps, stack: StackNode, from: Node,
     const isThere = states[index] === 'data'
     const left = isThere ? undefined : await copyFiles(deps, project, from, request)
     if (left !== undefined) {
-      refuseLeaving(stack, request, [left])
+      rejectLeaving(stack, request, [left])
       warnings.push(`${left}; tasks that mount it wait until ${to.name} has it`)
       continue
     }
@@ -109,7 +109,7 @@ export async function evacuateStacks(deps: FilesDeps, from: Node, idOf: (name: s
       const { op, warnings } = await prepareMove(deps, stack, from, request)
       // A drain has no way to show a warning before the tasks stop.
       if (warnings.length > 0)
-        throw refusal(`${warnings.join('; ')}; to accept that, run \`${stackMoveCommand(stack, request.to.name)}\``)
+        throw transferError(`${warnings.join('; ')}; to accept that, run \`${stackMoveCommand(stack, request.to.name)}\``)
       if (op.op === 'transfer.begin') plans.push(op)
       else ops.push(op)
     } catch (error) {
@@ -119,11 +119,11 @@ export async function evacuateStacks(deps: FilesDeps, from: Node, idOf: (name: s
   return { ops, plans }
 }
 
-function refuseUnfit(view: View, stack: StackNode, to: Node): void {
+function rejectUnfit(view: View, stack: StackNode, to: Node): void {
   const needsEngine = slotsOfStack(view, stack).some(({ service }) => view.service(service)?.spec.task.image !== undefined)
   const absence = needsEngine || to.state !== 'ready' ? absenceOf(to) : undefined
   const obstacle = absence ?? unsuitabilityOf(view, movingWith(view, stack), to, stack)
-  if (obstacle !== undefined) throw refusal(`stack ${stack.stack} cannot go to ${to.name}: ${obstacle}`)
+  if (obstacle !== undefined) throw transferError(`stack ${stack.stack} cannot go to ${to.name}: ${obstacle}`)
 }
 
 /** A path that tasks only read matters if the new node lacks it. */
@@ -137,7 +137,7 @@ async function hostPathsLeft({ store, engines }: FilesDeps, stack: StackNode, fr
   })
 }
 
-function refuseLeaving(stack: StackNode, { to, force }: MoveRequest, lines: readonly string[]): void {
+function rejectLeaving(stack: StackNode, { to, force }: MoveRequest, lines: readonly string[]): void {
   if (force || lines.length === 0) return
   const remedy = `copy that to ${to.name} yourself, then run \`${stackMoveCommand(stack, to.name)} --force\``
   const message = [`moving stack ${stack.stack} would leave data behind, so it stays on ${stack.node}`, ...lines, remedy].join(

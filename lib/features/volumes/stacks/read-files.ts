@@ -8,7 +8,7 @@ import { isWithin } from '../../../model/data/transfer.js'
 import type { Node } from '../../../model/nodes/node.js'
 import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import type { ProjectPath } from '../../../protocol/store/resources/stack/queries.js'
-import { type Change, changesIn, Refusal } from '../../../runtime/files/mirror/changes.js'
+import { type Change, changesIn, PermanentMirrorError } from '../../../runtime/files/mirror/changes.js'
 import type { RootLook } from '../../../runtime/files/mirror/commands.js'
 import { inspectTimeoutMs, type TransferDeps } from '../transfers/begin.js'
 
@@ -34,7 +34,7 @@ export async function stateOfFiles({ engines }: TransferDeps, node: string, path
 
 /**
  * The entries and the data of a project path, without the bound directories inside it, and then an `end`.
- * @throws {Refusal} if the files are missing, cannot be read or are too large
+ * @throws {PermanentMirrorError} if the files are missing, cannot be read or are too large
  */
 export async function* readFiles(
   deps: FilesDeps,
@@ -43,8 +43,8 @@ export async function* readFiles(
   signal: AbortSignal,
 ): AsyncGenerator<Change> {
   const absence = absenceOf(node)
-  if (absence !== undefined) throw new Refusal(absence)
-  if ((await stateOfFiles(deps, node.id, path)) === 'missing') throw new Refusal(`${node.name} lacks it`)
+  if (absence !== undefined) throw new PermanentMirrorError(absence)
+  if ((await stateOfFiles(deps, node.id, path)) === 'missing') throw new PermanentMirrorError(`${node.name} lacks it`)
   const [id, places] = [randomUUID(), [{ source: path }]]
   // The node refuses a path that holds the peer's own directory, which has the cluster's keys.
   await deps.engines.ask(node.id, 'lookAtData', { places }, inspectTimeoutMs, signal)
@@ -56,7 +56,7 @@ export async function* readFiles(
     for await (const change of withinLimit(changesIn(deps.bulk.read(offer, { pass: 0 }, signal)))) {
       if (change.type === 'entry') isLeftOut = isInner(change.entry.path)
       if (change.type === 'entry' && !isLeftOut && change.entry.type === 'hard-link' && isInner(change.entry.link))
-        throw new Refusal('it has a hard link into a directory that tasks write')
+        throw new PermanentMirrorError('it has a hard link into a directory that tasks write')
       if (!isLeftOut || (change.type !== 'entry' && change.type !== 'data')) yield change
     }
   } finally {
@@ -72,8 +72,9 @@ async function* withinLimit(changes: AsyncIterable<Change>): AsyncGenerator<Chan
     if (change.type === 'entry') sizeBytes += change.entry.sizeBytes
     if (change.type === 'entry') entries++
     const announcedBytes = change.type === 'progress' ? change.totalBytes : 0
-    if (Math.max(sizeBytes, announcedBytes) > bytesMax) throw new Refusal(`it holds more than ${memory(bytesMax)}, the limit`)
-    if (entries > entriesMax) throw new Refusal(`it holds more than ${entriesMax} files, the limit`)
+    if (Math.max(sizeBytes, announcedBytes) > bytesMax)
+      throw new PermanentMirrorError(`it holds more than ${memory(bytesMax)}, the limit`)
+    if (entries > entriesMax) throw new PermanentMirrorError(`it holds more than ${entriesMax} files, the limit`)
     yield change
   }
 }

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { feedBytesMax } from '../../../protocol/contract/data/transfers.js'
 import { type Change, frameOf, framesOf } from '../../../runtime/files/mirror/changes.js'
-import { refusal } from '../transfers/begin.js'
+import { transferError } from '../transfers/begin.js'
 import { askWithinMs, type FilesDeps, markerOf } from './read-files.js'
 
 /** The second location of a write. */
@@ -75,7 +75,7 @@ export class FilesWriter {
 
   async #complete(offset: number): Promise<void> {
     const sizeBytes = await this.feed(offset, new Uint8Array())
-    if (typeof sizeBytes !== 'number') throw refusal('the project files have not arrived completely; repeat the command')
+    if (typeof sizeBytes !== 'number') throw transferError('the project files have not arrived completely; repeat the command')
     await this.#endSession()
   }
 

@@ -8,7 +8,7 @@ import { meetsConstraints } from '../../../model/spec/constraints.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../model/spec/service.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { refuseTooManyVolumes } from '../../../protocol/store/resources/namespace/admit.js'
+import { rejectTooManyVolumes } from '../../../protocol/store/resources/namespace/admit.js'
 import { scopedIn } from '../../../protocol/store/resources/namespace/queries.js'
 import { placedWithStack } from '../../../protocol/store/resources/stack/queries.js'
 import { hasMarks } from '../../../protocol/store/resources/volume/queries.js'
@@ -36,7 +36,7 @@ export type AdoptOp = Extract<Op, { op: 'volume.adopt' }>
 export async function adoptVolumes(view: View, engines: Engines, planned: readonly Planned[]): Promise<readonly AdoptOp[]> {
   const namespace = planned[0]?.spec.task.namespace
   if (namespace !== undefined)
-    refuseTooManyVolumes(
+    rejectTooManyVolumes(
       view,
       namespace,
       planned.map(({ service, spec }) => ({ id: service, resolved: spec })),

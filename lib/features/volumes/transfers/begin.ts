@@ -12,7 +12,7 @@ import { bindCommand, describeData, shellName, sourceOf } from '../../../model/d
 import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { restorePointsOf } from '../../../protocol/store/resources/backup/restore-points.js'
-import { refuseBusy } from '../../../protocol/store/resources/transfer/ends.js'
+import { rejectBusy } from '../../../protocol/store/resources/transfer/ends.js'
 import { checkPlan, taken } from '../../../protocol/store/resources/transfer/ops.js'
 import { occupantOf, sourcesWithData } from '../../../protocol/store/resources/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
@@ -25,7 +25,7 @@ export type TransferDeps = Pick<ControlDeps, 'store' | 'engines'>
 /** Inspecting a path starts a container. */
 export const inspectTimeoutMs = 50_000
 
-export function refusal(message: string): SkeinError {
+export function transferError(message: string): SkeinError {
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'transfer-refused' })
 }
 
@@ -39,12 +39,12 @@ export function senderOf(view: View, name: string): Node {
   const node = view.node(home.node)
   const absence = node === undefined ? `${home.nodeName} is gone` : absenceOf(node)
   if (node !== undefined && absence === undefined) return node
-  throw refusal(`the ${describeData(name)} cannot be read: ${absence}`)
+  throw transferError(`the ${describeData(name)} cannot be read: ${absence}`)
 }
 
 export function sameNamespace(view: View, name: string, names: readonly string[]): readonly string[] {
   if (names.every((each) => namespaceOfData(view, each) === namespaceOfData(view, name))) return names
-  throw refusal(
+  throw transferError(
     `the ${describeData(name)} is tied to data of another namespace; the cluster's admin can move both with node drain --move-volumes`,
   )
 }
@@ -77,11 +77,11 @@ export async function movePlan(
   const view = deps.store.view()
   const [name = ''] = names
   const from = senderOf(view, name)
-  refuseBusy(view, names)
+  rejectBusy(view, names)
   // For any other reason than a budget, the move waits before it stops a task.
   const stop = stopObstacleOf(view, names, deps.store.time.now())
   const obstacle = (await faultOfData(deps, names, from.id, true)) ?? (stop?.isOverBudget ? stop.why : undefined)
-  if (obstacle !== undefined) throw refusal(`the ${describeData(name)} cannot be moved: ${obstacle}`)
+  if (obstacle !== undefined) throw transferError(`the ${describeData(name)} cannot be moved: ${obstacle}`)
   const volumes = await deps.engines.ask(from.id, 'listVolumes', {}, 2 * lookUpMs)
   const parts = sourcesWithData(view, names).map((source) => {
     const own = names.find((name) => isSlotVolume(name) && sourceOf(name) === source)
@@ -108,9 +108,9 @@ export function returnPlan(view: View, id: string, name: string): TransferPlan {
     .sort((a, b) => b.atMs - a.atMs)
   const [to, from] = [view.node(spare?.node ?? ''), homeOf(view, name)]
   if (spare === undefined || to === undefined || from === undefined)
-    throw refusal(`no move has kept a source of the ${describeData(name)}; move it with --to`)
+    throw transferError(`no move has kept a source of the ${describeData(name)}; move it with --to`)
   const obstacle = absenceOf(to)
-  if (obstacle !== undefined) throw refusal(`the ${describeData(name)} cannot go back: ${obstacle}`)
+  if (obstacle !== undefined) throw transferError(`the ${describeData(name)} cannot go back: ${obstacle}`)
   const parts = spare.sources.map((source) => ({ source }))
   const lacks = `the ${describeData(name)} returns to its state before the move: later writes stay on ${from.nodeName}, and are not copied back`
   const warning = `${lacks}; to use them again, stop its services and run \`${bindCommand(name, from.nodeName)}\``
@@ -139,7 +139,7 @@ export async function firstOf(
       first ??= error
     }
   }
-  throw first ?? refusal(`no other node can take the ${describeData(name)}`)
+  throw first ?? transferError(`no other node can take the ${describeData(name)}`)
 }
 
 export async function checkTarget({ store, engines }: TransferDeps, plan: TransferPlan, target: Node) {
@@ -147,7 +147,7 @@ export async function checkTarget({ store, engines }: TransferDeps, plan: Transf
   const { names, parts, kind, spare } = plan
   const [name = ''] = names
   const obstacle = absenceOf(target) ?? unsuitabilityOf(view, names, target, plan.stack)
-  if (obstacle !== undefined) throw refusal(`the ${describeData(name)} cannot go to ${target.name}: ${obstacle}`)
+  if (obstacle !== undefined) throw transferError(`the ${describeData(name)} cannot go to ${target.name}: ${obstacle}`)
   for (const { source } of parts) {
     const kept = occupantOf(view, target.id, source)
     if (kept === undefined || 'phase' in kept || namespaceOfData(view, kept.names[0] ?? '') !== namespaceOfData(view, name))

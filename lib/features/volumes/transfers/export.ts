@@ -6,7 +6,7 @@ import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { frameOf } from '../../../runtime/files/mirror/changes.js'
-import { faultOfData, refusal, senderOf, type TransferDeps } from './begin.js'
+import { faultOfData, senderOf, type TransferDeps, transferError } from './begin.js'
 import { snapshotLocationsOf } from './locations.js'
 import { damageOf } from './safeguards.js'
 import { visibleLocations } from './seen-data.js'
@@ -16,7 +16,7 @@ interface Export {
   readonly spare: Spare | undefined
   readonly live?: boolean
   readonly have?: Uint8Array
-  /** Refuses a copy that fails its check, instead of warning. */
+  /** Rejects a copy that fails its check, instead of warning. */
   readonly mustBeIntact?: boolean
 }
 
@@ -33,9 +33,9 @@ export async function* exportFrames(
   const location = spare === undefined ? { source } : snapshotLocationsOf(spare)[spare.sources.indexOf(source)]
   const fault = spare === undefined ? await faultOfData(deps, [name], node, false) : undefined
   if (location === undefined || fault !== undefined)
-    throw refusal(fault ?? `the ${describeData(name)} is inside another directory of the snapshot; export that`)
+    throw transferError(fault ?? `the ${describeData(name)} is inside another directory of the snapshot; export that`)
   const damage = spare && (await damageOf(deps, spare, [location], signal))
-  if (damage !== undefined && mustBeIntact) throw refusal(`${damage}; to export what is left, name it with --copy`)
+  if (damage !== undefined && mustBeIntact) throw transferError(`${damage}; to export what is left, name it with --copy`)
   if (damage !== undefined) yield frameOf({ type: 'warning', text: damage })
   const [id, stillness] = [randomUUID(), (spare === undefined && !live) || spare?.retired ? 'stopped' : 'running'] as const
   const { places, warnings } = await visibleLocations(deps, { node, names: spare ? [] : [name] }, [location], signal)
@@ -45,7 +45,7 @@ export async function* exportFrames(
     for await (const frames of bulk.read(offer, { pass: 0, have }, signal)) {
       // The archive must not get its checksum if it holds parts of two states.
       if (spare === undefined && writingRestoresOf(view(), name).some((each) => !earlier.includes(each)))
-        throw refusal(`the ${describeData(name)} was restored during its export; repeat the export`)
+        throw transferError(`the ${describeData(name)} was restored during its export; repeat the export`)
       yield frames
     }
   } finally {

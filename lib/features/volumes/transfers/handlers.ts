@@ -28,7 +28,7 @@ import { homeOf as namespaceOfCaller } from '../../../protocol/contract/principa
 import type { Op } from '../../../protocol/store/command.js'
 import { findNode } from '../../../protocol/store/index.js'
 import { restorePointsOf } from '../../../protocol/store/resources/backup/restore-points.js'
-import { refuseOverQuota } from '../../../protocol/store/resources/namespace/quotas.js'
+import { rejectOverQuota } from '../../../protocol/store/resources/namespace/quotas.js'
 import { undoCopyOf } from '../../../protocol/store/resources/transfer/legs.js'
 import {
   activeTransferOf,
@@ -47,7 +47,7 @@ import { surveyNode } from '../slots/controller.js'
 import { mayBeFilled, takenOf } from '../slots/names.js'
 import { evacuateStacks } from '../stacks/move.js'
 import { warningsOfFollowers } from '../stacks/present-files.js'
-import { faultOfData, movePlan, refusal, returnPlan, sameNamespace, senderOf } from './begin.js'
+import { faultOfData, movePlan, returnPlan, sameNamespace, senderOf, transferError } from './begin.js'
 import { exportFrames } from './export.js'
 import type { FinishedTransfers } from './finished.js'
 import { newerBackupMessage } from './homes-note.js'
@@ -110,7 +110,7 @@ export function transferHandlers(
       const isThere = homeOf(view(), name)?.node === to.id
       const known = moves.find((each) => isActive(each) || (isThere && (each.phase === 'starting' || each.phase === 'done')))
       if (known !== undefined) return shown(view(), known)
-      if (isThere) throw refusal(`the ${describeData(name)} is on ${to.name} already`)
+      if (isThere) throw transferError(`the ${describeData(name)} is on ${to.name} already`)
       return await begin(context, async (id) => {
         const names = sameNamespace(view(), name, groupOf(view(), [name], senderOf(view(), name).id))
         // No task has run since the earlier move, so its source is no better than the bound data.
@@ -140,8 +140,10 @@ export function transferHandlers(
       const transfer = view().transfer(id)
       if (transfer?.phase === 'cancelled' || transfer?.leg === 'revert') return shown(view(), transfer)
       if (transfer !== undefined && isMidway(transfer))
-        throw refusal(`the ${describeData(name)} is being overwritten, and its earlier data was not kept; let the restore finish`)
-      throw refusal(
+        throw transferError(
+          `the ${describeData(name)} is being overwritten, and its earlier data was not kept; let the restore finish`,
+        )
+      throw transferError(
         `the ${describeData(name)} is not being copied; a move that has switched goes back with \`skein volume move ${shellName(name)} --back\``,
       )
     },
@@ -194,7 +196,7 @@ export function transferHandlers(
         const obstacle = target === undefined ? `${noOtherNode}; --to ${from.name} stores it on its own node` : absenceOf(target)
         const { keep, ...plan } = copyPlan(view(), id, names, from, target ?? from, task)
         if (obstacle !== undefined || plan.parts.length === 0)
-          throw refusal(`the ${describeData(name)} cannot be copied: ${obstacle ?? 'it has no data yet'}`)
+          throw transferError(`the ${describeData(name)} cannot be copied: ${obstacle ?? 'it has no data yet'}`)
         return forExport || keep === undefined ? plan : { ...plan, keep }
       }
       return await begin(context, planned, pinning(idFrom(context.requestId)))
@@ -221,14 +223,14 @@ export function transferHandlers(
           : backupAfter()
         const spare = copyNamed(view(), context, name, copy, offSite)
         if (offSite !== undefined && (nodeOfSpare(view(), spare)?.state ?? 'down') === 'down')
-          throw refusal(`the snapshot ${spare.id} cannot be read: ${spare.nodeName} is down or gone; ${offSite}`)
+          throw transferError(`the snapshot ${spare.id} cannot be read: ${spare.nodeName} is down or gone; ${offSite}`)
         const target = nodeNamed(to ?? (spare.kind === 'upload' ? spare.node : undefined))
         const origin = spare.retired && view().spare(spare.id)?.sources[0]
         const plan = await restorePlan(deps, id, spare, { name, to: target, force, all, origin }).catch((error) =>
           dropIfFull(spare, error),
         )
         const older = passedOver(deps.store, name, copy, spare)
-        if (older !== undefined && levelOf(view().cluster) < safeguardsLevel) throw refusal(`${older}; name it with --copy`)
+        if (older !== undefined && levelOf(view().cluster) < safeguardsLevel) throw transferError(`${older}; name it with --copy`)
         const newer = backupAfter(spare.atMs)
         const warnings = [...(plan.warnings ?? []), ...(await warningsOfFollowers(deps, name, plan.to))]
         if (older !== undefined) warnings.push(`${older}, and is restored instead`)
@@ -256,7 +258,7 @@ export function transferHandlers(
     'volumes.discard': ({ id }, context) =>
       once(context, async () => {
         const spare = spareNamed(view(), context, id)
-        if (isInUse(view(), spare)) throw refusal(`the snapshot ${id} is being restored; wait for that, or cancel it`)
+        if (isInUse(view(), spare)) throw transferError(`the snapshot ${id} is being restored; wait for that, or cancel it`)
         await submit([{ op: 'spare.drop', id, kind: spare.kind }], context)
       }),
     async *'volumes.export'({ name: given, copy, live, have }, context) {
@@ -265,7 +267,7 @@ export function transferHandlers(
       const name = retired?.names[0] ?? bindingNamed(view(), context, given)
       const spare = retired ?? (copy === undefined ? undefined : copyNamed(view(), context, name, copy))
       const older = spare && passedOver(deps.store, name, copy, spare)
-      if (older !== undefined) throw refusal(`${older}; name it with --copy`)
+      if (older !== undefined) throw transferError(`${older}; name it with --copy`)
       yield* exportFrames(deps, { name, spare, live, have, mustBeIntact: copy === 'newest' }, context.signal ?? never)
     },
     'volumes.upload': async ({ name: given, to, force }, context) => {
@@ -273,7 +275,7 @@ export function transferHandlers(
       if (!mayBeFilled(view(), name)) missing('volume', given)
       // An import over existing data may be the way to clean up.
       if (!view().volume(name)?.hasData)
-        refuseOverQuota(view(), context.namespace, 'volumeBytes', { subject: describeData(name), more: 1 })
+        rejectOverQuota(view(), context.namespace, 'volumeBytes', { subject: describeData(name), more: 1 })
       const id = idFrom(context.requestId)
       await awaitDeletions(name, context)
       const earlier = [...view().spares()].find((each) => each.kind === 'upload' && !each.isDropped && each.names[0] === name)
@@ -305,7 +307,7 @@ export function transferHandlers(
           .catch((error) => dropIfFull(spare, error))
         if (data.length > 0) return
         if (typeof sizeBytes !== 'number' || !Number.isSafeInteger(sizeBytes) || sizeBytes < 0)
-          throw refusal('the upload is incomplete; repeat the command')
+          throw transferError('the upload is incomplete; repeat the command')
         await engines.ask(spare.node, 'endData', { id }, askWithinMs)
         const to = { node: spare.node, nodeName: spare.nodeName }
         await submit(

@@ -11,7 +11,7 @@ import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
 import { warningsOfFollowers } from '../stacks/present-files.js'
-import { inspectTimeoutMs, refusal, type TransferDeps } from './begin.js'
+import { inspectTimeoutMs, type TransferDeps, transferError } from './begin.js'
 import { labelsOf } from './restore-plan.js'
 import { visibleLocations } from './seen-data.js'
 
@@ -30,7 +30,7 @@ export async function arrivalOps({ store, engines }: TransferDeps, id: string, s
   const [finding] = await engines.ask(node, 'inspectData', { sources }, inspectTimeoutMs)
   const mark =
     finding?.state === 'unknown' && isPath(source) ? unseenMark : finding?.state === 'present' ? finding.mark : undefined
-  if (mark === undefined) throw refusal(`the ${describeData(name)} on ${nodeName} is gone; repeat the command`)
+  if (mark === undefined) throw transferError(`the ${describeData(name)} on ${nodeName} is gone; repeat the command`)
   const warnings = await warningsOfFollowers({ store, engines }, name, spare)
   const ends = { from: { node, nodeName }, to: { node, nodeName } }
   return [

@@ -9,13 +9,13 @@ import { describeData, isPath, sourceOf } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { withServiceFacts } from '../../../model/tasks/task-templates.js'
-import { refuseBusy } from '../../../protocol/store/resources/transfer/ends.js'
+import { rejectBusy } from '../../../protocol/store/resources/transfer/ends.js'
 import { taken } from '../../../protocol/store/resources/transfer/ops.js'
 import { closureOf, groupOf, nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
 import { boundVolumesOfTask, homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import { slotLabelsOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { checkTarget, faultOfData, firstOf, inspectTimeoutMs, refusal, sameNamespace, type TransferDeps } from './begin.js'
+import { checkTarget, faultOfData, firstOf, inspectTimeoutMs, sameNamespace, type TransferDeps, transferError } from './begin.js'
 import { safeguarded } from './safeguards.js'
 
 interface RestoreRequest {
@@ -52,17 +52,17 @@ export async function restorePlan(
   const { name, to } = request
   const sourceNode = spare.id === undefined ? undefined : sourceNodeOf(view, spare as Spare)
   const bindings = closureOf(view, spare.names, homeOf(view, name)?.node ?? '')
-  refuseBusy(view, [name])
+  rejectBusy(view, [name])
   const candidates = await Promise.all(spare.sources.map((source, index) => examine(deps, bindings, source, index)))
   const chosen = choose(view, candidates, request)
   const names = sameNamespace(view, name, chosen.flatMap((each) => each.names).sort())
-  refuseBusy(view, names)
+  rejectBusy(view, names)
   const home = liveHomeOf(view, name)
   return await firstOf(name, to ? [to] : targetsOf(view, names, home, sourceNode), async (target) => {
     const left = home && home.id !== target.id ? groupOf(view, names, home.id).find((each) => !names.includes(each)) : undefined
     if (left !== undefined) {
       const remedy = `restore there${spare.names.includes(left) ? ', or restore both with --all' : ''}`
-      throw refusal(`the tasks also need the ${describeData(left)}, which is on ${home?.name}; ${remedy}`)
+      throw transferError(`the tasks also need the ${describeData(left)}, which is on ${home?.name}; ${remedy}`)
     }
     const parts = chosen.map(
       ({ source, index, home, names: [own = ''] }, at): TransferPart => ({
@@ -85,7 +85,7 @@ function sourceNodeOf(view: View, spare: Spare): Node {
   const sourceNode = nodeOfSpare(view, spare)
   const absence = sourceNode === undefined ? `${spare.nodeName} is gone` : absenceOf(sourceNode)
   if (sourceNode !== undefined && absence === undefined) return sourceNode
-  throw refusal(`the snapshot ${spare.id} cannot be read: ${absence}`)
+  throw transferError(`the snapshot ${spare.id} cannot be read: ${absence}`)
 }
 
 function liveHomeOf(view: View, name: string): Node | undefined {
@@ -113,14 +113,17 @@ async function examine(deps: TransferDeps, bindings: readonly string[], source: 
 /** The named part and the lost parts, or with `all` every part. */
 function choose(view: View, candidates: readonly Candidate[], { name, force, all }: RestoreRequest): readonly Candidate[] {
   const named = candidates.find(({ names }) => names.includes(name))
-  if (named === undefined) throw refusal(`the snapshot has no data of the ${describeData(name)}; choose another with --copy`)
+  if (named === undefined)
+    throw transferError(`the snapshot has no data of the ${describeData(name)}; choose another with --copy`)
   const chosen = candidates.filter(({ source, isLost }) => all || isLost || source === sourceOf(name))
   if (!chosen.includes(named))
-    throw refusal(`the ${describeData(name)} is inside ${named.source}, which is restored as a whole; name that, or add --all`)
+    throw transferError(
+      `the ${describeData(name)} is inside ${named.source}, which is restored as a whole; name that, or add --all`,
+    )
   const spared = candidates.find((each) => !chosen.includes(each))
   if (spared !== undefined && levelOf(view.cluster) < safeguardsLevel) {
     const message = `a restore of the ${describeData(name)} without the ${describeData(spared.names[0] ?? '')} needs feature level ${safeguardsLevel}`
-    throw refusal(`${message}; upgrade all managers, or restore both with --all`)
+    throw transferError(`${message}; upgrade all managers, or restore both with --all`)
   }
   const intact = force ? undefined : chosen.find(({ state }) => state === 'data')
   if (intact !== undefined) throw taken(intact.source, intact.home?.name ?? '', 'replace its data with --force')

@@ -12,7 +12,7 @@ import type { Node } from '../../../model/nodes/node.js'
 import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
 import type { DataPlace, DataSurvey } from '../../../runtime/drivers/engine-data.js'
 import { rootName } from '../../../runtime/files/sent-archive.js'
-import { inspectTimeoutMs, refusal, type TransferDeps } from './begin.js'
+import { inspectTimeoutMs, type TransferDeps, transferError } from './begin.js'
 import { originOf, routeOf } from './locations.js'
 import { visibleLocations } from './seen-data.js'
 
@@ -26,17 +26,17 @@ export async function safeguarded(deps: TransferDeps, plan: TransferPlan, presen
   const places = originOf(plan)
   const inspections = await deps.engines.ask(from.node, 'lookAtData', { places }, inspectTimeoutMs)
   if (inspections.some(({ state }) => state === 'missing')) throw copyIsGone(plan)
-  if (isCopyPath(name) && deps.store.view().spare(plan.spare ?? '')?.kind === 'upload') await refuseUnseenUpload(deps, plan)
+  if (isCopyPath(name) && deps.store.view().spare(plan.spare ?? '')?.kind === 'upload') await rejectUnseenUpload(deps, plan)
   if (present.length === 0) return plan
   const bound = present.map((source) => ({ source }))
   const [copy, target] = await Promise.all([survey(deps, from.node, plan, places), survey(deps, to.node, plan, bound)])
   if (copy?.places.includes(null)) throw copyIsGone(plan)
   if (target?.stranger !== undefined)
-    throw refusal(`the container ${target.stranger} on ${to.nodeName} uses the ${describeData(name)}; stop it first`)
+    throw transferError(`the container ${target.stranger} on ${to.nodeName} uses the ${describeData(name)}; stop it first`)
   const { fits = 'everything', lackingBytes = 0 } = restoreSpaceOf(deps, plan, present, [copy, target]) ?? {}
   const lack = `${to.nodeName} needs ${memory(lackingBytes)} more disk space`
   if (fits === 'nothing')
-    throw refusal(
+    throw transferError(
       `the ${describeData(name)} is unchanged, because the disk is full: ${lack} for the new data; free some space there`,
     )
   if (levelOf(deps.store.view().cluster) < safeguardsLevel) return plan
@@ -69,11 +69,11 @@ export async function lackWithoutUndo(deps: TransferDeps, transfer: Transfer, si
 }
 
 /** A client before 0.6.0 unpacks a plain archive beside the folder that the tasks of sent files see. */
-async function refuseUnseenUpload({ engines }: TransferDeps, plan: TransferPlan): Promise<void> {
+async function rejectUnseenUpload({ engines }: TransferDeps, plan: TransferPlan): Promise<void> {
   const places = originOf(plan).map(({ source, part }) => ({ source, folder: `${part}/${rootName}` }))
   const [inspection] = await engines.ask(plan.from.node, 'lookAtData', { places }, inspectTimeoutMs)
   if (inspection?.state === 'missing')
-    throw refusal(
+    throw transferError(
       `the tasks would see none of this archive in the ${describeData(plan.names[0] ?? '')}; import it with skein 0.6.0 or later`,
     )
 }
@@ -131,5 +131,7 @@ function restoreSpaceOf(
 
 function copyIsGone({ spare, from, names: [name = ''] }: TransferPlan): Error {
   const remedy = `choose another of \`skein volume snapshot ls ${shellName(name)}\` with --copy`
-  return refusal(`the snapshot ${spare} is gone from ${from.nodeName}, so the ${describeData(name)} is unchanged; ${remedy}`)
+  return transferError(
+    `the snapshot ${spare} is gone from ${from.nodeName}, so the ${describeData(name)} is unchanged; ${remedy}`,
+  )
 }

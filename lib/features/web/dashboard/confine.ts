@@ -3,21 +3,21 @@ import { forbidden } from './sessions.js'
 
 /** The handle for the links of one namespace's dashboard. The server's own rights may reach the whole cluster. */
 export function confinedTo(namespace: string, cluster: Cluster): Cluster {
-  const refusal = () =>
+  const rejection = () =>
     forbidden(`this link only gives access to namespace ${namespace}; for anything else, sign in with an access key`)
-  const refuse = () => Promise.reject(refusal())
+  const reject = () => Promise.reject(rejection())
   const own = cluster.namespace(namespace)
   const confined: typeof own = {
     ...own,
-    nodes: { ...own.nodes, drain: refuse, activate: refuse, planDrain: refuse },
+    nodes: { ...own.nodes, drain: reject, activate: reject, planDrain: reject },
     usage: {
       ...own.usage,
       // The nodes' figures include the tasks of other namespaces.
       get: async (o) => ({ ...(await own.usage.get(o)), nodes: [] }),
-      history: (of, o) => (of?.node === undefined ? own.usage.history(of, o) : refuse()),
+      history: (of, o) => (of?.node === undefined ? own.usage.history(of, o) : reject()),
     },
     namespace(name) {
-      if (name !== namespace) throw refusal()
+      if (name !== namespace) throw rejection()
       return confined
     },
   }

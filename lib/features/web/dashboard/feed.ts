@@ -13,7 +13,7 @@ import { ofOlderCluster } from './reads.js'
 import { eventRow, nodeRow, problemRows, remarkRow, serviceRow, statusRow, taskRows, usageRow } from './rows.js'
 import { Tables } from './tables.js'
 
-/** With `queues`, nothing else is requested, because each refusal would enter the audit trail. */
+/** With `queues`, nothing else is requested, because each rejection would enter the audit trail. */
 export type FeedScope = 'all' | 'queues'
 
 /** The shortest pause between two reads. A lost leader shows at most this much later than the manager notices it. */

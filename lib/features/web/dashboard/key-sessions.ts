@@ -137,13 +137,13 @@ export class KeySessions {
     const { clock } = this.#deps
     const { signal } = kept.ended
     while (!signal.aborted) {
-      const isRefused = await client.access.self({ signal, deadlineMs: 2_000 }).then(
+      const isRejected = await client.access.self({ signal, deadlineMs: 2_000 }).then(
         (key) => key === undefined,
         (error: unknown) => isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY'),
       )
       if (kept.streams > 0) kept.usedMs = clock.now()
       const hasExpired = clock.wallMs() >= (kept.key.expiresAt?.getTime() ?? Number.POSITIVE_INFINITY)
-      if (isRefused || hasExpired || clock.now() > kept.usedMs + idleMs) kept.ended.abort()
+      if (isRejected || hasExpired || clock.now() > kept.usedMs + idleMs) kept.ended.abort()
       await pause(clock, checkEveryMs, signal)
     }
     await client[Symbol.asyncDispose]()

@@ -29,7 +29,7 @@ export interface DashboardServer extends HttpServer {
   link(access: Access): string
 }
 
-const ofRefusal = ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_BUSY'] as const
+const rejectionCodes = ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_BUSY'] as const
 const ofWrongKey = ['ERR_SKEIN_BAD_JOIN_STRING', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR_SKEIN_BAD_CERTIFICATE'] as const
 
 /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION */
@@ -126,7 +126,7 @@ class Api {
       if (session) sendJson(response, 200, { token, access: session.access })
       else sendJson(response, 401, { error: 'This link was already used, or has expired.' })
     } catch (error) {
-      if (isOneOf(error, ofRefusal)) throw error
+      if (isOneOf(error, rejectionCodes)) throw error
       // Other errors name the managers' addresses, which a stranger must not learn.
       if (isOneOf(error, ofWrongKey))
         sendJson(response, 401, {

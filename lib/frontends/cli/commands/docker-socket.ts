@@ -64,20 +64,23 @@ async function listenOptionsOf(
   path: string,
   { tlsCert, tlsKey = tlsCert, tlsCa }: Flags,
 ): Promise<DockerApiOptions> {
-  const refusal = (option: string, message: string, cause?: unknown) =>
+  const rejection = (option: string, message: string, cause?: unknown) =>
     new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option }, { cause })
   const listen = /^tcp:\/\/(.*)$/.exec(path)?.[1] ?? (/^[^/]*:\d+$/.test(path) ? path : undefined)
   if (listen === undefined) {
-    if (tlsKey ?? tlsCa) throw refusal('tls-cert', 'the TLS flags need tcp://host:port in place of a path')
+    if (tlsKey ?? tlsCa) throw rejection('tls-cert', 'the TLS flags need tcp://host:port in place of a path')
     if (path === '' || /^(?!unix:)\w+:\/\//.test(path))
-      throw refusal('path', `expected the path of a Unix socket, or tcp://host:port; got ${JSON.stringify(path)}`)
+      throw rejection('path', `expected the path of a Unix socket, or tcp://host:port; got ${JSON.stringify(path)}`)
     return { path: resolve(cwd, path.replace(/^unix:\/\//, '')) }
   }
   if (tlsCert === undefined || tlsKey === undefined || tlsCa === undefined)
-    throw refusal('tls-ca', `${path}: TCP is served only to clients with a certificate; give --tls-cert, --tls-key and --tls-ca`)
+    throw rejection(
+      'tls-ca',
+      `${path}: TCP is served only to clients with a certificate; give --tls-cert, --tls-key and --tls-ca`,
+    )
   const read = (option: string, file: string): Promise<Buffer> =>
     readFile(resolve(cwd, file)).catch((cause: unknown) => {
-      throw refusal(option, `--${option}: ${messageOf(cause)}`, cause)
+      throw rejection(option, `--${option}: ${messageOf(cause)}`, cause)
     })
   return {
     listen,

@@ -55,7 +55,7 @@ async function writeStarter({ deps, output }: Session, file: string): Promise<Ex
     starter.replace('THIS_FILE', () => name.replace(/[\n\r\u2028\u2029]/g, '?')),
     { flag: 'wx' },
   ).catch((error: NodeJS.ErrnoException) =>
-    refuse(
+    reject(
       'file',
       file,
       error.code === 'EEXIST' ? `${file} exists already; name another file` : `cannot write ${file} (${error.message})`,
@@ -70,7 +70,7 @@ function check(session: Session, subject: string): Promise<ExitCode> {
   const flags: CheckFlags = session.options
   const isLink = flags.challenge !== undefined || /^(?:(?:https?|file):\/\/|#)|#\w+=/.test(subject)
   const foreign = isLink ? (['stage', 'seed', 'seeds', 'trace'] as const).find((flag) => flags[flag] !== undefined) : undefined
-  if (foreign !== undefined) refuse(foreign, subject, 'applies to a file, and not to a link')
+  if (foreign !== undefined) reject(foreign, subject, 'applies to a file, and not to a link')
   return isLink ? checkChallenge(session, subject, flags) : checkFile(session, subject, flags)
 }
 
@@ -88,11 +88,11 @@ async function checkChallenge({ deps, output }: Session, link: string, flags: Ch
 
 async function checkFile({ deps, output, signal }: Session, file: string, flags: CheckFlags): Promise<ExitCode> {
   const isTraced = flags.trace === true
-  if (isTraced && (flags.stage === undefined || flags.seed === undefined)) refuse('trace', true, 'needs --stage and --seed')
+  if (isTraced && (flags.stage === undefined || flags.seed === undefined)) reject('trace', true, 'needs --stage and --seed')
   const path = await realpath(resolve(deps.cwd, file)).catch((error: unknown) =>
-    refuse('file', file, `cannot read ${file} (${messageOf(error)}); skein lab new writes a starter`),
+    reject('file', file, `cannot read ${file} (${messageOf(error)}); skein lab new writes a starter`),
   )
-  if (!(await stat(path)).isFile()) refuse('file', file, `${file} is not a regular file`)
+  if (!(await stat(path)).isFile()) reject('file', file, `${file} is not a regular file`)
   const { grade } = await import('../../../lab/grader/index.js')
   const seeds = flags.seed === undefined ? { from: 1, count: flags.seeds ?? seedsDefault } : { from: flags.seed, count: 1 }
   const requests = (flags.stage === undefined ? stages : [flags.stage]).map((stage) => ({ stage, seeds, isTraced }))
@@ -113,6 +113,6 @@ async function checkFile({ deps, output, signal }: Session, file: string, flags:
   return passed ? exitCodes.done : exitCodes.failed
 }
 
-function refuse(option: string, got: unknown, message: string): never {
+function reject(option: string, got: unknown, message: string): never {
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${message}`, { option, got })
 }

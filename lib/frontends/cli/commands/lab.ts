@@ -39,7 +39,7 @@ async function serve(deps: CliDeps, listen: string | undefined, course: string |
   const { serveLab } = await import('../../../lab/raft-lab/serve.js')
   const page = await pageOf(deps, course)
   const lab = await serveLab(page, host, port).catch((error: Error) =>
-    listen === undefined ? serveLab(page, host, 0) : refuse('listen', listen, error),
+    listen === undefined ? serveLab(page, host, 0) : reject('listen', listen, error),
   )
   await new Promise<void>((interrupted) => {
     const unsubscribe = deps.onSignal(() => {
@@ -54,10 +54,10 @@ async function serve(deps: CliDeps, listen: string | undefined, course: string |
 
 async function save(deps: CliDeps, path: string, course: string | undefined): Promise<void> {
   const { html } = await pageOf(deps, course)
-  await writeFile(path, html).catch((error: Error) => refuse('out', path, error))
+  await writeFile(path, html).catch((error: Error) => reject('out', path, error))
   deps.stdout.write(`${pathToFileURL(path)}\n`)
 }
 
-function refuse(option: string, got: string, cause: Error): never {
+function reject(option: string, got: string, cause: Error): never {
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: cannot use ${got} (${cause.message})`, { option, got }, { cause })
 }

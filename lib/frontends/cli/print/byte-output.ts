@@ -2,7 +2,7 @@
 import { invalidOption } from '../../../model/options.js'
 import type { CliDeps } from '../deps.js'
 
-export function refuseTerminal({ stdout }: CliDeps, what: string): void {
+export function rejectTerminal({ stdout }: CliDeps, what: string): void {
   if (stdout.isTTY) throw invalidOption('output', `pipe the ${what} to a program, or name a file`, undefined)
 }
 

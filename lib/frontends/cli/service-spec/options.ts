@@ -37,7 +37,7 @@ export function addSpecOptions(command: Command, surroundings: FlagContext): Com
   return command.addOption(envFileOption())
 }
 
-/** The flags of both forms of `service update`. Those that fit one form only are refused in the other by `refuseMixedForms`. */
+/** The flags of both forms of `service update`. Those that fit one form only are refused in the other by `rejectMixedForms`. */
 export function addChangeOptions(command: Command, surroundings: FlagContext): Command {
   command.addOption(new Option('--name <service>', 'replace the whole spec').hideHelp())
   for (const option of createOptions(surroundings)) command.addOption(option.hideHelp())
@@ -106,10 +106,10 @@ export function changesFrom(
 }
 
 /**
- * Refuses flags that mean something in the other form of `service update` only: each form has its own for lists and maps.
+ * Rejects flags that mean something in the other form of `service update` only: each form has its own for lists and maps.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
-export function refuseMixedForms(form: 'create' | 'update', options: OptionValues): void {
+export function rejectMixedForms(form: 'create' | 'update', options: OptionValues): void {
   if (form === 'update' && options.mode !== undefined)
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', '--mode: a service keeps its mode; remove it and create it again', {
       option: 'mode',

@@ -24,14 +24,14 @@ export function forProcess<Use extends SecretUse | ConfigUse>(use: string | Use)
   const [option, name] = 'secret' in use ? (['secret', use.secret] as const) : (['config', use.config] as const)
   const { uid, gid, mode, ...rest } = use
   if (uid !== undefined || gid !== undefined)
-    throw refusal(
+    throw rejection(
       option,
       name,
       `${uid === undefined ? 'gid' : 'uid'}: files belong to the user that the peer and its tasks run as; leave it out`,
     )
   if (mode === undefined) return use
   if (mode !== fileMode(fileModes[option]))
-    throw refusal(option, name, `mode: files of ${option}s have ${fileModes[option]} and no other; leave it out`)
+    throw rejection(option, name, `mode: files of ${option}s have ${fileModes[option]} and no other; leave it out`)
   return use.target === undefined ? name : (rest as Use)
 }
 
@@ -47,23 +47,23 @@ const fileModes = { secret: '0400', config: '0444' } as const
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 function readLongForm(option: 'secret' | 'config', flag: string): readonly [name: string, file: File] {
-  const refuse = (why: string): SkeinError => refusal(option, flag, why)
+  const invalid = (why: string): SkeinError => rejection(option, flag, why)
   let source: string | undefined
   let file: File = {}
   for (const part of flag.split(',')) {
     const equals = part.indexOf('=')
     const [key, value] = [part.slice(0, Math.max(0, equals)), part.slice(equals + 1)]
-    if (value === '') throw refuse(`expected a value in ${part}`)
+    if (value === '') throw invalid(`expected a value in ${part}`)
     if (key === 'source' || key === 'src') source = value
     else if (key === 'target') file = { ...file, target: value }
     else if (key === 'uid' || key === 'gid') file = { ...file, [key]: count(value) }
     else if (key === 'mode') file = { ...file, mode: fileMode(value) }
-    else throw refuse(`expected source=NAME,target=PATH,mode=${fileModes[option]}, got ${part}`)
+    else throw invalid(`expected source=NAME,target=PATH,mode=${fileModes[option]}, got ${part}`)
   }
-  if (source === undefined) throw refuse(`add source=NAME, the ${option}`)
+  if (source === undefined) throw invalid(`add source=NAME, the ${option}`)
   return [source, file]
 }
 
-function refusal(option: string, flag: string, why: string): SkeinError {
+function rejection(option: string, flag: string, why: string): SkeinError {
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', `--${option} ${flag}: ${why}`, { option, got: flag })
 }

@@ -42,7 +42,7 @@ export function execRoutes(deps: DockerApiDeps, finder: ContainerFinder): readon
   return [
     route('POST /containers/{id}/exec', async (request) => {
       const body = await request.body(createBody)
-      // The cluster refuses the start in any case, but Docker's command line does not print the reason of that refusal.
+      // The cluster refuses the start in any case, but Docker's command line does not print the reason of that rejection.
       if (!(await deps.rights()).seesValues)
         throw rpcError('PermissionDenied', 'a command in a task needs the role deployer, which the key of this socket lacks')
       const spec = specOf(await finder.find(request), body)
@@ -111,7 +111,7 @@ function sizeOf([rows = 0, columns = 0]: readonly number[] = []): TerminalSize |
 }
 
 /**
- * Resolves when the task's node has accepted the command, so that a refusal becomes the status of the answer.
+ * Resolves when the task's node has accepted the command, so that a rejection becomes the status of the answer.
  * @param client Resolves with undefined for a detached command.
  */
 async function start(
@@ -158,7 +158,7 @@ async function start(
       })
     } catch (error) {
       exec.exitCode = notRunCode
-      if (!hasStarted) return started.reject(refusalOf(error, exec))
+      if (!hasStarted) return started.reject(rejectionOf(error, exec))
       // The client may have gone.
       await show('stderr', Buffer.from(`${messageOf(error)}${hasTerminal ? '\r\n' : '\n'}`)).catch(() => undefined)
     } finally {
@@ -172,7 +172,7 @@ async function start(
   return { ended }
 }
 
-function refusalOf(error: unknown, { container }: Exec): unknown {
+function rejectionOf(error: unknown, { container }: Exec): unknown {
   const isGone =
     isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') ||
     (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'task is not running')

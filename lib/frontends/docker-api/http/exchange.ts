@@ -56,7 +56,7 @@ export function answerRequests(server: Server, deps: DockerApiDeps, routes: read
       deps.logger.warn({}, `${request.method} ${request.url?.split('?')[0]} broke off: ${messageOf(error)}`)
       response.destroy()
     } finally {
-      // The rest of a refused body is dropped as it arrives, so that the client gets to read the refusal.
+      // The rest of a refused body is dropped as it arrives, so that the client gets to read the rejection.
       request.resume()
     }
   }

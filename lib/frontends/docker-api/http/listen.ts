@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { formatHostPort, parseHostPort } from '../../../base/host-port.js'
 import { ownSocketMtime } from '../../../base/own-socket.js'
-import { refuseOnWindows } from '../../../base/windows.js'
+import { rejectOnWindows } from '../../../base/windows.js'
 
 /** Each is PEM. */
 export interface DockerApiTls {
@@ -36,7 +36,7 @@ const limits = { headersTimeout: 30_000, requestTimeout: 60_000, keepAliveTimeou
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_PORT_IN_USE */
 export async function listenOnSocket(path: string, serve: Serve): Promise<Listener> {
-  refuseOnWindows('serving on a Unix socket')
+  rejectOnWindows('serving on a Unix socket')
   const server = createServer(limits)
   const close = prepare(server, serve)
   try {

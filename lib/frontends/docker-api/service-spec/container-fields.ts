@@ -20,9 +20,9 @@ export function shownImage(task: TaskTemplate): string {
 export const image: Lens<string> = {
   show: ({ task }) => shownImage(task),
   apply(spec, sent, objections) {
-    if (sent === undefined) return objections.refuse('image reference must be provided')
+    if (sent === undefined) return objections.reject('image reference must be provided')
     if (sent === shownImage(spec.task)) return spec
-    if (readImage(sent) === undefined) objections.refuse(`"${sent}" is not a valid repository/tag`)
+    if (readImage(sent) === undefined) objections.reject(`"${sent}" is not a valid repository/tag`)
     if (hasImage(spec, sent)) return spec
     return withValue(withValue(spec, 'task.localImage', undefined), 'task.image', sent)
   },
@@ -110,7 +110,7 @@ function probeOf([kind, ...args]: readonly string[], objections: Objections): He
   if (kind === 'NONE') return { disabled: true }
   if (kind === 'CMD') return { command: args }
   if (kind === 'CMD-SHELL') return { command: ['/bin/sh', '-c', ...args] }
-  return objections.refuse('Test must begin with NONE, CMD or CMD-SHELL')
+  return objections.reject('Test must begin with NONE, CMD or CMD-SHELL')
 }
 
 const labelKeys = ['User', 'Role', 'Type', 'Level'] as const
@@ -138,7 +138,7 @@ export const privileges: Lens<Of<'Privileges'>> = {
     )
   },
   apply(spec, { CredentialSpec, SELinuxContext: label = {}, Seccomp = {}, AppArmor, NoNewPrivileges } = {}, objections) {
-    if (unlessEmpty(CredentialSpec) !== undefined) objections.refuse('skein has no credential specs; leave CredentialSpec out')
+    if (unlessEmpty(CredentialSpec) !== undefined) objections.reject('skein has no credential specs; leave CredentialSpec out')
     const labels = label.Disable
       ? ['disable']
       : labelKeys.flatMap((key) => (label[key] ? `${key.toLowerCase()}:${label[key]}` : []))
@@ -146,7 +146,7 @@ export const privileges: Lens<Of<'Privileges'>> = {
       .toString()
       .trim()
     if (Seccomp.Mode === 'custom' && !profile.startsWith('{'))
-      objections.refuse('Seccomp.Profile must be a JSON object in base64')
+      objections.reject('Seccomp.Profile must be a JSON object in base64')
     return withValue(spec, 'task.container.securityOptions', [
       ...(spec.task.container?.securityOptions ?? []).filter((option) => !expressible.test(option)),
       ...labels.map((each) => `label=${each}`),
@@ -166,9 +166,9 @@ function fileOf(name: string, { target = name, uid = 0, gid = 0, mode = defaultF
 }
 
 /** Defaults are left out, because a process may not set the owner or the mode. */
-function useOf(name: string, { Name, UID, GID, Mode = defaultFileMode }: DockerFile, { refuse }: Objections): Use {
+function useOf(name: string, { Name, UID, GID, Mode = defaultFileMode }: DockerFile, { reject }: Objections): Use {
   const [uid, gid] = [UID, GID].map((id = '') =>
-    /^\d*$/.test(id) ? Number(id) : refuse(`the owner of ${name} must be a number`),
+    /^\d*$/.test(id) ? Number(id) : reject(`the owner of ${name} must be a number`),
   )
   const mode = Mode & 0o777
   return defined({
@@ -182,7 +182,7 @@ function useOf(name: string, { Name, UID, GID, Mode = defaultFileMode }: DockerF
 export const secrets = converted('task.secrets', {
   isSet: true,
   read: (sent: Of<'Secrets'>, objections) =>
-    sent.map(({ SecretName: secret = objections.refuse('malformed secret reference'), File = {} }) => ({
+    sent.map(({ SecretName: secret = objections.reject('malformed secret reference'), File = {} }) => ({
       secret,
       ...useOf(secret, File, objections),
     })),
@@ -196,8 +196,8 @@ export const configs = converted('task.configs', {
   isSet: true,
   meaningOf: (use) => JSON.stringify(use).replace('"Name":"/', '"Name":"'),
   read: (sent: Of<'Configs'>, objections) =>
-    sent.map(({ ConfigName: config = objections.refuse('malformed config reference'), File = {}, Runtime }) => {
-      if (Runtime !== undefined) objections.refuse(`skein gives ${config} to a task only as a file; set File instead of Runtime`)
+    sent.map(({ ConfigName: config = objections.reject('malformed config reference'), File = {}, Runtime }) => {
+      if (Runtime !== undefined) objections.reject(`skein gives ${config} to a task only as a file; set File instead of Runtime`)
       return { config, ...useOf(config, File, objections) }
     }),
   write: (uses) =>
@@ -211,7 +211,7 @@ export const command: Lens<readonly string[]> = {
   show: ({ task }) => unlessEmpty(task.container?.entrypoint),
   apply(spec, sent, objections) {
     if (sent !== undefined && !isContainer(spec.task))
-      objections.refuse('this service runs no container; put its command into Args')
+      objections.reject('this service runs no container; put its command into Args')
     return withValue(spec, 'task.container.entrypoint', sent)
   },
 }

@@ -8,7 +8,7 @@ import type { DockerSpec } from './shape.js'
 export interface Objections {
   warn(message: string): void
   /** For a value that guards something. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-  refuse(message: string): never
+  reject(message: string): never
 }
 
 /** How two values of a list are compared. */
@@ -87,7 +87,7 @@ export function unsupported<Value>(object: (sent: Value, objections: Objections)
 export function objectionsTo(path: string, warnings: string[] = []): Objections {
   return {
     warn: (message) => void warnings.push(`${path}: ${message}`),
-    refuse(message) {
+    reject(message) {
       throw invalid(path, message, undefined)
     },
   }
@@ -122,7 +122,7 @@ const nanosPerMs = 1e6
 
 /** Rounds up, because skein takes some zeros for "no limit". */
 export function toMs(nanos: number, objections: Objections, mostMs = dayMs): number {
-  if (nanos < 0) objections.refuse('a duration cannot be negative')
+  if (nanos < 0) objections.reject('a duration cannot be negative')
   if (nanos > mostMs * nanosPerMs) objections.warn(`shortened to ${mostMs / 3_600_000} hours, the most that skein allows`)
   return Math.min(mostMs, Math.ceil(nanos / nanosPerMs))
 }

@@ -20,7 +20,7 @@ export const fields: readonly Field[] = [
   field('Mode', policy.mode),
   field(
     'TaskTemplate.Runtime',
-    unsupported((runtime, { refuse }) => runtime === 'container' || refuse(`skein runs no ${runtime}; only container is known`)),
+    unsupported((runtime, { reject }) => runtime === 'container' || reject(`skein runs no ${runtime}; only container is known`)),
   ),
   // The route compares this counter, and restarts the tasks.
   field(
@@ -54,7 +54,7 @@ export const fields: readonly Field[] = [
   field('TaskTemplate.ContainerSpec.Configs', container.configs),
   field(
     'TaskTemplate.ContainerSpec.Isolation',
-    unsupported((isolation, { refuse }) => isolation === 'hyperv' && refuse('skein cannot isolate a task in a virtual machine')),
+    unsupported((isolation, { reject }) => isolation === 'hyperv' && reject('skein cannot isolate a task in a virtual machine')),
   ),
   field('TaskTemplate.ContainerSpec.Sysctls', same('task.container.sysctls')),
   field('TaskTemplate.ContainerSpec.CapabilityAdd', asSet(same('task.container.capAdd'))),

@@ -13,11 +13,11 @@ import { type Objections, withValue } from './field.js'
 export function withMountsKept(
   was: ServiceSpec,
   spec: ServiceSpec,
-  { isEcho, warn, refuse }: Objections & { readonly isEcho: boolean },
+  { isEcho, warn, reject }: Objections & { readonly isEcho: boolean },
 ): ServiceSpec {
   const [old = [], sent = []] = [was.task.mounts, spec.task.mounts]
   const hides = (before: Mount, mount: Mount): never =>
-    refuse(
+    reject(
       `${mount.target} would show ${describeMountSource(mount)}, and hide what tasks have written to ${describeMountSource(before)}; make this change with \`skein stack deploy\` or \`skein service update\``,
     )
   const unnamed = old.filter((before) => sent.every((mount) => mount.type === 'files' || !hasSameTarget(mount, before)))

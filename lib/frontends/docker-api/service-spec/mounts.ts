@@ -51,19 +51,19 @@ function showMount(mount: Mount): DockerMount | undefined {
   }
 }
 
-function readMount(mount: DockerMount, { warn, refuse }: Objections): Mount {
+function readMount(mount: DockerMount, { warn, reject }: Objections): Mount {
   const { Type: type, Source: source, Target: target = '', ReadOnly: readOnly } = mount
   switch (type) {
     case 'bind': {
       const { Propagation: propagation, CreateMountpoint: createSource, ...flags } = mount.BindOptions ?? {}
       if (flags.NonRecursive || flags.ReadOnlyForceRecursive)
-        refuse(`skein cannot keep the mounts below ${source} hidden or read-only; mount each directory by itself`)
+        reject(`skein cannot keep the mounts below ${source} hidden or read-only; mount each directory by itself`)
       if (flags.ReadOnlyNonRecursive) warn(`the engine decides whether the mounts below ${source} are read-only`)
       return { type, source: source ?? '', target, ...defined({ readOnly, propagation, createSource }) }
     }
     case 'volume': {
       const { NoCopy: noCopy, Labels: labels, Subpath, DriverConfig } = mount.VolumeOptions ?? {}
-      if (Subpath !== undefined) refuse(`skein mounts only whole volumes; use a separate volume for ${target}`)
+      if (Subpath !== undefined) reject(`skein mounts only whole volumes; use a separate volume for ${target}`)
       const { Name: driver, Options: driverOptions } = DriverConfig ?? {}
       return { type, target, ...defined({ source, readOnly, noCopy, labels, driver, driverOptions }) }
     }
@@ -72,10 +72,10 @@ function readMount(mount: DockerMount, { warn, refuse }: Objections): Mount {
       // These three are the engine's defaults.
       const options = Options.map((option) => option.join('=')).filter((option) => !/^no(?:exec|suid|dev)$/.test(option))
       const unknown = options.find((option) => !tmpfsOptionForm.test(option))
-      if (unknown !== undefined) refuse(`skein does not know the option ${unknown} of the tmpfs at ${target}`)
+      if (unknown !== undefined) reject(`skein does not know the option ${unknown} of the tmpfs at ${target}`)
       return { type, target, ...defined({ readOnly, sizeBytes, mode, options: unlessEmpty(options) }) }
     }
     default:
-      return refuse(`skein has no mounts of type ${type}; use a volume, a bind or a tmpfs for ${target}`)
+      return reject(`skein has no mounts of type ${type}; use a volume, a bind or a tmpfs for ${target}`)
   }
 }

@@ -74,9 +74,9 @@ export const networks: Lens<NonNullable<DockerTemplate['Networks']>> = {
     const aliasesOn = (name: string) => (Object.hasOwn(aliases, name) ? unlessEmpty(aliases[name]) : undefined)
     return unlessEmpty(names.map((name) => defined({ Target: name, Aliases: aliasesOn(name) })))
   },
-  apply(spec, sent = [], { warn, refuse }) {
+  apply(spec, sent = [], { warn, reject }) {
     const networkMode = sent.find(({ Target }) => Target === 'host' || Target === 'none')?.Target
-    if (networkMode !== undefined && sent.length > 1) refuse(`a task on the network ${networkMode} can join no other network`)
+    if (networkMode !== undefined && sent.length > 1) reject(`a task on the network ${networkMode} can join no other network`)
     const joined = sent.filter(({ Target = '' }) => !predefinedNetworks.includes(Target))
     for (const { Target, DriverOpts } of sent) {
       if (Target === 'bridge') warn("tasks join skein's networks, and not the engine's network bridge")

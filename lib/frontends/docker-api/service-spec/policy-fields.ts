@@ -21,8 +21,8 @@ export const mode: Lens<At<DockerSpec, 'Mode'>> = {
       ? { ReplicatedJob: { MaxConcurrent: job.parallel, TotalCompletions: replicas } }
       : { Replicated: { Replicas: replicas } }
   },
-  apply(spec, sent = {}, { warn, refuse }) {
-    if (Object.keys(sent).length > 1) refuse('must specify only one service mode')
+  apply(spec, sent = {}, { warn, reject }) {
+    if (Object.keys(sent).length > 1) reject('must specify only one service mode')
     const timing = defined({
       schedule: spec.mode?.schedule,
       deadlineMs: spec.mode?.deadlineMs,
@@ -150,7 +150,7 @@ export const constraints = converted('placement.constraints', {
   read(sent: readonly string[], objections) {
     const texts = sent.map((text) => onNode(text, objections))
     for (const [index, constraint] of readConstraints(texts).entries())
-      if (typeof constraint === 'string') objections.refuse(`${sent[index]}: ${constraint}`)
+      if (typeof constraint === 'string') objections.reject(`${sent[index]}: ${constraint}`)
     return texts
   },
   write: (texts) => texts,

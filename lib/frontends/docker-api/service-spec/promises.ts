@@ -42,7 +42,7 @@ export function splitFolderWarnings({ name, task }: ServiceSpec, stack: readonly
  * @param stack The stack's services. A router may use the middlewares of any of them.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
-export function refuseStaleRoutes(was: ServiceSpec, now: ServiceSpec, stack: readonly ServiceSpec[]): void {
+export function rejectStaleRoutes(was: ServiceSpec, now: ServiceSpec, stack: readonly ServiceSpec[]): void {
   const changed = changedRouteLabels(was, now)
   if (changed.length === 0) return
   for (const routed of [was, ...stack].filter(isRoutedByLabels)) {

@@ -25,7 +25,7 @@ import { platformWarnings, withNodeNames } from '../service-spec/placement.js'
 import {
   changedRouteLabels,
   promiseWarnings,
-  refuseStaleRoutes,
+  rejectStaleRoutes,
   splitFolderWarnings,
   unroutedWarnings,
 } from '../service-spec/promises.js'
@@ -184,7 +184,7 @@ async function checkInStack(
   const isConcerned = name !== undefined && (hasNewBind || changedRouteLabels(was, spec).length > 0)
   const services = isConcerned ? (await reads.get('services', () => cluster.services.list())).items : []
   const stack = services.map((each) => each.spec).filter(({ labels }) => labels?.[stackLabel] === name)
-  if (was !== undefined) refuseStaleRoutes(was, spec, stack)
+  if (was !== undefined) rejectStaleRoutes(was, spec, stack)
   return [...splitFolderWarnings(spec, stack), ...unroutedWarnings(was, spec, stack)]
 }
 

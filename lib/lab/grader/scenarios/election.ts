@@ -59,9 +59,9 @@ export const electionScenarios: readonly Scenario[] = [
       if (d.round % 4 >= 2) d.campaign(a)
       for (const request of addressedTo(d.campaign(a), voters)) d.deliver(request)
       if (hopeless === undefined) return
-      const [refusal] = d.deliver(hopeless)
+      const [rejection] = d.deliver(hopeless)
       d.act({ kind: 'pester', message: hopeless.name })
-      if (refusal !== undefined) d.act({ kind: 'pester', message: refusal.name })
+      if (rejection !== undefined) d.act({ kind: 'pester', message: rejection.name })
     },
   },
   {

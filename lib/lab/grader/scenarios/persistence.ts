@@ -1,5 +1,5 @@
 import { addressedTo, type Director, type Scenario } from '../director.js'
-import { refuseNewerCandidate } from './reactions.js'
+import { rejectNewerCandidate } from './reactions.js'
 
 export const persistenceScenarios: readonly Scenario[] = [
   {
@@ -9,7 +9,7 @@ export const persistenceScenarios: readonly Scenario[] = [
       const knowsTerm = d.round % 4 >= 2
       if (knowsTerm) for (const id of [a, b]) d.campaign(id)
       const [first, second] = [d.campaign(a), d.campaign(b)]
-      // The voters learn of the term from a refusal, so that the vote is the only change to store.
+      // The voters learn of the term from a rejection, so that the vote is the only change to store.
       if (knowsTerm) for (const voter of voters) for (const request of addressedTo(d.campaign(voter), [a])) d.exchange(request)
       for (const request of addressedTo(first, voters)) d.exchange(request, 'reply')
       d.sound(a)
@@ -92,7 +92,7 @@ export const persistenceScenarios: readonly Scenario[] = [
   {
     name: 'a voter refuses a candidate of a newer term, and restarts',
     play(d) {
-      refuseNewerCandidate(d)
+      rejectNewerCandidate(d)
       d.examine(d.cast.voters[0])
     },
   },

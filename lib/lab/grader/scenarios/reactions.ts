@@ -34,7 +34,7 @@ export function campaignPast(d: Director, id: number, other: number): Message[] 
 }
 
 /** The voters have long lost their leader, when a candidate with a newer term and an older log asks them. */
-export function refuseNewerCandidate(d: Director): void {
+export function rejectNewerCandidate(d: Director): void {
   const { a, b, voters } = d.cast
   d.install(a)
   // A pre-vote would stop the candidate after the commit.

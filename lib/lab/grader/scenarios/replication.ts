@@ -2,7 +2,7 @@ import { pick } from '../../../base/random.js'
 import type { Message } from '../actions.js'
 import { addressedTo, type Director, type Scenario } from '../director.js'
 import { loyalTimeouts } from '../reactions.js'
-import { keepDelivering, refuseNewerCandidate } from './reactions.js'
+import { keepDelivering, rejectNewerCandidate } from './reactions.js'
 
 /** With a no-op, Figure 8 needs more old entries than one message carries. The largest backlog exceeds common limits. */
 const backlogs = [1, 1, 5, 2, 20, 3, 130]
@@ -133,7 +133,7 @@ export const replicationScenarios: readonly Scenario[] = [
   },
   {
     name: 'a voter without a leader refuses a candidate of a newer term',
-    play: refuseNewerCandidate,
+    play: rejectNewerCandidate,
   },
   {
     name: 'a follower hears its leader, whose requests do not fit its log',
@@ -187,8 +187,8 @@ export const replicationScenarios: readonly Scenario[] = [
       d.commit(b, voters)
       d.elect(leader, [b, ...voters.slice(1)])
       d.commit(leader, [b, ...voters.slice(1)])
-      const refusals = addressedTo(d.wake(leader), [a]).flatMap((request) => d.deliver(request))
-      for (let copies = d.some(8, 14); copies > 0; copies--) for (const refusal of refusals) d.deliver(refusal)
+      const rejections = addressedTo(d.wake(leader), [a]).flatMap((request) => d.deliver(request))
+      for (let copies = d.some(8, 14); copies > 0; copies--) for (const rejection of rejections) d.deliver(rejection)
       d.loseAll()
       d.announceCommit(leader, [a])
     },

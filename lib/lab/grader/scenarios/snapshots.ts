@@ -227,7 +227,7 @@ function leaveBehind(d: Director, commands: number): void {
   d.commit(a, voters, commands)
   const heartbeats = addressedTo(d.wake(a), [b])
   d.snapshot(a)
-  // A leader that raises nextIndex as it sends (thesis §10.2.2) needs a refusal to learn that `b` is behind.
+  // A leader that raises nextIndex as it sends (thesis §10.2.2) needs a rejection to learn that `b` is behind.
   for (const request of heartbeats)
     if (request.rpc.kind === 'appendEntries' && request.rpc.index > d.sim.judge.of(b).promisedIndex) d.exchange(request)
   d.loseAll()

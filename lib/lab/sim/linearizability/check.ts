@@ -68,11 +68,11 @@ export function checkHistory(history: readonly Operation[], { statesMax = 1_000_
 
 /** Accepts the harmless spellings that a program may use: no client, and undefined for what is null or unused. */
 function checked(history: readonly Operation[]): readonly Operation[] {
-  const refusal = (option: string, expected: string, got: unknown) =>
+  const rejection = (option: string, expected: string, got: unknown) =>
     new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected ${expected}, got ${inspect(got, { depth: 0 })}`, { option })
-  if (!Array.isArray(history)) throw refusal('history', 'a list of operations', history)
+  if (!Array.isArray(history)) throw rejection('history', 'a list of operations', history)
   return history.map((given: Operation, at) => {
-    if (typeof given !== 'object' || given === null) throw refusal(`history[${at}]`, 'an operation', given)
+    if (typeof given !== 'object' || given === null) throw rejection(`history[${at}]`, 'an operation', given)
     const { client = '', op, ok, from, value, returnUs } = given
     const isUnread = op === 'get' && value === undefined && (ok !== true || 'value' in given)
     const spelled = {
@@ -82,7 +82,7 @@ function checked(history: readonly Operation[]): readonly Operation[] {
       value: isUnread ? null : value,
       returnUs: ok === null ? (returnUs ?? null) : returnUs,
     }
-    return { ...given, ...checkedOperation(spelled, (field, ...what) => refusal(`history[${at}].${field}`, ...what)) }
+    return { ...given, ...checkedOperation(spelled, (field, ...what) => rejection(`history[${at}].${field}`, ...what)) }
   })
 }
 

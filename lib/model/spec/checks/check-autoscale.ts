@@ -27,15 +27,15 @@ export function checkAutoscale({ autoscale, mode, availability }: ServiceSpec, r
       'is a percentage of the memory reservation, and there is none; set task.resources.reserve.memoryBytes (--reserve-memory)',
       memory,
     )
-  if (needsProxy(autoscale) && !hasOnlyJobs(autoscale, resolved.ports)) refuseUnproxied(autoscale, resolved)
-  if (max > 1) refuseSharedData(resolved)
+  if (needsProxy(autoscale) && !hasOnlyJobs(autoscale, resolved.ports)) rejectUnproxied(autoscale, resolved)
+  if (max > 1) rejectSharedData(resolved)
   if (min > 0 && max > min && !hasTarget(autoscale))
     throw invalid('autoscale', 'has no target; add cpu, memory, requestsPerSecond (--rps), queue or metric', undefined)
-  if (metric !== undefined) refuseUnreadable(metric, resolved)
-  refuseBudget(autoscale, availability?.minRunning ?? 0)
+  if (metric !== undefined) rejectUnreadable(metric, resolved)
+  rejectBudget(autoscale, availability?.minRunning ?? 0)
 }
 
-function refuseUnproxied(autoscale: Autoscale, { ports = [], task }: ResolvedServiceSpec): void {
+function rejectUnproxied(autoscale: Autoscale, { ports = [], task }: ResolvedServiceSpec): void {
   const { min, requestsPerSecond } = autoscale
   const [path, got] = min === 0 ? ['autoscale.min', min] : ['autoscale.requestsPerSecond', requestsPerSecond]
   const lack = min === 0 ? 'is 0, and nothing could wake the service' : 'counts the requests that pass the proxy'
@@ -52,7 +52,7 @@ function refuseUnproxied(autoscale: Autoscale, { ports = [], task }: ResolvedSer
   throw invalid(path, `${lack}: clients reach port ${direct.published} in host mode, without the proxy; ${remedy}`, got)
 }
 
-function refuseSharedData(resolved: ResolvedServiceSpec): void {
+function rejectSharedData(resolved: ResolvedServiceSpec): void {
   const ofSecond = new Set(dataOf(resolved, 'new', 2).map(({ source }) => source))
   const shared = dataOf(resolved, 'new', 1).find(({ source, isWritten }) => isWritten && ofSecond.has(source))
   if (shared === undefined) return
@@ -60,7 +60,7 @@ function refuseSharedData(resolved: ResolvedServiceSpec): void {
   throw invalid('autoscale', `the replicas would share the volume ${shared.source}, and all write to it; ${remedy}`, undefined)
 }
 
-function refuseUnreadable({ port }: AutoscaleMetric, { ports = [], task }: ResolvedServiceSpec): void {
+function rejectUnreadable({ port }: AutoscaleMetric, { ports = [], task }: ResolvedServiceSpec): void {
   // Nodes learn of a gauge through the catalog, which has only the services that can be reached.
   if (typeof port === 'number' && isReachable(task)) return
   if (typeof port === 'number')
@@ -70,7 +70,7 @@ function refuseUnreadable({ port }: AutoscaleMetric, { ports = [], task }: Resol
   throw invalid('autoscale.metric.port', `${lack}; declare one in ports, or give its number`, port)
 }
 
-function refuseBudget({ min, max }: Autoscale, minRunning: number): void {
+function rejectBudget({ min, max }: Autoscale, minRunning: number): void {
   if (minRunning > max)
     throw invalid('availability.minRunning', `expected at most ${max} (autoscale.max), got ${minRunning}`, minRunning)
   if (min === 0 && minRunning > 0)

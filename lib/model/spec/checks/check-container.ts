@@ -5,7 +5,7 @@ import { invalid } from '../../validate.js'
 import type { TaskTemplate } from '../service.js'
 import { fileAccessFields } from '../spec-fields.js'
 
-/** Refuses settings that the task's driver would ignore, or that contradict each other. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+/** Rejects settings that the task's driver would ignore, or that contradict each other. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkContainerTask(task: TaskTemplate): void {
   const { image, container = {}, networks = [] } = task
   if (!isContainer(task)) {

@@ -27,7 +27,7 @@ export function checkFiles(task: TaskTemplate): void {
 }
 
 /** The managers cannot read the caller's disk. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function refuseUnsent(task: TaskTemplate): void {
+export function rejectUnsent(task: TaskTemplate): void {
   const path = unsentPathOf(task)
   if (path !== undefined) throw invalid(path, 'names files that have not been sent; use a client of release 0.5.0', undefined)
 }

@@ -28,7 +28,7 @@ export function checkMounts(task: TaskTemplate): void {
     const where = `task.mounts[${index}]`
     check(schemas[mount.type], mount, where)
     checkSource(mount, `${where}.source`)
-    refuseUnknownTemplate(mount.target, `${where}.target`)
+    rejectUnknownTemplate(mount.target, `${where}.target`)
     const target = posix.resolve(mount.target)
     if (target === '/') throw invalid(`${where}.target`, 'nothing can be mounted at /; choose a directory', mount.target)
     if (targets.has(target)) throw invalid(`${where}.target`, `another mount is at ${target} already; keep one of them`, target)
@@ -47,7 +47,7 @@ export function checkScopedMounts({ namespace, mounts = [] }: Scoped & Pick<Task
 function checkSource(mount: Mount, where: string): void {
   if (mount.type === 'tmpfs' || mount.type === 'files' || mount.source === undefined) return
   const { source } = mount
-  refuseUnknownTemplate(source, where)
+  rejectUnknownTemplate(source, where)
   if (mount.type === 'volume' && !volumeNameForm.test(replaceTemplates(source, 'xx')))
     throw invalid(where, `expected ${expectedVolumeName}, got ${JSON.stringify(source)}`, source)
   // The engine creates a source only for mounts in its short form, whose parts are separated by colons.
@@ -55,7 +55,7 @@ function checkSource(mount: Mount, where: string): void {
     throw invalid(where, 'a path with a colon cannot be created; create it on the node and leave out createSource', source)
 }
 
-function refuseUnknownTemplate(value: string, where: string): void {
+function rejectUnknownTemplate(value: string, where: string): void {
   const [unknown] = unknownTemplates(value)
   if (unknown !== undefined) throw invalid(where, `unknown template ${unknown}; ${templateAdvice}`, value)
 }

@@ -17,8 +17,8 @@ export function checkOrder({ dependsOn = [], preDeploy, mode }: ServiceSpec): vo
   if (mode?.job !== undefined) throw invalid('preDeploy', 'a job has no rollout; let it depend on another job instead', undefined)
 }
 
-/** Refuses a spec that would close a cycle with the services that `specOf` finds. */
-export function refuseCycle(spec: ServiceSpec, specOf: (name: string) => ServiceSpec | undefined): void {
+/** Rejects a spec that would close a cycle with the services that `specOf` finds. */
+export function rejectCycle(spec: ServiceSpec, specOf: (name: string) => ServiceSpec | undefined): void {
   const cycle = dependencyCycle(spec.name, (name) => namesAwaited(name === spec.name ? spec : specOf(name)))
   if (cycle === undefined) return
   if (cycle.length > 2 && spec.placement?.with?.includes(cycle[1] as string)) {

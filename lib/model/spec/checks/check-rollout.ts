@@ -7,7 +7,7 @@ import { invalid } from '../../validate.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../service.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if a policy or the budget contradicts the rest of the spec */
-export function refuseContradictoryRollout(spec: ServiceSpec): void {
+export function rejectContradictoryRollout(spec: ServiceSpec): void {
   for (const key of ['update', 'rollback', 'availability'] as const) {
     if (spec[key] === undefined || hasRollouts(spec)) continue
     throw invalid(key, `a job runs to completion and has no rollouts; leave ${key} out, or use mode { replicas }`, undefined)
@@ -25,7 +25,7 @@ export function refuseContradictoryRollout(spec: ServiceSpec): void {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the service cannot give its canaries the share that they ask for */
-export function refuseImpossibleCanary(spec: ServiceSpec, resolved: ResolvedServiceSpec): void {
+export function rejectImpossibleCanary(spec: ServiceSpec, resolved: ResolvedServiceSpec): void {
   const { canary } = spec.update ?? {}
   if (canary?.percent === undefined) return
   const at = 'update.canary.percent'

@@ -38,7 +38,7 @@ export interface PushOptions extends TransferOptions {
 
 /** @internal */
 export const storedImageMethods = {
-  /** Refuses a platform that no node runs, before anything is sent. */
+  /** Rejects a platform that no node runs, before anything is sent. */
   'images.fit': defineMethod({
     params: v.strictObject({ name: shortText, platform: shortText }),
     result: returns<null>(),

@@ -5,7 +5,7 @@ import type { AuditFacts } from '../../../model/tenants/audit.js'
 import { defineMethod, returns } from '../define.js'
 import { count } from '../schemas.js'
 
-/** A change, a refusal, or a call that handed out access or data. */
+/** A change, a rejection, or a call that handed out access or data. */
 export interface AuditEntry extends AuditFacts {
   /** Rises with each entry. */
   readonly id: number

@@ -12,7 +12,7 @@ const name = v.union([file, part])
 
 export const blobRequestSchema = v.variant('type', [
   v.object({ type: v.literal('list') }),
-  /** Refuses unless the disk has space for this much more. */
+  /** Rejects unless the disk has space for this much more. */
   v.object({ type: v.literal('room'), sizeBytes: count, part: v.exactOptional(part) }),
   /** Drops whatever the part holds from `offset` on. */
   v.object({ type: v.literal('append'), part, offset: count, data: bytes }),

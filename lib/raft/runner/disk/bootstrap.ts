@@ -72,7 +72,7 @@ export interface FoundLog {
 }
 
 /**
- * Restores the snapshot if the machine is older. If the machine has a `reachedIndex`, also applies the committed entries. Refuses
+ * Restores the snapshot if the machine is older. If the machine has a `reachedIndex`, also applies the committed entries. Rejects
  * a machine that is ahead of the log.
  * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_STORAGE, or what the machine's `restore` and `apply` throw
  */

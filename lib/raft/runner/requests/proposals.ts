@@ -92,7 +92,7 @@ export class Proposals {
   #size = 0
   committed = 0
   /** Proposals that definitely did not take effect. Proposer and the runner also increment this count. */
-  refused = 0
+  rejected = 0
   unknown = 0
 
   constructor(clock: Clock) {
@@ -128,11 +128,11 @@ export class Proposals {
   }
 
   /** The entry at this index was applied, and changed nothing. */
-  refuse(index: number, error: unknown): void {
+  reject(index: number, error: unknown): void {
     const waiter = this.#waiting.get(index)
     if (waiter === undefined) return
     this.#forget(index, waiter)
-    this.refused += waiter.proposal.entryCount
+    this.rejected += waiter.proposal.entryCount
     waiter.proposal.reject(error)
   }
 

@@ -2,7 +2,7 @@ import { SkeinBug } from '../../../base/assert.js'
 import type { RawNode } from '../../core/index.js'
 import type { ResolvedRunnerOptions } from '../options.js'
 import { Proposal, type Proposals, type ProposeOptions } from './proposals.js'
-import { aborted, busy, proposalRefused, tooLarge } from './refusals.js'
+import { aborted, busy, proposalRejected, tooLarge } from './rejections.js'
 
 /** Limits on one batch of commands, so that the batch fits in one append message and one link frame. */
 const togetherMaxBytes = 48 * 1024
@@ -49,8 +49,8 @@ export class Proposer {
   put(propose: () => void, o: ProposeOptions): Promise<unknown> {
     this.flush()
     const proposal = this.#admit(o)
-    const refusal = this.#refusalOf(propose)
-    if (refusal !== undefined) throw refusal
+    const rejection = this.#rejectionOf(propose)
+    if (rejection !== undefined) throw rejection
     this.#wait(proposal, this.#node.lastIndex())
     return proposal.promise
   }
@@ -72,7 +72,7 @@ export class Proposer {
   }
 
   /** Rejects the commands that are still queued. */
-  refuse(error: unknown): void {
+  rejectQueued(error: unknown): void {
     this.#queuedEntries = 0
     for (const { proposal } of this.#commands.splice(0)) if (!proposal.isSettled) this.#reject(proposal, error)
   }
@@ -80,15 +80,15 @@ export class Proposer {
   /** Returns the refusal, if any. A single refused command is rejected here, but a refused batch is left to the caller. */
   #propose(commands: readonly Command[]): unknown {
     const entries = this.#options.entriesOf(commands.flatMap(({ data, more }) => (more ? [data, ...more] : data)))
-    const refusal = this.#refusalOf(() => this.#node.proposeAll(entries))
+    const rejection = this.#rejectionOf(() => this.#node.proposeAll(entries))
     let index = this.#node.lastIndex() - entries.length
-    if (refusal === undefined)
+    if (rejection === undefined)
       for (const { proposal } of commands) {
         index += proposal.entryCount
         this.#wait(proposal, index)
       }
-    else if (commands.length === 1) this.#reject(commands[0]!.proposal, refusal)
-    return refusal
+    else if (commands.length === 1) this.#reject(commands[0]!.proposal, rejection)
+    return rejection
   }
 
   #admit(o: ProposeOptions, entryCount = 1): Proposal {
@@ -98,18 +98,18 @@ export class Proposer {
     return new Proposal(clock.now(), o.deadlineMs ?? electionTicks * tickMs * 5, o, entryCount)
   }
 
-  #refusalOf(propose: () => void): unknown {
+  #rejectionOf(propose: () => void): unknown {
     try {
       propose()
       return undefined
     } catch (error) {
       if (error instanceof SkeinBug) throw error
-      return proposalRefused(error, this.#node.basicStatus())
+      return proposalRejected(error, this.#node.basicStatus())
     }
   }
 
   #reject(proposal: Proposal, error: unknown): void {
-    this.#proposals.refused += proposal.entryCount
+    this.#proposals.rejected += proposal.entryCount
     proposal.reject(error)
   }
 

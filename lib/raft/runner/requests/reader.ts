@@ -4,7 +4,7 @@ import type { QuorumStatus } from '../status.js'
 import type { Applier } from './applier.js'
 import type { ConfirmOptions, WaitOptions } from './proposals.js'
 import { type ReadDeadline, Reads } from './reads.js'
-import { aborted, busy, noQuorum, withoutLease } from './refusals.js'
+import { aborted, busy, noQuorum, withoutLease } from './rejections.js'
 
 /** Decides when the state machine may be read: after a quorum confirmed the leader, or under the leader's lease. */
 export class Reader {

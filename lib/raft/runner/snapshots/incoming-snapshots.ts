@@ -70,18 +70,18 @@ export class IncomingSnapshots {
     }
   }
 
-  /** Refuses further pieces and waits for the current write. The partial file is kept for the next start. */
+  /** Rejects further pieces and waits for the current write. The partial file is kept for the next start. */
   async end(reason: unknown): Promise<void> {
     this.#stopped ??= { reason }
     await this.#last
   }
 
   async #answer(from: RaftId, request: PieceRequest): Promise<Answer> {
-    this.#refuseIfStopped()
+    this.#rejectIfStopped()
     try {
       return request.type === 'offer' ? await this.#offer(from, request) : await this.#piece(request)
     } catch (error) {
-      this.#refuseIfStopped()
+      this.#rejectIfStopped()
       if (isSkeinError(error, 'ERR_SKEIN_CORRUPT')) return await this.#startOver(request.digest, error)
       if (!isSkeinError(error, 'ERR_SKEIN_STORAGE')) throw error
       await this.#drop(error)
@@ -124,7 +124,7 @@ export class IncomingSnapshots {
       throw new SkeinError('ERR_SKEIN_ABORTED', 'no snapshot is being received', { what: 'snapshot' })
     await this.#parts.disk.snapshotReceived(partial)
     this.#forget()
-    this.#refuseIfStopped()
+    this.#rejectIfStopped()
     return this.#tell(offered.message)
   }
 
@@ -156,7 +156,7 @@ export class IncomingSnapshots {
     this.#pieces.end()
   }
 
-  #refuseIfStopped(): void {
+  #rejectIfStopped(): void {
     if (this.#stopped !== undefined) throw this.#stopped.reason
   }
 }

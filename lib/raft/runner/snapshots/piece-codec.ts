@@ -60,7 +60,7 @@ export function sealPiece(request: Buffer, digest: SnapshotDigest, offset: numbe
  */
 export function decodeRequest(request: Uint8Array): PieceRequest {
   const path = 'snapshot piece'
-  refuseUnless(request, headBytes, requestLimitBytes, path)
+  requireLength(request, headBytes, requestLimitBytes, path)
   const view = Buffer.from(request.buffer, request.byteOffset, request.length)
   const kind = view[1]
   const digest = {
@@ -90,7 +90,7 @@ export function encodeAnswer(answer: Answer): Uint8Array {
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_WIRE_VERSION */
 export function decodeAnswer(answer: Uint8Array): Answer {
   const path = 'snapshot answer'
-  refuseUnless(answer, answerHeadBytes, answerLimitBytes, path)
+  requireLength(answer, answerHeadBytes, answerLimitBytes, path)
   const view = Buffer.from(answer.buffer, answer.byteOffset, answer.length)
   const type = answers[view[1] as number]
   switch (type) {
@@ -130,7 +130,7 @@ function checksumOf(request: Buffer): number {
   return crc32(request.subarray(headBytes), crc32(request.subarray(0, checksumAt)))
 }
 
-function refuseUnless(bytes: Uint8Array, fromBytes: number, toBytes: number, path: string): void {
+function requireLength(bytes: Uint8Array, fromBytes: number, toBytes: number, path: string): void {
   if (bytes.length < fromBytes || bytes.length > toBytes) throw badMessage(path, `${fromBytes} to ${toBytes} bytes`, bytes.length)
   if (bytes[0] === version) return
   throw new SkeinError('ERR_SKEIN_WIRE_VERSION', `${path}: of version ${bytes[0]}, this peer reads ${version}`, {

@@ -81,7 +81,7 @@ export class PieceSender {
     else this.#onPiece(answer)
   }
 
-  /** Ends the round after a link failure or refusal. The next step is a new offer. */
+  /** Ends the round after a link failure or rejection. The next step is a new offer. */
   broken(round: number): void {
     if (round !== this.#round || this.#phase === 'done') return
     this.#setbacks++

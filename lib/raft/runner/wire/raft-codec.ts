@@ -69,7 +69,7 @@ export function encodeFrame(head: Uint8Array, messages: readonly Message[]): Uin
  * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_WIRE_VERSION, ERR_SKEIN_OTHER_CLUSTER
  */
 export function decodeFrame(head: Uint8Array, frame: Uint8Array): readonly Message[] {
-  for (let at = 0; at < head.length; at++) if (frame[at] !== head[at]) throw refusalOfHead(head, frame)
+  for (let at = 0; at < head.length; at++) if (frame[at] !== head[at]) throw rejectionOfHead(head, frame)
   if (frame.length > raftFrameLimitBytes) throw badMessage('frame', `at most ${raftFrameLimitBytes} bytes`, frame)
   const reader = new Unpacker(frame, 'frame', head.length)
   const count = reader.list()
@@ -80,7 +80,7 @@ export function decodeFrame(head: Uint8Array, frame: Uint8Array): readonly Messa
   return messages
 }
 
-function refusalOfHead(head: Uint8Array, frame: Uint8Array): SkeinError {
+function rejectionOfHead(head: Uint8Array, frame: Uint8Array): SkeinError {
   const [version, idBytes] = frame
   if (version === undefined) return badMessage('frame', 'a version byte', undefined)
   if (version !== raftFrameVersion) {
@@ -144,12 +144,12 @@ function unpackMessage(reader: Unpacker): Message {
     snapshot: reader.nil() ? null : unpackSnapshot(reader),
     context: reader.nil() ? null : reader.bytes(),
   })
-  refuseContradictions(message, 'frame')
+  rejectContradictions(message, 'frame')
   return message
 }
 
 /** Validates the assumptions that the core makes about a decoded message. */
-function refuseContradictions(m: Message, path: string): void {
+function rejectContradictions(m: Message, path: string): void {
   const first = m.entries[0]
   if (m.type === 'MsgApp') {
     if (first !== undefined && first.index !== m.index + 1) throw badMessage(path, 'entries that follow its index', first.index)

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { SkeinError } from '../../../base/errors.js'
 import { silentLogger } from '../../../base/logger.js'
-import { refuseOnWindows } from '../../../base/windows.js'
+import { rejectOnWindows } from '../../../base/windows.js'
 import type { RuntimeDriver } from '../driver.js'
 import { DockerDriver } from './docker-driver.js'
 import { DockerStore } from './images/image-store.js'
@@ -17,7 +17,7 @@ import { type DockerDriverOptions, resolveDockerOptions } from './options.js'
  * const peer = await createPeer({ dir: '.skein', drivers: [dockerDriver(), processDriver()] })
  */
 export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
-  refuseOnWindows('the docker driver')
+  rejectOnWindows('the docker driver')
   const settings = resolveDockerOptions(options)
   let driver: DockerDriver | undefined
   let isAttached = false

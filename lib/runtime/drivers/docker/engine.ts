@@ -75,7 +75,7 @@ export function statusOf(error: unknown): number | undefined {
   return (error as { statusCode?: number } | undefined)?.statusCode
 }
 
-/** For `catch`: treats the given refusals as success. */
+/** For `catch`: treats the given rejections as success. */
 export function ignoring(...statuses: readonly number[]): (error: unknown) => undefined {
   return (error) => {
     if (!statuses.includes(statusOf(error) ?? 0)) throw error
@@ -119,7 +119,7 @@ export class Engine {
       const answer = await text(response)
       const body = jsonIn(answer)
       if (isSuccess(response) && (body !== undefined || method !== 'GET')) return body as T
-      throw refusalOf(response, answer)
+      throw rejectionOf(response, answer)
     })
   }
 
@@ -129,7 +129,7 @@ export class Engine {
     return await this.#within(request, async (signal) => {
       const response = await responseTo(this.#send(method, this.#versioned(path), request, signal))
       if (isSuccess(response)) return response
-      throw refusalOf(response, await text(response))
+      throw rejectionOf(response, await text(response))
     })
   }
 
@@ -194,7 +194,7 @@ export class Engine {
           resolve(socket)
         })
         responseTo(sent)
-          .then(async (response) => refusalOf(response, await text(response)))
+          .then(async (response) => rejectionOf(response, await text(response)))
           .then(reject, reject)
       })
     })
@@ -259,7 +259,7 @@ function jsonIn(answer: string): unknown {
   }
 }
 
-function refusalOf({ statusCode = 0 }: IncomingMessage, answer: string): Error {
+function rejectionOf({ statusCode = 0 }: IncomingMessage, answer: string): Error {
   const { message, error } = (jsonIn(answer) ?? {}) as { readonly message?: string; readonly error?: string }
   return Object.assign(new Error(message || error || answer || `the engine answers with HTTP ${statusCode}`), { statusCode })
 }

@@ -165,17 +165,17 @@ export class TaskData {
   async #admitted(task: Assigned, paths: readonly string[], signal: AbortSignal): Promise<Extract<Admission, { type: 'go' }>> {
     const { engine, host, logger } = this.#parts
     for (let pauseMs = askAgain.firstMs; ; pauseMs = Math.min(2 * pauseMs, askAgain.maxMs)) {
-      let refusal: string | undefined
+      let rejection: string | undefined
       try {
         const admission = await host().admit(task.id, paths, signal)
         if (admission.type === 'go') return admission
-        refusal = admission.refusal
+        rejection = admission.refusal
       } catch (error) {
         logger.debug({ task: task.id, why: messageOf(error) }, "the leader could not check a task's data")
         // A missing leader is waited for. A lost engine throws here, so that the task can go to another node.
         await this.#running(signal)
       }
-      if (refusal !== undefined) throw new SkeinError('ERR_SKEIN_TASK_REJECTED', refusal, { task: task.id })
+      if (rejection !== undefined) throw new SkeinError('ERR_SKEIN_TASK_REJECTED', rejection, { task: task.id })
       if (engine.isClosed) throw new Error('the docker driver is closed')
       await sleep(pauseMs, undefined, { signal })
     }

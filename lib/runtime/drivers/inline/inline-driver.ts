@@ -2,9 +2,9 @@ import { assert } from '../../../base/assert.js'
 import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { real } from '../../../base/timers.js'
-import { refuseGenerator } from '../../../base/user-code.js'
+import { rejectGenerator } from '../../../base/user-code.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
-import { refuseUnknown } from '../../../model/options.js'
+import { rejectUnknownOptions } from '../../../model/options.js'
 import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import type { Assigned, RecordSink, RuntimeDriver, Unit, UnitEnd } from '../driver.js'
 import { hostShare } from '../host-share.js'
@@ -66,7 +66,7 @@ const abandonedCode = 137
  * await peer.services.create({ name: 'greeter', task: { driver: 'inline', command: ['greet', 'world'] } })
  */
 export function inlineDriver(options: InlineDriverOptions): RuntimeDriver {
-  refuseUnknown('inlineDriver', options, ['functions'])
+  rejectUnknownOptions('inlineDriver', options, ['functions'])
   const { functions = {} } = options
   const logs = new LogStore(logBounds)
   return {
@@ -86,7 +86,7 @@ export function inlineDriver(options: InlineDriverOptions): RuntimeDriver {
       if (name !== undefined && Object.hasOwn(functions, name))
         return new InlineUnit(
           task,
-          refuseGenerator(`the function ${name}`, functions[name] as InlineFunction),
+          rejectGenerator(`the function ${name}`, functions[name] as InlineFunction),
           logs,
           await logs.open(task.id),
         )

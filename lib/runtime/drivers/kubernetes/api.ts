@@ -13,7 +13,7 @@ import { readStreamAtMost } from '../../../base/async/read-stream.js'
 import { backoffMs } from '../../../base/backoff.js'
 import { messageOf } from '../../../base/errors.js'
 import type { KubernetesSettings } from './options.js'
-import { explainDenial } from './refusals.js'
+import { explainDenial } from './rejections.js'
 
 export interface Call {
   readonly query?: Readonly<Record<string, string>> | [string, string][]
@@ -25,7 +25,7 @@ export interface Call {
   readonly signal?: AbortSignal | undefined
 }
 
-/** A refusal by the API server, or with status 0 the lack of an answer. */
+/** A rejection by the API server, or with status 0 the lack of an answer. */
 export class ApiError extends Error {
   readonly status: number
   readonly retryAfterMs: number
@@ -123,7 +123,7 @@ export class Api {
       sent.setHeader('content-length', Buffer.byteLength(body)).end(body)
       const [response] = (await once(sent, 'response')) as [IncomingMessage]
       if ((response.statusCode ?? 0) < 300) return response
-      throw await this.refusalOf(response)
+      throw await this.rejectionOf(response)
     } catch (error) {
       if (error instanceof ApiError) throw error
       this.#awayAtMs = performance.now()
@@ -148,7 +148,7 @@ export class Api {
     return isWhole
   }
 
-  async refusalOf(response: IncomingMessage): Promise<ApiError> {
+  async rejectionOf(response: IncomingMessage): Promise<ApiError> {
     const { statusCode: status = 0, headers } = response
     const body = (await readStreamAtMost(response, 16 * 1024).catch(() => '')).toString()
     let reason = body.trim()

@@ -38,7 +38,7 @@ export async function execIn(
   const closed = deferred<unknown>()
   let outcome = ''
   let written: Promise<unknown> = Promise.resolve()
-  socket.on('unexpected-response', (_, response) => void api.refusalOf(response).then(closed.reject))
+  socket.on('unexpected-response', (_, response) => void api.rejectionOf(response).then(closed.reject))
   socket.on('error', (error) => (outcome === '' ? closed.reject(api.unreachable(error)) : closed.resolve(written)))
   socket.on('close', () => void written.then(closed.resolve, closed.reject))
   socket.on('open', () => {

@@ -23,8 +23,8 @@ export async function execBeside(
   { signal, onOutput, input, terminal, user, workingDir = cwd, env: added }: ExecOptions,
 ): Promise<number> {
   if (terminal !== undefined && !offersTerminals())
-    throw execRefusal('a terminal for a process needs Linux and the program script on its node; run the command without one')
-  if (user !== undefined) throw execRefusal('only a container offers another user; run the command without one')
+    throw execRejection('a terminal for a process needs Linux and the program script on its node; run the command without one')
+  if (user !== undefined) throw execRejection('only a container offers another user; run the command without one')
   const [file = '', ...args] = terminal === undefined ? command : onTerminal(command, terminal)
   const wrapped = withoutCapabilities([file, ...args])
   const child = spawn(wrapped?.file ?? file, wrapped?.args ?? args, {
@@ -35,7 +35,7 @@ export async function execBeside(
   }) as ChildProcessWithoutNullStreams
   resetOomScore(child.pid)
   await once(child, 'spawn').catch((error: unknown) => {
-    throw execRefusal(`cannot run ${file}: ${messageOf(error)}`, { cause: error })
+    throw execRejection(`cannot run ${file}: ${messageOf(error)}`, { cause: error })
   })
   const exited = once(child, 'exit').then(() => killGroup(child.pid as number))
   const copy = async (stream: 'stdout' | 'stderr'): Promise<void> => {
@@ -53,7 +53,7 @@ export async function execBeside(
   }
 }
 
-export function execRefusal(message: string, options?: ErrorOptions): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+export function execRejection(message: string, options?: ErrorOptions): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'exec', reason: 'task-access-failed' }, options)
 }
 

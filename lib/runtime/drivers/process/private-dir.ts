@@ -18,7 +18,7 @@ import { basename, dirname, join } from 'node:path'
 import { codeOf, messageOf } from '../../../base/errors.js'
 
 /**
- * Creates a private directory and returns whether it is new. Refuses an existing directory that is not ours: another user may
+ * Creates a private directory and returns whether it is new. Rejects an existing directory that is not ours: another user may
  * have seen the name and recreated the directory after a removal.
  */
 export function makePrivate(dir: string): boolean {

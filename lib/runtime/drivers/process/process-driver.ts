@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { needsWsl } from '../../../base/windows.js'
-import { refuseUnknown } from '../../../model/options.js'
+import { rejectUnknownOptions } from '../../../model/options.js'
 import type { Assigned, DriverDescription, KeptLog, RuntimeDriver, Unit } from '../driver.js'
 import { hostShare } from '../host-share.js'
 import { lineBytesMax } from '../line-splitter.js'
@@ -61,7 +61,7 @@ export interface ProcessDriverOptions {
  * await peer.services.create({ name: 'api', task: { command: ['node', 'server.mjs'], workingDir: '/srv/api' } })
  */
 export function processDriver(options: ProcessDriverOptions = {}): RuntimeDriver {
-  refuseUnknown('processDriver', options, ['dir', 'logBytesMax', 'logFilesMax', 'endedLogsBytesMax'])
+  rejectUnknownOptions('processDriver', options, ['dir', 'logBytesMax', 'logFilesMax', 'endedLogsBytesMax'])
   const { dir, logBytesMax = 1024 * 1024, logFilesMax = 2 } = options
   const { endedLogsBytesMax = dir === undefined ? 64 * 1024 * 1024 : 1024 ** 3 } = options
   requireWhole('logBytesMax', logBytesMax, 2 * lineBytesMax)

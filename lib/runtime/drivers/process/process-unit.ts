@@ -13,7 +13,7 @@ import { LineSplitter } from '../line-splitter.js'
 import type { TaskLog } from '../task-log.js'
 import { relay } from './attach.js'
 import type { ReadyCommand } from './command.js'
-import { execBeside, execRefusal } from './exec.js'
+import { execBeside, execRejection } from './exec.js'
 import { markVariable } from './guardian.js'
 import { GroupWatch } from './proc-table.js'
 import type { ProcessTrees } from './process-trees.js'
@@ -62,7 +62,7 @@ export class ProcessUnit implements Unit {
   #hasExited = false
   #stop: { readonly atMs: number; readonly graceMs: number; readonly timer: NodeJS.Timeout } | undefined
   /** Rejects if the process group cannot be stopped. */
-  #refused = refusal()
+  #stopFailure = deferredFailure()
   #forced = false
   #isGroupEmpty = false
   #streams: UnitStreams | undefined
@@ -140,7 +140,7 @@ export class ProcessUnit implements Unit {
     }
     // Never signal an empty group, because its id may have been reused.
     if (this.#state === 'started' && !this.#isGroupEmpty) this.#askToStop(graceMs)
-    await Promise.race([this.#ended.promise, this.#refused.promise])
+    await Promise.race([this.#ended.promise, this.#stopFailure.promise])
   }
 
   async remove(): Promise<void> {
@@ -164,7 +164,7 @@ export class ProcessUnit implements Unit {
   }
 
   async exec(command: readonly string[], options: ExecOptions): Promise<number> {
-    if (this.#state !== 'started' || this.#hasExited) throw execRefusal('the task does not run')
+    if (this.#state !== 'started' || this.#hasExited) throw execRejection('the task does not run')
     return await execBeside({ cwd: this.#command.workingDir, env: this.#env }, command, options)
   }
 
@@ -189,9 +189,9 @@ export class ProcessUnit implements Unit {
   #force(): void {
     this.#forced = true
     if (this.#signal('SIGKILL')) return
-    const { reject } = this.#refused
+    const { reject } = this.#stopFailure
     // Let the next `stop` try again. An operator may have fixed the permissions by then.
-    this.#refused = refusal()
+    this.#stopFailure = deferredFailure()
     this.#stop = undefined
     reject(new Error('its processes run as another user, so stop them as that user, or give the peer permission to signal them'))
   }
@@ -298,7 +298,7 @@ export class ProcessUnit implements Unit {
   }
 }
 
-function refusal(): Deferred<never> {
+function deferredFailure(): Deferred<never> {
   const made = deferred<never>()
   made.promise.catch(() => undefined) // there may be no caller waiting
   return made

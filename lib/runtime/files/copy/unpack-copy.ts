@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { chmod, link, lstat, mkdir, open, rename, rm, symlink, utimes } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { type ReadEntry, readTar } from '../tar-reader.js'
-import { EntryRules, partsOf, refusedEntry } from './entry-rules.js'
+import { EntryRules, partsOf, rejectedEntry } from './entry-rules.js'
 
 /**
  * The caller owns the new files. Set-user-ID bits are dropped, and devices and pipes are left out.
@@ -48,7 +48,7 @@ class Destination {
       return
     }
     if ((await lstat(bytes(path)).catch(() => undefined))?.isDirectory())
-      throw refusedEntry(entry.path, 'would replace a directory')
+      throw rejectedEntry(entry.path, 'would replace a directory')
     // A rename replaces a link instead of following it, and a cut transfer leaves the old file whole.
     const temporary = bytes(`${dirname(path)}/.skein-${randomUUID()}`)
     try {
@@ -63,7 +63,7 @@ class Destination {
 
   /** Directories get their modes last, because a mode may forbid writing. */
   async finish(): Promise<void> {
-    if (this.#isEmpty) throw refusedEntry(this.#name, 'is no file, directory or link')
+    if (this.#isEmpty) throw rejectedEntry(this.#name, 'is no file, directory or link')
     for (const { path, mode, modifiedMs } of this.#created.toReversed()) {
       await utimes(bytes(path), new Date(), new Date(modifiedMs))
       await chmod(bytes(path), mode & 0o1777)
@@ -74,16 +74,16 @@ class Destination {
     const file = bytes(await this.#destinationOf(original))
     // Some systems follow a symbolic link here.
     if (!(await lstat(file).catch(() => undefined))?.isFile())
-      throw refusedEntry(path, 'is a hard link to something other than a file')
+      throw rejectedEntry(path, 'is a hard link to something other than a file')
     await link(file, temporary)
   }
 
   /** The path on this machine, whose parents are real directories from the target down. */
   async #destinationOf(inArchive: string): Promise<string> {
     const parts = [...partsOf(inArchive)]
-    if (this.#name !== '' && parts.shift() !== this.#name) throw refusedEntry(inArchive, 'was not asked for')
+    if (this.#name !== '' && parts.shift() !== this.#name) throw rejectedEntry(inArchive, 'was not asked for')
     if (process.platform === 'win32' && parts.some((part) => /[\\:]|[. ]$/.test(part)))
-      throw refusedEntry(inArchive, 'is no valid name on Windows')
+      throw rejectedEntry(inArchive, 'is no valid name on Windows')
     let path = this.#target
     for (const part of parts) {
       await this.#ensureDirectory(path, inArchive, 0o777)
@@ -97,7 +97,7 @@ class Destination {
     if (this.#directories.has(path)) return false
     const found = await lstat(bytes(path)).catch(() => undefined)
     if (found === undefined) await mkdir(bytes(path), mode)
-    else if (!found.isDirectory()) throw refusedEntry(inArchive, `needs a directory at ${path}, where a file or a link is`)
+    else if (!found.isDirectory()) throw rejectedEntry(inArchive, `needs a directory at ${path}, where a file or a link is`)
     this.#directories.add(path)
     return found === undefined
   }

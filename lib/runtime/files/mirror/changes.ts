@@ -67,7 +67,7 @@ export type Change =
   | { readonly type: 'refusal'; readonly why: string }
 
 /** An error that another attempt would meet again. */
-export class Refusal extends Error {
+export class PermanentMirrorError extends Error {
   override readonly name = 'Refusal'
 }
 
@@ -107,7 +107,7 @@ export async function* framesOf(
   if (bytes > 0) yield Buffer.concat(held)
 }
 
-/** Reads to the end of the stream. @throws {Refusal} that of the other end, or for a malformed frame */
+/** Reads to the end of the stream. @throws {PermanentMirrorError} that of the other end, or for a malformed frame */
 export async function* changesIn(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Change> {
   let held: Buffer[] = []
   let [bytes, needed, hasEnded] = [0, headBytes, false]
@@ -118,10 +118,10 @@ export async function* changesIn(chunks: AsyncIterable<Uint8Array> | Iterable<Ui
     let rest = held.length === 1 ? (held[0] as Buffer) : Buffer.concat(held)
     for (;;) {
       needed = headBytes + (rest.length < headBytes ? 0 : rest.readUInt32BE())
-      if (needed > frameBytesMax) throw new Refusal('a message of the transfer is too long')
+      if (needed > frameBytesMax) throw new PermanentMirrorError('a message of the transfer is too long')
       if (rest.length < needed) break
       const change = changeOf(rest.readDoubleBE(4), rest.subarray(headBytes, needed))
-      if (change.type === 'refusal') throw new Refusal(String(change.why))
+      if (change.type === 'refusal') throw new PermanentMirrorError(String(change.why))
       hasEnded = change.type === 'end'
       yield change
       rest = rest.subarray(needed)
@@ -140,7 +140,7 @@ function changeOf(at: number, payload: Buffer): Change {
   } catch {
     // refused below
   }
-  throw new Refusal('a message of the transfer is malformed')
+  throw new PermanentMirrorError('a message of the transfer is malformed')
 }
 
 export function isZero(bytes: Buffer): boolean {

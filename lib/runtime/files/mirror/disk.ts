@@ -2,7 +2,7 @@
 import { lstatSync, readdirSync, rmdirSync, statfsSync, unlinkSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { Refusal } from './changes.js'
+import { PermanentMirrorError } from './changes.js'
 import { bytesOf, syncFileSystem, walk } from './walk.js'
 
 const mebibyte = 1024 * 1024
@@ -28,13 +28,15 @@ export class Disk {
     this.#roots = roots
   }
 
-  /** @throws {Refusal} */
+  /** @throws {PermanentMirrorError} */
   demand(bytes: number, paths = this.#roots.map(nearestOf)): void {
     const free = paths.map((path) => Math.max(0, diskSpaceAt(path).freeBytes))
     if (bytes <= Math.max(...free)) return
     const [needed, left] = [Math.ceil(bytes / mebibyte), Math.floor(Math.max(...free) / mebibyte)]
     // Managers recognise "the disk is full"; see `model/legacy-text/transfer`, which the mover cannot import.
-    throw new Refusal(`the disk is full: ${needed} MiB more are needed, and ${left} MiB can be used; free some space there`)
+    throw new PermanentMirrorError(
+      `the disk is full: ${needed} MiB more are needed, and ${left} MiB can be used; free some space there`,
+    )
   }
 
   touched(path: string): void {
@@ -45,7 +47,7 @@ export class Disk {
     this.#unsynced.delete(path)
   }
 
-  /** Called before each write. @throws {Refusal} */
+  /** Called before each write. @throws {PermanentMirrorError} */
   writes(path: string, bytes: number): void {
     this.#uncheckedBytes += bytes
     this.#unflushedBytes += bytes

@@ -9,8 +9,8 @@ import {
   type Entry,
   isAtOrBelow,
   mirrorBlockBytes,
+  PermanentMirrorError,
   parentOf,
-  Refusal,
   shownPath,
 } from './changes.js'
 import { Disk, lstatIn, removeTree } from './disk.js'
@@ -63,7 +63,7 @@ export class Receiver {
     yield { type: 'end', totalBytes: this.#heldBytes, changedBytes: 0 }
   }
 
-  /** Yields the sender's progress and warnings, and its `end` once everything is on the disk. @throws {Refusal} */
+  /** Yields the sender's progress and warnings, and its `end` once everything is on the disk. @throws {PermanentMirrorError} */
   async *receive(changes: AsyncIterable<Change> | Iterable<Change>, bytesMax = Number.POSITIVE_INFINITY): AsyncGenerator<Change> {
     let end: Extract<Change, { type: 'end' }> | undefined
     let [writtenBytes, isFirst] = [0, true]
@@ -73,7 +73,8 @@ export class Receiver {
         else if (change.type === 'data') writtenBytes += this.#write(change.at, change.bytes)
         else if (change.type === 'remove') this.#remove(change.path)
         else if (change.type === 'end') end = change
-        else if (change.type === 'key' && change.key !== (this.#key ?? change.key)) throw new Refusal(concurrentImportMessage)
+        else if (change.type === 'key' && change.key !== (this.#key ?? change.key))
+          throw new PermanentMirrorError(concurrentImportMessage)
         else if (change.type === 'warning') yield change
         else if (change.type === 'progress') {
           if (isFirst) this.#disk.demand(change.totalBytes - this.#heldBytes)
@@ -81,7 +82,7 @@ export class Receiver {
           yield change
         }
         if (Math.max(writtenBytes, 'totalBytes' in change ? change.totalBytes : 0) > bytesMax)
-          throw new Refusal(
+          throw new PermanentMirrorError(
             "the data is larger than what the namespace's quota volumeCopyBytes leaves; remove snapshots, or ask the cluster's admin",
           )
       }
@@ -116,7 +117,7 @@ export class Receiver {
     } else {
       if (type === 'link') fs.symlinkSync(bytesOf(link), at)
       else if (spawnSync('mkfifo', [at.toString()], { stdio: 'ignore' }).status !== 0)
-        throw new Refusal(`${shownPath(path)} is a named pipe, and this host's mkfifo cannot create it; remove it`)
+        throw new PermanentMirrorError(`${shownPath(path)} is a named pipe, and this host's mkfifo cannot create it; remove it`)
       this.#describe(entry)
     }
   }
@@ -124,13 +125,14 @@ export class Receiver {
   #sharedBy({ path, link }: Entry): string {
     const real = link.split('/', 1)[0] === path.split('/', 1)[0] ? this.#inside(link) : undefined
     if (real === undefined || !lstatIn(real)?.isFile())
-      throw new Refusal(`${shownPath(path)} is a hard link to ${shownPath(link)}, which is not a file of the volume`)
+      throw new PermanentMirrorError(`${shownPath(path)} is a hard link to ${shownPath(link)}, which is not a file of the volume`)
     return real
   }
 
   /** Of a sparse file only the pages that differ are written, so that its holes stay. */
   #write(at: number, bytes: Buffer): number {
-    if (this.#file === undefined || at + bytes.length > this.#file.entry.sizeBytes) throw new Refusal('data arrived for no file')
+    if (this.#file === undefined || at + bytes.length > this.#file.entry.sizeBytes)
+      throw new PermanentMirrorError('data arrived for no file')
     const { fd, entry } = this.#file
     this.#disk.writes(this.#real(entry.path), bytes.length)
     const present = entry.isSparse ? Buffer.alloc(bytes.length) : undefined
@@ -185,7 +187,7 @@ export class Receiver {
     this.#disk.touched(dirname(real))
   }
 
-  /** @throws {Refusal} unless every parent is a directory of the root */
+  /** @throws {PermanentMirrorError} unless every parent is a directory of the root */
   #inside(path: string): string {
     const real = this.#real(path)
     if (path.includes('/') && !this.#isDirectory(parentOf(path))) throw leadsOutside(path)
@@ -217,9 +219,9 @@ function checked(entry: Entry): Entry {
   const hasTexts = typeof path === 'string' && typeof link === 'string'
   if (hasNumbers && hasTexts && Number.isFinite(modifiedUs) && ['file', 'directory', 'link', 'hard-link', 'pipe'].includes(type))
     return entry
-  throw new Refusal('an entry of the transfer is malformed')
+  throw new PermanentMirrorError('an entry of the transfer is malformed')
 }
 
-function leadsOutside(path: string): Refusal {
-  return new Refusal(`${shownPath(path)} leads outside its directory`)
+function leadsOutside(path: string): PermanentMirrorError {
+  return new PermanentMirrorError(`${shownPath(path)} leads outside its directory`)
 }

@@ -1,7 +1,7 @@
 /** The checksum of each root of a finished copy. It lies beside the root, so it outlasts the cluster's records. */
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { Refusal } from './changes.js'
+import { PermanentMirrorError } from './changes.js'
 import { digestOf } from './remote-index.js'
 import { walk } from './walk.js'
 
@@ -12,11 +12,11 @@ export function writeSeals(roots: readonly string[]): void {
   for (const root of roots) writeFileSync(`${root}.seal`, checksumOf(root), { flush: true })
 }
 
-/** A root without a seal passes, because releases before 0.6.0 wrote none. @throws {Refusal} */
+/** A root without a seal passes, because releases before 0.6.0 wrote none. @throws {PermanentMirrorError} */
 export function checkSeals(roots: readonly string[]): void {
   for (const root of roots.filter((each) => existsSync(`${each}.seal`)))
     if (readFileSync(`${root}.seal`, 'latin1') !== checksumOf(root))
-      throw new Refusal('it is damaged, and does not match its checksum')
+      throw new PermanentMirrorError('it is damaged, and does not match its checksum')
 }
 
 /** Covers names and contents. Times and owners may change when an engine's directory is moved. */

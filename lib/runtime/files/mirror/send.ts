@@ -2,7 +2,7 @@
 
 import { type BigIntStats, existsSync, statfsSync } from 'node:fs'
 import type { Attributes } from './attributes.js'
-import { type Change, type Extent, isZero, Refusal, shownPath } from './changes.js'
+import { type Change, type Extent, isZero, PermanentMirrorError, shownPath } from './changes.js'
 import { isOfDatabase } from './databases.js'
 import type { RemoteIndex } from './remote-index.js'
 import { type Grafts, type Reading, syncFileSystem, walk } from './walk.js'
@@ -27,10 +27,10 @@ const truthfulSystems = new Set([0xef53, 0x58465342, 0x9123683e])
 const coarseMs = 2_000
 const progressEveryMs = 250
 
-/** @throws {Refusal} */
+/** @throws {PermanentMirrorError} */
 export function* send(roots: readonly string[], remote: RemoteIndex, options: SendOptions & Source = {}): Generator<Change> {
   const { isEarly, withExtents, grafts, attributes } = options
-  if (!roots.every((root) => existsSync(root))) throw new Refusal('the data is missing')
+  if (!roots.every((root) => existsSync(root))) throw new PermanentMirrorError('the data is missing')
   let totalBytes = 0
   const obsolete = new Set(isEarly ? remote.paths() : [])
   const cuts: Change[] = []

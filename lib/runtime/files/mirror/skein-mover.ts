@@ -8,7 +8,7 @@ import { chmodSync, lstatSync, readdirSync, statfsSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { pipeline } from 'node:stream/promises'
 import { type Attributes, findAttributes } from './attributes.js'
-import { type Change, changesIn, frameOf, framesOf, Refusal } from './changes.js'
+import { type Change, changesIn, frameOf, framesOf, PermanentMirrorError } from './changes.js'
 import { commandBytes, type MoverCommand, type RootLook } from './commands.js'
 import { removeTree, survey } from './disk.js'
 import { peekAt } from './peek.js'
@@ -51,11 +51,11 @@ async function* answer(command: MoverCommand, socket: Socket): AsyncGenerator<Bu
     yield* framesOf(carryOut(command, changesIn(socket.iterator({ destroyOnReturn: false }))))
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
-    if (!(error instanceof Refusal) && (code === undefined || socket.destroyed)) throw error
+    if (!(error instanceof PermanentMirrorError) && (code === undefined || socket.destroyed)) throw error
     const isFull = code === 'ENOSPC' || code === 'EDQUOT'
     // Managers recognise "the disk is full"; see `model/legacy-text/transfer`, which the mover cannot import.
     const why = isFull ? 'the disk is full; free some space there' : message
-    // The receiver passes a sender's refusal on.
+    // The receiver passes a sender's rejection on.
     yield frameOf({ type: 'refusal', why: command.type === 'send' ? `${command.node}: ${why}` : why })
     // Closing with unread input would reset the connection before the peer has read the refusal.
     socket.resume()

@@ -11,7 +11,7 @@ import {
   readlinkSync,
   readSync,
 } from 'node:fs'
-import { type Entry, mirrorBlockBytes, parentOf, Refusal, shownPath } from './changes.js'
+import { type Entry, mirrorBlockBytes, PermanentMirrorError, parentOf, shownPath } from './changes.js'
 
 export interface Reading {
   readonly entry: Entry
@@ -25,7 +25,7 @@ export interface Found extends Reading {
   readonly usedBytes: number
   /**
    * Opens a file before it describes it, so that a removal or a rename no longer affects the content. Yields nothing if the file
-   * has vanished, and another reading whenever it was truncated during the last one. @throws {Refusal} if that never ends
+   * has vanished, and another reading whenever it was truncated during the last one. @throws {PermanentMirrorError} if that never ends
    */
   readings(): Iterable<Reading>
 }
@@ -41,12 +41,14 @@ export function bytesOf(path: string): Buffer {
   return Buffer.from(path, 'latin1')
 }
 
-/** Parents first, names in order. Missing roots and sockets are left out. @throws {Refusal} */
+/** Parents first, names in order. Missing roots and sockets are left out. @throws {PermanentMirrorError} */
 export function* walk(roots: readonly string[], grafts: Grafts = new Map()): Generator<Found> {
   for (const [index, root] of roots.entries()) {
     const stats = lstatSync(root, { bigint: true, throwIfNoEntry: false })
     if (stats?.isSymbolicLink())
-      throw new Refusal('the path is a symbolic link, which skein does not follow; mount the target of the link instead')
+      throw new PermanentMirrorError(
+        'the path is a symbolic link, which skein does not follow; mount the target of the link instead',
+      )
     if (stats !== undefined) yield* visit(Buffer.from(root), String(index), { device: stats.dev, linked: new Map(), grafts })
   }
 }
@@ -62,9 +64,9 @@ function* visit(at: Buffer, path: string, tree: Tree): Generator<Found> {
   const stats = unlessGone(() => lstatSync(at, { bigint: true }))
   if (stats === undefined || stats.isSocket()) return
   if (stats.isBlockDevice() || stats.isCharacterDevice())
-    throw new Refusal(`${shownPath(path)} is a device, which cannot be copied; remove it`)
+    throw new PermanentMirrorError(`${shownPath(path)} is a device, which cannot be copied; remove it`)
   if (stats.isDirectory() && stats.dev !== tree.device)
-    throw new Refusal(`another file system is mounted at ${shownPath(path)}; unmount it`)
+    throw new PermanentMirrorError(`another file system is mounted at ${shownPath(path)}; unmount it`)
   const entry = unlessGone(() => entryOf(at, path, stats, tree))
   if (entry === undefined) return
   const usedBytes = Math.min(entry.sizeBytes, Number(stats.blocks) * 512)
@@ -124,7 +126,9 @@ function* readingsOf(at: Buffer, path: string, listed: BigIntStats, tree: Tree):
       yield { entry, blocks: () => blocksOf(fd, entry.sizeBytes, outcome) }
       if (!outcome.isShort) return
     }
-    throw new Refusal(`${shownPath(path)} was truncated each time that it was read; pause or stop the program that writes it`)
+    throw new PermanentMirrorError(
+      `${shownPath(path)} was truncated each time that it was read; pause or stop the program that writes it`,
+    )
   } finally {
     closeSync(fd)
   }

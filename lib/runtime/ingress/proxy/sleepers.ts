@@ -32,7 +32,7 @@ export class Sleepers {
   /** These maps are by service id. */
   readonly #queues = new Map<string, Queue>()
   readonly #usedAtMs = new Map<string, number>()
-  readonly #refusals = new Map<string, string>()
+  readonly #rejections = new Map<string, string>()
   readonly #attempts = new Map<string, number>()
   readonly #holds = new Map<string, { readonly tasks: ReadonlySet<string>; readonly untilMs: number }>()
 
@@ -42,10 +42,10 @@ export class Sleepers {
     catalog.observe(({ services, removed }) => {
       for (const id of removed) {
         this.release(id)
-        for (const each of [this.#usedAtMs, this.#refusals, this.#attempts, this.#holds]) each.delete(id)
+        for (const each of [this.#usedAtMs, this.#rejections, this.#attempts, this.#holds]) each.delete(id)
       }
       for (const { id, isStopped } of services) if (isStopped) this.release(id)
-      for (const { id, isAsleep } of services) (isAsleep ? this.#holds : this.#refusals).delete(id)
+      for (const { id, isAsleep } of services) (isAsleep ? this.#holds : this.#rejections).delete(id)
     })
   }
 
@@ -115,7 +115,7 @@ export class Sleepers {
   /** Why the service still sleeps. Undefined if it is awake. */
   whyAsleep(service: string): string | undefined {
     if (!this.#catalog.service(service)?.isAsleep) return undefined
-    return this.#refusals.get(service) ?? 'the leader has not answered'
+    return this.#rejections.get(service) ?? 'the leader has not answered'
   }
 
   #tick(service: string): void {
@@ -139,7 +139,7 @@ export class Sleepers {
     if (this.#catalog.ready(service).length > 0) return
     queue.askAtMs = undefined
     void this.#wake(service)
-      .catch((error: unknown) => this.#refusals.set(service, messageOf(error)))
+      .catch((error: unknown) => this.#rejections.set(service, messageOf(error)))
       .then(() => {
         queue.askAtMs = performance.now() + askAgainMs
       })

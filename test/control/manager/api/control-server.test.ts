@@ -136,7 +136,7 @@ t.test('a write to an unresponsive leader is retried on the next leader with the
 })
 
 t.test('a leaderless manager that reaches a majority does not report missing managers', async (t) => {
-  const refusal = (reachable: number): Promise<unknown> => {
+  const rejection = (reachable: number): Promise<unknown> => {
     const deps = {
       clock: new ManualClock(),
       leaderWaitMs: 0,
@@ -149,11 +149,11 @@ t.test('a leaderless manager that reaches a majority does not report missing man
     }
     return serverOf(deps).call('kv.put', put, head)
   }
-  await t.rejects(refusal(1), {
+  await t.rejects(rejection(1), {
     code: 'ERR_SKEIN_NO_QUORUM',
     message: /1 of 3 managers reachable, 2 needed. Bring managers back/,
   })
-  await t.rejects(refusal(2), {
+  await t.rejects(rejection(2), {
     code: 'ERR_SKEIN_NO_QUORUM',
     message: /knows no leader, though 2 of 3 managers seem reachable/,
   })

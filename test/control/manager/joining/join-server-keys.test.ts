@@ -185,11 +185,11 @@ t.test('the labels of a joining node are limited, also on a rename, and operator
     } as const
     return await server.join(request, binding)
   }
-  const refused = { code: 'ERR_SKEIN_TOO_LARGE', message: /let an operator set/, detail: { what: 'labels', limit: 4_096 } }
-  await t.rejects(join('w1', { a: 'x'.repeat(4_096) }), refused)
+  const rejected = { code: 'ERR_SKEIN_TOO_LARGE', message: /let an operator set/, detail: { what: 'labels', limit: 4_096 } }
+  await t.rejects(join('w1', { a: 'x'.repeat(4_096) }), rejected)
   t.equal(harness.store.view().node(id), undefined)
   await join('w1', { a: 'x'.repeat(4_095) })
-  await t.rejects(join('w2', { b: 'x' }), refused, 'added up')
+  await t.rejects(join('w2', { b: 'x' }), rejected, 'added up')
   await harness.submit({ op: 'node.update', id, labels: { set: 'x'.repeat(4_096) } })
   t.equal((await join('w2', { a: 'y' })).name, 'w2')
 })

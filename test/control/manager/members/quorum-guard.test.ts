@@ -10,7 +10,7 @@ const view = (voters: readonly number[], ...reachable: number[]) => ({
   reachable: new Set(reachable),
   votersWanted: undefined,
 })
-const refusal = (act: () => void): unknown => {
+const rejection = (act: () => void): unknown => {
   try {
     act()
     return undefined
@@ -21,33 +21,33 @@ const refusal = (act: () => void): unknown => {
 
 t.test('a refused demotion reports the remaining, reachable and required voters', async (t) => {
   t.equal(
-    refusal(() => checkDemotable(node({ raftId: 3 }), view([1, 2, 3], 1, 2))),
+    rejection(() => checkDemotable(node({ raftId: 3 }), view([1, 2, 3], 1, 2))),
     undefined,
     'a dead one',
   )
   t.match(
-    refusal(() => checkDemotable(node({ raftId: 2 }), view([1, 2, 3], 1, 2))),
+    rejection(() => checkDemotable(node({ raftId: 2 }), view([1, 2, 3], 1, 2))),
     {
       code: 'ERR_SKEIN_PRECONDITION',
       message: /of the 2 voters that stay only 1 respond, and 2 are needed; bring a manager back/,
     },
   )
   t.match(
-    refusal(() => checkDemotable(node({ raftId: 1 }), view([1], 1))),
+    rejection(() => checkDemotable(node({ raftId: 1 }), view([1], 1))),
     { message: /only voter; promote another/ },
   )
   t.match(
-    refusal(() => checkDemotable(node({ raftId: 1 }), { ...view([1], 1), votersWanted: 1 })),
+    rejection(() => checkDemotable(node({ raftId: 1 }), { ...view([1], 1), votersWanted: 1 })),
     { message: /only voter; one manager is to vote here .* with --managers 2 or more, promote another node/ },
     'the error explains that a promoted node would not vote',
   )
   t.equal(
-    refusal(() => checkDemotable(node({ raftId: 9 }), view([1], 1))),
+    rejection(() => checkDemotable(node({ raftId: 9 }), view([1], 1))),
     undefined,
     'a non-voter does not affect the quorum',
   )
   t.equal(
-    refusal(() => checkDemotable(node({ role: 'worker', raftId: undefined }), view([1], 1))),
+    rejection(() => checkDemotable(node({ role: 'worker', raftId: undefined }), view([1], 1))),
     undefined,
     'nor does a worker',
   )
@@ -56,15 +56,15 @@ t.test('a refused demotion reports the remaining, reachable and required voters'
 t.test('neither a node that is down nor one that only dials out can be promoted', async (t) => {
   const worker = node({ role: 'worker' })
   t.equal(
-    refusal(() => checkPromotable(worker, 4)),
+    rejection(() => checkPromotable(worker, 4)),
     undefined,
   )
   t.match(
-    refusal(() => checkPromotable({ ...worker, state: 'down' }, 4)),
+    rejection(() => checkPromotable({ ...worker, state: 'down' }, 4)),
     { code: 'ERR_SKEIN_PRECONDITION', message: /down/ },
   )
   t.match(
-    refusal(() => checkPromotable({ ...worker, address: '' }, 4)),
+    rejection(() => checkPromotable({ ...worker, address: '' }, 4)),
     {
       code: 'ERR_SKEIN_PRECONDITION',
       message: /listen/,
@@ -80,15 +80,15 @@ t.test("a worker whose release is below the cluster's level cannot be promoted",
 
 t.test('removal is refused for the leader and if it would lose the quorum', async (t) => {
   t.match(
-    refusal(() => checkRemovable(node({ id: 'leads', raftId: 1 }), view([1, 2, 3], 1, 2, 3))),
+    rejection(() => checkRemovable(node({ id: 'leads', raftId: 1 }), view([1, 2, 3], 1, 2, 3))),
     { message: /is the leader/ },
   )
   t.match(
-    refusal(() => checkRemovable(node({ raftId: 2 }), view([1, 2, 3], 1, 2))),
+    rejection(() => checkRemovable(node({ raftId: 2 }), view([1, 2, 3], 1, 2))),
     { message: /quorum/ },
   )
   t.equal(
-    refusal(() => checkRemovable(node({ raftId: 2 }), view([1, 2, 3], 1, 3))),
+    rejection(() => checkRemovable(node({ raftId: 2 }), view([1, 2, 3], 1, 3))),
     undefined,
   )
 })

@@ -22,7 +22,7 @@ function grownTo(replicas: number): ScalingCluster {
 
 t.test('bad input is refused by name', async (t) => {
   const mounting = (mount: object) => ({ task: { image: 'app', mounts: [{ type: 'volume', target: '/data', ...mount }] } })
-  const refused: readonly (readonly [object, RegExp])[] = [
+  const rejected: readonly (readonly [object, RegExp])[] = [
     [{ autoscale: { ...autoscale, min: 21 } }, /^autoscale\.min: is 21, above autoscale\.max/],
     [{ autoscale: { min: 0, max: 0 } }, /^autoscale\.max: expected/],
     [{ autoscale: { min: 1, max: 2 } }, /^autoscale: has no target/],
@@ -49,7 +49,7 @@ t.test('bad input is refused by name', async (t) => {
     [{ availability: { minRunning: 1 } }, /^autoscale\.min: is 0, but availability/],
     [{ availability: { minRunning: 21 } }, /^availability\.minRunning: expected at most 20/],
   ]
-  for (const [change, message] of refused)
+  for (const [change, message] of rejected)
     t.throws(() => newServiceSpec({ ...web, ...change }), { code: 'ERR_SKEIN_INVALID_SPEC', message })
   for (const change of [
     { ports: [] },

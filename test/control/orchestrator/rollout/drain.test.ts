@@ -1,5 +1,5 @@
 import t from 'tap'
-import { refuseDrainOverBudget, refuseUpdateOverBudget } from '../../../../lib/control/orchestrator/index.js'
+import { rejectDrainOverBudget, rejectUpdateOverBudget } from '../../../../lib/control/orchestrator/index.js'
 import { RolloutSimulation, served } from './simulation.js'
 
 const on = (sim: RolloutSimulation, name: string): number => sim.tables.runningOfService(sim.id).get(sim.named(name).id) ?? 0
@@ -52,14 +52,14 @@ t.test('the budget also covers tasks whose node no longer suits them', async (t)
 
 t.test('a drain or an update that must break the budget is refused', async (t) => {
   const whole = { replicas: 3, availability: { minRunning: 3 } }
-  const drain = (sim: RolloutSimulation) => () => refuseDrainOverBudget(sim.tables, sim.named('n1'))
-  const refusal = { code: 'ERR_SKEIN_PRECONDITION', message: /web has availability\.minRunning 3.*at most 2/ }
-  t.throws(drain(new RolloutSimulation(whole)), refusal, 'stop-first')
-  t.throws(drain(new RolloutSimulation({ ...whole, ...served, placement: { maxPerNode: 1 } })), refusal, 'no room')
-  t.throws(drain(new RolloutSimulation({ ...whole, ...served, mode: 'global' })), refusal, 'global')
+  const drain = (sim: RolloutSimulation) => () => rejectDrainOverBudget(sim.tables, sim.named('n1'))
+  const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /web has availability\.minRunning 3.*at most 2/ }
+  t.throws(drain(new RolloutSimulation(whole)), rejection, 'stop-first')
+  t.throws(drain(new RolloutSimulation({ ...whole, ...served, placement: { maxPerNode: 1 } })), rejection, 'no room')
+  t.throws(drain(new RolloutSimulation({ ...whole, ...served, mode: 'global' })), rejection, 'global')
   t.doesNotThrow(drain(new RolloutSimulation({ ...whole, ...served })))
   const sim = new RolloutSimulation(whole)
-  t.throws(() => refuseUpdateOverBudget(sim.tables, sim.web, sim.specFor('v2')), {
+  t.throws(() => rejectUpdateOverBudget(sim.tables, sim.web, sim.specFor('v2')), {
     message: /availability\.minRunning.*at most 2/,
   })
 })

@@ -70,13 +70,13 @@ t.test('any object that is missing, changed, cut, swapped or foreign is named, a
     if (harmed === undefined) target.objects.delete(name)
     else target.objects.set(name, Buffer.from(harmed))
     const error = await verifyRun(target, { key }).catch((error: unknown) => error)
-    const isRefused = await openRun(target, { key }).then(
+    const isRejected = await openRun(target, { key }).then(
       () => false,
       (error) => isSkeinError(error, 'ERR_SKEIN_CORRUPT'),
     )
     const isNamed = isSkeinError(error, 'ERR_SKEIN_CORRUPT') && error.detail.file === `memory:/${name}`
     await verifyRun(target, { key, run: older })
-    return isNamed && isRefused && (await statesOf(target)).join() === 'damaged,complete'
+    return isNamed && isRejected && (await statesOf(target)).join() === 'damaged,complete'
   })
   await t.resolves(fc.assert(property, { seed: 1, numRuns: 300 }))
 })

@@ -14,9 +14,9 @@ import type { GroupItem } from '../../../../lib/protocol/contract/data/off-site.
 import { bindingOf, groupOf, key, memoryTarget, write } from './support.js'
 
 const rows = Buffer.from('rows')
-const refused = (why: string) => new SkeinError('ERR_SKEIN_PRECONDITION', why, { what: 'transfer' })
+const rejected = (why: string) => new SkeinError('ERR_SKEIN_PRECONDITION', why, { what: 'transfer' })
 const failing = () => {
-  throw refused('its backup command exited with code 1')
+  throw rejected('its backup command exited with code 1')
 }
 
 t.test("each namespace's commands get a lane, unless there is only one namespace", async (t) => {
@@ -66,7 +66,7 @@ t.test('an archive that does not fit is kept apart, and the backup is incomplete
   function* misfit(): Generator<GroupItem> {
     yield* [...groupOf('db', rows)].slice(0, -2)
     yield { type: 'archived', binding: 'db', omissions: ['set path'], isMisplaced: true }
-    throw refused('set path')
+    throw rejected('set path')
   }
   const { run } = (await write(target, { volumes: { db: misfit } })).manifest
   t.match(await listRuns(target), [{ state: 'incomplete' }])

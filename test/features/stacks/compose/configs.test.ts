@@ -125,9 +125,9 @@ configs:
     empty: '',
     large: Buffer.alloc(payloadBytesMax.config + 1),
   })
-  const refused = loadStack(join(dir, 'stack.yaml'), { stack: 'shop', env: { BLANK: '' } })
-  await t.rejects(refused, { code: 'ERR_SKEIN_INVALID_STACK', message: /5 problems, nothing was created/ })
-  const { message } = (await refused.catch((error: unknown) => error)) as Error
+  const rejected = loadStack(join(dir, 'stack.yaml'), { stack: 'shop', env: { BLANK: '' } })
+  await t.rejects(rejected, { code: 'ERR_SKEIN_INVALID_STACK', message: /5 problems, nothing was created/ })
+  const { message } = (await rejected.catch((error: unknown) => error)) as Error
   t.match(message, /stack\.yaml:3 {2}configs\.gone\.file: .*gone cannot be read \(there is no such file\)/)
   t.match(message, /stack\.yaml:4 {2}configs\.folder\.file: .*it is a directory/)
   t.match(message, /stack\.yaml:5 {2}configs\.empty\.file: .*at least one byte/)

@@ -150,9 +150,9 @@ t.test('templates that nodes fill in stay in the variables, others are refused b
   )
   t.strictSame(findings.problems, [])
   t.match(services, [{ task: { env: { WHO: '{{.Service.Name}}-{{ .Task.Slot }}', T: '{{ user }}' } } }])
-  const refused = read('services:\n  a:\n    command: x\n    environment:\n      A: b\n      B: "{{.Node.Colour}}"').findings
+  const rejected = read('services:\n  a:\n    command: x\n    environment:\n      A: b\n      B: "{{.Node.Colour}}"').findings
     .problems
-  t.match(refused, [
+  t.match(rejected, [
     { path: 'services.a.environment.B', line: 6, why: /\{\{\.Node\.Colour\}\} is not filled in.*\{\{\.Task\.Slot\}\}/ },
   ])
   t.match(read('services: {a: {command: "run {{.Task.Slot}}"}}').findings.warnings, [

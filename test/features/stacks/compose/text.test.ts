@@ -73,7 +73,7 @@ t.test('a text reads only the files that come with it, and a missing one is refu
 })
 
 t.test('a text sees only the variables that come with it', async (t) => {
-  const refused = [
+  const rejected = [
     web('command: $HOST_ONLY'),
     ...['secrets', 'configs'].map((kind) => withPayload(kind, 'environment: HOST_ONLY')),
   ]
@@ -85,10 +85,10 @@ t.test('a text sees only the variables that come with it', async (t) => {
     web('env_file: uses.env'),
   ]
   const files = { 'uses.env': 'HOST_ONLY\nB=$' + '{HOST_ONLY:-}' }
-  for (const text of refused)
+  for (const text of rejected)
     t.match(await problemsOf(load(text)), [{ line: 3, why: /^the variable HOST_ONLY is not set/ }], text)
   for (const text of optional) t.notMatch(shown(await load(text, { files })), 'leak', text)
-  for (const text of [...refused, ...optional]) {
+  for (const text of [...rejected, ...optional]) {
     t.match(shown(await load(text, { files, env: { HOST_ONLY: 'passed' } })), 'passed', text)
     t.match(shown(await load(text, { files: { ...files, '.env': 'HOST_ONLY=passed' } })), 'passed', text)
   }

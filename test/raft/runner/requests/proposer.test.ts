@@ -112,9 +112,9 @@ t.test('commands that fit are proposed, and the others are refused with a reason
   void proposer.command(command(500), {})
   proposer.flush()
   const outcomes = [900, 1500, 600].map((size) => proposer.command(command(size), {}))
-  const refused = t.rejects(outcomes[1] as Promise<unknown>, { code: 'ERR_SKEIN_BUSY' })
+  const rejected = t.rejects(outcomes[1] as Promise<unknown>, { code: 'ERR_SKEIN_BUSY' })
   proposer.flush()
-  await refused
+  await rejected
   t.equal(node.lastIndex(), before + 3, 'the one behind the refused one still fits')
 })
 
@@ -139,7 +139,7 @@ t.test('commands that wait for the flush count as pending, and are refused by na
   const before = node.lastIndex()
   const waiting = [1, 2].map(() => t.rejects(proposer.command(command(), {}), new Error('the end')))
   t.throws(() => proposer.command(command(), {}), { code: 'ERR_SKEIN_BUSY', detail: { limit: 'maxPendingProposals' } })
-  proposer.refuse(new Error('the end'))
+  proposer.rejectQueued(new Error('the end'))
   await Promise.all(waiting)
   proposer.flush()
   t.equal(node.lastIndex(), before, 'nothing of it is proposed')
@@ -158,7 +158,7 @@ t.test('a follower refuses each command and names the leader', async (t) => {
 t.test('a command during a leadership transfer is refused so that the caller retries', async (t) => {
   const { node, proposer } = leader()
   node.transferLeader(2)
-  const refused = proposer.command(new Uint8Array(10), {})
+  const rejected = proposer.command(new Uint8Array(10), {})
   proposer.flush()
-  await t.rejects(refused, { code: 'ERR_SKEIN_NOT_LEADER' })
+  await t.rejects(rejected, { code: 'ERR_SKEIN_NOT_LEADER' })
 })

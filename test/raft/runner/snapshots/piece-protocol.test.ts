@@ -183,13 +183,13 @@ t.test('requests and answers are read as they were written, and any flipped bit 
 })
 
 t.test('mutated requests and answers are refused with a code, or read; never worse', (t) => {
-  let refused = 0
+  let rejected = 0
   const read = (act: () => unknown): void => {
     try {
       act()
     } catch (error) {
       if (!['ERR_SKEIN_BAD_MESSAGE', 'ERR_SKEIN_WIRE_VERSION'].includes((error as { code: string }).code)) throw error
-      refused++
+      rejected++
     }
   }
   fc.assert(
@@ -200,6 +200,6 @@ t.test('mutated requests and answers are refused with a code, or read; never wor
     }),
     { numRuns: 5000 },
   )
-  t.ok(refused > 1000)
+  t.ok(rejected > 1000)
   t.end()
 })

@@ -5,7 +5,7 @@ import { encode } from '../../../../lib/base/wire/index.js'
 import { type ConfState, type Entry, type Message, type MessageType, makeMessage } from '../../../../lib/raft/core/index.js'
 import { decodeFrame, encodeFrame, frameHead } from '../../../../lib/raft/runner/index.js'
 
-const refusals = ['ERR_SKEIN_BAD_MESSAGE', 'ERR_SKEIN_WIRE_VERSION', 'ERR_SKEIN_OTHER_CLUSTER'] as const
+const rejectionCodes = ['ERR_SKEIN_BAD_MESSAGE', 'ERR_SKEIN_WIRE_VERSION', 'ERR_SKEIN_OTHER_CLUSTER'] as const
 const head = frameHead('c1u2s3t4e5r6')
 
 const types: readonly MessageType[] = [
@@ -69,7 +69,7 @@ t.test('what is encoded is decoded the same', async () => {
 })
 
 t.test('no change of bits makes the decoder do anything but refuse or read well-formed messages', async (t) => {
-  let [refused, read] = [0, 0]
+  let [rejected, read] = [0, 0]
   fc.assert(
     fc.property(
       messages,
@@ -83,14 +83,14 @@ t.test('no change of bits makes the decoder do anything but refuse or read well-
           for (const message of decodeFrame(head, mutated)) checkForm(message)
           read++
         } catch (error) {
-          if (!refusals.some((code) => isSkeinError(error, code))) throw error
-          refused++
+          if (!rejectionCodes.some((code) => isSkeinError(error, code))) throw error
+          rejected++
         }
       },
     ),
     { numRuns: 3000 },
   )
-  t.ok(refused > 100 && read > 10, `${refused} refused, ${read} read`)
+  t.ok(rejected > 100 && read > 10, `${rejected} refused, ${read} read`)
 })
 
 function checkForm(m: Message): void {

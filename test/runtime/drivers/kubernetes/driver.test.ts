@@ -6,7 +6,7 @@ import type { Assigned, Unit } from '../../../../lib/runtime/drivers/driver.js'
 import { type KubernetesDriverOptions, kubernetesDriver } from '../../../../lib/runtime/drivers/kubernetes/index.js'
 import { type LivePod, stateOf } from '../../../../lib/runtime/drivers/kubernetes/live-pod.js'
 import { bytesQuantity, cpuQuantity } from '../../../../lib/runtime/drivers/kubernetes/pod-names.js'
-import { explainDenial } from '../../../../lib/runtime/drivers/kubernetes/refusals.js'
+import { explainDenial } from '../../../../lib/runtime/drivers/kubernetes/rejections.js'
 import { cgroupUsageOf, quantityOf } from '../../../../lib/runtime/drivers/kubernetes/usage.js'
 import { eventually } from '../../../support/engine.js'
 import { assigned } from '../task.js'
@@ -67,7 +67,7 @@ t.test("a task's end waits for its log, before the pod is deleted with it", asyn
 
 t.test('a missing right to watch is reported on the node until it is granted', async (t) => {
   const { api, driver, trouble } = await setUp(t)
-  api.refuse('WATCH pods', 403, forbidden('watch', 'pods'))
+  api.reject('WATCH pods', 403, forbidden('watch', 'pods'))
   await driver.recover?.([])
   await trouble(/403: .*cannot watch resource "pods".*add this right to the Role/)
   api.overrides.clear()
@@ -102,11 +102,11 @@ t.test('a refused pod or Secret fails the task with the reason, and leaves nothi
     [400, 'admission webhook "images" denied the request'],
     [422, 'spec.containers[0].image: Invalid value'],
   ] as const) {
-    api.refuse('POST pods', status, why, 1)
+    api.reject('POST pods', status, why, 1)
     await t.rejects(start(), { message: `Kubernetes returned ${status}: ${why}` })
   }
   api.born = {}
-  api.refuse('POST secrets', 403, forbidden('create', 'secrets'))
+  api.reject('POST secrets', 403, forbidden('create', 'secrets'))
   await t.rejects(start({ secrets: [{ id: 'a', target: 'key' }] }), /cannot create resource "secrets"/)
   t.same([api.count('POST pods'), api.pods.size], [4, 0])
 })
@@ -131,7 +131,7 @@ t.test("429, a quota's conflict and a lost answer each lead to one pod", async (
   await start()
   t.ok(performance.now() - askedAtMs >= 1_000, 'Retry-After is obeyed')
   t.same(reasons, ['Kubernetes returned 429: Too many requests'])
-  api.refuse('POST pods', 409, 'Operation cannot be fulfilled on resourcequotas "small"', 1)
+  api.reject('POST pods', 409, 'Operation cannot be fulfilled on resourcequotas "small"', 1)
   await start()
   api.overrides.set('POST pods', (response) => {
     api.overrides.clear()
@@ -146,7 +146,7 @@ t.test("429, a quota's conflict and a lost answer each lead to one pod", async (
 t.test('a denial by a server that has just started is retried', async (t) => {
   const { api, reasons, start } = await setUp(t)
   api.overrides.set('POST pods', (response) => {
-    api.refuse('POST pods', 403, forbidden('create', 'pods'), 1)
+    api.reject('POST pods', 403, forbidden('create', 'pods'), 1)
     return response.destroy()
   })
   await start()
@@ -171,7 +171,7 @@ t.test('one watch serves all pods, and a new list finds what the watch has misse
 t.test('a pod that may not be deleted has not stopped', async (t) => {
   const { api, start, trouble } = await setUp(t)
   const unit = await start()
-  api.refuse('DELETE pods', 403, forbidden('delete', 'pods'))
+  api.reject('DELETE pods', 403, forbidden('delete', 'pods'))
   const stopping = unit.stop(0).then(() => api.pods.size)
   await trouble(/cannot delete resource/)
   api.overrides.clear()
@@ -215,7 +215,7 @@ t.test('a probe that does not reach its pod has no result', async (t) => {
   let delay: string | undefined
   const probe = async (signal = never) => unit.exec?.(['true'], { signal, isProbe: true, onDelay: (why) => (delay = why) })
   for (const status of [400, 403, 429, 500]) {
-    api.refuse('GET pods/exec', status, 'the reason')
+    api.reject('GET pods/exec', status, 'the reason')
     await t.rejects(probe(), { code: 'ERR_SKEIN_UNREACHABLE', message: /the reason/ })
   }
   const timeout = new AbortController()
@@ -227,7 +227,7 @@ t.test('a probe that does not reach its pod has no result', async (t) => {
 t.test('without the right to budgets, pods still run, and the node names the right while a service needs it', async (t) => {
   const { api, driver, start } = await setUp(t)
   for (const verb of ['PATCH', 'LIST'])
-    api.refuse(`${verb} poddisruptionbudgets`, 403, forbidden('patch', 'poddisruptionbudgets'))
+    api.reject(`${verb} poddisruptionbudgets`, 403, forbidden('patch', 'poddisruptionbudgets'))
   driver.setBudgets?.(new Map([['web', 1]]))
   await start()
   t.match(await eventually('the node warns', () => driver.status?.().warning), /minRunning: .* on poddisruptionbudgets/)
@@ -301,7 +301,7 @@ t.test('a ping fails while the API server hangs, and while the watch cannot see 
   })
   await t.rejects(ping(overdue.signal), /does not respond/)
   api.overrides.clear()
-  api.refuse('LIST pods', 503, 'etcd is away')
+  api.reject('LIST pods', 503, 'etcd is away')
   for (const watch of api.watches) watch.destroy()
   await trouble(/etcd is away/)
   await t.rejects(ping(), /etcd is away/)

@@ -34,7 +34,7 @@ export class FakeApi {
     this.#server.close().closeAllConnections()
   }
 
-  refuse(call: string, status: number, message: string, times = Number.POSITIVE_INFINITY): void {
+  reject(call: string, status: number, message: string, times = Number.POSITIVE_INFINITY): void {
     this.overrides.set(call, (response) => times-- > 0 && response.writeHead(status).end(JSON.stringify({ message })))
   }
 

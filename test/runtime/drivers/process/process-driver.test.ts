@@ -49,26 +49,26 @@ t.test('on disk', (t) => {
 t.test('the error for a missing command says where it was searched for', async (t) => {
   const dir = t.testdir({ 'plain.txt': 'no program', folder: {} })
   const driver = processDriver()
-  const refuses = async (spec: Partial<Assigned['spec']>, message: string): Promise<void> => {
+  const rejects = async (spec: Partial<Assigned['spec']>, message: string): Promise<void> => {
     await t.rejects(driver.prepare(task(spec), never), { code: 'ERR_SKEIN_TASK_REJECTED', message }, message)
   }
-  await refuses({ command: ['foo-nowhere'] }, 'command "foo-nowhere" not found on PATH')
-  await refuses({ command: ['sh'], env: { PATH: dir } }, 'command "sh" not found on PATH')
-  await refuses(
+  await rejects({ command: ['foo-nowhere'] }, 'command "foo-nowhere" not found on PATH')
+  await rejects({ command: ['sh'], env: { PATH: dir } }, 'command "sh" not found on PATH')
+  await rejects(
     { command: ['plain.txt'], env: { PATH: dir } },
     `command "plain.txt" is not executable (chmod +x ${dir}/plain.txt)`,
   )
-  await refuses(
+  await rejects(
     { command: ['./plain.txt'], workingDir: dir },
     `command "./plain.txt" is not executable (chmod +x ${dir}/plain.txt)`,
   )
-  await refuses({ command: ['./folder'], workingDir: dir }, `command "./folder" is a directory (${dir}/folder)`)
-  await refuses({ command: ['./none'], workingDir: dir }, `command "./none" not found (looked for ${dir}/none)`)
-  await refuses({ command: ['sh'], workingDir: `${dir}/gone` }, `working directory ${dir}/gone does not exist on this node`)
-  await refuses({ command: ['sh'], workingDir: `${dir}/plain.txt` }, `working directory ${dir}/plain.txt is not a directory`)
-  await refuses({ command: ['sh'], workingDir: 'some/where' }, 'working directory some/where is not absolute')
-  await refuses({ command: [] }, 'no command: the process driver needs one')
-  await refuses(
+  await rejects({ command: ['./folder'], workingDir: dir }, `command "./folder" is a directory (${dir}/folder)`)
+  await rejects({ command: ['./none'], workingDir: dir }, `command "./none" not found (looked for ${dir}/none)`)
+  await rejects({ command: ['sh'], workingDir: `${dir}/gone` }, `working directory ${dir}/gone does not exist on this node`)
+  await rejects({ command: ['sh'], workingDir: `${dir}/plain.txt` }, `working directory ${dir}/plain.txt is not a directory`)
+  await rejects({ command: ['sh'], workingDir: 'some/where' }, 'working directory some/where is not absolute')
+  await rejects({ command: [] }, 'no command: the process driver needs one')
+  await rejects(
     { command: ['sh'], stopSignal: 'SIGNONE' },
     'stop signal "SIGNONE" is unknown on this node; expected a name like SIGTERM',
   )
@@ -305,13 +305,13 @@ t.test('a variable or argument that is too long is refused by name, with the lim
   const fits = await driver.prepare(task({ command: ['true'], env: { BIG: 'x'.repeat(most - 4) } }), never)
   await fits.start(never)
   t.equal((await fits.wait()).code, 0)
-  const refuses = (spec: Partial<Assigned['spec']>, message: RegExp): Promise<unknown> =>
+  const rejects = (spec: Partial<Assigned['spec']>, message: RegExp): Promise<unknown> =>
     t.rejects(driver.prepare(task(spec), never), { code: 'ERR_SKEIN_TASK_REJECTED', message })
-  await refuses(
+  await rejects(
     { command: ['true'], env: { BIG: 'x'.repeat(most - 3) } },
     /variable BIG is 131072 bytes long; .* at most 131071 /,
   )
-  await refuses({ command: ['true', 'a', 'é'.repeat(most)] }, /argument 2 of the command is 262142 bytes long/)
+  await rejects({ command: ['true', 'a', 'é'.repeat(most)] }, /argument 2 of the command is 262142 bytes long/)
 })
 
 t.test('arguments that are too long together fail the start, and what is left can be removed', onLinux, async (t) => {

@@ -102,13 +102,13 @@ t.test('secrets of a task that never runs are overwritten when that is known, no
   t.same(stopped.get('password'), Buffer.alloc(7))
   await t.rejects(unit.start(never), { code: 'ERR_SKEIN_ABORTED' })
   // A file cannot be a folder too: writing them fails.
-  const refused = new Map([
+  const rejected = new Map([
     ['password', Buffer.from('hunter2')],
     ['password/again', Buffer.from('hunter2')],
   ])
-  const broken = await driver.prepare(task(waiting, refused), never)
+  const broken = await driver.prepare(task(waiting, rejected), never)
   await t.rejects(broken.start(never))
-  for (const data of refused.values()) t.same(data, Buffer.alloc(7))
+  for (const data of rejected.values()) t.same(data, Buffer.alloc(7))
 })
 
 t.test('a task without secrets and configs is given no directory', async (t) => {

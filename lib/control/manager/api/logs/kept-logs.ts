@@ -55,7 +55,7 @@ const wholeAnswerMs = { search: 25_000, plain: 300_000 }
 const readLimit: LogLimit = { lines: Infinity, chars: charsMax / 2 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function refuseConflicts({ follow, untilMs, head, tail, access }: LogRequest): void {
+export function rejectConflicts({ follow, untilMs, head, tail, access }: LogRequest): void {
   if (follow && untilMs !== undefined)
     throw invalidOption('until', 'until does not go with follow; leave one of them out', new Date(untilMs))
   if (head !== undefined && (follow || access || tail !== undefined))

@@ -14,7 +14,7 @@ import type { ControlDeps } from '../deps.js'
 import type { StreamContext } from '../handlers.js'
 import { presentMode } from '../present/present-mode.js'
 import { accessLogs } from './access-logs.js'
-import { keptLogs, type LogScope, refuseConflicts } from './kept-logs.js'
+import { keptLogs, type LogScope, rejectConflicts } from './kept-logs.js'
 import { mergeLogs } from './merge-logs.js'
 
 export async function* logs(deps: ControlDeps, asked: Params<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
@@ -31,7 +31,7 @@ export async function* logs(deps: ControlDeps, asked: Params<'logs'>, context: S
     const message = `${request.access ? 'access logs need' : 'a search of logs (grep, until) needs'} feature level 5; see skein level show`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
-  refuseConflicts(request)
+  rejectConflicts(request)
   if (request.access) {
     const { id } = findService(within(store.view(), context), request.service ?? '')
     return yield* accessLogs(deps, id, request, signal)

@@ -9,7 +9,7 @@ import { submissionLevel } from '../../../../model/stacks/release-run.js'
 import { type Namespace, namespaceOf } from '../../../../model/tenants/namespace.js'
 import type { QuotaName } from '../../../../model/tenants/quota.js'
 import type { CheckedChange, SizedPayload } from '../../../../protocol/contract/namespaces.js'
-import { growthOf, refuseSurge, refuseTooManyVolumes } from '../../../../protocol/store/resources/namespace/admit.js'
+import { growthOf, rejectSurge, rejectTooManyVolumes } from '../../../../protocol/store/resources/namespace/admit.js'
 import {
   demandIn,
   demandNames,
@@ -18,30 +18,30 @@ import {
   nothing,
 } from '../../../../protocol/store/resources/namespace/demand.js'
 import { scopedIn } from '../../../../protocol/store/resources/namespace/queries.js'
-import { inUnit, quotaOf, quotas, refuseOverQuota } from '../../../../protocol/store/resources/namespace/quotas.js'
+import { inUnit, quotaOf, quotas, rejectOverQuota } from '../../../../protocol/store/resources/namespace/quotas.js'
 import { dispensablePayloads } from '../../../../protocol/store/resources/payload/reclaim.js'
 import { measured, servicesOfStack } from '../../../../protocol/store/resources/release/capture.js'
 import { entryBytes } from '../../../../protocol/store/resources/release/queries.js'
 import type { View } from '../../../../protocol/store/view.js'
 
 /** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA with the present use, and what the whole change adds */
-export function refuseEndState(view: View, tenant: Namespace, change: CheckedChange): void {
+export function rejectEndState(view: View, tenant: Namespace, change: CheckedChange): void {
   const { services = [], removed = [], networks = [] } = change
-  refuseSum(
+  rejectSum(
     view,
     tenant.name,
     'network',
     'networks',
     networks.map(({ name }) => ({ name, more: 1 })),
   )
-  for (const kind of ['secret', 'config'] as const) refusePayloads(view, tenant.name, kind, change[`${kind}s`] ?? [])
+  for (const kind of ['secret', 'config'] as const) rejectPayloads(view, tenant.name, kind, change[`${kind}s`] ?? [])
   const written = services.map((given) => {
     const { spec, resolved } = resolveServiceSpec(given)
     const id = view.serviceByName(spec.name, tenant.name)?.id
     const scoped = { ...resolved, task: { ...resolved.task, ...scopedIn(view, tenant.name) } }
     return { id: id ?? '', name: spec.name, spec, resolved: scoped, growth: growthOf(view, tenant, id, spec, resolved) }
   })
-  refuseTooManyVolumes(view, tenant.name, written)
+  rejectTooManyVolumes(view, tenant.name, written)
   const gone = [...new Set(removed)].flatMap((name) => view.serviceByName(name, tenant.name) ?? [])
   const freed = gone.map((service) => ({ name: service.spec.name, held: demandOfService(view, tenant, service) }))
   const peak = { ...nothing }
@@ -50,32 +50,32 @@ export function refuseEndState(view: View, tenant: Namespace, change: CheckedCha
       ...freed.map(({ name, held }) => ({ name, more: -held[quota] })),
       ...written.map(({ name, growth }) => ({ name, more: growth[quota] })),
     ]
-    refuseSum(view, tenant.name, 'service', quota, items, (amount) => inUnit(quota, amount))
+    rejectSum(view, tenant.name, 'service', quota, items, (amount) => inUnit(quota, amount))
     for (const { more } of items) peak[quota] += Math.max(0, more)
   }
   const last = written.findLast(({ growth }) => demandNames.some((quota) => growth[quota] > 0))
-  if (last) refuseSurge(view, tenant.name, `service ${last.name}`, demandIn(view, tenant.name, 'unfinished'), peak)
+  if (last) rejectSurge(view, tenant.name, `service ${last.name}`, demandIn(view, tenant.name, 'unfinished'), peak)
 }
 
 /** Earlier values give way as each new value is written. */
-function refusePayloads(view: View, namespace: string, kind: PayloadKind, added: readonly SizedPayload[]): void {
+function rejectPayloads(view: View, namespace: string, kind: PayloadKind, added: readonly SizedPayload[]): void {
   if (added.length === 0) return
   const items = [
     ...dispensablePayloads(view, namespace, kind).map(({ name, sizeBytes }) => ({ name, count: -1, more: -sizeBytes })),
     ...added.map(({ name, sizeBytes }) => ({ name, count: 1, more: sizeBytes + (kind === 'secret' ? sealingBytesMax : 0) })),
   ]
-  refuseSum(
+  rejectSum(
     view,
     namespace,
     kind,
     `${kind}s`,
     items.map(({ name, count }) => ({ name, more: count })),
   )
-  refuseSum(view, namespace, kind, `${kind}Bytes`, items)
+  rejectSum(view, namespace, kind, `${kind}Bytes`, items)
 }
 
-/** The refusal names the first item that does not fit after everything is given back. */
-function refuseSum(
+/** The rejection names the first item that does not fit after everything is given back. */
+function rejectSum(
   view: View,
   namespace: string,
   kind: string,
@@ -92,7 +92,7 @@ function refuseSum(
     sum += more
     if (more > 0 && used + toUnit(sum) > limit + 1e-9) first ??= name
   }
-  refuseOverQuota(view, namespace, quota, { subject: `${kind} ${first}`, used, more: toUnit(sum) })
+  rejectOverQuota(view, namespace, quota, { subject: `${kind} ${first}`, used, more: toUnit(sum) })
 }
 
 /** What a release that begins will give back, and what it will add to the history. Nothing in `default`. */

@@ -1,7 +1,7 @@
 /** Reads `x-skein-autoscale`. */
 import type { Autoscale, AutoscaleMetric, AutoscaleQueue } from '../../../../model/spec/autoscale.js'
 import { type Field, readCount, readDuration, readText, wrong } from '../fields.js'
-import { type Findings, refuse } from '../notes.js'
+import { type Findings, recordError } from '../notes.js'
 import { defined, mapOf, type Reader, readScalar } from '../readers.js'
 
 const numberOf =
@@ -43,7 +43,7 @@ export function readAutoscale(field: Field, findings: Findings): Autoscale | und
     ...rest
   } = given
   if (findings.problems.length > before) return undefined
-  if (max === undefined) return refuse(field, 'missing `max`, the most replicas', findings)
+  if (max === undefined) return recordError(field, 'missing `max`, the most replicas', findings)
   return { min, max, ...rest, ...defined({ requestsPerSecond, downAfterMs, wakeTimeoutMs }) }
 }
 
@@ -53,7 +53,7 @@ function readQueue(field: Field, findings: Findings): AutoscaleQueue | undefined
   const { name, target } =
     field.source.kind === 'scalar' ? { name: readText(field, findings), target: undefined } : readQueueKeys(field, findings)
   if (findings.problems.length > before) return undefined
-  return name === undefined ? refuse(field, 'missing `name`', findings) : { name, ...defined({ target }) }
+  return name === undefined ? recordError(field, 'missing `name`', findings) : { name, ...defined({ target }) }
 }
 
 function readMetric(field: Field, findings: Findings): AutoscaleMetric | undefined {
@@ -61,6 +61,6 @@ function readMetric(field: Field, findings: Findings): AutoscaleMetric | undefin
   const { name, target, path, port } = readMetricKeys(field, findings)
   if (findings.problems.length > before) return undefined
   if (name === undefined || target === undefined)
-    return refuse(field, `missing \`${name === undefined ? 'name' : 'target'}\``, findings)
+    return recordError(field, `missing \`${name === undefined ? 'name' : 'target'}\``, findings)
   return { name, target, ...defined({ path, port: port !== undefined && /^\d+$/.test(port) ? Number(port) : port }) }
 }

@@ -3,7 +3,7 @@ import type { MountBackup } from '../../../../model/data/backup-mode.js'
 import type { Mount } from '../../../../model/data/mount.js'
 import type { VolumeBackup } from '../../../../model/data/volume-backup.js'
 import { type Field, readCount, readDuration, readText, wrong } from '../fields.js'
-import { type Findings, refuse } from '../notes.js'
+import { type Findings, recordError } from '../notes.js'
 import { defined, mapOf, recordOf, unlessEmpty } from '../readers.js'
 import { readCommand } from './command.js'
 import type { StackVolumes } from './volumes.js'
@@ -27,7 +27,7 @@ const readKeys = mapOf({ ...snapshotKeys, volumes: recordOf(readMode) })
 export function readSnapshots(field: Field, findings: Findings): VolumeBackup | undefined {
   if (field.source.kind === 'scalar') return { cron: field.source.text }
   const { cron, timeout: timeoutMs, ...rest } = mapOf(snapshotKeys)(field, findings)
-  if (cron === undefined) return refuse(field, 'missing `cron`, as "0 3 * * *"', findings)
+  if (cron === undefined) return recordError(field, 'missing `cron`, as "0 3 * * *"', findings)
   return { cron, ...rest, ...defined({ timeoutMs }) }
 }
 
@@ -36,11 +36,11 @@ export function readBackup(field: Field, findings: Findings): FileBackup | undef
   if (field.source.kind === 'scalar') return { snapshots: { cron: field.source.text } }
   const { cron, timeout: timeoutMs, volumes: modes, ...rest } = readKeys(field, findings)
   if (cron !== undefined) return { snapshots: { cron, ...rest, ...defined({ timeoutMs }) }, modes, timeoutMs }
-  if (modes === undefined) return refuse(field, 'missing `cron`, as "0 3 * * *"', findings)
+  if (modes === undefined) return recordError(field, 'missing `cron`, as "0 3 * * *"', findings)
   if (unlessEmpty(rest) === undefined) return { modes, timeoutMs }
   const keys = Object.keys(rest).map((key) => `\`${key}\``)
   const why = `missing \`cron\`, which schedules snapshots that pause the tasks; for off-site backups alone, remove ${keys.join(' and ')}`
-  return refuse(field, why, findings)
+  return recordError(field, why, findings)
 }
 
 /** Sorted, so that another order in the file is no change. */
@@ -57,7 +57,8 @@ export function mountBackupsOf(
       : source && mounts.find((each) => each.type === 'volume' && each.source === source)?.target
     if (target) return { target, ...(setting.mode === 'command' && defined({ timeoutMs })), ...setting }
     return (
-      refuse(field, `the service mounts no volume ${key}; name one of its volumes, or a path in the container`, findings) ?? []
+      recordError(field, `the service mounts no volume ${key}; name one of its volumes, or a path in the container`, findings) ??
+      []
     )
   })
   return unlessEmpty(all.sort((a, b) => (a.target < b.target ? -1 : 1)))

@@ -5,7 +5,7 @@ import { problemOf } from '../../../../model/spec-error.js'
 import type { Note, Place } from '../../../../model/stacks/note.js'
 import { pathTo } from '../../../../model/validate.js'
 import type { Field } from '../fields.js'
-import { type Findings, refuse } from '../notes.js'
+import { type Findings, recordError } from '../notes.js'
 import { fieldAt } from '../readers.js'
 import { entryOf } from '../source/source.js'
 import { plainTaskPaths } from './task-keys.js'
@@ -93,7 +93,7 @@ export function checkSpec(spec: ServiceSpec, service: Field, findings: Findings,
   const leftOut = new Set<string>()
   let rest: ServiceSpec = spec
   for (;;) {
-    const error = refusalOf(rest)
+    const error = rejectionOf(rest)
     if (error === undefined) return
     const specPath = error.detail.path
     const [part = '', key = ''] = specPath.split(/[.[]/)
@@ -130,7 +130,7 @@ function whyOf(error: SkeinError<'ERR_SKEIN_INVALID_SPEC'>, { name }: ServiceSpe
   return problemOf(error)
 }
 
-function refusalOf(spec: ServiceSpec): SkeinError<'ERR_SKEIN_INVALID_SPEC'> | undefined {
+function rejectionOf(spec: ServiceSpec): SkeinError<'ERR_SKEIN_INVALID_SPEC'> | undefined {
   try {
     resolveServiceSpec(spec)
     return undefined
@@ -165,6 +165,6 @@ export function askModel<Value>(location: Place, check: () => Value, findings: F
     return check()
   } catch (error) {
     if (!isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC') && !isSkeinError(error, 'ERR_SKEIN_TOO_LARGE')) throw error
-    return refuse(location, error.message, findings)
+    return recordError(location, error.message, findings)
   }
 }

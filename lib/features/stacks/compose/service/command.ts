@@ -1,5 +1,5 @@
 import { type Field, readTexts, wrong } from '../fields.js'
-import { type Findings, refuse, warn } from '../notes.js'
+import { type Findings, recordError, warn } from '../notes.js'
 import { isNothing } from '../source/source.js'
 import type { Source } from '../source/source-tree.js'
 import { splitWords } from '../values/words.js'
@@ -12,7 +12,7 @@ export function readCommand(field: Field, findings: Findings): readonly string[]
   if (source.kind === 'list' && source.items.length > 0) return readTexts(field, findings)
   if (source.kind !== 'scalar' || typeof source.value !== 'string') return wrong(field, expected, findings)
   const split = splitWords(source.value)
-  if (!split.ok) return refuse(field, split.why, findings)
+  if (!split.ok) return recordError(field, split.why, findings)
   if (split.words.length === 0) return wrong(field, expected, findings)
   for (const operator of split.operators)
     warn(field, `no shell runs this: \`${operator}\` is passed as an argument; for a shell write ["sh", "-c", "…"]`, findings)

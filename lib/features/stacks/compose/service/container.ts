@@ -5,7 +5,7 @@ import type { ContainerSettings } from '../../../../model/spec/container.js'
 import type { RestartPolicy } from '../../../../model/spec/service.js'
 import { lacksDirectory } from '../enclosure.js'
 import { type Field, readCount, readCpus, readFlag, readMemory, readText, wrong } from '../fields.js'
-import { type Findings, refuse, report } from '../notes.js'
+import { type Findings, recordError, report } from '../notes.js'
 import {
   defined,
   listOf,
@@ -128,7 +128,7 @@ function readUlimit(field: Field, findings: Findings): { readonly soft: number; 
   }
   const { soft, hard } = mapOf({ soft: readInteger, hard: readInteger })(field, findings)
   return soft === undefined || hard === undefined
-    ? refuse(field, 'give both `soft` and `hard`, or one number', findings)
+    ? recordError(field, 'give both `soft` and `hard`, or one number', findings)
     : { soft, hard }
 }
 
@@ -155,8 +155,8 @@ function readSecurityOption(field: Field, { lines, contents }: FileContext, find
   const path = resolve(lines.dirOf(field.line), file)
   const content = contents.get(path)
   if (content === undefined) return undefined
-  if (!('text' in content)) return refuse(field, `${path} ${content.why}`, findings)
-  return seccompOptionOf(content.text) ?? refuse(field, `${path} is not a seccomp profile; expected a JSON object`, findings)
+  if (!('text' in content)) return recordError(field, `${path} ${content.why}`, findings)
+  return seccompOptionOf(content.text) ?? recordError(field, `${path} is not a seccomp profile; expected a JSON object`, findings)
 }
 
 function readDevice(field: Field, findings: Findings): string | undefined {
@@ -167,7 +167,7 @@ function readDevice(field: Field, findings: Findings): string | undefined {
     permissions = 'rwm',
   } = mapOf({ source: readText, target: readText, permissions: readText })(field, findings)
   return source === undefined
-    ? refuse(field, 'missing `source`, the device on the node', findings)
+    ? recordError(field, 'missing `source`, the device on the node', findings)
     : `${source}:${target}:${permissions}`
 }
 

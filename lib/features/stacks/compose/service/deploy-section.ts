@@ -3,7 +3,7 @@
 import type { Placement, RestartPolicy, ServiceSpec } from '../../../../model/spec/service.js'
 import type { CanaryPolicy } from '../../../../model/tasks/canary.js'
 import { type Field, readCount, readCpus, readDuration, readFlag, readMemory, readText, readTexts, wrong } from '../fields.js'
-import { type Findings, refuse, report, warn } from '../notes.js'
+import { type Findings, recordError, report, warn } from '../notes.js'
 import { choiceOf, defined, fieldAt, listOf, mapOf, oneOrListOf, type Reader, readInteger, readLabels } from '../readers.js'
 import { readAutoscale } from './autoscale.js'
 import { readDeviceRequests, readGenericResources } from './generic.js'
@@ -56,12 +56,12 @@ export function modeOf(deploy: DeployValues, field: Field, findings: Findings): 
   const { replicas, 'x-skein-schedule': schedule, 'x-skein-parallel': parallel, 'x-skein-deadline': deadlineMs } = deploy
   const { mode = schedule === undefined ? 'replicated' : 'replicated-job' } = deploy
   if (replicas !== undefined && mode.startsWith('global'))
-    refuse(fieldAt(field, 'replicas'), `mode ${mode} runs one task on each node; remove one of the two keys`, findings)
+    recordError(fieldAt(field, 'replicas'), `mode ${mode} runs one task on each node; remove one of the two keys`, findings)
   if (parallel !== undefined && mode !== 'replicated-job')
-    refuse(fieldAt(field, 'x-skein-parallel'), 'needs `mode: replicated-job`', findings)
+    recordError(fieldAt(field, 'x-skein-parallel'), 'needs `mode: replicated-job`', findings)
   for (const key of ['x-skein-schedule', 'x-skein-deadline', 'x-skein-skip-on-rollback'] as const)
     if (deploy[key] !== undefined && !mode.endsWith('-job'))
-      refuse(fieldAt(field, key), 'needs `mode: replicated-job` or `mode: global-job`', findings)
+      recordError(fieldAt(field, key), 'needs `mode: replicated-job` or `mode: global-job`', findings)
   if (mode === 'global') return mode
   if (mode === 'replicated') return replicas === undefined ? undefined : { replicas }
   if (replicas === 0) {
@@ -186,5 +186,5 @@ const readScheduleKeys = mapOf({ cron: readText, timezone: readText, overlap: ch
 
 function readSchedule(field: Field, findings: Findings) {
   const { cron, ...rest } = field.source.kind === 'scalar' ? { cron: field.source.text } : readScheduleKeys(field, findings)
-  return cron === undefined ? refuse(field, 'missing `cron`, as "0 3 * * *"', findings) : { cron, ...rest }
+  return cron === undefined ? recordError(field, 'missing `cron`, as "0 3 * * *"', findings) : { cron, ...rest }
 }

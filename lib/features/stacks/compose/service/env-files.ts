@@ -61,7 +61,7 @@ function readEnvFile(
       }
     },
   }
-  const refuse = (why: string): readonly Variable[] => {
+  const reject = (why: string): readonly Variable[] => {
     findings.problems.push({ path: at.path, line: at.line, why })
     return []
   }
@@ -69,13 +69,13 @@ function readEnvFile(
     const { problems } = findings
     const problemsBefore = problems.length
     readMap(at, readers, knownNowhere, findings)
-    if (file === undefined && problems.length === problemsBefore) return refuse('missing `path`, the file to read')
+    if (file === undefined && problems.length === problemsBefore) return reject('missing `path`, the file to read')
   } else file = readText(at, findings)
   if (file === undefined) return []
   const dir = lines.dirOf(at.source.line)
   const content = contents.get(resolve(dir, file))
   if (content === undefined) return []
-  if (!('text' in content)) return content.isAbsent && !isRequired ? [] : refuse(`${resolve(dir, file)} ${content.why}`)
+  if (!('text' in content)) return content.isAbsent && !isRequired ? [] : reject(`${resolve(dir, file)} ${content.why}`)
   findings.budget.spend(content.text.length, at)
   const earlier: LookUp = (name) => before.get(name)?.value.text
   const found = isRaw

@@ -2,7 +2,7 @@
 import { type GenericNeeds, gpuKind } from '../../../../model/nodes/generic.js'
 import { type Field, readCount, readText } from '../fields.js'
 import { knownDeviceRequestKeys } from '../keys.js'
-import { type Findings, refuse, report, warn } from '../notes.js'
+import { type Findings, recordError, report, warn } from '../notes.js'
 import { fieldAt, listOf, mapOf, type Reader, readScalar, unlessEmpty } from '../readers.js'
 
 type Need = readonly [kind: string, amount: number | 'all']
@@ -14,7 +14,7 @@ const readDiscrete = mapOf({ discrete_resource_spec: mapOf({ kind: readText, val
 export const readGenericResources = listOf((field, findings): Need | undefined => {
   const { kind, value } = readDiscrete(field, findings).discrete_resource_spec ?? {}
   if (kind !== undefined && value !== undefined) return [kind.toLowerCase(), value]
-  return refuse(field, 'expected `discrete_resource_spec` with `kind` and `value`', findings)
+  return recordError(field, 'expected `discrete_resource_spec` with `kind` and `value`', findings)
 })
 
 const readRequestKeys = mapOf(
@@ -34,7 +34,7 @@ function readRequest(field: Field, findings: Findings, implied: readonly string[
   const { capabilities = [], driver, count, device_ids: ids } = readRequestKeys(field, findings)
   if (driver !== 'nvidia' && ![...implied, ...capabilities].includes('gpu') && !ids?.some((id) => id.includes('/gpu=')))
     return report(field, 'only GPUs are reserved this way; count other devices with `generic_resources`', findings)
-  if (count !== undefined && ids !== undefined) return refuse(field, 'give `count` or `device_ids`, not both', findings)
+  if (count !== undefined && ids !== undefined) return recordError(field, 'give `count` or `device_ids`, not both', findings)
   if (!capabilities.every((each) => usualCapabilities.includes(each)))
     report(fieldAt(field, 'capabilities'), 'set further capabilities in the variable NVIDIA_DRIVER_CAPABILITIES', findings)
   if (ids === undefined) return [gpuKind, count ?? 'all']

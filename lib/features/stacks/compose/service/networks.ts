@@ -7,7 +7,7 @@ import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
 import { namespaceLabel } from '../deploy-plan.js'
 import { type Field, readFlag, readText, wrong } from '../fields.js'
 import { knownAddressKeys, knownIpamKeys, knownNetworkKeys, knownNetworkUseKeys } from '../keys.js'
-import { type Findings, noFindings, refuse, report } from '../notes.js'
+import { type Findings, noFindings, recordError, report } from '../notes.js'
 import {
   asField,
   defined,
@@ -68,7 +68,7 @@ export function readStackNetworks(root: Source, stack: string, findings: Finding
     const { 'x-skein-routed': routed, driver } = given
     if (routed) {
       const key = fieldAt(field, 'x-skein-routed')
-      if (name === defaultNetwork.name || name === 'host') refuse(key, `the network ${name} cannot be routed`, findings)
+      if (name === defaultNetwork.name || name === 'host') recordError(key, `the network ${name} cannot be routed`, findings)
       else askModel(key, () => checkRoutedEngine(engine), findings)
     }
     const brought = { name, labels: { ...given.labels, [namespaceLabel]: stack }, ...defined({ engine, routed }) }
@@ -106,7 +106,7 @@ export function networkUsesOf(
       const name = key === 'default' ? defaultNetworkOf(networks, stack, driver) : networks.get(key)?.name
       if (name !== undefined) return { name, aliases }
       const why = `no network ${key} at the top level; add \`networks: {${key}: {}}\`, or \`{external: true}\` if the cluster has it`
-      return refuse(at, why, findings)
+      return recordError(at, why, findings)
     }
     if (field.source.kind === 'list') return listOf((item) => useOf(readText(item, findings), item))(field, findings)
     if (field.source.kind !== 'map') return wrong(field, 'a list or a map of networks', findings)

@@ -7,7 +7,7 @@ import type { Place } from '../../../../model/stacks/note.js'
 import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
 import { namespaceLabel } from '../deploy-plan.js'
 import { type Field, readCount, readText } from '../fields.js'
-import { type Findings, refuse, report } from '../notes.js'
+import { type Findings, recordError, report } from '../notes.js'
 import { asField, defined, fieldAt, listOf, mapOf, type Reader, readFileMode, readLabels } from '../readers.js'
 import type { Source } from '../source/source-tree.js'
 import { clientPath } from '../values/mount-text.js'
@@ -40,7 +40,7 @@ export function readStackPayloads(
     names.set(field.key, name)
     if (payload === undefined) continue
     if (desired.has(name))
-      refuse(field, `another ${kind} of this file is called ${name} in the cluster; give one another \`name\``, findings)
+      recordError(field, `another ${kind} of this file is called ${name} in the cluster; give one another \`name\``, findings)
     desired.set(name, payload)
   }
   return { names, desired: [...desired.values()] }
@@ -54,7 +54,7 @@ function readDefinition(
 ): { readonly name: string; readonly payload: DesiredPayload | undefined } {
   const before = findings.problems.length
   const noDriver = (child: Field) =>
-    refuse(child, `the cluster stores ${kind}s itself; give \`file\` or \`external: true\``, findings)
+    recordError(child, `the cluster stores ${kind}s itself; give \`file\` or \`external: true\``, findings)
   const given = mapOf({
     ...identityKeys,
     ...originKeys(context),
@@ -62,7 +62,7 @@ function readDefinition(
     driver: noDriver,
     driver_opts: noDriver,
     template_driver: (child) =>
-      refuse(
+      recordError(
         child,
         `${kind}s are given to tasks as they are; write what the template would become, or pass values such as {{.Task.Slot}} in \`environment\` and let the entrypoint write the file`,
         findings,
@@ -74,12 +74,12 @@ function readDefinition(
   askModel(fieldAt(field, 'labels'), () => checkLabels(given.labels ?? {}, ''), findings)
   const [origin, second] = [given.file, given.content, given.environment].filter((each) => each !== undefined)
   if (second !== undefined)
-    refuse(second.at, 'it can have only one source; set only one of `file`, `content` and `environment`', findings)
+    recordError(second.at, 'it can have only one source; set only one of `file`, `content` and `environment`', findings)
   else if (origin !== undefined && isExternal)
-    refuse(origin.at, `the cluster has an external ${kind} already; keep one of the two`, findings)
+    recordError(origin.at, `the cluster has an external ${kind} already; keep one of the two`, findings)
   else if (origin !== undefined)
     return { name, payload: { name, labels: { ...given.labels, [namespaceLabel]: context.stack }, ...origin } }
-  else if (!isExternal) refuse(field, 'it has no source; set `file`, `content` or `external: true`', findings)
+  else if (!isExternal) recordError(field, 'it has no source; set `file`, `content` or `external: true`', findings)
   return { name, payload: undefined }
 }
 
@@ -98,7 +98,7 @@ function originKeys({ lines, variables, home }: Context) {
     content: reader((text) => ({ type: 'text', text })),
     environment: reader((variable, at, findings) => {
       const text = (lines.variablesOf(at.line) ?? variables).valueOf(variable, at, findings)
-      return text === undefined ? refuse(at, `the variable ${variable} is not set`, findings) : { type: 'text', text }
+      return text === undefined ? recordError(at, `the variable ${variable} is not set`, findings) : { type: 'text', text }
     }),
   }
 }
@@ -124,12 +124,12 @@ export function usesOf<Kind extends PayloadKind>(
     const given: ReturnType<typeof readLongForm> = item.source.kind === 'map' ? readLongForm(item, findings) : { source: item }
     const { source, target, ...access } = given
     if (source === undefined)
-      return refuse(fieldAt(item, 'source'), `missing; name one of the ${kind}s of the top level`, findings)
+      return recordError(fieldAt(item, 'source'), `missing; name one of the ${kind}s of the top level`, findings)
     const key = readText(source, findings)
     if (key === undefined) return undefined
     const name = names.get(key)
     if (name === undefined)
-      return refuse(source, `no ${kind} ${key} at the top level; add \`${kind}s: {${key}: {external: true}}\``, findings)
+      return recordError(source, `no ${kind} ${key} at the top level; add \`${kind}s: {${key}: {external: true}}\``, findings)
     const file = { target: target ?? key, ...defined(access) }
     if (file.target === name && Object.keys(access).length === 0) return name
     const uses: Uses = { secret: { secret: name, ...file }, config: { config: name, ...file } }

@@ -5,7 +5,7 @@ import type { Place } from '../../../../model/stacks/note.js'
 import { type Field, readFlag, wrong } from '../fields.js'
 import { knownDependencyKeys } from '../keys.js'
 import { nearest } from '../nearest.js'
-import { type Findings, refuse, report, warn } from '../notes.js'
+import { type Findings, recordError, report, warn } from '../notes.js'
 import { asField, choiceOf, defined, fieldAt, mapOf, recordOf } from '../readers.js'
 import { valueBytes } from '../source/budget.js'
 import { asMap } from '../source/merge.js'
@@ -53,7 +53,7 @@ export function readDependencies(field: Field, findings: Findings): readonly Dep
   })
 }
 
-/** Adds its relations to each service. Refuses cycles, and reports dependencies that are not part of the deploy. */
+/** Adds its relations to each service. Rejects cycles, and reports dependencies that are not part of the deploy. */
 export function withRelations<Service extends Related>(
   services: readonly Service[],
   findings: Findings,
@@ -92,7 +92,7 @@ export function withRelations<Service extends Related>(
     const keys = cycle.map(({ key }) => key)
     const next = first.given.depends_on?.find(({ key }) => key === keys[1])
     const at = next?.at ?? fieldAt(first.field, 'deploy', 'placement', 'x-skein-with')
-    refuse(at, `dependency cycle: ${keys.join(' → ')}; remove one of these dependencies`, findings)
+    recordError(at, `dependency cycle: ${keys.join(' → ')}; remove one of these dependencies`, findings)
   }
   return [...byKey.values()]
 }

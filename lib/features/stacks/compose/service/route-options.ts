@@ -1,7 +1,7 @@
 /** Reads the options of a route in `x-skein-routes`. */
 import type { RouteOptions } from '../../../../model/traffic/route-options.js'
 import { type Field, readCount, readDuration, readFlag, readMemory, readPairs, readText, wrong } from '../fields.js'
-import { type Findings, refuse } from '../notes.js'
+import { type Findings, recordError } from '../notes.js'
 import { choiceOf, fieldAt, mapOf, oneOrListOf, type Reader } from '../readers.js'
 import { isNothing } from '../source/source.js'
 import { expectedRate, parseRate } from '../values/rate.js'
@@ -87,10 +87,10 @@ export function keysOf(route: object): object {
 }
 
 /** Elsewhere a key without a value counts as absent. Here a slip of the indentation would open the route. */
-export function refuseEmptyGuards(field: Field, findings: Findings): void {
+export function rejectEmptyGuards(field: Field, findings: Findings): void {
   for (const { key, value } of field.source.kind === 'map' ? field.source.entries : [])
     if (['allow', 'deny', 'rate_limit', 'basic_auth', 'forward_auth'].includes(key) && isNothing(value))
-      refuse(fieldAt(field, key), 'has no value; give one, or remove the key to open the route', findings)
+      recordError(fieldAt(field, key), 'has no value; give one, or remove the key to open the route', findings)
 }
 
 function section(keys: Record<string, Reader<unknown>>): Reader<unknown> {

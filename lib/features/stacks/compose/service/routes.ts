@@ -1,16 +1,18 @@
 /** Reads `x-skein-routes:` of a service. */
 import { type Route, shortRoute } from '../../../../model/traffic/http-route.js'
 import { readFlag, readMemory, readText } from '../fields.js'
-import { refuse } from '../notes.js'
+import { recordError } from '../notes.js'
 import { choiceOf, defined, fieldAt, listOf, mapOf, type Reader } from '../readers.js'
 import type { PayloadNames } from './file-context.js'
 import { readPort } from './health.js'
-import { fieldsOf, refuseEmptyGuards, routeOptionReaders } from './route-options.js'
+import { fieldsOf, rejectEmptyGuards, routeOptionReaders } from './route-options.js'
 
 export function routesReader(secrets: PayloadNames): Reader<readonly Route[]> {
   const readSecret: Reader<string> = (field, findings) => {
     const key = readText(field, findings)
-    return key && (secrets.get(key) ?? refuse(field, `no secret ${key} at the top level; add it under \`secrets\``, findings))
+    return (
+      key && (secrets.get(key) ?? recordError(field, `no secret ${key} at the top level; add it under \`secrets\``, findings))
+    )
   }
   const readKeys = mapOf({
     host: readText,
@@ -25,7 +27,7 @@ export function routesReader(secrets: PayloadNames): Reader<readonly Route[]> {
   })
   return listOf((field, findings): Route => {
     if (field.source.kind === 'scalar') return shortRoute(field.source.text)
-    refuseEmptyGuards(field, findings)
+    rejectEmptyGuards(field, findings)
     return fieldsOf(readKeys(field, findings))
   }, 'a list of routes')
 }
@@ -37,6 +39,6 @@ function tlsReader(readSecret: Reader<string>): Reader<Route['tls']> {
     const { secret, key_secret: keySecret } = mapOf({ secret: readSecret, key_secret: readSecret })(field, findings)
     if (secret !== undefined) return { secret, ...defined({ keySecret }) }
     if (findings.problems.length > before) return undefined
-    return refuse(fieldAt(field, 'secret'), 'missing; name the secret that holds the certificate', findings)
+    return recordError(fieldAt(field, 'secret'), 'missing; name the secret that holds the certificate', findings)
   }
 }

@@ -8,7 +8,7 @@ import { hasTemplate, templateAdvice, unknownTemplates } from '../../../../model
 import { defaultNetwork } from '../../../../model/traffic/network.js'
 import type { Port } from '../../../../model/traffic/port.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Findings, refuse, report, warn } from '../notes.js'
+import { type Findings, recordError, report, warn } from '../notes.js'
 import { defined, fieldAt, unlessEmpty } from '../readers.js'
 import { entryOf } from '../source/source.js'
 import { traefikRoutes } from '../traefik/traefik.js'
@@ -103,7 +103,7 @@ function networkModeOf({ network_mode: mode, networks }: FileService['given']): 
 function containerTask(service: FileService & Relations, { stack, networks }: FileContext, findings: Findings): TaskTemplate {
   const { key, name, given, field } = service
   if (given.image === undefined && given.build === undefined && entryOf(field.source, 'image') === undefined)
-    refuse(fieldAt(field, 'image'), 'missing; give `image`, or `build` with a local directory', findings)
+    recordError(fieldAt(field, 'image'), 'missing; give `image`, or `build` with a local directory', findings)
   const uses = unlessEmpty(given.networks) ?? [{ name: defaultNetworkOf(networks, stack, service.driver), aliases: [] }]
   // Swarm has no `network_mode`. Its files join the engine's network `host` instead.
   const networkMode = networkModeOf(given) ?? (uses.some((use) => use.name === 'host') ? 'host' : undefined)
@@ -131,7 +131,7 @@ function mountsOf({ volumes = [], tmpfs = [] }: FileService['given']): TaskTempl
 function commandTask(service: FileService, { stack, networks }: FileContext, findings: Findings): TaskTemplate {
   const { given, driver } = service
   const command = unlessEmpty([...(given.entrypoint ?? []), ...(given.command ?? [])])
-  if (command === undefined && !driver.images) refuseWithoutCommand(service, findings)
+  if (command === undefined && !driver.images) requireCommand(service, findings)
   const named = given.networks?.map(({ name }) => name)
   const usual = defaultNetworkOf(networks, stack, driver)
   return defined({
@@ -141,7 +141,7 @@ function commandTask(service: FileService, { stack, networks }: FileContext, fin
   })
 }
 
-function refuseWithoutCommand({ field, driver }: FileService, findings: Findings): void {
+function requireCommand({ field, driver }: FileService, findings: Findings): void {
   const at = fieldAt(field, 'command')
   const isReported = findings.problems.some(({ path }) => path.startsWith(at.path) || path.startsWith(`${field.path}.entrypoint`))
   if (field.source.kind !== 'map' || isReported) return
@@ -155,7 +155,7 @@ function refuseWithoutCommand({ field, driver }: FileService, findings: Findings
       ? `the ${driver.name} driver has nothing to run`
       : `\`${unused}\` alone cannot run with the ${driver.name} driver`
   const example = driver.exec ? 'command: node server.mjs' : 'command: NAME-OF-THE-FUNCTION'
-  refuse(at, `missing: ${because}; give \`command\`, as \`${example}\``, findings)
+  recordError(at, `missing: ${because}; give \`command\`, as \`${example}\``, findings)
 }
 
 function resourcesOf({ given, driver, field }: FileService, findings: Findings): TaskTemplate['resources'] {
@@ -210,7 +210,7 @@ function checkTemplates({ env = {}, command = [] }: TaskTemplate, { field }: Fil
   for (const [name, value] of Object.entries(env)) {
     const [unknown] = unknownTemplates(value)
     if (unknown === undefined) continue
-    refuse(fieldAt(field, 'environment', name), `${unknown} is not filled in by this version; ${templateAdvice}`, findings)
+    recordError(fieldAt(field, 'environment', name), `${unknown} is not filled in by this version; ${templateAdvice}`, findings)
   }
   const why =
     'templates are filled in in `environment`, `hostname` and `volumes`, as by Docker; the command gets this text as it is'

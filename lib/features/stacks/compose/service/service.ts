@@ -12,7 +12,7 @@ import { declarationsForFiles } from '../../../../model/nodes/driver-status.js'
 import { lacksDirectory } from '../enclosure.js'
 import { type Field, readDuration, readPairs, readText } from '../fields.js'
 import { knownServiceKeys, processRemedies } from '../keys.js'
-import { type Findings, refuse, report } from '../notes.js'
+import { type Findings, recordError, report } from '../notes.js'
 import { defined, mapOf, type Reader, readLabels, type Values } from '../readers.js'
 import { entryOf, isNothing } from '../source/source.js'
 import type { Source } from '../source/source-tree.js'
@@ -142,7 +142,7 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
     deploy: deployReader(driver),
     'x-skein-driver': readText,
     'x-skein-files': (field, findings) => {
-      if (driver.runsContainer) return refuse(field, 'applies only to processes; mount the folder under `volumes`', findings)
+      if (driver.runsContainer) return recordError(field, 'applies only to processes; mount the folder under `volumes`', findings)
       const path = readText(field, findings)
       return path === undefined ? undefined : resolve(lines.dirOf(field.line), path)
     },

@@ -5,7 +5,7 @@ import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
 import { namespaceLabel } from '../deploy-plan.js'
 import { type Field, readFlag, readMemory, readText, wrong } from '../fields.js'
 import { knownBindKeys, knownMountKeys } from '../keys.js'
-import { type Findings, refuse, report } from '../notes.js'
+import { type Findings, recordError, report } from '../notes.js'
 import { choiceOf, defined, mapOf, readFileMode, readLabels, readScalar, unlessEmpty } from '../readers.js'
 import { isNothing } from '../source/source.js'
 import type { Source } from '../source/source-tree.js'
@@ -21,7 +21,8 @@ const readDefinition = mapOf({
   labels: readLabels,
   'x-skein-shared': readFlag,
   // Ignoring this key would leave the user without the copies that they count on.
-  'x-skein-backup': (field, findings) => refuse(field, 'belongs to the service that writes the volume; move it there', findings),
+  'x-skein-backup': (field, findings) =>
+    recordError(field, 'belongs to the service that writes the volume; move it there', findings),
   'x-skein-snapshots': (field, findings) => report(field, 'it belongs to the service that writes the volume', findings),
 })
 
@@ -44,7 +45,7 @@ export function readMount(field: Field, volumes: StackVolumes, bases: Bases, fin
   if (volume !== undefined)
     return { ...mount, ...volume, ...defined({ labels: unlessEmpty({ ...mount.labels, ...volume.labels }) }) }
   const remedy = `add \`volumes: {${mount.source}: {}}\`, or write ./${mount.source} for a directory`
-  return refuse(field, `no volume ${mount.source} at the top level; ${remedy}`, findings)
+  return recordError(field, `no volume ${mount.source} at the top level; ${remedy}`, findings)
 }
 
 export function readTmpfs(field: Field, findings: Findings): Mount | undefined {
@@ -80,7 +81,7 @@ const readMountKeys = mapOf(
       nocopy: readFlag,
       labels: readLabels,
       // Ignoring this key would give the task the wrong directory.
-      subpath: (field, findings) => refuse(field, 'only whole volumes are mounted; use a separate volume', findings),
+      subpath: (field, findings) => recordError(field, 'only whole volumes are mounted; use a separate volume', findings),
     }),
     tmpfs: mapOf({ size: readMemory, mode: readFileMode }),
   },
@@ -91,14 +92,14 @@ function readLongForm(field: Field, bases: Bases, findings: Findings): Mount | u
   const given = readMountKeys(field, findings)
   const { type = 'volume', source, target, read_only: readOnly, bind, volume, tmpfs } = given
   const shared = given['x-skein-shared'] || undefined
-  if (target === undefined) return refuse(field, 'missing `target`, the path in the container', findings)
+  if (target === undefined) return recordError(field, 'missing `target`, the path in the container', findings)
   switch (type) {
     case 'volume':
       return { type, target, ...defined({ source, readOnly, noCopy: volume?.nocopy, labels: volume?.labels, shared }) }
     case 'tmpfs':
       return { type, target, ...defined({ readOnly, sizeBytes: tmpfs?.size, mode: tmpfs?.mode }) }
     case 'bind': {
-      if (source === undefined) return refuse(field, 'missing `source`, the path on the node', findings)
+      if (source === undefined) return recordError(field, 'missing `source`, the path on the node', findings)
       const options = defined({ readOnly, propagation: bind?.propagation, createSource: bind?.create_host_path, shared })
       return { type, source: hostPath(source, bases), target, ...options }
     }

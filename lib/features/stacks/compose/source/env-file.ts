@@ -2,7 +2,7 @@
 
 import { type DecodedText, encodingRemedy } from '../../../../base/text/decode-text.js'
 import type { StackMode } from '../../../../model/stacks/stack-mode.js'
-import { type Environment, interpolate, type LookUp, Refusal, TooLong, valueIn } from './interpolate.js'
+import { type Environment, InterpolationError, interpolate, type LookUp, TooLong, valueIn } from './interpolate.js'
 
 /** The variables that `parseEnvFile` has read, and the problems in its lines. */
 export interface EnvFile {
@@ -220,22 +220,22 @@ function valued(
   isDamaged: boolean,
   { outside, lookUp }: { readonly outside: LookUp; readonly lookUp: LookUp },
 ): EnvVariable {
-  const refused = (problem: string): EnvVariable => ({ name, line, value: undefined, problem, unset: [] })
+  const rejected = (problem: string): EnvVariable => ({ name, line, value: undefined, problem, unset: [] })
   if (raw.kind === 'inherited') {
     try {
       return { name, line, value: outside(name), unset: [] }
     } catch (error) {
-      if (error instanceof Refusal) return refused(error.message)
+      if (error instanceof InterpolationError) return rejected(error.message)
       throw error
     }
   }
-  if (raw.kind === 'broken') return refused(raw.why)
-  if (isDamaged && raw.text.includes('\uFFFD')) return refused(`its value is not UTF-8; ${encodingRemedy}`)
+  if (raw.kind === 'broken') return rejected(raw.why)
+  if (isDamaged && raw.text.includes('\uFFFD')) return rejected(`its value is not UTF-8; ${encodingRemedy}`)
   if (raw.kind === 'literal') return { name, line, value: raw.text, unset: [] }
   const result = interpolate(raw.text, lookUp)
   return result.ok
     ? { name, line, value: result.text, unset: result.unset }
-    : { ...refused(result.why), ...(result.isTooLong && { isTooLong: true }) }
+    : { ...rejected(result.why), ...(result.isTooLong && { isTooLong: true }) }
 }
 
 function endOfLine(text: string, at: number): number {

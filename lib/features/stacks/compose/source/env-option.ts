@@ -6,15 +6,15 @@ import { type EnvNote, type EnvText, envFileBytesMax, problemsOf } from './env-f
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION with the file and the first line that is wrong */
 export async function readEnvOption(file: string, read: ReadFile, parse: (text: DecodedText) => EnvText): Promise<EnvText> {
-  const refuse = (why: string, cause?: unknown): SkeinError =>
+  const invalid = (why: string, cause?: unknown): SkeinError =>
     new SkeinError('ERR_SKEIN_INVALID_OPTION', `--env-file ${file}: ${why}`, { option: 'env-file', got: file }, { cause })
   const bytes = await read(file, envFileBytesMax + 1).catch((error: unknown) => {
-    throw refuse(`cannot be read (${whyUnreadable(error)})`, error)
+    throw invalid(`cannot be read (${whyUnreadable(error)})`, error)
   })
-  if (bytes.length > envFileBytesMax) throw refuse(`larger than ${envFileBytesMax} bytes`)
+  if (bytes.length > envFileBytesMax) throw invalid(`larger than ${envFileBytesMax} bytes`)
   const found = parse(decodeText(bytes))
   const [problem] = problemsOf(found)
-  if (problem !== undefined) throw refuse(`line ${problem.line}: ${problem.why}`)
+  if (problem !== undefined) throw invalid(`line ${problem.line}: ${problem.why}`)
   return found
 }
 

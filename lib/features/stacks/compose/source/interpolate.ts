@@ -4,11 +4,11 @@ import { dismissPromise } from '../../../../base/user-code.js'
 /** The values of variables, by name. */
 export type Environment = Readonly<Record<string, string | undefined>>
 
-/** Looks up a variable. May throw a `Refusal` to reject the text that uses the variable. */
+/** Looks up a variable. May throw a `InterpolationError` to reject the text that uses the variable. */
 export type LookUp = (name: string) => string | undefined
 
 /** Why a text cannot be interpolated. */
-export class Refusal extends Error {}
+export class InterpolationError extends Error {}
 
 /** `unset` names variables that were asked for, are not set and had no default: each became the empty string. */
 export type Interpolation =
@@ -25,7 +25,7 @@ const depthMax = 32
 const charsMax = 4 * 1024 * 1024
 
 /** Unlike other refusals, this one also rejects every later variable that uses the value. */
-export class TooLong extends Refusal {
+export class TooLong extends InterpolationError {
   override readonly message = `with its variables the value is longer than ${charsMax} characters`
 }
 
@@ -43,7 +43,8 @@ export function interpolate(text: string, variables: Environment | LookUp): Inte
     const { parts } = parse(text, 0, 0)
     return { ok: true, text: evaluate(parts, lookUp, unset), unset }
   } catch (error) {
-    if (error instanceof Refusal) return { ok: false, why: error.message, ...(error instanceof TooLong && { isTooLong: true }) }
+    if (error instanceof InterpolationError)
+      return { ok: false, why: error.message, ...(error instanceof TooLong && { isTooLong: true }) }
     throw error
   }
 }
@@ -55,7 +56,7 @@ export function valueIn(env: Environment, name: string): string | undefined {
 
 /** Parts from `from` on: up to the closing brace when nested, else to the end. */
 function parse(text: string, from: number, depth: number): { readonly parts: readonly Part[]; readonly end: number } {
-  if (depth > depthMax) throw new Refusal(`\${…} is nested more than ${depthMax} deep`)
+  if (depth > depthMax) throw new InterpolationError(`\${…} is nested more than ${depthMax} deep`)
   const parts: Part[] = []
   let at = from
   // As in Compose, braces in a default pair up, so that JSON can be one. An unpaired `{` is text.
@@ -76,11 +77,11 @@ function parse(text: string, from: number, depth: number): { readonly parts: rea
       at += 2
     } else if (text[at + 1] === '{') {
       const name = match(nameForm, text, at + 2)
-      if (name === undefined) throw new Refusal(`a variable's name must follow \${ in "${excerpt(text, at)}"`)
+      if (name === undefined) throw new InterpolationError(`a variable's name must follow \${ in "${excerpt(text, at)}"`)
       const afterName = at + 2 + name.length
       const operator = match(operatorForm, text, afterName) as Operator | undefined
       if (operator === undefined && text[afterName] !== '}') {
-        throw new Refusal(`expected } or one of :- - :? ? :+ + after \${${name} in "${excerpt(text, at)}"`)
+        throw new InterpolationError(`expected } or one of :- - :? ? :+ + after \${${name} in "${excerpt(text, at)}"`)
       }
       const word = parse(text, afterName + (operator?.length ?? 0), depth + 1)
       parts.push({ name, operator, word: word.parts })
@@ -91,7 +92,7 @@ function parse(text: string, from: number, depth: number): { readonly parts: rea
       at += 1 + (name?.length ?? 0)
     }
   }
-  if (depth > 0) throw new Refusal(`a \${ is never closed by }`)
+  if (depth > 0) throw new InterpolationError(`a \${ is never closed by }`)
   return { parts, end: at }
 }
 
@@ -131,10 +132,10 @@ function textOf({ name, operator, word }: Exclude<Part, string>, lookUp: LookUp,
       return value === undefined ? '' : evaluate(word, lookUp, unset)
     case ':?':
       if (value === undefined || value === '')
-        throw new Refusal(missing(name, 'is not set or empty', evaluate(word, lookUp, unset)))
+        throw new InterpolationError(missing(name, 'is not set or empty', evaluate(word, lookUp, unset)))
       return value
     case '?':
-      if (value === undefined) throw new Refusal(missing(name, 'is not set', evaluate(word, lookUp, unset)))
+      if (value === undefined) throw new InterpolationError(missing(name, 'is not set', evaluate(word, lookUp, unset)))
       return value
     default:
       return unreachable(operator)

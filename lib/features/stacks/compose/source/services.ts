@@ -105,7 +105,7 @@ export class ServiceFiles {
     const serviceCount = from?.services?.kind === 'map' ? from.services.entries.length : 0
     const found = (from?.services && entryOf(from.services, name)) ?? (from?.included && entryOf(from.included, name))
     findings.budget.spend(found === undefined ? valueBytes * serviceCount : serviceCount, at)
-    const refuse = (why: string): undefined => {
+    const reject = (why: string): undefined => {
       findings.problems.push({ path: at.path, line: at.line, why })
     }
     if (from === undefined) return undefined
@@ -113,9 +113,9 @@ export class ServiceFiles {
       const names = from.services?.kind === 'map' ? from.services.entries.map(({ key }) => key) : []
       const meant = nearest(name, names)
       const where = from.file === undefined ? 'this file' : from.file
-      return refuse(`no service ${name} in ${where}${meant === undefined ? '' : `; did you mean \`${meant}\`?`}`)
+      return reject(`no service ${name} in ${where}${meant === undefined ? '' : `; did you mean \`${meant}\`?`}`)
     }
-    if (depth >= extendsMax) return refuse(`services extend each other in a circle, or more than ${extendsMax} deep`)
+    if (depth >= extendsMax) return reject(`services extend each other in a circle, or more than ${extendsMax} deep`)
     return this.#complete(found, from, depth + 1)
   }
 

@@ -85,11 +85,11 @@ class Reader {
     const line = node?.range ? this.#lineAt(node.range[0]) : lineOfKey
     const nothing: SourceScalar = { kind: 'scalar', line, value: null, text: '' }
     if (node === null) return nothing
-    if (depth > depthMax) return this.#refuse(path, line, `nested more than ${depthMax} deep`) ?? nothing
+    if (depth > depthMax) return this.#reject(path, line, `nested more than ${depthMax} deep`) ?? nothing
     if (isAlias(node)) {
       const target = this.#anchors.get(node.source)
       // An anchor is known once its node has been read, so a node cannot contain itself.
-      if (target === undefined) return this.#refuse(path, line, `*${node.source} refers to no anchor above it`) ?? nothing
+      if (target === undefined) return this.#reject(path, line, `*${node.source} refers to no anchor above it`) ?? nothing
       if (depthOf(target) <= depthMax) return target
       throw new OverBudget({ path, line }, `with *${node.source} the value is nested more than ${depthMax} deep`)
     }
@@ -104,14 +104,14 @@ class Reader {
       const items = node.items.map((item, index) => this.read(item as Node | null, pathTo(path, index), depth + 1, line))
       return { kind: 'list', line, items }
     }
-    if (!isScalar(node)) return this.#refuse(path, line, 'not a map, a list or a value')
+    if (!isScalar(node)) return this.#reject(path, line, 'not a map, a list or a value')
     const { value, source } = node
     if (value === null || typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') {
       const text = typeof value === 'string' ? value : (source ?? String(value))
       const caveat = node.type === 'PLAIN' && node.tag === undefined ? unquotedCaveat(text) : undefined
       return { kind: 'scalar', line, value, text, ...(caveat !== undefined && { caveat }) }
     }
-    return this.#refuse(path, line, `not a text, number or boolean: ${String(value)}`)
+    return this.#reject(path, line, `not a text, number or boolean: ${String(value)}`)
   }
 
   #readPairs(
@@ -127,7 +127,7 @@ class Reader {
         isScalar(keyNode) && (typeof keyNode.value === 'string' || typeof keyNode.value === 'number') ? keyNode : undefined
       const line = key?.range ? this.#lineAt(key.range[0]) : mapLine
       if (key === undefined) {
-        this.#refuse(path, line, 'a key must be a text')
+        this.#reject(path, line, 'a key must be a text')
         continue
       }
       const name = String(key.value)
@@ -137,7 +137,7 @@ class Reader {
       const first = own.get(name)
       if (name === '<<') merged.push(this.#mergedEntries(entry.value, path, line))
       else if (first === undefined) own.set(name, entry)
-      else this.#refuse(pathTo(path, name), line, `the key appears twice, first on line ${first.line}; keep one`)
+      else this.#reject(pathTo(path, name), line, `the key appears twice, first on line ${first.line}; keep one`)
     }
     for (const entry of merged.flat()) if (!own.has(entry.key)) own.set(entry.key, entry)
     return [...own.values()]
@@ -147,13 +147,13 @@ class Reader {
   #mergedEntries(value: Source, path: string, line: number): readonly SourceEntry[] {
     const maps = value.kind === 'list' ? value.items : [value]
     return maps.flatMap((map) => {
-      if (map.kind !== 'map') return this.#refuse(pathTo(path, '<<'), line, 'merges maps only') ?? []
+      if (map.kind !== 'map') return this.#reject(pathTo(path, '<<'), line, 'merges maps only') ?? []
       this.#findings.budget.spend(characterBytes * map.entries.length, { path, line })
       return map.entries
     })
   }
 
-  #refuse(path: string, line: number, why: string): undefined {
+  #reject(path: string, line: number, why: string): undefined {
     this.#findings.problems.push({ path, line, why })
     return undefined
   }

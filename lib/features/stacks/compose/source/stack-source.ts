@@ -5,7 +5,7 @@ import type { Place } from '../../../../model/stacks/note.js'
 import { pathTo } from '../../../../model/validate.js'
 import { type Field, readMap, readText, readTexts, wrong } from '../fields.js'
 import { knownNowhere } from '../keys.js'
-import { refuse } from '../notes.js'
+import { recordError } from '../notes.js'
 import { oneOrListOf } from '../readers.js'
 import type { Reading } from '../reading.js'
 import { depthMax, valueBytes, wholeBytesOf } from './budget.js'
@@ -68,7 +68,7 @@ export function mergeDocuments(
     for (const { key, value } of servicesIn(merged)) if (!isNothing(value)) defined.set(key, value)
   }
   if (isBroken) return undefined
-  if (merged === undefined) return refuse({ path: 'services', line: 1 }, 'the file is empty; it needs `services`', findings)
+  if (merged === undefined) return recordError({ path: 'services', line: 1 }, 'the file is empty; it needs `services`', findings)
   return dialect === 'compose' ? withBuildContexts(withoutResets(merged)) : withoutResets(withEmptyServices(merged, defined))
 }
 
@@ -112,7 +112,7 @@ function includedIn(root: SourceMap, dir: string, reading: Reading, includedBy: 
       if (reading.dialect === 'compose' || isNothing(first.value) || isNothing(second.value))
         return { ...first, value: mergeServices(second.value, first.value, reading.dialect) }
       const why = `${path} is defined differently there and in an earlier included file; give one of them another name`
-      return refuse(at, why, reading.findings) ?? first
+      return recordError(at, why, reading.findings) ?? first
     })
   }
   return all
@@ -148,20 +148,20 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
   const files = paths.filter((path) => path !== '').map((path) => resolve(dir, path))
   const [first] = files
   if (first === undefined)
-    return at.source.kind === 'map' ? refuse(at, 'missing `path`, the file to include', findings) : undefined
+    return at.source.kind === 'map' ? recordError(at, 'missing `path`, the file to include', findings) : undefined
   const again = files.find((file) => includedBy.includes(file))
   if (again !== undefined) {
     const circle = [...includedBy.slice(includedBy.indexOf(again)), again].map((file) => basename(file))
-    return refuse(at, `files include each other in a circle: ${circle.join(' → ')}; remove one of these includes`, findings)
+    return recordError(at, `files include each other in a circle: ${circle.join(' → ')}; remove one of these includes`, findings)
   }
-  if (includedBy.length >= depthMax) return refuse(at, `files include each other more than ${depthMax} deep`, findings)
+  if (includedBy.length >= depthMax) return recordError(at, `files include each other more than ${depthMax} deep`, findings)
   const ownDir = givenDir === undefined ? dirname(first) : resolve(dir, givenDir)
   const texts: StackText[] = []
   for (const file of files) {
     const content = contents.get(file)
     const text = content && textOf(content)
     if (typeof text === 'string') texts.push({ file, text })
-    else if (text !== undefined) return refuse(at, `${file} ${text.why}`, findings)
+    else if (text !== undefined) return recordError(at, `${file} ${text.why}`, findings)
   }
   if (texts.length < files.length) return undefined // some files are not loaded yet
   const dotEnvs = envFiles.length === 0 ? [resolve(ownDir, '.env')] : envFiles.map((file) => resolve(dir, file))

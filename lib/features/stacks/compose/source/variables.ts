@@ -2,7 +2,7 @@ import type { Note } from '../../../../model/stacks/note.js'
 import type { Findings } from '../notes.js'
 import type { Contents } from './contents.js'
 import { type EnvText, type EnvVariable, readEnvText, settingsAmong, valuesOf } from './env-file.js'
-import { type Environment, interpolate, type LookUp, Refusal, valueIn } from './interpolate.js'
+import { type Environment, InterpolationError, interpolate, type LookUp, valueIn } from './interpolate.js'
 
 interface DotEnv {
   /** A later file wins, and may use the variables of earlier ones. */
@@ -68,7 +68,7 @@ export class Variables {
     try {
       return this.#lookUp(name)
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error
+      if (!(error instanceof InterpolationError)) throw error
       findings.problems.push({ ...at, why: error.message })
       return undefined
     }
@@ -111,7 +111,8 @@ export class Variables {
     if (given !== undefined) return given
     this.#files ??= this.#read(name)
     const { path = '', found } = this.#find(name, this.#files) ?? {}
-    if (found?.problem !== undefined) throw new Refusal(`the value of ${name} in .env, line ${found.line}: ${found.problem}`)
+    if (found?.problem !== undefined)
+      throw new InterpolationError(`the value of ${name} in .env, line ${found.line}: ${found.problem}`)
     if (found?.caveat !== undefined) this.#note({ file: path, line: found.line, path: name, why: found.caveat })
     return found?.value
   }
@@ -155,7 +156,7 @@ export class Variables {
         const read = (settings: Environment) =>
           readEnvText(content, (each) => this.#outer(each) ?? valueIn(settings, each), earlier)
         files.push({ ...read(exportsSettings ? settingsAmong(valuesOf(read({}))) : {}), path })
-      } else if (!content.isAbsent) throw new Refusal(`${name} is not set here, and .env ${content.why}`)
+      } else if (!content.isAbsent) throw new InterpolationError(`${name} is not set here, and .env ${content.why}`)
     }
     for (const file of files) this.#noteIgnoredLines(file)
     return files

@@ -7,7 +7,7 @@ import { routeOptionFields } from '../../../../model/traffic/route-option-fields
 import { isRestricted, type RouteOptions } from '../../../../model/traffic/route-options.js'
 import { check } from '../../../../model/validate.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Findings, refuse, report } from '../notes.js'
+import { type Findings, recordError, report } from '../notes.js'
 import { defined, unlessEmpty } from '../readers.js'
 import type { FileContext } from '../service/file-context.js'
 import type { DesiredPayload } from '../service/payloads.js'
@@ -111,7 +111,7 @@ export class Middlewares {
     const fault = faultOf(options)
     if (fault !== undefined) {
       // Such a guard may be valid for a Traefik that runs in the stack, so it costs only the routes.
-      if (!isRestricted(options)) refuse(([...labels.values()] as [Label])[0].location, fault, this.#findings)
+      if (!isRestricted(options)) recordError(([...labels.values()] as [Label])[0].location, fault, this.#findings)
       return unusable(`the middleware ${name} cannot be used (${fault})`)
     }
     for (const label of settings.unread.values()) report(label.location, 'routes do not use this Traefik label', this.#findings)

@@ -3,7 +3,7 @@
 import type { Place } from '../../../../model/stacks/note.js'
 import { hostPatterns, isBelow, pathForm, type Route, routeKey, sharesHost } from '../../../../model/traffic/http-route.js'
 import { isRestricted, type RouteOptions } from '../../../../model/traffic/route-options.js'
-import { type Findings, noFindings, refuse, report, warn, withhold } from '../notes.js'
+import { type Findings, noFindings, recordError, report, warn, withhold } from '../notes.js'
 import { defined, unlessEmpty } from '../readers.js'
 import type { FileService } from '../service/service.js'
 import { OverBudget } from '../source/budget.js'
@@ -349,6 +349,6 @@ function optionsOf({ labels, used, findings }: Reading, router: string): RouteOp
   const [first] = settings.unread.values()
   const own = defined({ sticky: stickyOf(settings) })
   const fault = faultOf(own)
-  if (first !== undefined && fault !== undefined) refuse(first.location, fault, findings)
+  if (first !== undefined && fault !== undefined) recordError(first.location, fault, findings)
   return used(router).reduce<RouteOptions | undefined>((all, { options }) => all && combined(all, options), own)
 }

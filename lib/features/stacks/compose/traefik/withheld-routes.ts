@@ -7,18 +7,18 @@ import type { DeployPlan } from '../deploy-plan.js'
 import { keysOf } from '../service/route-options.js'
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION with the `x-skein-routes` to write */
-export function refuseLostRoutes(notes: readonly Note[], plan: DeployPlan<{ readonly spec: ServiceSpec }>): void {
+export function rejectLostRoutes(notes: readonly Note[], plan: DeployPlan<{ readonly spec: ServiceSpec }>): void {
   const keysIn = (specs: readonly ServiceSpec[]) => new Set(specs.flatMap(({ routes = [] }) => routes.map(routeKey)))
   const before = keysIn([...plan.update.map(({ current }) => current), ...plan.remove].map(({ spec }) => spec))
   const after = keysIn([...plan.create, ...plan.update.map(({ spec }) => spec)])
-  const refusals = notes.flatMap(({ path, withheld }) => {
+  const rejections = notes.flatMap(({ path, withheld }) => {
     const lost = withheld?.keys.filter((key) => before.has(key) && !after.has(key)) ?? []
     if (withheld === undefined || lost.length === 0) return []
     const list = `[${withheld.routes.map(yamlOf).join(', ')}]`
     return `${lost.join(', ')} is served now, and would lose its route because of ${path}. To keep it public, give that service \`x-skein-routes: ${list}\``
   })
-  if (refusals.length === 0) return
-  const message = `${refusals.join('. ')}. To close a route, leave it out of that list, which may be empty; nothing was changed`
+  if (rejections.length === 0) return
+  const message = `${rejections.join('. ')}. To close a route, leave it out of that list, which may be empty; nothing was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'routes', reason: 'misconfigured' })
 }
 

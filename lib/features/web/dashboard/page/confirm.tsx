@@ -95,7 +95,7 @@ export function Confirm({ action, name, changes, onClose, onLeave }: Proposal & 
   const dialog = useRef<HTMLDialogElement>(null)
   const count = useRef<HTMLInputElement>(null)
   const [isSending, setSending] = useState(false)
-  const [refusal, setRefusal] = useState('')
+  const [rejection, setRefusal] = useState('')
   const planPath = planPathOf(action)
   const plan = useRead(action.verb === 'drain' ? 'drain' : 'stackRollback', planPath)
   const [lines, more] = useFirst(plan.answer ?? [], 8)
@@ -155,14 +155,14 @@ export function Confirm({ action, name, changes, onClose, onLeave }: Proposal & 
             The change was sent and cannot be cancelled. Waiting for the response…
           </p>
         )}
-        {(refusal || plan.fault) && (
+        {(rejection || plan.fault) && (
           <p role="alert" class="notice bad">
-            {refusal || plan.fault}
+            {rejection || plan.fault}
           </p>
         )}
         <div class="row">
           <button type="button" class="end" onClick={() => dialog.current?.close()}>
-            {isSending || refusal || action.verb === 'cancelJob' ? 'Close' : 'Cancel'}
+            {isSending || rejection || action.verb === 'cancelJob' ? 'Close' : 'Cancel'}
           </button>
           <button type="submit" class="primary" disabled={isSending || lacksPlan}>
             {label}

@@ -12,11 +12,11 @@ interface Reader<T> {
 
 const reconnectMs = 1_000
 /** The cluster has refused the stream. It is not repeated at once. */
-const refusedMs = 5_000
+const rejectedMs = 5_000
 /** The pause after each batch, so that a flood of lines leaves time for input. */
 const batchMs = 50
 
-class Refused extends Error {}
+class RejectedError extends Error {}
 
 /** A tab keeps its own session. A new tab, opened at the address of a service, continues the latest. */
 export function token(): string {
@@ -64,7 +64,7 @@ export function follow<T>(path: string, reader: Reader<T>): () => void {
       if (signal.aborted) return
       reader.lost(error as Error)
       if (!(error instanceof NotAdmitted))
-        setTimeout(() => void connect(signal), error instanceof Refused ? refusedMs : reconnectMs)
+        setTimeout(() => void connect(signal), error instanceof RejectedError ? rejectedMs : reconnectMs)
     }
   }
   const restart = (): void => {
@@ -103,7 +103,7 @@ export async function readStream<T>(
     const error: string | undefined = items.at(-1)?.error
     if (error !== undefined) items.pop()
     if (items.length > 0) reader.received(items)
-    if (error !== undefined) throw new Refused(error)
+    if (error !== undefined) throw new RejectedError(error)
     if (items.length > 0) await new Promise((resume) => setTimeout(resume, batchMs))
   }
 }

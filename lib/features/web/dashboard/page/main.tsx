@@ -138,22 +138,22 @@ function restart(): void {
 
 /** Spends the key in a link, or continues a session. @param ended Why the last session has ended. */
 async function start(ended?: string): Promise<void> {
-  let refusal = ended
+  let rejection = ended
   if (ended !== undefined) render(null, document.body)
   const key = linkKey()
   if (key !== null) history.replaceState(null, '', location.pathname)
   try {
     // An address stays in the browser's history, so it is no place for an access key.
-    if (key !== null && /SKN-/i.test(key)) refusal = 'Do not put an access key in a URL.'
+    if (key !== null && /SKN-/i.test(key)) rejection = 'Do not put an access key in a URL.'
     else if (key !== null) await signIn(key)
   } catch (error) {
-    refusal = (error as Error).message
+    rejection = (error as Error).message
   }
   const { identity, acceptsKeys } = await greet().catch((error: Error) => {
-    refusal = `The dashboard’s server is not responding: ${error.message}`
+    rejection = `The dashboard’s server is not responding: ${error.message}`
     return { identity: undefined, acceptsKeys: false }
   })
-  const closed = <SignIn refusal={refusal} acceptsKeys={acceptsKeys} onSignedIn={restart} />
+  const closed = <SignIn refusal={rejection} acceptsKeys={acceptsKeys} onSignedIn={restart} />
   render(identity && ended === undefined ? <Dashboard identity={identity} /> : closed, document.body)
 }
 

@@ -3,7 +3,7 @@ import { signIn } from './connection.js'
 
 export function SignIn(props: { refusal: string | undefined; acceptsKeys: boolean; onSignedIn: () => void }) {
   const input = useRef<HTMLInputElement>(null)
-  const [refusal, setRefusal] = useState(props.refusal)
+  const [rejection, setRefusal] = useState(props.refusal)
   const [isSending, setSending] = useState(false)
   const submit = (event: Event): void => {
     event.preventDefault()
@@ -21,9 +21,9 @@ export function SignIn(props: { refusal: string | undefined; acceptsKeys: boolea
   return (
     <form class="panel closed" onSubmit={submit}>
       <h1>skein</h1>
-      {refusal && (
+      {rejection && (
         <p role="alert" class="notice bad">
-          {refusal}
+          {rejection}
         </p>
       )}
       {props.acceptsKeys ? (

@@ -13,7 +13,7 @@ import { confirmRemote, yesOption } from './remote.js'
 export function addComposeStopCommands(compose: Command, act: Act): void {
   const add = (subcommand: StopCommand): Command =>
     addSharedOptions(compose.command(`${subcommand} [service...]`).description(stopCommands[subcommand].help))
-  refusingGracePeriod(add('stop'))
+  rejectingGracePeriod(add('stop'))
     .addOption(yesOption())
     .action(
       act((session, services: readonly string[], flags: { readonly yes?: boolean }) => change(session, 'stop', services, flags)),
@@ -21,22 +21,22 @@ export function addComposeStopCommands(compose: Command, act: Act): void {
   add('start')
     .option('--wait', 'has no effect; start always waits until the services are running')
     .action(act((session, services: readonly string[]) => change(session, 'start', services)))
-  refusingGracePeriod(add('restart'))
+  rejectingGracePeriod(add('restart'))
     .option('--no-deps', 'has no effect; only the named services restart')
     .action(act((session, services: readonly string[]) => change(session, 'restart', services)))
 }
 
 /** After the subcommand, Compose's `--timeout` is a grace period in seconds. skein's own time limit goes before the subcommand. */
-function refusingGracePeriod(command: Command): Command {
-  const refuse = (): never => {
+function rejectingGracePeriod(command: Command): Command {
+  const reject = (): never => {
     const limit = `skein compose --timeout 30s ${command.name()}`
     throw new InvalidArgumentError(`Set stop_grace_period in the Compose file instead. To limit the wait, use ${limit}.`)
   }
   command.options
     .find(({ long }) => long === '--timeout')
-    ?.argParser(refuse)
+    ?.argParser(reject)
     .hideHelp()
-  return command.addOption(new Option('-t <seconds>').argParser(refuse).hideHelp())
+  return command.addOption(new Option('-t <seconds>').argParser(reject).hideHelp())
 }
 
 async function change(

@@ -7,7 +7,7 @@ import { type Act, addSharedOptions, formatOption } from '../../command.js'
 import type { CliDeps } from '../../deps.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { noPassphrase, passphraseOf } from '../../passphrase.js'
-import { refuseTerminal, writeBytes } from '../../print/byte-output.js'
+import { rejectTerminal, writeBytes } from '../../print/byte-output.js'
 import { printable } from '../../print/print.js'
 import { dataDir, passphraseIn, type Session } from '../../session.js'
 import { addOffSiteCommands, backUpTo, backupTargetHelp } from './backups.js'
@@ -44,7 +44,7 @@ async function backup(
   if (to !== undefined && given === undefined) return await backUpTo(session, to, flags)
   if (to !== undefined || given === undefined) throw invalidOption('file', 'give either a file or --to URL', undefined)
   if (flags.pin) throw invalidOption('pin', 'it needs --to URL; retention never deletes a backup file', undefined)
-  if (given === '-') refuseTerminal(session.deps, 'backup')
+  if (given === '-') rejectTerminal(session.deps, 'backup')
   const passphrase = await passphraseOf(session)
   const onWarning = session.output.warn
   const pieces = (await session.cluster()).backup({ passphrase, signal: session.signal, onWarning, ...(images && { images }) })

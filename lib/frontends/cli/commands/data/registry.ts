@@ -43,7 +43,7 @@ async function login(
   return exitCodes.done
 }
 
-/** Refuses a terminal, which would show the password as it is typed. */
+/** Rejects a terminal, which would show the password as it is typed. */
 async function passwordOfStdin({ deps }: Session): Promise<string> {
   const password = deps.isTyped ? '' : decodeText(await deps.readStdin()).text.replace(/\r?\n$/, '')
   if (password !== '') return password

@@ -16,7 +16,7 @@ import type { Volumes } from '../../../../protocol/contract/data/volumes.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { passphraseOf } from '../../passphrase.js'
-import { refuseTerminal, writeBytes } from '../../print/byte-output.js'
+import { rejectTerminal, writeBytes } from '../../print/byte-output.js'
 import type { Column } from '../../print/print.js'
 import { amountText, TransferProgress } from '../../print/transfer-progress.js'
 import type { Session } from '../../session.js'
@@ -269,7 +269,7 @@ async function exportArchive(
   { output = given ?? '-', copy, live = false }: Flags,
 ) {
   const { deps, signal } = session
-  if (output === '-') refuseTerminal(deps, 'archive')
+  if (output === '-') rejectTerminal(deps, 'archive')
   const { volumes } = await session.cluster()
   const file = resolve(deps.cwd, output)
   let sizeBytes = 0

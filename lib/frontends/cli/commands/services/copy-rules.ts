@@ -44,11 +44,11 @@ export function namesDirectory(path: string): boolean {
 export function copyModeOf(source: Side, destination: Side): 'inside' | 'onto' {
   if (source.type === 'missing') throw missing(source.path)
   const isDirectory = source.type === 'directory'
-  if (!isDirectory && namesDirectory(source.path)) throw refusal(`${source.path} is not a directory`)
+  if (!isDirectory && namesDirectory(source.path)) throw copyError(`${source.path} is not a directory`)
   if (destination.type === 'directory')
     return isDirectory && /(?:^|[/\\])\.{1,2}[/\\]*$|^\/+$/.test(source.path) ? 'onto' : 'inside'
-  if (isDirectory && destination.type !== 'missing') throw refusal(`cannot copy a directory to the file ${destination.path}`)
-  if (!isDirectory && namesDirectory(destination.path)) throw refusal(`${destination.path} is not a directory`)
+  if (isDirectory && destination.type !== 'missing') throw copyError(`cannot copy a directory to the file ${destination.path}`)
+  if (!isDirectory && namesDirectory(destination.path)) throw copyError(`${destination.path} is not a directory`)
   return 'onto'
 }
 
@@ -56,6 +56,6 @@ export function missing(path: string): SkeinError {
   return new SkeinError('ERR_SKEIN_NOT_FOUND', `cp: ${path} does not exist`, { kind: 'path', ref: path })
 }
 
-export function refusal(why: string): SkeinError {
+export function copyError(why: string): SkeinError {
   return new SkeinError('ERR_SKEIN_PRECONDITION', `cp: ${why}`, { what: 'files', reason: 'task-access-failed' })
 }

@@ -9,7 +9,7 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../../print/plan-text.js'
 import { changeSpec, missingNames } from '../../service-spec/change.js'
 import { type Difference, differences } from '../../service-spec/differences.js'
-import { changesFrom, refuseMixedForms } from '../../service-spec/options.js'
+import { changesFrom, rejectMixedForms } from '../../service-spec/options.js'
 import type { Session } from '../../session.js'
 import { readEnvFiles, type SpecFlags, specFrom, withFilesSent, withImagePinned } from './service-create.js'
 import { waitFor } from './service-wait.js'
@@ -25,20 +25,20 @@ export class UpdateCommand extends Command {
     const isLiteral = given[given.length - first.operands.length - 1] === '--'
     if (this.opts().name !== undefined || first.operands.length === 0 || first.unknown.length > 0) return first
     if (isLiteral)
-      this.#refuse('expected --name, the service to change, or its name before the flags: skein service update SERVICE …')
+      this.#reject('expected --name, the service to change, or its name before the flags: skein service update SERVICE …')
     const [service = '', ...rest] = first.operands
     const end = rest.indexOf('--')
     this.passThroughOptions(false)
     const { operands, unknown } = super.parseOptions(end < 0 ? rest : rest.slice(0, end))
     const [extra] = operands
     if (extra !== undefined && unknown.length === 0)
-      this.#refuse(`got "${extra}" after the service; a new command goes after --: skein service update ${service} -- COMMAND…`)
+      this.#reject(`got "${extra}" after the service; a new command goes after --: skein service update ${service} -- COMMAND…`)
     if (this.opts().name !== undefined)
-      this.#refuse(`--name goes before a whole new command: skein service update --name ${service} … -- COMMAND…`)
+      this.#reject(`--name goes before a whole new command: skein service update --name ${service} … -- COMMAND…`)
     return { operands: [service, ...(end < 0 ? [] : rest.slice(end + 1))], unknown }
   }
 
-  #refuse(message: string): never {
+  #reject(message: string): never {
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `update: ${message}`, { option: 'name' })
   }
 }
@@ -67,7 +67,7 @@ async function changeSettings(
   command: readonly string[],
   options: UpdateFlags,
 ): Promise<ExitCode> {
-  refuseMixedForms('update', options)
+  rejectMixedForms('update', options)
   if (command.length > 0 && options.args !== undefined)
     throw invalid('--args and a command after -- both set the command; give one of them')
   const { deps } = session
@@ -99,7 +99,7 @@ async function replaceSpec(
   options: UpdateFlags & { readonly name: string },
 ): Promise<ExitCode> {
   const { name: ref } = options
-  refuseMixedForms('create', options)
+  rejectMixedForms('create', options)
   if (command.length === 0 && options.image === undefined)
     throw invalid(`expected a command after --name ${ref}; to change single settings: skein service update ${ref} --flag …`)
   const given = await specFrom(session, command, options)

@@ -8,7 +8,7 @@ import type { Task, Tasks } from '../../../../protocol/contract/tasks.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { printable } from '../../print/print.js'
 import type { Session } from '../../session.js'
-import { type CopyRequest, copyModeOf, copyRequestOf, missing, namesDirectory, refusal } from './copy-rules.js'
+import { type CopyRequest, copyError, copyModeOf, copyRequestOf, missing, namesDirectory } from './copy-rules.js'
 
 export interface CopyFlags {
   readonly followLink?: boolean
@@ -119,7 +119,7 @@ async function localAt(path: string, links: 'follow' | 'keep'): Promise<{ path: 
   })
   if (found === undefined) return { path, type: 'missing' }
   if (found.isSymbolicLink()) return { path, type: 'link' }
-  if (!found.isDirectory() && !found.isFile()) throw refusal(`${path} is no file or directory; use - for a tar stream`)
+  if (!found.isDirectory() && !found.isFile()) throw copyError(`${path} is no file or directory; use - for a tar stream`)
   return { path: await realpath(path), type: found.isDirectory() ? 'directory' : 'file' }
 }
 

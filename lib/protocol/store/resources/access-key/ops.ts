@@ -14,7 +14,7 @@ import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'
-import { refuseOverQuota } from '../namespace/quotas.js'
+import { rejectOverQuota } from '../namespace/quotas.js'
 
 const newKey = {
   name: string,
@@ -37,7 +37,7 @@ export const accessKeyOps = {
       const message = `access key ${name} exists already in namespace ${namespace}; revoke it first, or choose another name`
       throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'access key', name })
     }
-    refuseOverQuota(tables, namespace, 'accessKeys', { subject: `access key ${name}`, more: 1 })
+    rejectOverQuota(tables, namespace, 'accessKeys', { subject: `access key ${name}`, more: 1 })
     if (tables.accessKeyCount() >= accessKeysMax) {
       const message = `access key ${name}: the cluster has ${accessKeysMax} already, as many as it may; its admin can revoke unused ones`
       throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'access keys', size: accessKeysMax + 1, limit: accessKeysMax })

@@ -6,7 +6,7 @@ import type { View } from '../../view.js'
 type KeyView = Pick<View, 'accessKey' | 'revokedKey'>
 
 /** The reason why the key with this id is refused, if there is one. */
-export function refusalOfKey(view: KeyView, id: string, wallMs: number): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> | undefined {
+export function rejectionOfKey(view: KeyView, id: string, wallMs: number): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> | undefined {
   const key = view.accessKey(id)
   if (key !== undefined)
     return wallMs >= (key.expiresAtMs ?? Infinity) ? ended('expired', holderOf(key), key.expiresAtMs) : undefined

@@ -8,7 +8,7 @@ export class AuditTable {
   /** Key: the namespace, then the id. */
   readonly #byNamespace = new SortedTable<StoredAudit>()
   readonly #byKey = new SortedTable<StoredAudit>()
-  /** The keys of each namespace's changes, and those of its refusals, oldest first. */
+  /** The keys of each namespace's changes, and those of its rejections, oldest first. */
   readonly #groups = new Map<string, Set<string>>()
   /** The groups that exceed `auditShare`. */
   readonly #large = new Set<Set<string>>()

@@ -8,7 +8,7 @@ import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { reclaims } from '../namespace/history.js'
 import { checkNamespace } from '../namespace/queries.js'
-import { fitsQuota, refuseOverQuota } from '../namespace/quotas.js'
+import { fitsQuota, rejectOverQuota } from '../namespace/quotas.js'
 import { neededBlobs, pausedSinceRestore, withLayers } from './queries.js'
 import { reclaimOwn, reclaimShared } from './reclaim.js'
 import { blobKey } from './rows.js'
@@ -38,8 +38,8 @@ export const blobOps = {
       if (was === undefined && draft.tables.blobCount() >= blobsMax) throw tooMany('files and layers', blobsMax)
       const isKept = was !== undefined && (was.file !== undefined || was.sizeBytes === sizeBytes)
       const subject = `blob ${shortDigest(digest)}`
-      refuseOverQuota(draft.tables, namespace, 'blobs', { subject, more: was === undefined ? 1 : 0 })
-      refuseOverQuota(draft.tables, namespace, 'blobBytes', { subject, more: isKept ? 0 : sizeBytes - (was?.sizeBytes ?? 0) })
+      rejectOverQuota(draft.tables, namespace, 'blobs', { subject, more: was === undefined ? 1 : 0 })
+      rejectOverQuota(draft.tables, namespace, 'blobBytes', { subject, more: isKept ? 0 : sizeBytes - (was?.sizeBytes ?? 0) })
       const blob = isKept ? was : { id, digest, sizeBytes, sealed, holders: [], ...inNamespace(namespace) }
       write(draft, { ...blob, reservedUntilMs: draft.atMs + blobReservedMs, uploadAt })
     },
@@ -82,7 +82,7 @@ export const blobOps = {
       if (more > 0) reclaimShared(draft, 'names', tagsMax)
       const [config] = [digest, ...layers].map((each) => storedBlob(draft, each, namespace))
       if (tables.imageTagCount() + more > tagsMax) throw tooMany('images', tagsMax)
-      refuseOverQuota(tables, namespace, 'images', { subject: `image ${name}`, more })
+      rejectOverQuota(tables, namespace, 'images', { subject: `image ${name}`, more })
       write(draft, { ...(config as StoredBlob), image: { platform, layers } })
       const record = { name, digest, updatedAtMs: atMs, isBuilt, ...inNamespace(namespace) }
       draft.write({ kind: 'imageTag', key: blobKey(namespace, name), record })

@@ -21,7 +21,7 @@ type Groups = readonly (readonly StoredBlob[])[]
 
 const droppers = { blobs: dropBlobs, names: dropNames }
 
-/** Drops the namespace's history, the oldest first, until there is room. A refusal of the command brings all of it back. */
+/** Drops the namespace's history, the oldest first, until there is room. A rejection of the command brings all of it back. */
 export function reclaimOwn(draft: Draft, sort: Sort, namespace: string | undefined, hasCapacity: () => boolean): void {
   if (namespace === undefined || !reclaims(draft.tables)) return
   for (const reservedMs of [blobReservedMs, abandonedMs])

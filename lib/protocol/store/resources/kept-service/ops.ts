@@ -16,7 +16,7 @@ import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespa
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'
-import { refuseOverQuota } from '../namespace/quotas.js'
+import { rejectOverQuota } from '../namespace/quotas.js'
 import { releaseBytesIn } from '../release/queries.js'
 import { keptKey } from './rows.js'
 
@@ -42,7 +42,7 @@ export const keptServiceOps = {
         write(draft, { ...ref, removed, ...(prepared && { prepared, ...(preparedOver && { preparedOver }) }) })
       }
       const more = releaseBytesIn(draft.tables, namespace ?? defaultNamespace) - used
-      refuseOverQuota(draft.tables, namespace, 'releaseBytes', { subject: `the images of stack ${stack}`, used, more })
+      rejectOverQuota(draft.tables, namespace, 'releaseBytes', { subject: `the images of stack ${stack}`, used, more })
     },
   ),
 }

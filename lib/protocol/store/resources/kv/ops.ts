@@ -25,11 +25,11 @@ const put = { key: string, value: bytes, ifVersion: optional(absentOrVersion) }
 const lifetime = { key: string, ttlMs: optional(natural), lease: optional(string) }
 
 export const kvOps = {
-  /** Refuses the command unless the key has this version and this value. */
+  /** Rejects the command unless the key has this version and this value. */
   'kv.check': operationInNamespace(
     { level: 3, isAnonymous: true, fields: { key: string, version: optional(absentOrVersion), value: optional(bytes) } },
     ({ tables }, { key, version, value, namespace }) => {
-      refuseOver('key', Buffer.byteLength(key), keyBytesMax)
+      rejectOver('key', Buffer.byteLength(key), keyBytesMax)
       const found = tables.key(key, namespace)
       if (version !== undefined) checkVersion(key, found?.version, version)
       if (value === undefined || (found !== undefined && Buffer.compare(found.value, value) === 0)) return
@@ -87,8 +87,8 @@ export const kvOps = {
 
 function putKey(draft: Draft, op: FieldsOf<typeof put> & InNamespace): void {
   const [{ key, value, ifVersion, namespace }, { tables, version }] = [op, draft]
-  refuseOver('key', Buffer.byteLength(key), keyBytesMax)
-  refuseOver('value', value.byteLength, valueBytesMax)
+  rejectOver('key', Buffer.byteLength(key), keyBytesMax)
+  rejectOver('value', value.byteLength, valueBytesMax)
   if (key === '')
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'key: expected at least one character, got ""', { option: 'key', got: key })
   const was = tables.key(key, namespace)
@@ -98,7 +98,7 @@ function putKey(draft: Draft, op: FieldsOf<typeof put> & InNamespace): void {
     const subject = `key ${key}`
     if (was === undefined) checkTenantCapacity(tables, namespace, 'keys', tables.keyUse.keys, { subject, more: 1 })
     checkTenantCapacity(tables, namespace, 'keyBytes', tables.keyUse.keyBytes, { subject, more: grownBytes })
-  } else if (grownBytes > 0) refuseOver('all keys together', tables.keysBytes + grownBytes, allKeysBytesMax)
+  } else if (grownBytes > 0) rejectOver('all keys together', tables.keysBytes + grownBytes, allKeysBytesMax)
   draft.write(keyRow(op, namespace === undefined ? { key, value, version } : { namespace, key, value, version }))
 }
 
@@ -143,6 +143,6 @@ function describeVersion(version: number | 'absent'): string {
   return version === 'absent' ? 'absent' : `version ${version}`
 }
 
-function refuseOver(what: string, size: number, limit: number): void {
+function rejectOver(what: string, size: number, limit: number): void {
   if (size > limit) throw new SkeinError('ERR_SKEIN_TOO_LARGE', `${what}: ${size} bytes, at most ${limit}`, { what, size, limit })
 }

@@ -38,7 +38,7 @@ export const leaseOps = {
     (draft, { nonce, node, epoch, address, ttlMs, wallMs, namespace }) => {
       // The directory's lock allows one process per node, so the earlier process is gone.
       for (const old of draft.tables.leases.ofNodeBefore(node, epoch)) endLease(draft, old, wallMs)
-      refuseWhenFull(draft, namespace, 'lease', `node ${node}`, 'use fewer different values of leaseMs')
+      rejectWhenFull(draft, namespace, 'lease', `node ${node}`, 'use fewer different values of leaseMs')
       const [id, { fenceBase = 0 }] = [leaseId(nonce, draft.version), draft.tables.counters]
       draft.write({ kind: 'lease', key: id, record: { id, node, epoch, address, ttlMs, fenceBase, ...inNamespace(namespace) } })
     },
@@ -94,7 +94,7 @@ export const leaseOps = {
         const message = `${kind} ${name}: held by ${draft.tables.node(holder.node)?.name ?? holder.node}; raise waitMs to wait for it`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'held', reason: 'held' })
       }
-      refuseWhenFull(draft, namespace, 'claim', `${kind} ${name}`, 'release locks that are no longer needed')
+      rejectWhenFull(draft, namespace, 'claim', `${kind} ${name}`, 'release locks that are no longer needed')
       const claim = {
         ticket,
         lease,
@@ -176,7 +176,7 @@ function nextHolders({ tables: { leases } }: Draft, queue: string): readonly Cla
   return [[...leases.queue(queue)].reduce((best, claim) => (leases.load(claim) < leases.load(best) ? claim : best))]
 }
 
-function refuseWhenFull(
+function rejectWhenFull(
   { tables }: Draft,
   namespace: string | undefined,
   kind: keyof typeof rowsMax,

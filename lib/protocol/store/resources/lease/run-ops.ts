@@ -11,7 +11,7 @@ import type { Draft } from '../../draft.js'
 import { fenceOf } from '../../fences.js'
 import { checkTenantCapacity, tenantsMax } from '../namespace/capacity.js'
 import { operationInNamespace } from '../namespace/operation.js'
-import { quotaOf, refuseOverQuota } from '../namespace/quotas.js'
+import { quotaOf, rejectOverQuota } from '../namespace/quotas.js'
 
 /** In `default`. One answer lists all its duties with their runs, and must fit in a message. */
 export const dutiesMax = 1_000
@@ -132,7 +132,7 @@ function reclaimCapacityIn(draft: Draft, namespace: string, claim: Claim): void 
   const [isNew, growth] = [tables.leases.duty(nameKey(claim)) === undefined, { subject: `${claim.kind} ${claim.name}`, more: 1 }]
   const records = tables.leases.counts('duty')
   if (records.of(namespace) >= (quotaOf(tables, namespace, 'duties') ?? dutiesMax)) {
-    refuseOverQuota(tables, namespace, 'duties', growth)
+    rejectOverQuota(tables, namespace, 'duties', growth)
     if (isNew) forgetIdleDuty(draft, tables.leases.dutiesIn(namespace))
   } else if (isNew && records.ofTenants >= tenantsMax.duties) {
     const ofTenants = [...tables.leases.duties()].filter((duty) => duty.namespace !== undefined)

@@ -66,8 +66,8 @@ export const machineOps = {
       if (machine.lastIndex === draft.version) throw outOfStep(name, 'a log entry holds only one of its commands')
       if ((version ?? 0) > (machine.version ?? 0))
         throw outOfStep(name, 'it has just returned to an older version; send a new request')
-      const refusal = refuseFullTail(machine, data)
-      if (refusal !== undefined) throw refusal
+      const rejection = fullTailRejection(machine, data)
+      if (rejection !== undefined) throw rejection
       checkCapacityForCommand(draft.tables, name, data)
       const command = { index: draft.version, term: draft.term, data, ...versioned(version) }
       const last = draft.tables.machines.page(name, machine.endPage - 1)
@@ -144,7 +144,7 @@ export const machineOps = {
 }
 
 /** @param why The error of the app's last snapshot, which only the leader knows. Without one, a checkpoint is on its way. */
-export function refuseFullTail({ name, tailBytes }: Machine, data: Uint8Array, why?: string): SkeinError | undefined {
+export function fullTailRejection({ name, tailBytes }: Machine, data: Uint8Array, why?: string): SkeinError | undefined {
   const size = tailBytes + data.length + commandExtraBytes
   if (size <= tailBytesMax) return undefined
   const full = `the commands since the last checkpoint fill ${tailBytesMax} bytes`

@@ -4,15 +4,15 @@ import { SkeinError } from '../../../../base/errors.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/spec/service.js'
 import { isClaimed, type Overlap } from '../../../../model/stacks/release.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
-import { closed, groupsOfSpec, objectionsToSpec, refuseObjections, ungranted } from '../../../../model/tenants/isolation.js'
+import { closed, groupsOfSpec, objectionsToSpec, rejectViolations, ungranted } from '../../../../model/tenants/isolation.js'
 import type { Namespace } from '../../../../model/tenants/namespace.js'
 import { resourcesIn } from '../../../../model/tenants/task-defaults.js'
 import type { View } from '../../view.js'
 import { type Demand, demandIn, demandNames, demandOf, demandOfService, nothing } from './demand.js'
-import { refuseOthersGrants } from './grants.js'
+import { rejectOthersGrants } from './grants.js'
 import { reclaims } from './history.js'
 import { findNamespace } from './queries.js'
-import { amountText, inUnit, quotaOf, refuseOverQuota, surgeFactor } from './quotas.js'
+import { amountText, inUnit, quotaOf, rejectOverQuota, surgeFactor } from './quotas.js'
 import { unboundVolumesIn, unboundVolumesOf } from './volume-count.js'
 
 /**
@@ -20,7 +20,7 @@ import { unboundVolumesIn, unboundVolumesOf } from './volume-count.js'
  * @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED
  */
 export function applyIsolation(tenant: Namespace, spec: ServiceSpec, resolved: ResolvedServiceSpec): ResolvedServiceSpec {
-  refuseObjections(tenant.name, `service ${spec.name}`, objectionsToSpec(tenant, spec, resolved))
+  rejectViolations(tenant.name, `service ${spec.name}`, objectionsToSpec(tenant, spec, resolved))
   const groups = groupsOfSpec(spec)
   return { ...resolved, task: { ...resolved.task, ...resourcesIn(tenant, resolved.task) }, ...(groups.length > 0 && { groups }) }
 }
@@ -43,22 +43,22 @@ export function admitService(view: View, write: ServiceWrite): void {
   const { id, spec, resolved, isRescue } = write
   const { namespace } = resolved.task
   if (namespace === undefined) {
-    refuseOthersGrants(view, resolved)
+    rejectOthersGrants(view, resolved)
     return
   }
   const tenant = findNamespace(view, namespace)
   const subject = `service ${spec.name}`
   const guarded = (resolved.groups ?? []).map((group) => ({ path: 'task', group }))
-  refuseObjections(namespace, subject, [...closed(tenant, guarded), ...ungranted(tenant, resolved)])
-  if (!isRescue && reclaims(view)) refuseTooManyVolumes(view, namespace, [write])
+  rejectViolations(namespace, subject, [...closed(tenant, guarded), ...ungranted(tenant, resolved)])
+  if (!isRescue && reclaims(view)) rejectTooManyVolumes(view, namespace, [write])
   const more = growthOf(view, tenant, id, spec, resolved)
   if (demandNames.every((name) => more[name] <= 0)) return
-  if (!isRescue) refuseGrowth(view, tenant, write, more)
-  refuseSurge(view, namespace, subject, demandIn(view, namespace, isRescue ? 'desired' : 'unfinished'), more)
+  if (!isRescue) rejectGrowth(view, tenant, write, more)
+  rejectSurge(view, namespace, subject, demandIn(view, namespace, isRescue ? 'desired' : 'unfinished'), more)
 }
 
 /** A volume that the writes give up makes no room, because its data stays. @throws {SkeinError} ERR_SKEIN_OVER_QUOTA */
-export function refuseTooManyVolumes(
+export function rejectTooManyVolumes(
   view: View,
   namespace: string,
   writes: readonly (Pick<ServiceWrite, 'id' | 'resolved'> & { readonly spec?: ServiceSpec })[],
@@ -70,7 +70,7 @@ export function refuseTooManyVolumes(
       counted ??= unboundVolumesIn(view, namespace)
       if (!counted.has(name)) added.add(name)
     }
-    refuseOverQuota(view, namespace, 'volumes', { subject: `service ${resolved.name}`, more: added.size })
+    rejectOverQuota(view, namespace, 'volumes', { subject: `service ${resolved.name}`, more: added.size })
   }
 }
 
@@ -90,7 +90,7 @@ export function growthOf(
 }
 
 /** A write of a deploy is judged by the deploy's end state. Any other write is judged by the true use. */
-function refuseGrowth(view: View, tenant: Namespace, write: ServiceWrite, more: Demand): void {
+function rejectGrowth(view: View, tenant: Namespace, write: ServiceWrite, more: Demand): void {
   const used = demandIn(view, tenant.name)
   const overlap = overlapFor(view, tenant, write)
   const freed = { ...nothing }
@@ -104,7 +104,7 @@ function refuseGrowth(view: View, tenant: Namespace, write: ServiceWrite, more: 
     const end = used[name] + more[name] - freed[name]
     if (end <= (overlap?.before[name] ?? 0) || inUnit(name, end) <= (quotaOf(view, tenant.name, name) ?? 0)) continue
     const growth = { subject: `service ${write.spec.name}`, used: inUnit(name, used[name]), more: inUnit(name, more[name]) }
-    refuseOverQuota(view, tenant.name, name, growth)
+    rejectOverQuota(view, tenant.name, name, growth)
   }
 }
 
@@ -117,7 +117,7 @@ function overlapFor(view: View, tenant: Namespace, { spec, atMs }: ServiceWrite)
 }
 
 /** Without this bound, a tenant could keep any amount by pausing rollouts from large versions to small versions, or by abandoning deploys. */
-export function refuseSurge(view: View, namespace: string, subject: string, held: Demand, growth: Demand): void {
+export function rejectSurge(view: View, namespace: string, subject: string, held: Demand, growth: Demand): void {
   for (const quota of demandNames) {
     const [limit, used, more] = [quotaOf(view, namespace, quota), inUnit(quota, held[quota]), inUnit(quota, growth[quota])]
     if (limit === undefined || more <= 0 || inUnit(quota, held[quota] + growth[quota]) <= surgeFactor * limit) continue

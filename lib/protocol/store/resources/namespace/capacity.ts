@@ -1,10 +1,10 @@
-/** Refuses a namespace more of the shared state than its quota allows, or than is left for all tenants together. Pure. */
+/** Rejects a namespace more of the shared state than its quota allows, or than is left for all tenants together. Pure. */
 import { SkeinError } from '../../../../base/errors.js'
 import { tenantsMachinesMax } from '../../../../model/apps/machine.js'
 import { jobsBytesMax, jobsMax } from '../../../../model/apps/queue.js'
 import type { TallyView } from '../../collections/tally.js'
 import type { View } from '../../view.js'
-import { amountText, type Growth, refuseOverQuota } from './quotas.js'
+import { amountText, type Growth, rejectOverQuota } from './quotas.js'
 
 /** Every manager holds all of this in memory. `default` has limits of its own, so tenants can take nothing from it. */
 export const tenantsMax = {
@@ -29,7 +29,7 @@ export function checkTenantCapacity(
   tally: TallyView,
   growth: Growth,
 ): void {
-  refuseOverQuota(view, namespace, name, growth)
+  rejectOverQuota(view, namespace, name, growth)
   const limit = tenantsMax[name]
   if (growth.more <= 0 || tally.ofTenants + growth.more <= limit) return
   const message = `${growth.subject}: all namespaces together have reached the limit of ${amountText(name, limit)} on ${name}; use less, or ask the cluster's admin to make room`

@@ -8,14 +8,14 @@ import { isAllowed } from '../../../../model/tenants/tenant.js'
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
 import { versionsInUse } from './demand.js'
-import { portsOf, refuseTakenGrants } from './grants.js'
+import { portsOf, rejectTakenGrants } from './grants.js'
 import { amountText, quotaNames, usageOf } from './quotas.js'
 
 export function changeSettings(draft: Draft, next: Namespace): void {
   const { tables } = draft
   const namespace = next.name
-  refuseTakenGrants(tables, next)
-  refuseTakingBack(tables, next)
+  rejectTakenGrants(tables, next)
+  rejectTakingBack(tables, next)
   const before = usageOf(tables, namespace)
   draft.write({ kind: 'namespace', key: namespace, record: next })
   // Counted after the write, because new defaults change what tasks without reservations use.
@@ -38,29 +38,29 @@ export function changeSettings(draft: Draft, next: Namespace): void {
 }
 
 /** No service is stopped by a change of its namespace. So a group, host or port is taken back only when nothing uses it. */
-function refuseTakingBack(view: View, next: Namespace): void {
-  const refuse = (user: string, what: string): never => {
+function rejectTakingBack(view: View, next: Namespace): void {
+  const reject = (user: string, what: string): never => {
     const message = `namespace ${next.name}: ${user} still uses ${what}; change or remove that first, and let its rollout end`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace uses it', holder: user, reason: 'in-use' })
   }
-  const refuseClosed = (user: string, groups: readonly string[] = []): void => {
-    for (const group of groups) if (!isAllowed(group, next.allow)) refuse(user, `the group ${group}`)
+  const rejectClosed = (user: string, groups: readonly string[] = []): void => {
+    for (const group of groups) if (!isAllowed(group, next.allow)) reject(user, `the group ${group}`)
   }
   const ranges = portRanges(next.ports)
-  for (const { name, engine } of view.networksIn(next.name)) refuseClosed(`network ${name}`, groupsOfNetwork(engine))
+  for (const { name, engine } of view.networksIn(next.name)) rejectClosed(`network ${name}`, groupsOfNetwork(engine))
   for (const { spec, served } of view.servicesIn(next.name))
     for (const {
       route,
       port: { published = 0 },
     } of served?.held ?? []) {
       const isGranted = route ? coversHost(next.hosts ?? [], route.host) : coversPort(ranges, published)
-      if (!isGranted) refuse(`service ${spec.name}`, route ? `the host ${route.host}` : `the port ${published}`)
+      if (!isGranted) reject(`service ${spec.name}`, route ? `the host ${route.host}` : `the port ${published}`)
     }
   for (const service of view.servicesIn(next.name))
     for (const spec of versionsInUse(view, service)) {
       const user = `service ${spec.name}`
-      refuseClosed(user, spec.groups)
-      for (const { host } of spec.routes ?? []) if (!coversHost(next.hosts ?? [], host)) refuse(user, `the host ${host}`)
-      for (const port of portsOf(spec)) if (!coversPort(ranges, port)) refuse(user, `the port ${port}`)
+      rejectClosed(user, spec.groups)
+      for (const { host } of spec.routes ?? []) if (!coversHost(next.hosts ?? [], host)) reject(user, `the host ${host}`)
+      for (const port of portsOf(spec)) if (!coversPort(ranges, port)) reject(user, `the port ${port}`)
     }
 }

@@ -16,7 +16,7 @@ export function grantedPorts(view: Pick<View, 'namespaces'>): readonly PortRange
 }
 
 /** For a service of `default`. Its viewers read this error, so it names no namespace. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
-export function refuseOthersGrants(view: View, spec: ResolvedServiceSpec): void {
+export function rejectOthersGrants(view: View, spec: ResolvedServiceSpec): void {
   if (spec.ports === undefined) return
   for (const namespace of view.namespaces()) {
     const [address] = grantsUsedBy(namespace, spec)
@@ -26,7 +26,7 @@ export function refuseOthersGrants(view: View, spec: ResolvedServiceSpec): void 
   }
 }
 
-/** What `refuseOthersGrants` would refuse, with its location in the spec. Only a caller that sees all namespaces learns the holder. */
+/** What `rejectOthersGrants` would refuse, with its location in the spec. Only a caller that sees all namespaces learns the holder. */
 export function objectionsOfOthers(
   view: View,
   { spec, resolved }: { readonly spec: ServiceSpec; readonly resolved: ResolvedServiceSpec },
@@ -48,7 +48,7 @@ export function objectionsOfOthers(
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE if another namespace has one of the hosts or ports, or `default` uses one */
-export function refuseTakenGrants(view: View, wanted: Namespace): void {
+export function rejectTakenGrants(view: View, wanted: Namespace): void {
   const { name, hosts = [], ports = [] } = wanted
   if (hosts.length + ports.length === 0) return
   const taken = (address: string, holder: string) =>

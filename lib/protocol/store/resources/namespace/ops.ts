@@ -79,7 +79,7 @@ export const namespaceOps = {
   /** Refused while the namespace holds anything. A later namespace of the same name must inherit nothing. */
   'namespace.remove': operation({ level: 5, fields: { name: string } }, (draft, { name }) => {
     const { id } = findNamespace(draft.tables, name)
-    refuseContents(draft.tables, name)
+    rejectContents(draft.tables, name)
     forgetBlobsIn(draft, name)
     dropUndoCopiesIn(draft, name)
     // Without claims and keys, a lease holds nothing, and a duty's record is only history.
@@ -101,7 +101,7 @@ function needOfSettings({ settings }: { readonly settings?: SettingsChange | und
   return settings?.quota?.volumeBytes === undefined ? undefined : { what: 'the quota volumeBytes', level: disksLevel }
 }
 
-function refuseContents(view: View, name: string): void {
+function rejectContents(view: View, name: string): void {
   const held = Object.entries(contentsOf(view, name)).filter(([, names]) => names.length > 0)
   if (held.length === 0) return
   const lists = held.map(([sort, names]) => {

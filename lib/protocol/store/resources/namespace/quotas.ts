@@ -117,7 +117,7 @@ export interface Growth {
 }
 
 /** Call this during apply and before the write, so that concurrent calls cannot both pass. @throws {SkeinError} ERR_SKEIN_OVER_QUOTA */
-export function refuseOverQuota(view: View, namespace: string | undefined, name: QuotaName, growth: Growth): void {
+export function rejectOverQuota(view: View, namespace: string | undefined, name: QuotaName, growth: Growth): void {
   const limit = quotaOf(view, namespace, name)
   if (namespace === undefined || limit === undefined || growth.more <= 0) return
   const { subject, more, used = quotas[name].used?.(view, namespace) ?? 0 } = growth

@@ -4,7 +4,7 @@ import { SkeinError } from '../../../../base/errors.js'
 import { anything, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
 import { needOfNote } from '../../../../model/object-note.js'
 import { routedLevel } from '../../../../model/routed/network.js'
-import { objectionsToNetwork, refuseObjections } from '../../../../model/tenants/isolation.js'
+import { objectionsToNetwork, rejectViolations } from '../../../../model/tenants/isolation.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import {
   checkNetworkName,
@@ -15,12 +15,12 @@ import {
 } from '../../../../model/traffic/network.js'
 import { mergeLabels } from '../../labels.js'
 import { type Need, operation } from '../../operation.js'
-import { missing, refuseUsed } from '../../users.js'
+import { missing, rejectInUse } from '../../users.js'
 import type { View } from '../../view.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
-import { refuseOverQuota } from '../namespace/quotas.js'
+import { rejectOverQuota } from '../namespace/quotas.js'
 import { withdrawNetwork } from '../routed/ops.js'
-import { rangesOfNetworks, refuseOverlap } from '../routed/subnets.js'
+import { rangesOfNetworks, rejectOverlap } from '../routed/subnets.js'
 
 export const networkOps = {
   'network.create': operation(
@@ -41,16 +41,16 @@ export const networkOps = {
       checkNamespace(tables, namespace)
       if (tables.network(id) !== undefined)
         throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `network id ${id} exists already`, { kind: 'network', name: id })
-      refuseTakenName(tables, checkNetworkName(name), namespace)
+      rejectTakenName(tables, checkNetworkName(name), namespace)
       const tenant = namespace === undefined ? undefined : tables.namespace(namespace)
-      if (tenant) refuseObjections(tenant.name, `network ${name}`, objectionsToNetwork(tenant, engine))
-      refuseOverQuota(tables, namespace, 'networks', { subject: `network ${name}`, more: 1 })
+      if (tenant) rejectViolations(tenant.name, `network ${name}`, objectionsToNetwork(tenant, engine))
+      rejectOverQuota(tables, namespace, 'networks', { subject: `network ${name}`, more: 1 })
       if (routedSubnet !== undefined) {
-        refuseOverQuota(tables, namespace, 'routedNetworks', { subject: `network ${name}`, more: 1 })
-        refuseOverlap(name, routedSubnet, rangesOfNetworks(tables))
+        rejectOverQuota(tables, namespace, 'routedNetworks', { subject: `network ${name}`, more: 1 })
+        rejectOverlap(name, routedSubnet, rangesOfNetworks(tables))
       } else if (engine?.subnet !== undefined) {
         const routed = tables.routedNetworks().map((other) => ({ subnet: other.routedSubnet, user: 'a routed network' }))
-        refuseOverlap(name, engine.subnet, routed)
+        rejectOverlap(name, engine.subnet, routed)
       }
       const size = tables.networkCount()
       if (size >= networksOfClusterMax) {
@@ -80,14 +80,14 @@ export const networkOps = {
       const message = 'network default cannot be removed: services that name no network belong to it'
       throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'network is the default', reason: 'not-applicable' })
     }
-    refuseUsed(draft.tables, 'network', network)
+    rejectInUse(draft.tables, 'network', network)
     draft.write({ kind: 'network', key: id, record: undefined })
     if (network.routedSubnet !== undefined) withdrawNetwork(draft, id)
   }),
 }
 
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS */
-export function refuseTakenName(view: View, name: string, namespace: string | undefined): void {
+export function rejectTakenName(view: View, name: string, namespace: string | undefined): void {
   if (view.networkByName(name, namespace) === undefined) return
   const message = `network ${name} exists already; use it, or choose another name`
   throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'network', name })

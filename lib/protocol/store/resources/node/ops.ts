@@ -13,7 +13,7 @@ import {
   string,
   transform,
 } from '../../../../base/wire/decode.js'
-import { isRefused } from '../../../../model/cluster.js'
+import { isNodeRejected } from '../../../../model/cluster.js'
 import { legacyNodeText } from '../../../../model/legacy-text/nodes.js'
 import { orphanText } from '../../../../model/legacy-text/tasks.js'
 import type { NodeCertificate } from '../../../../model/nodes/access.js'
@@ -67,7 +67,8 @@ export const nodeOps = {
       const { id, name, role, availability, labels, address, raftId, isEphemeral, isOwnAvailability } = op
       const { cluster } = draft.tables
       const isGone =
-        cluster !== undefined && (isRefused(cluster, id) || (raftId !== undefined && cluster.removedRaftIds.includes(raftId)))
+        cluster !== undefined &&
+        (isNodeRejected(cluster, id) || (raftId !== undefined && cluster.removedRaftIds.includes(raftId)))
       if (isGone) {
         throw new SkeinError(
           'ERR_SKEIN_REMOVED',
@@ -77,7 +78,7 @@ export const nodeOps = {
           },
         )
       }
-      refuseAmbiguous(draft, id, name)
+      rejectAmbiguous(draft, id, name)
       if (draft.tables.node(id) !== undefined) {
         throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `node ${id} exists already`, { kind: 'node', name: id })
       }
@@ -137,7 +138,7 @@ export const nodeOps = {
           current: { id: was.id, version: was.version },
         })
       }
-      if (op.name !== undefined && op.name !== was.name) refuseAmbiguous(draft, was.id, op.name)
+      if (op.name !== undefined && op.name !== was.name) rejectAmbiguous(draft, was.id, op.name)
       const desired = {
         name: op.name === undefined || op.name === was.name ? was.name : freeName(draft, checkNodeName(op.name)),
         ...(op.availability !== undefined && availabilityBy(draft.by, was, op.availability)),
@@ -238,7 +239,7 @@ function isGone(node: Node): boolean {
 /** More than the record of a joining node can need. */
 const headroomBytes = 16 * 1024
 
-/** @throws {SkeinError} ERR_SKEIN_TOO_LARGE; the draft is then undone, as after any refusal */
+/** @throws {SkeinError} ERR_SKEIN_TOO_LARGE; the draft is then undone, as after any rejection */
 function writeWithinBound(draft: Draft, record: Node): void {
   const { tables } = draft
   const wasBytes = tables.nodesBytes
@@ -258,7 +259,7 @@ function isOvergrown({ nodesBytes }: Tables, wasBytes: number): boolean {
  * Operators refer to nodes by name, id or id prefix. Refuse a node whose id starts with another node's name, or whose name is
  * another node's id.
  */
-function refuseAmbiguous(draft: Draft, id: string, name: string): void {
+function rejectAmbiguous(draft: Draft, id: string, name: string): void {
   const beginnings = Array.from({ length: id.length - idBeginningMin + 1 }, (_, i) => id.slice(0, idBeginningMin + i))
   const other =
     beginnings.map((each) => draft.tables.nodeByName(each)).find((each) => each !== undefined && each.id !== id) ??
@@ -331,7 +332,7 @@ function removeNode(draft: Draft, { id }: { readonly id: string }): void {
 const formerNodesMax = 50_000
 
 /**
- * Refuses the nodes' ids until their certificates expire, because a key may be stolen or its node only partitioned. Takes all
+ * Rejects the nodes' ids until their certificates expire, because a key may be stolen or its node only partitioned. Takes all
  * nodes at once, because the list is expensive to copy.
  */
 function keepOut(draft: Draft, gone: readonly Node[]): void {

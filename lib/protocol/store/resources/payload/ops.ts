@@ -9,10 +9,10 @@ import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { labelChange, mergeLabels } from '../../labels.js'
 import { operation } from '../../operation.js'
-import { missing, refuseUsed } from '../../users.js'
+import { missing, rejectInUse } from '../../users.js'
 import { labelBytes } from '../namespace/demand.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
-import { refuseOverQuota } from '../namespace/quotas.js'
+import { rejectOverQuota } from '../namespace/quotas.js'
 import { reclaimPayloads } from './reclaim.js'
 
 const named = { id: string, name: string, labels: record(string) }
@@ -35,7 +35,7 @@ export const payloadOps = {
   }),
   /** Refused while a service's spec uses the secret. */
   'secret.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
-    refuseUsed(draft.tables, 'secret', draft.tables.secret(id) ?? missing('secret', id))
+    rejectInUse(draft.tables, 'secret', draft.tables.secret(id) ?? missing('secret', id))
     draft.write({ kind: 'secret', key: id, record: undefined })
   }),
   'config.create': operation(
@@ -53,7 +53,7 @@ export const payloadOps = {
   }),
   /** Refused while a service's spec uses the config. */
   'config.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
-    refuseUsed(draft.tables, 'config', draft.tables.config(id) ?? missing('config', id))
+    rejectInUse(draft.tables, 'config', draft.tables.config(id) ?? missing('config', id))
     draft.write({ kind: 'config', key: id, record: undefined })
   }),
 }
@@ -74,8 +74,8 @@ function newHead(
   }
   const [subject, more] = [`${kind} ${name}`, value.length + labelBytes(labels)]
   reclaimPayloads(draft, namespace, kind, more)
-  refuseOverQuota(tables, namespace, `${kind}s`, { subject, more: 1 })
-  refuseOverQuota(tables, namespace, `${kind}Bytes`, { subject, more })
+  rejectOverQuota(tables, namespace, `${kind}s`, { subject, more: 1 })
+  rejectOverQuota(tables, namespace, `${kind}Bytes`, { subject, more })
   return {
     id,
     name,
@@ -96,6 +96,6 @@ function relabelled<Payload extends PayloadHead>(
 ): Payload {
   const merged = mergeLabels(was.labels, labels)
   const more = labelBytes(merged) - labelBytes(was.labels)
-  refuseOverQuota(tables, was.namespace, `${kind}Bytes`, { subject: `${kind} ${was.name}`, more })
+  rejectOverQuota(tables, was.namespace, `${kind}Bytes`, { subject: `${kind} ${was.name}`, more })
   return { ...was, labels: merged, updatedAtMs: atMs, version }
 }

@@ -142,8 +142,8 @@ function tryToComplete(
   counts: Counts,
 ): string | undefined {
   const { result, error, keys } = end
-  const refusal = keys && tryToChangeKeys(draft, keys, namespace)
-  if (refusal !== undefined) return refusal
+  const rejection = keys && tryToChangeKeys(draft, keys, namespace)
+  if (rejection !== undefined) return rejection
   counts.completed = (counts.completed ?? 0) + 1
   complete(draft, job, error === undefined ? job.tries : noted(draft, job, namespace, 'result', end), result && asText(result))
   return undefined

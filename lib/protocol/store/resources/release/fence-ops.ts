@@ -1,4 +1,4 @@
-/** Refuses the writes of a deploy that a later deploy has overtaken. Pure. */
+/** Rejects the writes of a deploy that a later deploy has overtaken. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, natural, optional, string } from '../../../../base/wire/decode.js'
@@ -28,7 +28,7 @@ export const fenceOps = {
     { level: 7, fields: { stack: string, namespace: optional(string), place: natural } },
     (draft, op) => {
       checkNamespace(draft.tables, op.namespace)
-      refuseOvertaken(draft.tables, op)
+      rejectOvertaken(draft.tables, op)
       const fence = draft.tables.stackFence(op) ?? { ...op, place: 0, by: '', writer: 0, version: 0 }
       writeFence(draft, { ...fence, isAnnounced: true }, draft.tables.stackFence(op)?.room)
     },
@@ -37,7 +37,7 @@ export const fenceOps = {
   'deploy.write': operation(
     { level: 6, fields: { ...ofDeploy, release: optional(string), handover: optional(array(string)) } },
     (draft, op) => {
-      refuseOvertaken(draft.tables, op)
+      rejectOvertaken(draft.tables, op)
       if (op.release === undefined) return
       if (draft.tables.releasesOf(op).at(-1)?.id !== op.release) throw displaced(draft.tables, op)
       writeFence(draft, { ...op, writer: op.place, version: draft.version }, handoverCapacityAfter(draft, op))
@@ -47,7 +47,7 @@ export const fenceOps = {
   'deploy.unchanged': operation({ level: 6, fields: { ...ofDeploy, since: natural } }, (draft, op) => {
     checkNamespace(draft.tables, op.namespace)
     refuseUnknownPlace(draft.tables, op)
-    refuseOutdated(draft.tables, op, op.since)
+    rejectOutdated(draft.tables, op, op.since)
     const { place = 0, writer = 0, version = 0, room } = draft.tables.stackFence(op) ?? {}
     if (place < op.place) writeFence(draft, { ...op, writer, version }, room)
   }),
@@ -75,7 +75,7 @@ export function overtakeAll(draft: Draft, write: OfStack & Pick<StackFence, 'by'
 }
 
 /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT with `overtakenBy` */
-export function refuseOvertaken(view: View, deploy: Deploy): void {
+export function rejectOvertaken(view: View, deploy: Deploy): void {
   refuseUnknownPlace(view, deploy)
   const error = overtakingOf(view, deploy)
   if (error !== undefined) throw error
@@ -108,14 +108,14 @@ function overtaken(loser: 'deploy' | 'removal', expected: number, fence: StackFe
 }
 
 /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if another deploy, earlier or later, has written after the version `since` */
-export function refuseOutdated(view: View, deploy: Deploy, since: number): void {
+export function rejectOutdated(view: View, deploy: Deploy, since: number): void {
   const fence = view.stackFence(deploy)
   if (fence === undefined || fence.version <= since || fence.writer === deploy.place) return
-  if (fence.writer > deploy.place) refuseOvertaken(view, deploy)
+  if (fence.writer > deploy.place) rejectOvertaken(view, deploy)
   throw displaced(view, deploy)
 }
 
-/** The refusal for a deploy whose release is no longer the newest. */
+/** The rejection for a deploy whose release is no longer the newest. */
 export function displaced(view: View, of: OfStack): SkeinError {
   const [{ stack }, newest] = [of, view.releasesOf(of).at(-1)]
   const what =

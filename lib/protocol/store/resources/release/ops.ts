@@ -30,9 +30,9 @@ import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { forgetKept } from '../kept-service/ops.js'
 import { checkNamespace } from '../namespace/queries.js'
-import { quotaOf, refuseOverQuota, surgeFactor } from '../namespace/quotas.js'
+import { quotaOf, rejectOverQuota, surgeFactor } from '../namespace/quotas.js'
 import { captured, writeReleases } from './capture.js'
-import { displaced, endHandover, forgetFences, overtakeAll, refuseOutdated, refuseOvertaken } from './fence-ops.js'
+import { displaced, endHandover, forgetFences, overtakeAll, rejectOutdated, rejectOvertaken } from './fence-ops.js'
 import { releaseBytesIn } from './queries.js'
 import type { OfStack } from './rows.js'
 
@@ -79,8 +79,8 @@ export const releaseOps = {
       const head = { ...given, ...inNamespace(namespace), startedAtMs: atMs, stageAtMs: atMs, version }
       const blank = { ...head, number: 1, reason: '', services: [], uses: [], changes: [] }
       if (place !== undefined) {
-        refuseOvertaken(tables, { ...head, place })
-        refuseOutdated(tables, { ...head, place }, since)
+        rejectOvertaken(tables, { ...head, place })
+        rejectOutdated(tables, { ...head, place }, since)
       }
       const was = tables.releasesOf(head)
       const newest = was.at(-1)
@@ -102,7 +102,7 @@ export const releaseOps = {
       const all = [...closed, next]
       const isKept = (each: Release, at: number): boolean => at >= all.length - releasesKept || isIndispensable(each, all)
       const { used, more } = writeWithEviction(draft, head, was, all.filter(isKept), comingBytes)
-      refuseOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${given.stack}`, used, more })
+      rejectOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${given.stack}`, used, more })
       if (place === undefined) overtakeAll(draft, head)
     },
     (op) =>
@@ -182,11 +182,11 @@ export function forgetReleasesIn(draft: Draft, namespace: string): void {
 
 /** A deploy that opened a release and wrote nothing has overtaken nobody. The release that it closed becomes the newest again. */
 function resume(draft: Draft, deploy: OfStack & { readonly place: number }, id: string): void {
-  refuseOvertaken(draft.tables, deploy)
+  rejectOvertaken(draft.tables, deploy)
   const was = draft.tables.releasesOf(deploy)
   const [own, newest] = [was.find((each) => each.id === id), was.at(-1)]
   if (own === undefined || newest === undefined || own === newest || isClaimed(newest, draft.atMs)) return
-  refuseOutdated(draft.tables, deploy, own.version)
+  rejectOutdated(draft.tables, deploy, own.version)
   const outcome = newest.outcome === 'under-way' ? 'superseded' : newest.outcome
   writeReleases(draft, was, [
     ...was.slice(0, -1).filter((each) => each !== own),

@@ -8,7 +8,7 @@ import { type Release, verdictsLevel } from '../../../../model/stacks/release.js
 import { nextStep, type ReleaseRun, type Step, withFailure } from '../../../../model/stacks/release-run.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
-import { refuseOverQuota } from '../namespace/quotas.js'
+import { rejectOverQuota } from '../namespace/quotas.js'
 import { userSpec } from '../service/forms.js'
 import { measured, writeReleases } from './capture.js'
 import { displaced } from './fence-ops.js'
@@ -47,7 +47,7 @@ export const releaseRunOps = {
     { level: 7, fields: { ...ref, at: natural, service: optional(string), error: optional(error), warning: optional(string) } },
     (draft, { at, service: id, error, warning, ...op }) => {
       const release = atStep(draft, op, at)
-      if (id !== undefined) refuseAfterStop(release.run)
+      if (id !== undefined) rejectAfterStop(release.run)
       const service = id !== undefined && { service: { id, specVersion: draft.tables.service(id)?.specVersion ?? 0 } }
       const run = {
         ...release.run,
@@ -105,7 +105,7 @@ function atStep(draft: Draft, ref: Ref, at: number): Release & { readonly run: R
 }
 
 /** A write that was on its way during the stop must not start the service again. The leader then fails the release. */
-function refuseAfterStop({ stoppedService, failure }: ReleaseRun): void {
+function rejectAfterStop({ stoppedService, failure }: ReleaseRun): void {
   if (stoppedService === undefined || failure !== undefined) return
   const message = `the deploy was cancelled, because ${stoppedService} was stopped`
   throw new SkeinError('ERR_SKEIN_ABORTED', message, { what: 'stacks.deploy' })
@@ -134,5 +134,5 @@ export function replaceRelease(draft: Draft, release: Release): void {
 function writeWithinQuota(draft: Draft, newest: Release): void {
   const was = draft.tables.releasesOf(newest)
   const growth = writeWithEviction(draft, newest, was, was.with(-1, newest), 0)
-  refuseOverQuota(draft.tables, newest.namespace, 'releaseBytes', { subject: `the history of stack ${newest.stack}`, ...growth })
+  rejectOverQuota(draft.tables, newest.namespace, 'releaseBytes', { subject: `the history of stack ${newest.stack}`, ...growth })
 }

@@ -27,7 +27,7 @@ export const routedOps = {
     (draft, { node, report }) => {
       const { tables } = draft
       if (tables.node(node) === undefined) return
-      refuseDuplicateKey(draft, node, report.publicKey)
+      rejectDuplicateKey(draft, node, report.publicKey)
       noteOutages(draft, node)
       const was = tables.routedNode(node)
       // Workers are not trusted. One must not confirm a withdrawal that has yet to happen.
@@ -98,7 +98,7 @@ function networksOfTask(tables: Draft['tables'], { service, specVersion }: Task)
 }
 
 /** WireGuard identifies a peer by its key, so a second node with that key would take over the first node's traffic. */
-function refuseDuplicateKey({ tables }: Draft, node: string, publicKey: string): void {
+function rejectDuplicateKey({ tables }: Draft, node: string, publicKey: string): void {
   const owner = tables.routedNodes().find((other) => other.node !== node && other.report.publicKey === publicKey)
   if (owner === undefined) return
   const name = tables.node(owner.node)?.name ?? owner.node

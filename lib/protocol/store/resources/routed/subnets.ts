@@ -25,7 +25,7 @@ export function rangesOfRemovedNetworks(view: View): readonly UsedRange[] {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function refuseOverlap(name: string, subnet: string, used: readonly UsedRange[]): void {
+export function rejectOverlap(name: string, subnet: string, used: readonly UsedRange[]): void {
   const clash = used.find((range) => overlaps(subnetOf(range.subnet), subnetOf(subnet)))
   if (clash === undefined) return
   const message = `network ${name}: the subnet ${subnet} overlaps ${clash.subnet}, which is used by ${clash.user}; choose another subnet, or leave it out`

@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { levelOf } from '../../../../model/level.js'
-import { refuseCycle } from '../../../../model/spec/checks/check-order.js'
+import { rejectCycle } from '../../../../model/spec/checks/check-order.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { haveSameVersion } from '../../../../model/spec/spec-change.js'
 import { addsBound } from '../../../../model/tenants/task-defaults.js'
@@ -23,7 +23,7 @@ export function decide(view: View, ops: readonly Op[]): readonly Op[] {
   return ops.flatMap((op) => {
     if (op.op !== 'service.create' && op.op !== 'service.update') return op
     const namespace = op.op === 'service.create' ? op.namespace : view.service(op.id)?.namespace
-    refuseCycle(op.spec, (name) => view.serviceByName(name, namespace)?.spec)
+    rejectCycle(op.spec, (name) => view.serviceByName(name, namespace)?.spec)
     const { handover } = op
     const writes = op.op === 'service.create' ? [decideCreate(view, op)] : decideUpdate(view, op)
     return writes.map((write) => (handover && write.op === 'service.write' ? { ...write, handover } : write))

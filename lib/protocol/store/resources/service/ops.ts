@@ -143,7 +143,7 @@ export const serviceOps = {
       const wanted = joinStack(draft, withReplicas(unpackSpec(packed, spec), count?.replicas))
       admitService(draft.tables, { id, spec, resolved: wanted, isRescue: rollback?.failure !== undefined, atMs: draft.atMs })
       const resolved = claimPorts(draft.tables, id, wanted, handover ? 'handover' : rollback && 'rollback')
-      refuseMissing(draft, resolved)
+      rejectMissing(draft, resolved)
       useBlobs(draft, blobsOfTask(resolved.task), resolved.task.namespace)
       writingServed(draft, { id, resolved, handover, isRollback: rollback !== undefined }, () => {
         if (version === undefined) return addService(draft, id, spec, resolved, count)
@@ -219,7 +219,7 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
 }
 
 /** A secret, config or network may have been removed since the leader resolved the spec. */
-function refuseMissing(
+function rejectMissing(
   { tables }: Draft,
   { routes, task: { secrets, configs, networks, namespace } }: ResolvedServiceSpec,
 ): void {

@@ -33,7 +33,7 @@ type Sharing = 'handover' | 'rollback'
 export function claimPorts(view: Services, id: string, spec: ResolvedServiceSpec, sharing?: Sharing): ResolvedServiceSpec {
   if (spec.ports === undefined) return spec
   const [own, others] = [addressesOf(spec), relatedAddresses(view, id, spec)]
-  refuseTaken(view, id, spec, others, levelOf(view.cluster) < 7 ? undefined : sharing)
+  rejectTaken(view, id, spec, others, levelOf(view.cluster) < 7 ? undefined : sharing)
   const taken = new Set([...others, ...own].flatMap(({ claim }) => claim?.port ?? []))
   const before = view.spec(id, view.service(id)?.specVersion ?? 0)?.ports ?? []
   const pool = poolOf(view, spec.task.namespace)
@@ -58,7 +58,7 @@ function poolOf(view: Services, namespace: string | undefined): Pool {
   return { ranges: portRanges(view.namespace(namespace)?.ports), remedy, reserved: () => [] }
 }
 
-function refuseTaken(
+function rejectTaken(
   view: Services,
   id: string,
   spec: ResolvedServiceSpec,
@@ -70,7 +70,7 @@ function refuseTaken(
   const byPortOrKey = new Map<string | number, OwnedAddress[]>()
   const portOrKeyOf = ({ claim, key }: Address) => claim?.port ?? key
   for (const other of others) byPortOrKey.set(portOrKeyOf(other), [...(byPortOrKey.get(portOrKeyOf(other)) ?? []), other])
-  const refused = addressesOf(spec).flatMap((address) => {
+  const rejected = addressesOf(spec).flatMap((address) => {
     const rivals = byPortOrKey.get(portOrKeyOf(address))?.filter((other) => clash(address, other)) ?? []
     if (rivals.length === 0) return []
     const had = before.find(({ key, proxied }) => key === address.key && !proxied === !address.proxied)
@@ -82,9 +82,9 @@ function refuseTaken(
     }
     return rivals.filter((rival) => !mayShare(rival)).map((rival) => ({ address, rival }))
   })
-  // The refusal is stored, so all releases must name the same address: the first route in the tables, or the spec's first port.
-  const routes = refused.filter(({ address }) => address.claim === undefined)
-  const first = routes.sort((a, b) => others.indexOf(a.rival) - others.indexOf(b.rival))[0] ?? refused[0]
+  // The rejection is stored, so all releases must name the same address: the first route in the tables, or the spec's first port.
+  const routes = rejected.filter(({ address }) => address.claim === undefined)
+  const first = routes.sort((a, b) => others.indexOf(a.rival) - others.indexOf(b.rival))[0] ?? rejected[0]
   if (first === undefined) return
   const { key: address, claim } = first.address
   const message = `service ${spec.name}: ${claim ? 'port' : 'route'} ${address} is taken by service ${first.rival.service.spec.name}; choose another ${claim ? 'port' : 'host or path'}, or remove it there`

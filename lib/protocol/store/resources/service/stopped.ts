@@ -12,7 +12,7 @@ export function stopOf(view: Pick<View, 'service'>, { stopped, spec }: Service):
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function refuseStopped({ stopped, spec: { name } }: Service): void {
+export function rejectStopped({ stopped, spec: { name } }: Service): void {
   if (stopped === undefined) return
   const message = `service ${name} is stopped; start it first with skein service start ${name}; nothing was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stopped', reason: 'service-stopped', name })

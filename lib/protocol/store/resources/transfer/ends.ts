@@ -32,7 +32,7 @@ export function abandon(draft: Draft, transfer: Transfer, phase: 'failed' | 'can
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the data is being moved or restored */
-export function refuseBusy(view: View, names: readonly string[]): void {
+export function rejectBusy(view: View, names: readonly string[]): void {
   const other = activeTransferOf(view, names)
   if (other !== undefined && other.kind !== 'copy') throw busy(other)
 }
@@ -42,7 +42,7 @@ export function busy({ kind, names: [name = ''], to }: Transfer): SkeinError {
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is being transferred', reason: 'in-progress' })
 }
 
-/** Ends what concerns the data's present location: a copy, and the wait of an earlier move. @throws {SkeinError} as `refuseBusy` */
+/** Ends what concerns the data's present location: a copy, and the wait of an earlier move. @throws {SkeinError} as `rejectBusy` */
 export function makeWay(draft: Draft, names: readonly string[]): void {
   for (const transfer of [...draft.tables.transfers()]) {
     if (!transfer.names.some((name) => names.includes(name))) continue

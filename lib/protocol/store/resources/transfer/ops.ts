@@ -21,7 +21,7 @@ import { inNamespace } from '../../../../model/tenants/namespace.js'
 import { operation } from '../../operation.js'
 import type { View } from '../../view.js'
 import { checkNamespace } from '../namespace/queries.js'
-import { refuseOverQuota } from '../namespace/quotas.js'
+import { rejectOverQuota } from '../namespace/quotas.js'
 import { homeOf, namespaceOfData } from '../volume/queries.js'
 import { holdForTransfer } from '../volume/slot-ops.js'
 import { abandon, busy, enterPhase, makeWay, writeSpare, writeTransfer } from './ends.js'
@@ -193,8 +193,8 @@ export const transferOps = {
       checkNamespace(tables, namespace)
       if (was === undefined ? sizeBytes !== undefined : was.isDropped || isInUse(tables, was)) throw superseded(id)
       const isInPlace = was === undefined ? isLost(tables.volume(name)) : was.isInPlace
-      if (was === undefined && isInPlace) refuseTaken(tables, to, sourceOf(name))
-      else if (was === undefined) refuseOverQuota(tables, namespace, 'volumeCopies', { subject: describeData(name), more: 1 })
+      if (was === undefined && isInPlace) rejectTaken(tables, to, sourceOf(name))
+      else if (was === undefined) rejectOverQuota(tables, namespace, 'volumeCopies', { subject: describeData(name), more: 1 })
       const state = { sizeBytes: sizeBytes ?? 0, atMs, expiresAtMs: atMs + uploadKeptMs, isOpen: sizeBytes === undefined }
       writeSpare(draft, {
         id,
@@ -258,16 +258,16 @@ export function checkPlan(view: View, plan: TransferPlan): void {
   if (kind === 'copy' && !isRunCopy(plan)) {
     const namespace = namespaceOfData(view, name)
     const more = 1 - copiesDisplacedBy(view, plan).length
-    refuseOverQuota(view, inNamespace(namespace)?.namespace, 'volumeCopies', {
+    rejectOverQuota(view, inNamespace(namespace)?.namespace, 'volumeCopies', {
       subject: `a copy of the ${describeData(name)}`,
       more,
     })
   }
-  for (const { source, overwrites } of kind === 'copy' ? [] : parts) refuseTaken(view, to, source, overwrites ? names : [], spare)
+  for (const { source, overwrites } of kind === 'copy' ? [] : parts) rejectTaken(view, to, source, overwrites ? names : [], spare)
 }
 
 /** @param besides The bindings that may have the location. @param own The spare copy that may have it. */
-function refuseTaken(view: View, to: NodeRef, source: string, besides: readonly string[] = [], own?: Spare): void {
+function rejectTaken(view: View, to: NodeRef, source: string, besides: readonly string[] = [], own?: Spare): void {
   const occupant = occupantOf(view, to.node, source)
   const isBound = boundOn(view, to.node, source, besides) !== undefined
   if (isBound || (occupant !== undefined && occupant !== own)) throw taken(source, to.nodeName)

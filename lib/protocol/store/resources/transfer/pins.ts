@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { isActive, sharesName } from '../../../../model/data/transfer.js'
 import type { Draft } from '../../draft.js'
-import { refuseOverQuota } from '../namespace/quotas.js'
+import { rejectOverQuota } from '../namespace/quotas.js'
 import { writeSpare, writeTransfer } from './ends.js'
 import { copiesDisplacedBy, isKeptCopy } from './queries.js'
 
@@ -20,7 +20,7 @@ export function pinCopy(draft: Draft, id: string, isPinned: boolean): void {
   // A snapshot that is being taken has passed the quota on the condition that it displaces another.
   const affected = running.filter((each) => sharesName(each, pinned) && copiesDisplacedBy(tables, each).length > 0)
   if (isPinned && !pinned.isPinned && affected.length > 0)
-    refuseOverQuota(tables, pinned.namespace, 'volumeCopies', { subject: `the pinned snapshot ${id}`, more: 1 })
+    rejectOverQuota(tables, pinned.namespace, 'volumeCopies', { subject: `the pinned snapshot ${id}`, more: 1 })
   if ('phase' in pinned) writeTransfer(draft, { ...pinned, isPinned })
   else writeSpare(draft, { ...pinned, isPinned })
 }

@@ -4,7 +4,7 @@ import { copyVolumeOf, noteVolumeOf } from '../../../../model/data/copy-volume.j
 import { databaseMarkers } from '../../../../model/data/database-markers.js'
 import { isWithin } from '../../../../model/data/transfer.js'
 import { isPath } from '../../../../model/data/volume.js'
-import { changesIn, Refusal } from '../../../files/mirror/changes.js'
+import { changesIn, PermanentMirrorError } from '../../../files/mirror/changes.js'
 import type { RootLook } from '../../../files/mirror/commands.js'
 import { reserveOf } from '../../../files/mirror/disk.js'
 import type { Peek } from '../../../files/mirror/peek.js'
@@ -114,7 +114,7 @@ export class DockerData {
       await this.#once('check', locations, signal)
       return null
     } catch (error) {
-      if (error instanceof Refusal) return error.message
+      if (error instanceof PermanentMirrorError) return error.message
       throw error
     }
   }

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../../../base/errors.js'
 import { withFailedNode } from '../../../../model/legacy-text/errors.js'
-import { changesIn, Refusal } from '../../../files/mirror/changes.js'
+import { changesIn, PermanentMirrorError } from '../../../files/mirror/changes.js'
 import type { DataCalls, DataPlace, PassReport } from '../../engine-data.js'
 import { containersAt, createVolumes, nameOf } from './locations.js'
 import { type DataSessionDeps, Session } from './session.js'
@@ -26,7 +26,7 @@ export class Incoming extends Session {
       const outcome = await this.#pass(order).catch(async (error: unknown) => {
         await this.close()
         // This is the text of Node and Docker for ENOSPC.
-        const isFinal = error instanceof Refusal || /no space left/.test(messageOf(error))
+        const isFinal = error instanceof PermanentMirrorError || /no space left/.test(messageOf(error))
         return {
           failure: {
             why: withFailedNode(messageOf(error), this.deps.nodeName()),
@@ -50,11 +50,13 @@ export class Incoming extends Session {
     if (!(await host.confirm(id, pass, this.ended))) return { failure: { why: 'the pass is no longer wanted', isFinal: false } }
     const [user] = (await containersAt(engine, this.places, 'any')).filter((each) => !nameOf(each).startsWith('skein-mover-'))
     if (user !== undefined)
-      throw new Refusal(`the container ${nameOf(user)} uses the data's place on ${this.deps.nodeName()}; stop it first`)
+      throw new PermanentMirrorError(
+        `the container ${nameOf(user)} uses the data's place on ${this.deps.nodeName()}; stop it first`,
+      )
     await this.mover()
     if (this.#taught !== from.ticket) {
-      const refusal = await host.write(from, null, this.run({ type: 'list' }), this.ended)
-      if (typeof refusal === 'string') throw new Refusal(refusal)
+      const rejection = await host.write(from, null, this.run({ type: 'list' }), this.ended)
+      if (typeof rejection === 'string') throw new PermanentMirrorError(rejection)
       this.#taught = from.ticket
     }
     const outcome: { changedBytes: number; warning?: string } = { changedBytes: 0 }

@@ -3,7 +3,7 @@ import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { isWithin } from '../../../../model/data/transfer.js'
 import { describeData, isPath } from '../../../../model/data/volume.js'
-import { Refusal } from '../../../files/mirror/changes.js'
+import { PermanentMirrorError } from '../../../files/mirror/changes.js'
 import type { DataPlace } from '../../engine-data.js'
 import type { Engine } from '../engine.js'
 import { volumeLabel } from '../labels.js'
@@ -14,13 +14,13 @@ export function volumeAt(source: string): string | undefined {
   return isPath(source) ? undefined : source
 }
 
-/** The engine would create a missing volume for the mover, and its emptiness would be copied. @throws {Refusal} */
+/** The engine would create a missing volume for the mover, and its emptiness would be copied. @throws {PermanentMirrorError} */
 export async function requireVolumes(engine: Engine, locations: readonly DataPlace[]): Promise<void> {
   for (const name of new Set(locations.flatMap(({ source }) => volumeAt(source) ?? [])))
-    if ((await findVolume(engine, name)) === undefined) throw new Refusal(`the ${describeData(name)} is missing`)
+    if ((await findVolume(engine, name)) === undefined) throw new PermanentMirrorError(`the ${describeData(name)} is missing`)
 }
 
-/** The volumes get the id as a label, by which a later pass and the deletion know them. @throws {Refusal} */
+/** The volumes get the id as a label, by which a later pass and the deletion know them. @throws {PermanentMirrorError} */
 export async function createVolumes(engine: Engine, cluster: string, id: string, locations: readonly DataPlace[]): Promise<void> {
   for (const { source, labels, overwrites } of locations) {
     const Name = volumeAt(source)
@@ -28,7 +28,7 @@ export async function createVolumes(engine: Engine, cluster: string, id: string,
     const body = { Name, Labels: { ...labels, [volumeLabel.cluster]: cluster, [volumeLabel.id]: id } }
     const volume = (await findVolume(engine, Name)) ?? (await engine.call<ListedVolume>('POST', '/volumes/create', { body }))
     if (!overwrites && volume.Labels?.[volumeLabel.id] !== id)
-      throw new Refusal(`it already has a ${describeData(Name)}; remove it there, or choose another node`)
+      throw new PermanentMirrorError(`it already has a ${describeData(Name)}; remove it there, or choose another node`)
   }
 }
 

@@ -14,7 +14,7 @@ import { pipeline } from 'node:stream/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../../../base/errors.js'
 import { legacyDiskFull } from '../../../../model/legacy-text/transfer.js'
-import { Refusal } from '../../../files/mirror/changes.js'
+import { PermanentMirrorError } from '../../../files/mirror/changes.js'
 import { commandBytes, type MoverCommand, moverProgram } from '../../../files/mirror/commands.js'
 import type { DataPlace } from '../../engine-data.js'
 import { type Engine, ignoring } from '../engine.js'
@@ -45,7 +45,7 @@ export class Mover {
     this.close = close
   }
 
-  /** The volumes must exist. @throws {Refusal} if the engine's disk is full, or the engine cannot see the peer's files */
+  /** The volumes must exist. @throws {PermanentMirrorError} if the engine's disk is full, or the engine cannot see the peer's files */
   static async start(
     { engine, node, cluster, reserve }: MoverDeps,
     locations: readonly DataPlace[],
@@ -77,8 +77,8 @@ export class Mover {
       return new Mover(`${dir}/s`, close)
     } catch (error) {
       await close()
-      if (/no space left|disk quota/i.test(messageOf(error))) throw new Refusal(legacyDiskFull)
-      throw /bind source path does not exist/.test(messageOf(error)) ? new Refusal(messageOf(error)) : error
+      if (/no space left|disk quota/i.test(messageOf(error))) throw new PermanentMirrorError(legacyDiskFull)
+      throw /bind source path does not exist/.test(messageOf(error)) ? new PermanentMirrorError(messageOf(error)) : error
     }
   }
 
@@ -113,7 +113,9 @@ async function firstConnection(engine: Engine, name: string, path: string): Prom
     const found = await engine.read<{ State: { Running: boolean } }>(`/containers/${name}/json`).catch(ignoring(404))
     if (found?.State.Running) continue
     const log = await text(await engine.stream('GET', `/containers/${name}/logs`, { query: { stderr: true, tail: 20 } }))
-    throw new Refusal(`the peer's Node does not run in a container: ${/\w*[Ee]rror.*/.exec(log)?.[0] ?? 'it has ended'}`)
+    throw new PermanentMirrorError(
+      `the peer's Node does not run in a container: ${/\w*[Ee]rror.*/.exec(log)?.[0] ?? 'it has ended'}`,
+    )
   }
   throw new Error('the container that copies the data does not start')
 }
@@ -126,7 +128,7 @@ async function bodyOf(
   dir: string,
 ): Promise<object> {
   const program = moverProgram()
-  if (!existsSync(program)) throw new Refusal('skein is bundled without skein-mover.js, which copies the data')
+  if (!existsSync(program)) throw new PermanentMirrorError('skein is bundled without skein-mover.js, which copies the data')
   const bind = (Source: string, Target = Source, ReadOnly = true) => ({ Type: 'bind', Source, Target, ReadOnly })
   const isRead = access === 'read'
   const sources = [...new Set([...locations.map(({ source }) => source), ...inner.values()])]

@@ -1,6 +1,6 @@
 /** The sending end of a transfer or an export. */
 import { messageOf } from '../../../../base/errors.js'
-import { type Change, changesIn, frameOf, framesOf, Refusal } from '../../../files/mirror/changes.js'
+import { type Change, changesIn, frameOf, framesOf, PermanentMirrorError } from '../../../files/mirror/changes.js'
 import { tarOf } from '../../../files/mirror-to-tar.js'
 import type { DataPlace, Stillness } from '../../engine-data.js'
 import { ignoring } from '../engine.js'
@@ -36,13 +36,13 @@ export class Outgoing extends Session {
     this.mover().catch(() => undefined)
   }
 
-  /** Resolves with the reason of a refusal, or with null. */
+  /** Resolves with the reason of a rejection, or with null. */
   async #learn(inventory: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<string | null> {
     try {
       for await (const _ of changesIn(this.run({ type: 'learn' }, signal, inventory)));
       return null
     } catch (error) {
-      if (error instanceof Refusal) return `${this.deps.nodeName()}: ${error.message}`
+      if (error instanceof PermanentMirrorError) return `${this.deps.nodeName()}: ${error.message}`
       throw this.broken(error)
     }
   }
@@ -88,10 +88,11 @@ export class Outgoing extends Session {
         signal,
       )
       yield* isExport ? framesOf(tarOf(this.#stillToTheEnd(frames, stillness), have)) : frames
-      if (isOverdue) throw new Refusal(`the last pass took longer than the ${pausedMaxMs / 1000} s for which a task is paused`)
+      if (isOverdue)
+        throw new PermanentMirrorError(`the last pass took longer than the ${pausedMaxMs / 1000} s for which a task is paused`)
       if (!isExport) await this.#checkStill(stillness)
     } catch (error) {
-      if (!(error instanceof Refusal)) throw this.broken(error)
+      if (!(error instanceof PermanentMirrorError)) throw this.broken(error)
       yield frameOf({ type: 'refusal', why: `${this.deps.nodeName()}: ${messageOf(error)}` })
     } finally {
       clearTimeout(timer)
@@ -116,6 +117,7 @@ export class Outgoing extends Session {
     if (stillness === 'paused' && (await this.#ownWriters()).length > 0)
       throw new Error('a task has started during the last pass')
     const [writer] = stillness === 'stopped' ? await containersAt(this.deps.engine, this.places, 'write') : []
-    if (writer !== undefined) throw new Refusal(`the container ${nameOf(writer)} may still write the data; stop it first`)
+    if (writer !== undefined)
+      throw new PermanentMirrorError(`the container ${nameOf(writer)} may still write the data; stop it first`)
   }
 }

@@ -6,7 +6,7 @@ import { dirname } from 'node:path'
 import { Readable } from 'node:stream'
 import { abortable } from '../../../../base/async/abort.js'
 import { defaultNetwork, type NetworkRef } from '../../../../model/traffic/network.js'
-import { Refusal } from '../../../files/mirror/changes.js'
+import { PermanentMirrorError } from '../../../files/mirror/changes.js'
 import { probeName } from '../../container-names.js'
 import type { Assigned, Unit } from '../../driver.js'
 import type { Engine } from '../engine.js'
@@ -126,7 +126,7 @@ function taskOf(
 /** The program, the directories of its libraries, and what the loader needs to find them. */
 export async function pathsOfNode(platform = process.platform): Promise<readonly string[]> {
   if (platform !== 'linux')
-    throw new Refusal(
+    throw new PermanentMirrorError(
       "snapshots, exports, moves and backups of volumes need a Linux node, because they run the peer's Node.js in a container",
     )
   const libraries = (await readFile('/proc/self/maps', 'utf8')).match(/\/\S+\.so(?:\.[.\d]+)?$/gm) ?? []

@@ -61,7 +61,7 @@ async function layersHeld(engine: Engine, layers: readonly string[], signal: Abo
   return most
 }
 
-/** Resolves with the engine's refusal, if there is one. @throws if a layer cannot be fetched */
+/** Resolves with the engine's rejection, if there is one. @throws if a layer cannot be fetched */
 async function load(job: LoadJob, config: Buffer, layers: readonly Layer[], held: number): Promise<string | undefined> {
   const { engine, blobs, task, signal } = job
   const sent = [...new Map(layers.slice(held).map((layer) => [layer.digest, layer])).values()]

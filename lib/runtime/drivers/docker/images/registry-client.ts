@@ -28,7 +28,7 @@ export interface RegistryAccess {
   readonly signal: AbortSignal
 }
 
-type Refusal = Exclude<RegistryAnswer, { type: 'found' }> & {
+type Rejection = Exclude<RegistryAnswer, { type: 'found' }> & {
   /** The registry responded with 429 or 5xx. */
   readonly isOverloaded?: true
   /** The registry responded, but its certificate was rejected. */
@@ -42,7 +42,7 @@ interface Reply {
   readonly status: number
   readonly headers: IncomingHttpHeaders
   readonly body: Buffer
-  /** The message of a refusal, without credentials. */
+  /** The message of a rejection, without credentials. */
   readonly explanation?: string
   readonly unread?: IncomingMessage
 }
@@ -68,12 +68,12 @@ const stalledMs = 120_000
 export async function lookUpTag(
   reference: ImageReference,
   access: RegistryAccess,
-): Promise<Extract<RegistryAnswer, { type: 'found' }> | Refusal> {
+): Promise<Extract<RegistryAnswer, { type: 'found' }> | Rejection> {
   const [{ registry }, path] = [reference, manifestPath(reference)]
   try {
     // HEAD does not count against Docker Hub's pull limit.
     const head = await request('HEAD', registry, path, access)
-    if (head.status !== 200) return refusalOf(head)
+    if (head.status !== 200) return rejectionOf(head)
     const digest = String(head.headers['docker-content-digest'])
     if (digestForm.test(digest)) return { type: 'found', digest }
     return await hashManifest(reference, access)
@@ -86,7 +86,7 @@ export async function lookUpTag(
 export async function hashManifest(reference: ImageReference, access: RegistryAccess): Promise<RegistryAnswer> {
   try {
     const whole = await request('GET', reference.registry, manifestPath(reference), access)
-    if (whole.status !== 200) return refusalOf(whole)
+    if (whole.status !== 200) return rejectionOf(whole)
     if (!whole.body.includes('"schemaVersion"')) return { type: 'unreachable', why: 'the response is not a manifest' }
     return { type: 'found', digest: `sha256:${createHash('sha256').update(whole.body).digest('hex')}` }
   } catch (error) {
@@ -113,12 +113,12 @@ export async function* downloadLayers(
   access: RegistryAccess,
 ): AsyncGenerator<Layer & { readonly content: AsyncIterable<Buffer> }> {
   const { registry, repository } = reference
-  const refuse = (refusal: Refusal): never => {
-    throw new Error(registryErrorMessage(registry, refusal, access.credentials))
+  const reject = (rejection: Rejection): never => {
+    throw new Error(registryErrorMessage(registry, rejection, access.credentials))
   }
   const get = async (method: Method, path: string): Promise<Reply> => {
-    const reply = await request(method, registry, path, access).catch((error: unknown) => refuse(unreachable(error, access)))
-    return reply.status === 200 ? reply : refuse(refusalOf(reply))
+    const reply = await request(method, registry, path, access).catch((error: unknown) => reject(unreachable(error, access)))
+    return reply.status === 200 ? reply : reject(rejectionOf(reply))
   }
   async function* contentOf({ digest, size }: Layer): AsyncGenerator<Buffer> {
     const hash = createHash('sha256')
@@ -144,16 +144,16 @@ function manifestPath({ repository, tag, digest }: ImageReference): string {
 }
 
 /** Resolves with undefined if the registry accepts the credentials. Never rejects. */
-export async function checkLogin(registry: string, access: RegistryAccess): Promise<Refusal | undefined> {
+export async function checkLogin(registry: string, access: RegistryAccess): Promise<Rejection | undefined> {
   try {
     const reply = await request('GET', registry, '/v2/', access)
-    return reply.status === 200 ? undefined : refusalOf(reply)
+    return reply.status === 200 ? undefined : rejectionOf(reply)
   } catch (error) {
     return unreachable(error, access)
   }
 }
 
-/** A registry explains a refusal in `errors[].message`, and Docker's token server in `details`. */
+/** A registry explains a rejection in `errors[].message`, and Docker's token server in `details`. */
 function explanationIn(body: Buffer): string {
   try {
     const { errors, details } = JSON.parse(body.toString()) as { errors?: { message?: unknown }[]; details?: unknown }
@@ -164,14 +164,14 @@ function explanationIn(body: Buffer): string {
   }
 }
 
-function refusalOf({ status, explanation }: Reply): Refusal {
+function rejectionOf({ status, explanation }: Reply): Rejection {
   const why = explanation ? `HTTP ${status}: ${explanation}` : `HTTP ${status}`
   if (status === 401 || status === 403) return { type: 'denied', why }
   if (status === 429 || status >= 500) return { type: 'unreachable', why, isOverloaded: true }
   return { type: status === 404 ? 'missing' : 'unreachable', why }
 }
 
-function unreachable(error: unknown, { signal }: RegistryAccess): Refusal {
+function unreachable(error: unknown, { signal }: RegistryAccess): Rejection {
   if (signal.aborted) return { type: 'unreachable', why: 'no response in time' }
   const why = messageOf(error).trim()
   // This is OpenSSL's text, which covers dozens of codes.

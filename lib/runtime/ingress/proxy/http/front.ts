@@ -134,7 +134,7 @@ export class Front {
     const verdict = await peek(socket, this.#limits.headMs, judge)
     this.#silent.delete(socket)
     if (verdict !== undefined) return verdict
-    if (socket.readable) this.#refuse(socket, 408)
+    if (socket.readable) this.#reject(socket, 408)
     return void socket.destroy()
   }
 
@@ -165,9 +165,9 @@ export class Front {
     // Without this listener Node would ask for the body itself, before the route or the task could refuse it.
     server.on('checkContinue', (request, response) => this.#begin(request, response))
     server.on('upgrade', (request, _socket, rest) => this.#upgrade(request, rest))
-    server.on('connect', ({ socket }) => this.#refuse(socket, 405))
+    server.on('connect', ({ socket }) => this.#reject(socket, 405))
     server.on('clientError', ({ code = '' }: NodeJS.ErrnoException, socket) => {
-      if (code.startsWith('HPE_') || code in statusOfError) this.#refuse(socket as Socket, statusOfError[code] ?? 400)
+      if (code.startsWith('HPE_') || code in statusOfError) this.#reject(socket as Socket, statusOfError[code] ?? 400)
       else socket.destroy()
     })
     server.emit('listening') // starts Node's checks of `headersTimeout`
@@ -226,7 +226,7 @@ export class Front {
     const { socket } = request
     const client = this.#clients.get(socket)
     if (client === undefined || client.open.size >= this.#limits.pipelined) {
-      this.#refuse(socket, 429)
+      this.#reject(socket, 429)
       return
     }
     if (socket.writableEnded) {
@@ -255,7 +255,7 @@ export class Front {
     try {
       response.assignSocket(socket)
     } catch {
-      this.#refuse(socket, 400) // an earlier response is still being written
+      this.#reject(socket, 400) // an earlier response is still being written
       return
     }
     if (rest.length > 0) socket.unshift(rest)
@@ -268,7 +268,7 @@ export class Front {
     )
   }
 
-  #refuse(socket: Socket, status: number): void {
+  #reject(socket: Socket, status: number): void {
     if (socket.destroyed || socket.writableEnded) return
     this.#deps.counters.add(status === 408 ? 'slow_requests' : 'malformed_requests')
     const [current] = this.#clients.get(socket)?.open ?? []

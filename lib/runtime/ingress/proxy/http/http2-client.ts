@@ -106,13 +106,13 @@ export class Http2Client {
     stream.setTimeout(limits.silenceMs)
     const { method = '', url = '', rawHeaders } = downstream.head
     const headBytes = rawHeaders.reduce((sum, each) => sum + each.length, url.length)
-    const refusal = headBytes > limits.requestHeadBytes ? 431 : methodForm.test(method) ? undefined : 405
-    if (refusal === undefined) {
+    const rejection = headBytes > limits.requestHeadBytes ? 431 : methodForm.test(method) ? undefined : 405
+    if (rejection === undefined) {
       this.#deps.serve(downstream)
       return
     }
     counters.add('malformed_requests')
-    downstream.writeHead(refusal, undefined, ['content-length', '0'])
+    downstream.writeHead(rejection, undefined, ['content-length', '0'])
     downstream.end([])
   }
 

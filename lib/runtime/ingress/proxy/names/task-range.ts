@@ -81,9 +81,9 @@ export class TaskRange {
     const addresses = tasks.map((task) => {
       const service = this.#serviceOf(task)
       if (service === undefined) return ''
-      const refusal = ports.book.has(task) ? undefined : shares.take(service.namespace)
-      problem ??= refusal
-      return refusal === undefined ? (ports.book.addressOf(task) ?? '') : ''
+      const rejection = ports.book.has(task) ? undefined : shares.take(service.namespace)
+      problem ??= rejection
+      return rejection === undefined ? (ports.book.addressOf(task) ?? '') : ''
     })
     // One rule redirects the whole range. The owners are recorded only for the next proxy, so no client waits for that.
     this.#deps.changed()

@@ -3,7 +3,7 @@ import { loadStack, loadStackText } from '../../../../../lib/features/stacks/com
 import { outlineStack } from '../../../../../lib/features/stacks/compose/load.js'
 import { driverOf } from '../../../../../lib/model/nodes/driver-abilities.js'
 import type { NodeDescription } from '../../../../../lib/model/nodes/node.js'
-import { refuseAccidentalProcess } from '../../../../../lib/model/spec/built-container.js'
+import { rejectAccidentalProcess } from '../../../../../lib/model/spec/built-container.js'
 import type { ServiceSpec, TaskTemplate } from '../../../../../lib/model/spec/service.js'
 
 const web = { build: '.', command: 'serve' }
@@ -57,6 +57,6 @@ t.test('`stack config` shows the container, and only a named driver turns it int
   const [container, plain] = [await read(outlineStack, 'whole'), await read(loadStack, 'whole')]
   t.equal(driverOf(container.task), 'docker')
   t.strictSame(await read(outlineStack, 'short'), plain, 'a file that only a process accepts stays valid')
-  t.throws(() => refuseAccidentalProcess(container, plain), /s_db is a container.*x-skein-driver/)
-  t.doesNotThrow(() => refuseAccidentalProcess(container, { ...plain, task: { ...plain.task, driver: 'process' } }))
+  t.throws(() => rejectAccidentalProcess(container, plain), /s_db is a container.*x-skein-driver/)
+  t.doesNotThrow(() => rejectAccidentalProcess(container, { ...plain, task: { ...plain.task, driver: 'process' } }))
 })

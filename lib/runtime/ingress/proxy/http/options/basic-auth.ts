@@ -41,7 +41,7 @@ export function basicAuth({ basicAuth: given }: RouteOptions, service: CatalogSe
   }
 
   return async (request) => {
-    const refuse = (cause: string): void =>
+    const reject = (cause: string): void =>
       request.answer(401, {
         cause,
         body: 'a user name and a password are needed\n',
@@ -50,7 +50,7 @@ export function basicAuth({ basicAuth: given }: RouteOptions, service: CatalogSe
     const encoded = credentialsForm.exec(request.header('authorization') ?? '')?.[1] ?? ''
     const credentials = Buffer.from(encoded, 'base64')
     const colon = credentials.indexOf(':')
-    if (colon < 0) return refuse('the request has no password')
+    if (colon < 0) return reject('the request has no password')
     const check = verify(
       credentials,
       credentials.toString('utf8', 0, colon),
@@ -62,7 +62,7 @@ export function basicAuth({ basicAuth: given }: RouteOptions, service: CatalogSe
       return request.answer(429, { cause, body: `${cause}\n`, headers: ['Retry-After', '1'] })
     }
     try {
-      if (!(await check)) return refuse('the user or the password is wrong')
+      if (!(await check)) return reject('the user or the password is wrong')
     } catch (error) {
       return unavailable(request, messageOf(error))
     }

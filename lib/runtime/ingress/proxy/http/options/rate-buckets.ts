@@ -16,7 +16,7 @@ export class RateBuckets {
   /** When each client's bucket is full again. A client with a full bucket needs no entry. */
   readonly #fullAtMs = new Map<string, number>()
   /** Refused clients, up to half of the table. No number of other clients displaces them. */
-  readonly #refused = new Set<string>()
+  readonly #rejected = new Set<string>()
   #sweptAtMs = 0
 
   constructor({ requests, periodMs, burst }: Required<RateLimit>, clientsMax = defaultClientsMax) {
@@ -35,7 +35,7 @@ export class RateBuckets {
     const fullAtMs = Math.max(this.#fullAtMs.get(client) ?? nowMs, nowMs)
     const waitMs = fullAtMs - nowMs - (this.#burst - 1) * this.#intervalMs
     if (waitMs > slackMs) {
-      if (this.#refused.size < this.#clientsMax / 2) this.#refused.add(client)
+      if (this.#rejected.size < this.#clientsMax / 2) this.#rejected.add(client)
       return waitMs
     }
     if (this.size >= this.#clientsMax && !this.#fullAtMs.has(client)) this.#evict(nowMs)
@@ -48,7 +48,7 @@ export class RateBuckets {
     for (const [client, fullAtMs] of this.#fullAtMs) {
       if (fullAtMs > nowMs) continue
       this.#fullAtMs.delete(client)
-      this.#refused.delete(client)
+      this.#rejected.delete(client)
     }
   }
 
@@ -57,7 +57,7 @@ export class RateBuckets {
     this.#sweep(nowMs)
     const excess = this.size - Math.floor(this.#clientsMax * 0.75)
     if (excess <= 0) return
-    const others = [...this.#fullAtMs].filter(([client]) => !this.#refused.has(client)).sort((a, b) => a[1] - b[1])
+    const others = [...this.#fullAtMs].filter(([client]) => !this.#rejected.has(client)).sort((a, b) => a[1] - b[1])
     for (const [client] of others.slice(0, excess)) this.#fullAtMs.delete(client)
   }
 }

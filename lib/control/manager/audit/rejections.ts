@@ -1,4 +1,4 @@
-/** Brings this manager's refusals to the audit trail. However many calls are refused, it has one small command under way. */
+/** Brings this manager's rejections to the audit trail. However many calls are refused, it has one small command under way. */
 import { nanoid } from 'nanoid'
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
@@ -15,12 +15,12 @@ export interface RejectionDeps {
   readonly control: Pick<ControlCaller, 'call'>
 }
 
-/** The pause between two commands. A shorter one lets a flood of refusals take more of the leader's disk. */
+/** The pause between two commands. A shorter one lets a flood of rejections take more of the leader's disk. */
 const roundMs = 50
 /** A refused call waits this long for its entry. Without a quorum, a longer wait would only delay the error. */
 const waitMs = 250
 const reportWithinMs = 30_000
-/** Different refusals of one caller in a round, and callers in a round. Any further refusals are only counted. */
+/** Different rejections of one caller in a round, and callers in a round. Any further rejections are only counted. */
 const entriesPerCaller = 10
 const callersMax = 50
 
@@ -30,7 +30,7 @@ interface Round {
   readonly recorded: Deferred<void>
 }
 
-export class Refusals {
+export class RejectionRecorder {
   readonly #deps: RejectionDeps
   readonly #stopping = new AbortController()
   #next: Round | undefined
@@ -74,7 +74,7 @@ export class Refusals {
   }
 }
 
-/** Counts equal refusals in one entry. Past a limit, it keeps only who was refused, and past the next only how often. */
+/** Counts equal rejections in one entry. Past a limit, it keeps only who was refused, and past the next only how often. */
 function gather(callers: Round['callers'], facts: AuditFacts): void {
   const isCrowded = callers.size >= callersMax && !callers.has(facts.by)
   const [by, from, where] = isCrowded ? ['other callers', '', undefined] : [facts.by, facts.from, inNamespace(facts.namespace)]

@@ -19,7 +19,7 @@ export interface Attempt {
   readonly about?: string | undefined
 }
 
-export interface Refusal {
+export interface ExpectedRejection {
   readonly reason: string
   /** The first words of the commands that may get it. */
   readonly commands: readonly string[]
@@ -31,7 +31,7 @@ const deploys = ['deploy', 'docker stack deploy', 'stack deploy', 'stack rollbac
 /** The commands that wait for the service's rollout. */
 const followers = [...deploys, 'resume', 'promote', 'abort', 'scale', 'start']
 
-export const refusals: readonly Refusal[] = [
+export const expectedRejections: readonly ExpectedRejection[] = [
   {
     reason: 'ROLLED_BACK',
     commands: followers,
@@ -165,8 +165,8 @@ export function reasonOf(error: SkeinError): string {
   return code
 }
 
-export function findRefusal(reason: string, attempt: Attempt, sim: PairSimulation): Refusal | undefined {
-  return refusals.find(
+export function findRejection(reason: string, attempt: Attempt, sim: PairSimulation): ExpectedRejection | undefined {
+  return expectedRejections.find(
     (each) =>
       each.reason === reason && each.commands.some((start) => attempt.label.startsWith(start)) && each.applies(attempt, sim),
   )

@@ -62,8 +62,8 @@ t.test('a refusal names the last committed entry, and in elections as in etcd it
     ] as const) {
       const voter = node(3, { electionsAsInEtcd })
       voter.step(makeMessage(request, 2, 1, 3, { index: 1, logTerm: 1 }))
-      const refusal = voter.ready().messages.find(({ type }) => type === answer)
-      t.match(refusal, { reject: true, commit: electionsAsInEtcd ? 0 : 3, logTerm: electionsAsInEtcd ? 0 : 1 })
+      const rejection = voter.ready().messages.find(({ type }) => type === answer)
+      t.match(rejection, { reject: true, commit: electionsAsInEtcd ? 0 : 3, logTerm: electionsAsInEtcd ? 0 : 1 })
     }
   }
   t.end()

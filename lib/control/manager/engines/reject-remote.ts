@@ -9,7 +9,7 @@ import { invalid } from '../../../model/validate.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function refuseRemoteLacks(view: View, namespace: string, spec: ServiceSpec): void {
+export function rejectUnsupportedOnRemote(view: View, namespace: string, spec: ServiceSpec): void {
   const driver = driverOf(spec.task)
   const can = abilitiesOf(driver).isAssumed ? remoteAbilitiesIn(view.nodes(), driver) : undefined
   if (can === undefined) return

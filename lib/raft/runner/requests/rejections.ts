@@ -48,7 +48,7 @@ export function stopped(cause?: unknown): SkeinError {
   )
 }
 
-export function confChangeRefused(reason: ConfChangeReason, why: string): SkeinError<'ERR_SKEIN_CONF_CHANGE'> {
+export function confChangeRejected(reason: ConfChangeReason, why: string): SkeinError<'ERR_SKEIN_CONF_CHANGE'> {
   return new SkeinError('ERR_SKEIN_CONF_CHANGE', `the change of members was refused: ${why}`, { what: why, reason })
 }
 
@@ -66,7 +66,7 @@ export function noQuorum({ voters, reachable }: QuorumStatus): SkeinError<'ERR_S
 }
 
 /** Converts a dropped proposal into the error for its proposer. Other errors pass through. */
-export function proposalRefused(error: unknown, status: BasicStatus): unknown {
+export function proposalRejected(error: unknown, status: BasicStatus): unknown {
   if (!(error instanceof RaftError) || error.code !== 'ERR_PROPOSAL_DROPPED') return error
   switch (error.reason) {
     case 'too-much-uncommitted':

@@ -1,4 +1,4 @@
-/** Explains the API server's refusals for a user who has written a task, and no pod. Pure. */
+/** Explains the API server's rejections for a user who has written a task, and no pod. Pure. */
 
 const remedies: readonly (readonly [form: RegExp, remedy: string])[] = [
   [/ cannot \w+ resource /, "add this right to the Role of the peer's account"],

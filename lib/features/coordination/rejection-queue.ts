@@ -7,11 +7,11 @@ import type { HolderDeps } from './deps.js'
 
 const delay = { firstMs: 1_000, maxMs: 30_000 }
 
-export class RefusalQueue {
+export class RejectionQueue {
   readonly #deps: Pick<HolderDeps, 'clock' | 'random'>
   #last: Promise<void> = Promise.resolve()
   /** Attempts in a row that were refused again. Undefined after an accepted attempt, which the next follows at once. */
-  #refusals: number | undefined = 0
+  #rejections: number | undefined = 0
 
   constructor(deps: Pick<HolderDeps, 'clock' | 'random'>) {
     this.#deps = deps
@@ -26,11 +26,11 @@ export class RefusalQueue {
     const [before, answered] = [this.#last, deferred<'accepted' | 'refused' | 'withdrawn'>()]
     this.#last = before.then(async () => {
       const answer = await answered.promise
-      if (answer !== 'withdrawn') this.#refusals = answer === 'accepted' ? undefined : (this.#refusals ?? -1) + 1
+      if (answer !== 'withdrawn') this.#rejections = answer === 'accepted' ? undefined : (this.#rejections ?? -1) + 1
     })
     try {
       await abortable(before, signal, 'retry')
-      if (this.#refusals !== undefined) await pause(clock, backoffMs(this.#refusals, delay, random), signal)
+      if (this.#rejections !== undefined) await pause(clock, backoffMs(this.#rejections, delay, random), signal)
       signal.throwIfAborted()
     } catch (error) {
       answered.resolve('withdrawn')
