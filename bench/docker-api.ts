@@ -70,9 +70,9 @@ const request = requestsTo(socket)
 
 async function timeOf(path: string): Promise<{ readonly ms: number; readonly processor: number }> {
   const [beganMs, usedMs] = [performance.now(), processorMs(ours)]
-  const answer = await text(await request(`GET ${path}`))
+  const body = await text(await request(`GET ${path}`))
   const ms = Math.round(performance.now() - beganMs)
-  const addresses = new Set(answer.match(/"2[45]\d(?:\.\d+){3}/g)).size
+  const addresses = new Set(body.match(/"2[45]\d(?:\.\d+){3}/g)).size
   if (addresses !== Math.min(tasks, 4_096)) throw new Error(`${path} has ${addresses} addresses for ${tasks} tasks`)
   return { ms, processor: processorMs(ours) - usedMs }
 }

@@ -103,10 +103,10 @@ async function start(dir: string): Promise<void> {
 
 async function started(dir: string): Promise<Started> {
   const child = fork(fileURLToPath(import.meta.url), ['start', dir], { execArgv: ['--expose-gc'] })
-  const answer = deferred<Started>()
-  child.once('message', (message) => answer.resolve(message as Started))
-  child.once('exit', (code) => answer.reject(new Error(`the manager ended with ${code}`)))
-  const result = await answer.promise
+  const response = deferred<Started>()
+  child.once('message', (message) => response.resolve(message as Started))
+  child.once('exit', (code) => response.reject(new Error(`the manager ended with ${code}`)))
+  const result = await response.promise
   if (child.exitCode === null) await once(child, 'exit')
   return result
 }

@@ -44,9 +44,9 @@ export async function measureTurns(): Promise<readonly Row[]> {
   const [url] = (await once(manager, 'message')) as [string]
   const rows: Row[] = []
   const longest = async (): Promise<number> => {
-    const answer = once(manager, 'message')
+    const response = once(manager, 'message')
     manager.send('longest turn')
-    return ((await answer) as [number])[0]
+    return ((await response) as [number])[0]
   }
   const during = async (what: string, act: () => Promise<unknown>): Promise<void> => {
     await longest()

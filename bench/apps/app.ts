@@ -74,6 +74,6 @@ const commands = {
 export type Commands = typeof commands
 
 process.on('message', ([name, argument]: [keyof Commands, never]) => {
-  void Promise.resolve(commands[name](argument)).then((answer) => process.send?.([answer]))
+  void Promise.resolve(commands[name](argument)).then((response) => process.send?.([response]))
 })
 process.send?.([''])

@@ -31,9 +31,9 @@ export async function runTasks(entry: string, tasks: number, workers: number): P
       execArgv: ['--expose-gc', '--max-old-space-size=8000'],
     })
     parts.push(part)
-    return answerOf(part)
+    return responseOf(part)
   }
-  const usages = (): Promise<Usage[]> => Promise.all(parts.map((part) => answerOf<Usage>(part, 'usage')))
+  const usages = (): Promise<Usage[]> => Promise.all(parts.map((part) => responseOf<Usage>(part, 'usage')))
   try {
     const invites = await start({ dir: join(top, '1') })
     for (const name of ['2', '3']) await start({ dir: join(top, name), join: invites.manager })
@@ -79,12 +79,12 @@ async function createAndWait({ services }: Pick<skein.Cluster, 'services'>, task
   return (performance.now() - fromMs) / 1_000
 }
 
-function answerOf<Answer>(part: ChildProcess, question?: string): Promise<Answer> {
+function responseOf<Reply>(part: ChildProcess, question?: string): Promise<Reply> {
   return new Promise((resolve, reject) => {
     const ended = (): void => reject(new Error('a process of the cluster has ended'))
-    part.once('exit', ended).once('message', (answer) => {
+    part.once('exit', ended).once('message', (response) => {
       part.off('exit', ended)
-      resolve(answer as Answer)
+      resolve(response as Reply)
     })
     if (question !== undefined) part.send(question)
   })

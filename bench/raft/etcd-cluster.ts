@@ -116,8 +116,8 @@ interface EtcdStatus {
 async function statusOf({ address }: Member): Promise<EtcdStatus | undefined> {
   try {
     const url = `http://${address.host}:${address.port}/v3/maintenance/status`
-    const answer = await fetch(url, { method: 'POST', body: '{}', signal: AbortSignal.timeout(1000) })
-    const status = (await answer.json()) as { header: { member_id: string }; leader?: string; raftAppliedIndex?: string }
+    const response = await fetch(url, { method: 'POST', body: '{}', signal: AbortSignal.timeout(1000) })
+    const status = (await response.json()) as { header: { member_id: string }; leader?: string; raftAppliedIndex?: string }
     return { id: status.header.member_id, leader: status.leader ?? '', appliedIndex: Number(status.raftAppliedIndex ?? 0) }
   } catch {
     return undefined // still starting or without a leader; the caller retries

@@ -15,7 +15,7 @@ const headBytes = 9
 interface Call {
   readonly done: Done
   /** Bytes of the answer so far. A gRPC answer without a message is an error (status in the trailers only). */
-  answerBytes: number
+  responseBytes: number
 }
 
 export class EtcdTarget implements Target {
@@ -71,7 +71,7 @@ export class EtcdTarget implements Target {
     }
     const stream = this.#nextStream
     this.#nextStream += 2
-    this.#calls.set(stream, { done, answerBytes: 0 })
+    this.#calls.set(stream, { done, responseBytes: 0 })
     const grpcHead = Buffer.alloc(5)
     grpcHead.writeUInt32BE(message.length, 1)
     const request = Buffer.concat([
@@ -93,7 +93,7 @@ export class EtcdTarget implements Target {
     switch (type) {
       case frames.data: {
         const call = this.#calls.get(stream)
-        if (call !== undefined) call.answerBytes += end - start - headBytes
+        if (call !== undefined) call.responseBytes += end - start - headBytes
         break
       }
       case frames.headers:
@@ -127,7 +127,7 @@ export class EtcdTarget implements Target {
   #finish(stream: number, how: 'answered' | 'reset'): void {
     const call = this.#calls.get(stream)
     if (!this.#calls.delete(stream) || call === undefined) return
-    call.done(how === 'answered' && call.answerBytes > 5)
+    call.done(how === 'answered' && call.responseBytes > 5)
   }
 
   #failAll(): void {

@@ -6,7 +6,7 @@ import { Credentials, parseKeyString } from '../../lib/protocol/security/index.j
 import { RaftRunner, type RaftTransport } from '../../lib/raft/index.js'
 import { Ballast } from './ballast.js'
 import { KvMachine } from './kv-machine.js'
-import { answerHeadBytes, frameSize, kinds, outcomes, requestHeadBytes } from './skein-target.js'
+import { frameSize, kinds, outcomes, requestHeadBytes, responseHeadBytes } from './skein-target.js'
 import { Cutter } from './target.js'
 
 export interface PeerSetup {
@@ -161,19 +161,19 @@ async function proposeFor(raft: RaftRunner, inFlight: number, forMs: number): Pr
 
 /** Clients of the benchmark: the protocol is in skein-target.ts. */
 function serve(socket: Socket): void {
-  const answers = new Answers(socket)
+  const responses = new ResponseWriter(socket)
   const cutter = new Cutter(frameSize, (bytes, start, end) => {
     const raft = runner as RaftRunner
     const number = bytes.readUInt32BE(start + 4)
     const keyEnd = start + requestHeadBytes + bytes.readUInt16BE(start + 9)
-    const reject = (): void => answers.add(number, outcomes.rejected)
+    const reject = (): void => responses.add(number, outcomes.rejected)
     if (bytes[start + 8] === kinds.put) {
       // A view, not a copy: the chunk holds little else but commands, and the log packs what it keeps for long.
       const command = new Uint8Array(bytes.buffer, bytes.byteOffset + start + 9, end - start - 9)
-      raft.propose(command).then(() => answers.add(number, outcomes.ok), reject)
+      raft.propose(command).then(() => responses.add(number, outcomes.ok), reject)
     } else {
       const key = bytes.toString('latin1', start + requestHeadBytes, keyEnd)
-      raft.read().then(() => answers.add(number, outcomes.ok, machine.values.get(key)), reject)
+      raft.read().then(() => responses.add(number, outcomes.ok, machine.values.get(key)), reject)
     }
   })
   socket.on('data', (chunk: Buffer) => cutter.add(chunk))
@@ -183,7 +183,7 @@ function serve(socket: Socket): void {
 const noValue = new Uint8Array(0)
 
 /** The answers of one turn of the event loop, in one chunk. */
-class Answers {
+class ResponseWriter {
   readonly #socket: Socket
   #bytes = Buffer.allocUnsafe(4096)
   #at = 0
@@ -193,7 +193,7 @@ class Answers {
   }
 
   add(number: number, outcome: number, value: Uint8Array = noValue): void {
-    const sizeBytes = answerHeadBytes + value.length
+    const sizeBytes = responseHeadBytes + value.length
     if (this.#at === 0) process.nextTick(() => this.#flush()) // after the promises of this turn
     if (this.#at + sizeBytes > this.#bytes.length) {
       this.#bytes = Buffer.concat([this.#bytes.subarray(0, this.#at)], Math.max(this.#bytes.length * 2, this.#at + sizeBytes))
@@ -201,7 +201,7 @@ class Answers {
     this.#bytes.writeUInt32BE(sizeBytes - 4, this.#at)
     this.#bytes.writeUInt32BE(number, this.#at + 4)
     this.#bytes[this.#at + 8] = outcome
-    this.#bytes.set(value, this.#at + answerHeadBytes)
+    this.#bytes.set(value, this.#at + responseHeadBytes)
     this.#at += sizeBytes
   }
 

@@ -8,13 +8,13 @@ import { Cutter, type Done, Gather, type Target } from './target.js'
 export const kinds = { put: 1, get: 2 } as const
 export const outcomes = { ok: 0, rejected: 1 } as const
 export const requestHeadBytes = 11
-export const answerHeadBytes = 9
+export const responseHeadBytes = 9
 
 export class SkeinTarget implements Target {
   readonly #socket: Socket
   readonly #gather: Gather
   readonly #calls = new Map<number, Done>()
-  readonly #cutter = new Cutter(frameSize, (bytes, start) => this.#answer(bytes, start))
+  readonly #cutter = new Cutter(frameSize, (bytes, start) => this.#onResponse(bytes, start))
   #nextNumber = 1
 
   private constructor(socket: Socket) {
@@ -60,7 +60,7 @@ export class SkeinTarget implements Target {
     this.#gather.push(bytes)
   }
 
-  #answer(bytes: Buffer, start: number): void {
+  #onResponse(bytes: Buffer, start: number): void {
     const number = bytes.readUInt32BE(start + 4)
     const done = this.#calls.get(number)
     this.#calls.delete(number)

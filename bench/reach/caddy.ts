@@ -8,7 +8,7 @@ import { promisify } from 'node:util'
 import { createPeer } from '../../lib/index.js'
 import { selfSigned } from '../../test/support/self-signed.js'
 import { median, type Row, skipped, timesRival, toTell } from '../report.js'
-import { converged, firstAnswer, hosts, httpPort, requestOnce, type Settings, webTask } from './cluster.js'
+import { converged, firstResponse, hosts, httpPort, requestOnce, type Settings, webTask } from './cluster.js'
 import { processorMicros, type Rival, startRival } from './rivals.js'
 
 const run = promisify(execFile)
@@ -41,7 +41,7 @@ export async function besideCaddy({ runs }: Settings): Promise<readonly Row[]> {
     const routes = [{ host: 'web' }, { host, tls: { secret: 'pem' }, redirect: false }]
     await peer.services.create({ name: 'web', task: webTask, routes })
     await converged(peer, 'web')
-    const skein = await firstAnswer(async () => {
+    const skein = await firstResponse(async () => {
       await requestOnce({ host, port: httpPort })
       const pid = Number(peer.metrics().skein_ingress_pid)
       await pin(pid, last)

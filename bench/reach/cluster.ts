@@ -50,15 +50,15 @@ export async function converged(peer: Peer, service: string): Promise<void> {
 /** One request on a connection of its own. Resolves with the process id of the server. */
 export function requestOnce({ host, port }: HostPort): Promise<number> {
   return new Promise((resolve, reject) => {
-    let answer = ''
+    let response = ''
     const socket = connect({ host, port, noDelay: true, timeout: 10_000 })
     socket.on('error', reject).on('timeout', () => socket.destroy(new Error('no answer within 10 s')))
     socket.on('data', (chunk) => {
-      answer += String(chunk)
+      response += String(chunk)
     })
     socket.on('end', () => {
-      const pid = /pid (\d+)\.$/.exec(answer)?.[1]
-      if (pid === undefined) reject(new Error(`incomplete answer: ${answer}`))
+      const pid = /pid (\d+)\.$/.exec(response)?.[1]
+      if (pid === undefined) reject(new Error(`incomplete answer: ${response}`))
       else resolve(Number(pid))
     })
     socket.write('GET / HTTP/1.1\r\nHost: web\r\nConnection: close\r\n\r\n')
@@ -83,7 +83,7 @@ export function requestByRoute(host: string): Promise<string> {
 }
 
 /** Repeats the request until a server that is still starting answers. */
-export async function firstAnswer<T>(request: () => Promise<T>): Promise<T> {
+export async function firstResponse<T>(request: () => Promise<T>): Promise<T> {
   for (const untilMs = performance.now() + 30_000; ; await sleep(50)) {
     try {
       return await request()

@@ -5,7 +5,7 @@ import { atLeast, atMost, type Row } from '../report.js'
 import {
   converged,
   entrances,
-  firstAnswer,
+  firstResponse,
   hosts,
   published,
   requestByRoute,
@@ -69,7 +69,7 @@ async function underLoad<T>({ rate }: Settings, use: (peers: readonly [Peer, Pee
     const update = { monitorMs: 500 }
     await peers[0].services.create({ name: 'web', task: webTask, mode: { replicas: 3 }, update, ...entrances })
     await converged(peers[0], 'web')
-    for (const host of hosts) for (const request of Object.values(ways)) await firstAnswer(() => request(host))
+    for (const host of hosts) for (const request of Object.values(ways)) await firstResponse(() => request(host))
     const load = new Load(rate)
     try {
       return await use(peers, load)

@@ -3,8 +3,8 @@ import { Catalog, namesOn } from '../../lib/runtime/discovery/index.js'
 import { bindUdp } from '../../lib/runtime/ingress/bind.js'
 import { Counters } from '../../lib/runtime/ingress/proxy/counters.js'
 import { AddressBook } from '../../lib/runtime/ingress/proxy/names/address-book.js'
-import { answerName, type NetworkView } from '../../lib/runtime/ingress/proxy/names/answer-name.js'
 import { DnsServer } from '../../lib/runtime/ingress/proxy/names/dns-server.js'
+import { type NetworkView, resolveDnsName } from '../../lib/runtime/ingress/proxy/names/resolve-name.js'
 
 const networks = [{ id: 'shop', name: 'shop' }]
 const services = Array.from({ length: Number(process.argv[2]) }, (_, at) => ({
@@ -23,7 +23,7 @@ const network: NetworkView = {
   containerAddressOf: () => undefined,
 }
 const asker = { task: { id: 'task', service: 's0' }, networks: [network] }
-const resolve = (name: string) => answerName(name, asker, catalog) ?? { forwardTo: [] }
+const resolve = (name: string) => resolveDnsName(name, asker, catalog) ?? { forwardTo: [] }
 
 const loopback = { protocol: 'udp', address: '127.0.0.1', port: 0 } as const
 const [dns, echo] = [await bindUdp(loopback), await bindUdp(loopback)]

@@ -6,7 +6,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { HostPort } from '../../lib/base/host-port.js'
-import { firstAnswer, requestOnce } from './cluster.js'
+import { firstResponse, requestOnce } from './cluster.js'
 
 export interface Rival extends HostPort {
   readonly pid: number
@@ -62,7 +62,7 @@ export async function startRival(at: HostPort, file: string, args: readonly stri
   await once(child, 'spawn')
   const stop = async (): Promise<unknown> => child.kill('SIGKILL') && (await once(child, 'exit'))
   try {
-    await firstAnswer(() => requestOnce(at))
+    await firstResponse(() => requestOnce(at))
   } catch (error) {
     await stop()
     throw error

@@ -8,7 +8,7 @@ import { atMost, median, percentile, type Row, skipped, timesRival, toTell } fro
 import {
   converged,
   entrances,
-  firstAnswer,
+  firstResponse,
   hosts,
   httpPort,
   published,
@@ -37,7 +37,7 @@ export async function speed({ runs }: Settings): Promise<readonly Row[]> {
     const skein = { host: hosts[0], port: published, pid: Number(near.metrics().skein_ingress_pid) }
     const remote = { host: hosts[1], port: published, pid: Number(far.metrics().skein_ingress_pid) }
     const direct = { host: '127.0.0.1', port: near.endpoints.list()[0]?.ports[0] ?? 0 }
-    await firstAnswer(() => requestOnce(remote))
+    await firstResponse(() => requestOnce(remote))
     const bare = await startBareProxy({ host: hosts[0], port: published + 1 }, direct)
     let haproxy: Rival | undefined
     try {

@@ -11,7 +11,7 @@ import { lacksRelease, lastRelease } from '../../test/support/earlier-releases.j
 import { selfSigned } from '../../test/support/self-signed.js'
 import { median, type Row, skipped, timesRival, toTell } from '../report.js'
 import { caddy, startCaddy } from './caddy.js'
-import { converged, firstAnswer, hosts, httpPort, requestOnce, type Settings, webTask } from './cluster.js'
+import { converged, firstResponse, hosts, httpPort, requestOnce, type Settings, webTask } from './cluster.js'
 
 const run = promisify(execFile)
 const host = hosts[0]
@@ -72,7 +72,7 @@ async function siteOf({ createPeer }: typeof skein, dir: string, port: number, p
     const routes = [{ host: 'web' }, { host, tls: { secret: 'pem' }, redirect: false }]
     await peer.services.create({ name: 'web', task: webTask, routes })
     await converged(peer, 'web')
-    await firstAnswer(() => requestOnce({ host, port }))
+    await firstResponse(() => requestOnce({ host, port }))
     return { port, taskPort: peer.endpoints.list()[0]?.ports[0] ?? 0, [Symbol.asyncDispose]: stop }
   } catch (error) {
     await stop()

@@ -11,7 +11,7 @@ import { freePort } from '../../test/support/ports.js'
 import type { Commands } from '../apps/app.js'
 import { lockTimesMs, putsPerSecond } from '../apps/loads.js'
 import { runTasks } from '../many-tasks/run.js'
-import { converged, firstAnswer, webTask } from '../reach/cluster.js'
+import { converged, firstResponse, webTask } from '../reach/cluster.js'
 import { median } from '../report.js'
 import { type ComparedRow, compared, eachOf, inTurn, type Pair } from './comparison.js'
 
@@ -166,7 +166,7 @@ async function siteOf(build: string) {
   try {
     await peer.services.create({ name: 'web', task: webTask, routes: [{ host: 'web' }] })
     await converged(peer, 'web')
-    await firstAnswer(request)
+    await firstResponse(request)
     return { request, [Symbol.asyncDispose]: stop }
   } catch (error) {
     await stop()

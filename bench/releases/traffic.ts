@@ -6,7 +6,7 @@ import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { lastRelease } from '../../test/support/earlier-releases.js'
 import { putsPerSecond } from '../apps/loads.js'
-import { firstAnswer, webTask } from '../reach/cluster.js'
+import { firstResponse, webTask } from '../reach/cluster.js'
 import { median, type Row, timesRival } from '../report.js'
 import { compared, inTurn, type Pair } from './comparison.js'
 import { requestRoute } from './measures.js'
@@ -45,7 +45,7 @@ export async function proxyRows(builds: Pair<string>, runs: number): Promise<Row
     const samples = await inTurn(sides, 2 * runs + 1, (side) => work(side).then(() => proxyMegabytes(side.managerPid)))
     return compared({ name: `${name}, resident MB`, better: 'less' }, samples)
   }
-  await inTurn(sides, 1, ({ httpPort }) => firstAnswer(() => requestRoute(httpPort, agent)))
+  await inTurn(sides, 1, ({ httpPort }) => firstResponse(() => requestRoute(httpPort, agent)))
   await sleep(10_000) // V8 collects the garbage of the start after 8 s
   const idle = await memoryAfter('an idle proxy', () => sleep(100))
   const loaded = [
@@ -70,7 +70,7 @@ async function againstRelay(build: string, rounds: number) {
 }
 
 async function medians(ports: Pair<number>, rounds: number, sample: (port: number) => Promise<number>) {
-  await inTurn(ports, 1, (port) => firstAnswer(() => pingMs(port, 0)).then(() => sample(port)))
+  await inTurn(ports, 1, (port) => firstResponse(() => pingMs(port, 0)).then(() => sample(port)))
   const { ours, released } = await inTurn(ports, rounds, sample)
   return [Math.round(median(ours)), Math.round(median(released))] as const
 }

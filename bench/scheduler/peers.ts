@@ -57,7 +57,7 @@ export async function until(holds: () => Promise<boolean>, everyMs = 20): Promis
   while (!(await holds())) await setTimeout(everyMs, undefined, { signal })
 }
 
-async function ask<Answer>(child: ChildProcess, question: string | object): Promise<Answer> {
+async function ask<Reply>(child: ChildProcess, question: string | object): Promise<Reply> {
   child.send(question)
   return (await once(child, 'message', { signal: AbortSignal.timeout(120_000) }))[0]
 }

@@ -101,8 +101,8 @@ async function throughRegistry(laptop: TestEngine, engines: readonly TestEngine[
   )
 }
 
-async function succeeded(answer: Promise<NodeJS.ReadableStream>): Promise<void> {
-  const output = await text(await answer)
+async function succeeded(response: Promise<NodeJS.ReadableStream>): Promise<void> {
+  const output = await text(await response)
   if (output.includes('"error')) throw new Error(output.slice(-500))
 }
 

@@ -17,7 +17,7 @@ interface Rule {
   readonly isDisconnect: boolean
 }
 
-/** A code that is not listed here is the final answer to the request. */
+/** A code that is not listed here is the final response to the request. */
 const rules = new Map<ErrorCode, Rule>([
   ['ERR_SKEIN_UNREACHABLE', { class: 'not done', isDisconnect: true }],
   ['ERR_SKEIN_STOPPED', { class: 'not done', isDisconnect: true }],

@@ -74,7 +74,7 @@ export class OwnCaller implements ControlCaller {
     try {
       return await own.control.call(method, params, head)
     } catch (error) {
-      // The outcome is unknown: this peer stopped being a manager before the leader answered.
+      // The outcome is unknown: this peer stopped being a manager before the leader responded.
       const isLost = isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
       const mayGoOn =
         isLost || isSkeinError(error, 'ERR_SKEIN_STOPPED') || (isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') && own.isCutOff)

@@ -1,6 +1,6 @@
 /**
  * Promotes or demotes a running peer. The node record holds the desired role (`becoming`). A node that sees it requests a new
- * certificate, and takes the role that the leader's answer names.
+ * certificate, and takes the role that the leader's response names.
  *
  * The writes are ordered so that a peer that crashes between any two asks again. A promotion saves the keys before the identity;
  * a demotion saves the identity before the keys. Raft data is deleted only after the identity says worker.
@@ -9,7 +9,7 @@
 import { isReplaced, replacedError } from '../base/installation.js'
 import type { Logger } from '../base/logger.js'
 import type { LinkPool } from '../overlay/transport/index.js'
-import type { RenewAnswer } from '../protocol/contract/peers/join.js'
+import type { RenewResponse } from '../protocol/contract/peers/join.js'
 import type { ManagerAddress } from '../protocol/contract/peers/session.js'
 import { type KeyPair, mustRenew } from '../protocol/security/index.js'
 import type { StoredIdentity } from './directory/state-dir.js'
@@ -61,8 +61,8 @@ export class RoleChange {
    * Adopts a new certificate and the role that it names.
    * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE: ask again
    */
-  async renewed(keys: KeyPair, answer: RenewAnswer): Promise<void> {
-    await this.#next(() => this.#become(keys, answer))
+  async renewed(keys: KeyPair, response: RenewResponse): Promise<void> {
+    await this.#next(() => this.#become(keys, response))
   }
 
   /** Idempotent. @param next as for `Manager.stop` */
@@ -71,35 +71,35 @@ export class RoleChange {
     await this.#part?.stop(next)
   }
 
-  async #become(keys: KeyPair, answer: RenewAnswer): Promise<void> {
+  async #become(keys: KeyPair, response: RenewResponse): Promise<void> {
     const { self, logger, fail } = this.#deps
     const { role, raftId } = self()
-    if (answer.role === role && answer.raftId === raftId) return await this.#show(keys, answer)
+    if (response.role === role && response.raftId === raftId) return await this.#show(keys, response)
     if (role === 'worker' && isReplaced()) throw replacedError('this peer') // the manager's code is gone
-    logger.info({ role, raftId, next: answer.role, nextRaftId: answer.raftId }, 'this node gets another role')
+    logger.info({ role, raftId, next: response.role, nextRaftId: response.raftId }, 'this node gets another role')
     try {
       if (role === 'manager') await this.#standDown()
-      await this.#standUp(keys, answer)
+      await this.#standUp(keys, response)
     } catch (error) {
       fail(error) // the disk or the log is unusable; the next start resumes the change
       throw error
     }
   }
 
-  async #show(keys: KeyPair, answer: RenewAnswer): Promise<void> {
+  async #show(keys: KeyPair, response: RenewResponse): Promise<void> {
     const { own, pool } = this.#deps
     const shown = own.credentials.role
-    await own.certified(keys, answer, () => {
+    await own.certified(keys, response, () => {
       // Existing links are still authenticated with the old role.
-      if (mustRenew({ role: answer.was }) || shown !== own.credentials.role) pool.renewLinks('new certificate')
+      if (mustRenew({ role: response.was }) || shown !== own.credentials.role) pool.renewLinks('new certificate')
     })
   }
 
   /** Takes on the new role. The peer is always a worker at this point. */
-  async #standUp(keys: KeyPair, answer: RenewAnswer): Promise<void> {
+  async #standUp(keys: KeyPair, response: RenewResponse): Promise<void> {
     const { self, keep, settle } = this.#deps
-    const { role, raftId } = answer
-    await this.#show(keys, answer)
+    const { role, raftId } = response
+    await this.#show(keys, response)
     if (role === 'manager' && raftId !== undefined) {
       await keep({ ...self(), role, raftId })
       settle()

@@ -63,7 +63,7 @@ function requireMember(id: RaftId, isMember: boolean): void {
   })
 }
 
-/** A learner that still lacks entries, or does not answer, would only make the quorum larger. */
+/** A learner that still lacks entries, or does not respond, would only make the quorum larger. */
 function rejectIfBehind(id: RaftId, { progress, reachable }: MembersView): void {
   if (progress.get(id)?.state === 'StateReplicate' && reachable([id]) === 1) return
   throw rejection(
@@ -76,23 +76,23 @@ function rejectIfBehind(id: RaftId, { progress, reachable }: MembersView): void 
 
 /** The new voter may never respond. If the quorum depended on it, the group could block forever. */
 function rejectLargerQuorum(id: RaftId, { conf, reachable }: MembersView): void {
-  const [answering, wanted] = [reachable(conf.voters), conf.voters.length + 1]
-  if (answering * 2 > wanted) return
-  const why = `only ${answering} of the then ${wanted} voters would respond until it has caught up, which is not a majority; addLearner() it first and promote() it later, or remove a dead one`
+  const [responsive, wanted] = [reachable(conf.voters), conf.voters.length + 1]
+  if (responsive * 2 > wanted) return
+  const why = `only ${responsive} of the then ${wanted} voters would respond until it has caught up, which is not a majority; addLearner() it first and promote() it later, or remove a dead one`
   throw rejection('addVoter', id, 'quorum-at-risk', why)
 }
 
 function rejectLostQuorum(act: MemberAct, id: RaftId, { self, conf, reachable }: MembersView): void {
   const left = conf.voters.filter((voter) => voter !== id)
   if (left.length === 0) throw rejection(act, id, 'quorum-at-risk', 'it is the only voter; add another one first')
-  const answering = reachable(left)
-  if (act === 'remove' && id === self) rejectSilentLeave(id, answering, conf.voters.length)
-  if (answering * 2 > left.length) return
+  const responsive = reachable(left)
+  if (act === 'remove' && id === self) rejectSilentLeave(id, responsive, conf.voters.length)
+  if (responsive * 2 > left.length) return
   throw rejection(
     act,
     id,
     'quorum-at-risk',
-    `of the ${left.length} voters left only ${answering} would respond, which is not a majority; start them, or remove a dead one`,
+    `of the ${left.length} voters left only ${responsive} would respond, which is not a majority; start them, or remove a dead one`,
   )
 }
 
@@ -100,9 +100,9 @@ function rejectLostQuorum(act: MemberAct, id: RaftId, { self, conf, reachable }:
  * A leader that removes itself may stop before the others learn of the commit. They must then be able to elect a leader under the
  * old configuration.
  */
-function rejectSilentLeave(id: RaftId, answering: number, voters: number): void {
-  if (answering * 2 > voters) return
-  const why = `it leads, and the ${answering} other voters that answer could not elect another leader if they never heard of this; transferLeadership() first, then ask that one`
+function rejectSilentLeave(id: RaftId, responsive: number, voters: number): void {
+  if (responsive * 2 > voters) return
+  const why = `it leads, and the ${responsive} other voters that answer could not elect another leader if they never heard of this; transferLeadership() first, then ask that one`
   throw rejection('remove', id, 'quorum-at-risk', why)
 }
 

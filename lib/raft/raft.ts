@@ -166,7 +166,7 @@ export class Raft<C, R> implements AsyncDisposable {
   }
 
   /**
-   * For the transport: a piece of a snapshot from another peer; resolves with the answer that goes back to it.
+   * For the transport: a piece of a snapshot from another peer; resolves with the response that goes back to it.
    * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_WIRE_VERSION, ERR_SKEIN_BUSY, ERR_SKEIN_STOPPED
    */
   receiveSnapshotPiece(from: RaftId, piece: Uint8Array): Promise<Uint8Array> {

@@ -1,5 +1,11 @@
 /** Drives the real Paxos core and probes of one instance, as `Bootstrap` does. */
-import { type Answer, type Effects, FoundingCore, type FoundingMemory, type Question } from '../../lib/peer/founding/paxos.js'
+import {
+  type Effects,
+  FoundingCore,
+  type FoundingMemory,
+  type PaxosResponse,
+  type Question,
+} from '../../lib/peer/founding/paxos.js'
 import { Probes, unreachableMs } from '../../lib/peer/founding/probes.js'
 import type { Instance } from './instance.js'
 import { Cluster } from './replica.js'
@@ -32,7 +38,7 @@ export class Founder {
     this.#carryOut(this.#core.tick(sim.now, this.#probes.mayBootstrap(sim.now)))
   }
 
-  asked(question: Question<Cluster>, reply: (answer: Answer<Cluster>) => void): void {
+  asked(question: Question<Cluster>, reply: (response: PaxosResponse<Cluster>) => void): void {
     const { answer, memory } = this.#core.asked(question, this.#probes.mayBootstrap(this.#host.sim.now))
     if (question.type === 'hello') reply(answer)
     else this.#save(memory, () => reply(answer))
@@ -41,7 +47,7 @@ export class Founder {
   #ask(address: string, question: Question<Cluster>): void {
     const [host, { sim }, id, call] = [this.#host, this.#host, Number(address), `${question.type} ${address}`]
     if (id === host.id) {
-      this.asked(question, (answer) => this.#heard(host, answer))
+      this.asked(question, (response) => this.#heard(host, response))
       return
     }
     if (sim.now < (this.#calls.get(call) ?? 0)) return
@@ -54,20 +60,20 @@ export class Founder {
     if (sim.reach(host, id) !== undefined) this.#probes.saw(address, 'unresponsive', sim.now)
     else host.after(unreachableMs, () => this.#probes.saw(address, 'unreachable', sim.now))
     sim.send(host, id, (to) => {
-      const reply = (answer: Answer<Cluster>): void =>
+      const reply = (response: PaxosResponse<Cluster>): void =>
         sim.send(to, host.id, () => {
           if (sim.now > deadlineMs) return
           this.#calls.delete(call)
-          this.#heard(to, answer)
+          this.#heard(to, response)
         })
       if (to.replica === undefined) to.founder?.asked(question, reply)
       else reply({ type: 'decided', value: to.replica.cluster })
     })
   }
 
-  #heard(from: Instance, answer: Answer<Cluster>): void {
-    this.#probes.saw(`${from.id}`, answer.type === 'decided' ? 'member' : 'founder', from.sim.now)
-    this.#carryOut(this.#core.heard(attendeeOf(from), answer, from.sim.now))
+  #heard(from: Instance, response: PaxosResponse<Cluster>): void {
+    this.#probes.saw(`${from.id}`, response.type === 'decided' ? 'member' : 'founder', from.sim.now)
+    this.#carryOut(this.#core.heard(attendeeOf(from), response, from.sim.now))
   }
 
   #carryOut({ memory, ask, make, outcome }: Effects<Cluster>): void {

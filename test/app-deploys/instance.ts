@@ -212,7 +212,7 @@ export class Instance {
     const staying = [...records.values()]
       .filter(({ raftId }) => (sim.reach(this, raftId)?.phase ?? 'departing') !== 'departing')
       .map((record) => ({ ...record, node: record.id }))
-    const view = { ...status, self, staying, answering: new Set(status.quorum.answering) }
+    const view = { ...status, self, staying, responsive: new Set(status.quorum.answering) }
     const linked = conf.voters.filter((id) => sim.reach(this, id) !== undefined).length
     const waits = this.disk.isEphemeral
       ? staying.length > 0 && (leader ?? replica).records.has(self)

@@ -27,8 +27,10 @@ export class Managers {
   /** The leader's machine, if it responds. */
   async leader(): Promise<Machine | undefined> {
     const { machines, clientOf } = this.#deps
-    const answers = await Promise.allSettled(machines.all.map((each) => clientOf(each).clusterStatus({ deadlineMs: 300 })))
-    const known = answers.flatMap((answer) => (answer.status === 'fulfilled' && answer.value.leading ? [answer.value] : []))
+    const responses = await Promise.allSettled(machines.all.map((each) => clientOf(each).clusterStatus({ deadlineMs: 300 })))
+    const known = responses.flatMap((response) =>
+      response.status === 'fulfilled' && response.value.leading ? [response.value] : [],
+    )
     // A leader that was cut off may not know it yet: the highest term is right.
     const newest = known.sort((a, b) => b.term - a.term)[0]
     return machines.all.find(({ name }) => name === newest?.name)

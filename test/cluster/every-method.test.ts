@@ -103,10 +103,10 @@ async function attempt(caller: LinkCaller, method: AnyMethod, params: unknown, n
   try {
     if (!isStream(method)) {
       const head = { requestId: randomUUID(), deadlineMs: 30_000, namespace }
-      const answer = await caller.call(method, params as never, head)
+      const response = await caller.call(method, params as never, head)
       // The trail also has these attempts, with the names that they have sent.
-      const ofOthers = () => (answer as Result<'audit.list'>).items.filter(({ by }) => !by.startsWith('key shop/'))
-      return { code: 'answered', text: shown(method === 'audit.list' ? ofOthers() : answer) }
+      const ofOthers = () => (response as Result<'audit.list'>).items.filter(({ by }) => !by.startsWith('key shop/'))
+      return { code: 'answered', text: shown(method === 'audit.list' ? ofOthers() : response) }
     }
     for await (const item of caller.stream(method, params as never, undefined, { namespace }))
       return { code: 'answered', text: shown(item) }

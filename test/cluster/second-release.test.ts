@@ -129,11 +129,11 @@ t.test('a worker of 0.4.0 serves no guarded route, and no other spelling of its 
   const ask = (node: string, target: string) => get(node, `http://${target.replace('/', `:${httpPort}/`)}`).catch(() => undefined)
   for (const node of ['127.0.0.1', '127.0.0.2'])
     await eventually(`${node} serves the open host`, async () => (await ask(node, 'b.test/b/x'))?.seen.url === '/x')
-  const answers = ['127.0.0.1', '127.0.0.2'].flatMap((node) =>
+  const responses = ['127.0.0.1', '127.0.0.2'].flatMap((node) =>
     ['a.test/admin', 'a.test/ADMIN'].map((target) => ask(node, target)),
   )
   t.same(
-    (await Promise.all(answers)).map((answer) => answer?.status),
+    (await Promise.all(responses)).map((response) => response?.status),
     [403, 403, 503, 503],
   )
 })

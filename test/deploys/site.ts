@@ -36,7 +36,7 @@ export class DeploySite extends Site {
   }
 
   proxyOf(): SiteProxy {
-    return { answer: () => undefined }
+    return { handle: () => undefined }
   }
 
   requestsPerSecond(): number {
@@ -64,19 +64,19 @@ export class DeploySite extends Site {
    * A client in the namespace `team`. Its builds are pretended.
    * @param before Delays or fails a call.
    * @param level The feature level that the client sees. Below 7 it executes its releases itself, as older clients do.
-   * @param answered Follows the answer to a call.
+   * @param onResponse Follows the answer to a call.
    */
   client(
     before: (method: UnaryMethod) => unknown = () => undefined,
     level?: number,
-    answered: (method: UnaryMethod) => void = () => {},
+    onResponse: (method: UnaryMethod) => void = () => {},
   ) {
     const inner = callerIn('team', this.terminal.caller)
     const built = { build: 'b', node: 'n', nodeName: 'h1' }
     const call: ControlCaller['call'] = async (method, params, head) => {
       await before(method)
       if (method === 'status' && level !== undefined) return { ...(await inner.call('status', {}, head)), level } as never
-      if (!method.startsWith('builds.')) return await inner.call(method, params, head).finally(() => answered(method))
+      if (!method.startsWith('builds.')) return await inner.call(method, params, head).finally(() => onResponse(method))
       return (method === 'builds.read' ? { lines: [], next: 0, end: { digest: this.builtDigest } } : built) as never
     }
     return clusterOver({ ...inner, call }, this.time.clock)

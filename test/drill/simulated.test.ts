@@ -16,12 +16,12 @@ function textOf(steps: readonly Step[]): string {
 }
 
 /** Lets the leader give another answer to one method. */
-function falsify<Answer>(t: Test, method: string, change: (answer: Answer) => Answer): void {
+function falsify<Reply>(t: Test, method: string, change: (response: Reply) => Reply): void {
   const { carryOut } = ControlServer.prototype
   t.teardown(() => Object.assign(ControlServer.prototype, { carryOut }))
   ControlServer.prototype.carryOut = async function (this: ControlServer, ...call: Parameters<typeof carryOut>) {
-    const answer = await carryOut.apply(this, call)
-    return call[0] === method ? change(answer as Answer) : answer
+    const response = await carryOut.apply(this, call)
+    return call[0] === method ? change(response as Reply) : response
   } as typeof carryOut
 }
 

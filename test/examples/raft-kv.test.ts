@@ -119,23 +119,23 @@ async function get({ url }: Member, key: string): Promise<Response> {
 }
 
 async function ok(asked: Promise<Response>): Promise<Response> {
-  const answer = await asked
-  if (answer.ok) return answer
-  throw new Error(`${answer.status}: ${await answer.text()}`)
+  const response = await asked
+  if (response.ok) return response
+  throw new Error(`${response.status}: ${await response.text()}`)
 }
 
 /** Resolves to an error response. A broken connection does not count as a response. */
 async function rejected(asked: Promise<Response>): Promise<Response> {
-  const answer = await asked
-  if (answer.status >= 500) return answer
-  throw new Error(`${answer.status}`)
+  const response = await asked
+  if (response.status >= 500) return response
+  throw new Error(`${response.status}`)
 }
 
 /** Finds the member that accepts a write without redirecting. */
 async function leaderOf(members: readonly Member[]): Promise<Member> {
   for (const member of members) {
-    const answer = await fetch(`${member.url}/keys/probe`, { method: 'PUT', body: 'x', redirect: 'manual' })
-    if (answer.status === 204) return member
+    const response = await fetch(`${member.url}/keys/probe`, { method: 'PUT', body: 'x', redirect: 'manual' })
+    if (response.status === 204) return member
   }
   throw new Error('nobody leads')
 }

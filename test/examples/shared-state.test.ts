@@ -72,16 +72,16 @@ t.test('my-app.md: one counter, and a poller that moves on SIGTERM', async (t) =
   for (const [at, app] of apps.entries()) t.equal(await app.ask('/'), `200 visit ${at + 1}`)
   const poller = await eventually('a process polls', async () => apps.find(({ lines }) => lines.length > 0))
   // Clients keep asking until the process reports that it leaves, as those behind a balancer do.
-  const answers: string[] = []
+  const responses: string[] = []
   const client = async () => {
-    do answers.push(await poller.ask('/'))
+    do responses.push(await poller.ask('/'))
     while ((await poller.ask('/ready')) === '200')
   }
   const clients = Array.from({ length: 8 }, client)
   t.equal(await poller.end('SIGTERM'), 0)
   await Promise.all(clients)
   t.same(
-    answers.filter((answer) => !answer.startsWith('200 visit')),
+    responses.filter((response) => !response.startsWith('200 visit')),
     [],
   )
   const next = await eventually('another polls', async () => apps.find((app) => app !== poller && app.lines.length > 0))

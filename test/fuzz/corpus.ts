@@ -235,7 +235,7 @@ function recordHandshake(): Record<'dialler' | 'acceptor', readonly Uint8Array[]
     const { to, message } = next
     heard[to].push(message)
     const from = to === 'dialler' ? 'acceptor' : 'dialler'
-    for (const answer of ends[to].receive(message).send) waiting.push({ to: from, message: answer })
+    for (const response of ends[to].receive(message).send) waiting.push({ to: from, message: response })
   }
   return heard
 }

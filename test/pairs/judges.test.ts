@@ -24,9 +24,9 @@ function replace<Owner, Key extends keyof Owner>(t: Test, owner: Owner, key: Key
 function rejectAfterwards(t: Test, method: string): void {
   const { carryOut } = ControlServer.prototype
   replace(t, ControlServer.prototype, 'carryOut', async function (this: ControlServer, ...call: Parameters<typeof carryOut>) {
-    const answer = await carryOut.apply(this, call)
+    const response = await carryOut.apply(this, call)
     if (call[0] === method) throw new SkeinError('ERR_SKEIN_PRECONDITION', 'not now', { what: method })
-    return answer
+    return response
   } as typeof carryOut)
 }
 

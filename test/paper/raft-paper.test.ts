@@ -153,9 +153,9 @@ t.test('§3.4: a voter gives one vote a term, to the first who asks, again if as
   for (const [vote, candidate, rejected] of rows) {
     const voter = new Peer(1, { hardState: { term: 1, vote, commit: 0 } })
     voter.step('MsgVote', candidate, 1)
-    const answers = voter.take()
+    const responses = voter.take()
     t.match(
-      answers,
+      responses,
       [{ type: 'MsgVoteResp', to: candidate, term: 1, reject: rejected }],
       `voted for ${vote}, asked by ${candidate}`,
     )

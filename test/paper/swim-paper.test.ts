@@ -44,25 +44,25 @@ t.test('SWIM §3.1: a relay pings the target and forwards the ack', async (t) =>
   const sent = relay.receive(2, { type: 'ping-req', seq: 77, target: nodeId(3), remainingMs: 500 })
   const [ping] = of(sent, 'ping')
   t.equal(ping?.to, nodeId(3))
-  const answer = relay.receive(3, {
+  const response = relay.receive(3, {
     type: 'ack',
     seq: ping?.message.seq ?? 0,
     digest: relay.core.digest,
     coordinate: relay.core.coordinate,
   })
-  t.match(of(answer, 'heard'), [{ to: nodeId(2), message: { seq: 77 } }])
+  t.match(of(response, 'heard'), [{ to: nodeId(2), message: { seq: 77 } }])
   t.strictSame(of(relay.pass(600), 'nack'), [], 'and says no nack any more')
 })
 
 t.test('SWIM §4.3: every member is probed within two rounds, whatever the order', async (t) => {
   const one = new Lonely(12)
-  const answer = (packets: readonly Packet[]): NodeId[] =>
+  const response = (packets: readonly Packet[]): NodeId[] =>
     of(packets, 'ping').map(({ to, message }) => {
       one.receive(Number(to), { type: 'ack', seq: message.seq, digest: one.core.digest, coordinate: one.core.coordinate })
       return to
     })
   const probed = new Set<NodeId>()
-  for (let ms = 0; ms < 2 * 12 * 1000; ms++) for (const id of answer(one.pass(1))) probed.add(id)
+  for (let ms = 0; ms < 2 * 12 * 1000; ms++) for (const id of response(one.pass(1))) probed.add(id)
   t.equal(probed.size, 11)
 })
 
@@ -172,6 +172,6 @@ t.test('Lifeguard §IV-C: a ping to a suspect includes the suspicion', async (t)
   ])
   const told = of(one.pass(3000), 'ping').filter(({ to }) => to === nodeId(3))
   t.ok(told.length > 0 && told.every(({ records }) => records.some(({ id, state }) => id === nodeId(3) && state !== 'alive')))
-  const answer = one.receive(3, { type: 'ping', seq: 1, digest: one.core.digest })
-  t.match(of(answer, 'ack')[0]?.records[0], { id: nodeId(3) }, 'and so does who answers it')
+  const response = one.receive(3, { type: 'ping', seq: 1, digest: one.core.digest })
+  t.match(of(response, 'ack')[0]?.records[0], { id: nodeId(3) }, 'and so does who answers it')
 })

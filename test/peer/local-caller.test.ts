@@ -59,24 +59,24 @@ t.test('a call that its peer began as a manager ends as it would over a link', a
   const head = { requestId: 'r-1', deadlineMs: 1_000 }
   const outcome = async (first: SkeinError, then: SkeinError | number, isStopping = false): Promise<unknown> => {
     const asked: string[] = []
-    const answering = (answer: unknown): ControlCaller =>
+    const respondingWith = (response: unknown): ControlCaller =>
       ({
         call: async (_method: string, _params: unknown, { requestId }: typeof head) => {
           asked.push(requestId)
-          if (answer instanceof Error) throw answer
-          return answer
+          if (response instanceof Error) throw response
+          return response
         },
       }) as unknown as ControlCaller
     const caller = new OwnCaller({
       clock: new ManualClock(),
-      manager: () => ({ control: answering(first), isCutOff: false }),
-      relay: answering(then),
+      manager: () => ({ control: respondingWith(first), isCutOff: false }),
+      relay: respondingWith(then),
       stopping: isStopping ? AbortSignal.abort() : new AbortController().signal,
     })
-    const answer = await caller
+    const response = await caller
       .call('kv.put', { key: 'k', value: Buffer.from('v') }, head)
       .catch((error: SkeinError) => error.code)
-    return [answer, asked.length]
+    return [response, asked.length]
   }
   t.same(await outcome(stopped, 7), [7, 2], 'it was demoted: another manager is asked')
   t.same(await outcome(left, 7), [7, 2], 'under the same request id that is safe')

@@ -3,17 +3,17 @@ import type { NodeRole } from '../../lib/model/nodes/node.js'
 import type { StoredIdentity } from '../../lib/peer/directory/state-dir.js'
 import type { ManagerPart } from '../../lib/peer/manager-part.js'
 import { RoleChange, type RoleChangeDeps } from '../../lib/peer/role-change.js'
-import type { RenewAnswer } from '../../lib/protocol/contract/peers/join.js'
+import type { RenewResponse } from '../../lib/protocol/contract/peers/join.js'
 import type { KeyPair } from '../../lib/protocol/security/index.js'
 
-interface Answer {
+interface RoleResponse {
   readonly role: NodeRole
   readonly raftId: number | undefined
 }
 
 /** A fake peer directory, with the history of the processes that used it. */
 class Disk {
-  identity: Answer
+  identity: RoleResponse
   keys: NodeRole
   /** The raft id whose log is on disk. */
   log: number | undefined
@@ -25,7 +25,7 @@ class Disk {
   /** Raft ids under which a manager ran, in this order. */
   readonly ran: number[] = []
 
-  constructor(identity: Answer) {
+  constructor(identity: RoleResponse) {
     this.identity = identity
     this.keys = identity.role
     this.log = identity.raftId
@@ -38,7 +38,7 @@ class Disk {
   }
 
   /** Runs a process on this directory. It receives a renewal if its keys or identity do not match the desired role. */
-  async run(answer: Answer): Promise<{ readonly role: NodeRole; readonly failed: unknown }> {
+  async run(response: RoleResponse): Promise<{ readonly role: NodeRole; readonly failed: unknown }> {
     let failed: unknown
     let shown = this.keys
     let running: number | undefined
@@ -49,7 +49,7 @@ class Disk {
             return shown
           },
         },
-        certified: async () => this.write(() => (this.keys = shown = answer.role)),
+        certified: async () => this.write(() => (this.keys = shown = response.role)),
       },
       pool: { renewLinks: () => undefined },
       logger: { debug() {}, info() {}, warn() {}, error() {} },
@@ -84,10 +84,11 @@ class Disk {
       },
     }
     const roles = new RoleChange(deps as unknown as RoleChangeDeps)
-    const isTold = (): boolean => shown !== this.identity.role || shown !== answer.role || this.identity.raftId !== answer.raftId
+    const isTold = (): boolean =>
+      shown !== this.identity.role || shown !== response.role || this.identity.raftId !== response.raftId
     try {
       await roles.begin()
-      if (isTold()) await roles.renewed({} as KeyPair, { ...answer, was: shown } as unknown as RenewAnswer)
+      if (isTold()) await roles.renewed({} as KeyPair, { ...response, was: shown } as unknown as RenewResponse)
     } catch (error) {
       failed ??= error
     }
@@ -96,7 +97,7 @@ class Disk {
   }
 }
 
-const cases: readonly (readonly [title: string, before: Answer, after: Answer])[] = [
+const cases: readonly (readonly [title: string, before: RoleResponse, after: RoleResponse])[] = [
   ['promoted', { role: 'worker', raftId: undefined }, { role: 'manager', raftId: 7 }],
   ['demoted', { role: 'manager', raftId: 3 }, { role: 'worker', raftId: undefined }],
   ['demoted and promoted while it did not look', { role: 'manager', raftId: 3 }, { role: 'manager', raftId: 7 }],
@@ -123,7 +124,7 @@ for (const [title, before, after] of cases) {
 
 t.test('a certificate for the current role changes nothing', async (t) => {
   const disk = new Disk({ role: 'manager', raftId: 3 })
-  const answer: Answer = { role: 'manager', raftId: 3 }
-  t.equal((await disk.run(answer)).failed, undefined)
+  const response: RoleResponse = { role: 'manager', raftId: 3 }
+  t.equal((await disk.run(response)).failed, undefined)
   t.same([disk.writes, disk.ran, disk.log], [0, [3], 3])
 })

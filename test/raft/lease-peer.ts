@@ -64,7 +64,7 @@ raft.observe((event) => {
   if (event.type === 'role') tell({ type: 'role', leader: event.leader, term: event.term, isLeader: event.role === 'leader' })
 })
 
-async function answer(ask: number, work: Promise<number>): Promise<void> {
+async function respond(ask: number, work: Promise<number>): Promise<void> {
   const outcome = await work.then(
     (value) => ({ value }),
     (error: unknown) => ({ code: error instanceof SkeinError ? error.code : String(error) }),
@@ -78,11 +78,11 @@ process.on('message', (message: Ask) => {
       raft.receive(message.from, Buffer.from(message.frame, 'base64'))
       return
     case 'add':
-      void answer(message.ask, raft.apply({ add: message.add }))
+      void respond(message.ask, raft.apply({ add: message.add }))
       return
     case 'read': {
       const { ask, consistency, deadlineMs } = message
-      void answer(
+      void respond(
         ask,
         raft.read(() => machine.sum, { consistency, deadlineMs }),
       )

@@ -51,9 +51,9 @@ t.test(
     const next = await processes.leader(old.term)
     const written = await processes.ask(next.id, { type: 'add', add: 10 })
     t.equal(written.value, 11)
-    const answer = await pending
-    t.equal(answer.readsByLease, before.readsByLease, 'not by its lease')
-    t.equal(answer.value, 11, 'what is true')
+    const response = await pending
+    t.equal(response.readsByLease, before.readsByLease, 'not by its lease')
+    t.equal(response.value, 11, 'what is true')
   },
 )
 

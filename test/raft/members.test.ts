@@ -1,10 +1,10 @@
 import t from 'tap'
 import { type MembersView, planMember } from '../../lib/raft/members.js'
 
-/** A view in which the first `answering` voters are reachable. */
-function view(voters: readonly number[], answering: number, self = 1): MembersView {
+/** A view in which the first `responsive` voters are reachable. */
+function view(voters: readonly number[], responsive: number, self = 1): MembersView {
   const conf = { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
-  return { self, conf, progress: new Map(), reachable: (asked) => asked.filter((id) => voters.indexOf(id) < answering).length }
+  return { self, conf, progress: new Map(), reachable: (asked) => asked.filter((id) => voters.indexOf(id) < responsive).length }
 }
 
 t.test('a voter is added only if the reachable voters remain a majority', async (t) => {
@@ -20,7 +20,7 @@ t.test('a voter is added only if the reachable voters remain a majority', async 
 })
 
 t.test('a leader removes itself only if the others can elect under the old configuration', async (t) => {
-  const cases: readonly [voters: readonly number[], answering: number, isAllowed: boolean][] = [
+  const cases: readonly [voters: readonly number[], responsive: number, isAllowed: boolean][] = [
     [[1], 1, false],
     [[1, 2], 2, false],
     [[1, 2, 3], 3, true],
@@ -29,9 +29,9 @@ t.test('a leader removes itself only if the others can elect under the old confi
     [[1, 2, 3, 4], 3, false],
     [[1, 2, 3, 4, 5], 4, true],
   ]
-  for (const [voters, answering, isAllowed] of cases) {
-    const plan = () => planMember('remove', 1, view(voters, answering))
-    const name = `${answering} of ${voters.length}`
+  for (const [voters, responsive, isAllowed] of cases) {
+    const plan = () => planMember('remove', 1, view(voters, responsive))
+    const name = `${responsive} of ${voters.length}`
     if (isAllowed) t.same(plan(), { type: 'r', nodeId: 1 }, name)
     else t.throws(plan, { code: 'ERR_SKEIN_CONF_CHANGE' }, name)
   }

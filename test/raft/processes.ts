@@ -5,7 +5,7 @@ import type { Test } from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
 import type { Ask, Tell } from './lease-peer.js'
 
-export type Answer = Extract<Tell, { type: 'answer' }>
+export type PeerResponse = Extract<Tell, { type: 'answer' }>
 type Role = Extract<Tell, { type: 'role' }>
 type Unasked = Ask extends infer One ? (One extends { ask: number } ? Omit<One, 'ask'> : never) : never
 
@@ -17,7 +17,7 @@ export class Processes {
   readonly #children = new Map<number, ChildProcess>()
   readonly #roles = new Map<number, Role>()
   readonly #waiting = new Set<() => void>()
-  readonly #answers = new Map<number, (answer: Answer) => void>()
+  readonly #responses = new Map<number, (response: PeerResponse) => void>()
   readonly #cut = new Set<number>()
   #asked = 0
 
@@ -35,10 +35,10 @@ export class Processes {
     this.#children.get(id)?.send(message, () => {})
   }
 
-  ask(id: number, message: Unasked): Promise<Answer> {
+  ask(id: number, message: Unasked): Promise<PeerResponse> {
     const ask = ++this.#asked
-    const { promise, resolve } = deferred<Answer>()
-    this.#answers.set(ask, resolve)
+    const { promise, resolve } = deferred<PeerResponse>()
+    this.#responses.set(ask, resolve)
     this.send(id, { ...message, ask } as Ask)
     return promise
   }
@@ -67,17 +67,17 @@ export class Processes {
   }
 
   /** Repeats a read until the leader serves it from its lease. */
-  async leased(id: number): Promise<Answer> {
+  async leased(id: number): Promise<PeerResponse> {
     for (;;) {
-      const answer = await this.ask(id, { type: 'read', consistency: 'lease', deadlineMs: 5_000 })
-      if (answer.readsByLease > 0) return answer
+      const response = await this.ask(id, { type: 'read', consistency: 'lease', deadlineMs: 5_000 })
+      if (response.readsByLease > 0) return response
     }
   }
 
   #heard(id: number, message: Tell): void {
     if (message.type === 'frame') {
       if (!this.#cut.has(id) && !this.#cut.has(message.to)) this.send(message.to, { ...message, from: id })
-    } else if (message.type === 'answer') this.#answers.get(message.ask)?.(message)
+    } else if (message.type === 'answer') this.#responses.get(message.ask)?.(message)
     else {
       this.#roles.set(id, message)
       for (const check of [...this.#waiting]) check()

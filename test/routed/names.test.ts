@@ -4,8 +4,8 @@ import { toDocker, toSkein } from '../../lib/frontends/docker-api/service-spec/t
 import type { CatalogService, CatalogTask } from '../../lib/model/traffic/catalog.js'
 import { subnetOf } from '../../lib/model/traffic/subnet.js'
 import { Catalog, namesOn } from '../../lib/runtime/discovery/index.js'
-import { answerName } from '../../lib/runtime/ingress/proxy/names/answer-name.js'
-import { answer, readQuery } from '../../lib/runtime/ingress/proxy/names/dns-messages.js'
+import { encodeDnsAnswer, readQuery } from '../../lib/runtime/ingress/proxy/names/dns-messages.js'
+import { resolveDnsName } from '../../lib/runtime/ingress/proxy/names/resolve-name.js'
 import { RoutedNames } from '../../lib/runtime/ingress/proxy/names/routed-names.js'
 
 const [db, app] = ['db0000000000', 'app000000000']
@@ -39,7 +39,7 @@ function ask(name: string, from: string, shapes: readonly TaskShape[], service: 
     virtualAddressOf: (owner: string) => `virtual ${owner}`,
     containerAddressOf: () => undefined,
   }
-  const found = answerName(name, { task: { id: `${from}.9.9`, service: from }, networks: [network] }, catalog)
+  const found = resolveDnsName(name, { task: { id: `${from}.9.9`, service: from }, networks: [network] }, catalog)
   return found && (found.pointer ?? found.addresses.join().replaceAll('10.1.0.', ''))
 }
 
@@ -85,7 +85,7 @@ t.test('the table of answers', async (t) => {
 t.test('a reverse answer is a valid message', async (t) => {
   const reply = (type: 'PTR' | 'A') => {
     const query = readQuery(dns.encode({ type: 'query', id: 7, questions: [{ type, name: '2.0.1.10.in-addr.arpa' }] }))!
-    return dns.decode(answer(query, { addresses: [], pointer: 'db-2', ttlSeconds: 1 }, 'udp'))
+    return dns.decode(encodeDnsAnswer(query, { addresses: [], pointer: 'db-2', ttlSeconds: 1 }, 'udp'))
   }
   t.match(reply('PTR'), { id: 7, rcode: 'NOERROR', answers: [{ type: 'PTR', data: 'db-2', ttl: 1 }] })
   t.same(reply('A').answers, [])

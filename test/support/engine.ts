@@ -271,13 +271,13 @@ export class TestEngine {
     ])
     const file = spawn('tar', ['-C', root, '-c', '.']).stdout
     const request = { method: 'POST', path: `/images/create?${query}&`, file, isStream: true, statusCodes: { 200: true } }
-    const answer = await new Promise<string>((resolve, reject) =>
+    const response = await new Promise<string>((resolve, reject) =>
       this.docker.modem.dial(request, (error, stream) =>
         error ? reject(error) : resolve(text(stream as NodeJS.ReadableStream)),
       ),
     )
     rmSync(root, { recursive: true })
-    if (answer.includes('"error"')) throw new Error(`importing ${name} failed: ${answer}`)
+    if (response.includes('"error"')) throw new Error(`importing ${name} failed: ${response}`)
   }
 }
 

@@ -11,9 +11,9 @@ export function eventuallyBy(clock: Clock) {
     let last: unknown
     while (clock.now() < beganMs + patienceMs) {
       try {
-        const answer = await ask()
-        if (answer) return answer
-        last = answer
+        const result = await ask()
+        if (result) return result
+        last = result
       } catch (error) {
         last = error
       }

@@ -34,7 +34,7 @@ export const foreignText = {
   },
   // Docker, Kubernetes, registries and S3 servers.
   engines: {
-    'features/backup/off-site/s3-answers.ts': 1,
+    'features/backup/off-site/s3-responses.ts': 1,
     'model/data/image.ts': 1,
     'runtime/drivers/docker/build/choose-builder.ts': 2,
     'runtime/drivers/docker/container-unit.ts': 1,

@@ -66,9 +66,9 @@ export class Kube {
     const headers = { 'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json' }
     const sent = request(`${node.server}${path}`, { method, headers, key, cert, ca: cert }).end(JSON.stringify(body))
     const [response] = await once(sent, 'response')
-    const answer = await text(response)
-    if (response.statusCode >= 300) throw new Error(`${method} ${path}: ${response.statusCode} ${answer}`)
-    return response.headers['content-type'] === 'application/json' ? JSON.parse(answer) : answer
+    const responseText = await text(response)
+    if (response.statusCode >= 300) throw new Error(`${method} ${path}: ${response.statusCode} ${responseText}`)
+    return response.headers['content-type'] === 'application/json' ? JSON.parse(responseText) : responseText
   }
 
   /** Runs kubectl as the administrator, and resolves to its output. `api` is much cheaper for polling. */

@@ -43,21 +43,21 @@ export async function exchange(socket: Socket, bytes: Buffer | string): Promise<
 /** One whole request on a new connection. Returns the id of the task that served it. */
 export async function ask(host: string, port: number): Promise<string> {
   const { task, socket } = await greet(host, port)
-  const answer = String(await exchange(socket, 'hello'))
-  if (answer !== 'hello') throw new Error(`task ${task} answered "${answer}"`)
+  const response = String(await exchange(socket, 'hello'))
+  if (response !== 'hello') throw new Error(`task ${task} answered "${response}"`)
   return task
 }
 
 /** Sends each text as a datagram from one socket, and returns the answers as [task, text]. */
 export async function askUdp(host: string, port: number, texts: readonly string[]): Promise<string[][]> {
   const socket = createSocket('udp4')
-  const answers: string[][] = []
+  const responses: string[][] = []
   try {
     for (const text of texts) {
       socket.send(text, port, host)
-      answers.push(String((await once(socket, 'message', { signal: AbortSignal.timeout(30_000) }))[0]).split('\n'))
+      responses.push(String((await once(socket, 'message', { signal: AbortSignal.timeout(30_000) }))[0]).split('\n'))
     }
-    return answers
+    return responses
   } finally {
     socket.close()
   }

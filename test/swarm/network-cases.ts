@@ -73,8 +73,8 @@ export const networkCases: Readonly<Record<string, Case>> = {
     async observe(side) {
       await side.resolves('ports', 'tasks.ports')
       const { Ports } = (await side.inspect('ports')).NetworkSettings
-      const answers = side.engines.map(({ machine }) => side.succeeds(1, `busybox wget -O- ${machine.address}:8081/group`))
-      return { bindings: [Ports['80/tcp']?.[0], Ports['53/udp']?.[0]], answers: await Promise.all(answers) }
+      const responses = side.engines.map(({ machine }) => side.succeeds(1, `busybox wget -O- ${machine.address}:8081/group`))
+      return { bindings: [Ports['80/tcp']?.[0], Ports['53/udp']?.[0]], answers: await Promise.all(responses) }
     },
   },
 }

@@ -55,8 +55,8 @@ t.test('the shop runs under kubectl apply', slow, async (t) => {
     fetch(shop + path, { ...init, signal: AbortSignal.timeout(5_000) }).catch(() => undefined)
   for (const path of ['/api/orders/1', '/api/carts/1']) {
     await eventually(`${path} is stored`, async () => (await ask(path, { method: 'PUT', body: '{"item":"Tea"}' }))?.ok)
-    const answer = await eventually(`${path} is read`, () => ask(path).then((each) => each?.ok && each.json()))
-    t.same(answer, { id: '1', item: 'Tea' }, `${path} passes through nginx and the app`)
+    const response = await eventually(`${path} is read`, () => ask(path).then((each) => each?.ok && each.json()))
+    t.same(response, { id: '1', item: 'Tea' }, `${path} passes through nginx and the app`)
   }
   t.match(await (await ask('/'))?.text(), '<h1>Shop</h1>', 'the page comes from its ConfigMap')
 

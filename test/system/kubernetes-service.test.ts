@@ -53,20 +53,20 @@ services:
     })
   const serving = (version: string) => `echo ${version} $$(cat /run/secrets/word) | tee /www/index.html; sleep 9999 & wait`
   const ways = hosts.flatMap((host) => [httpPort, published].map((port) => () => get(host, `http://shop.test:${port}/`)))
-  const answerOf = (way: (typeof ways)[number]) => way().then(({ status, body }) => `${status} ${body.trim()}`, String)
+  const responseOf = (way: (typeof ways)[number]) => way().then(({ status, body }) => `${status} ${body.trim()}`, String)
   await deploy(serving('one'))
-  for (const way of ways) await eventually('every node serves', async () => (await answerOf(way)) === '200 one hush')
+  for (const way of ways) await eventually('every node serves', async () => (await responseOf(way)) === '200 one hush')
 
-  const answers = new Set<string>()
+  const responses = new Set<string>()
   let isLoaded = true
   const clients = ways.map(async (way) => {
-    for (; isLoaded; await sleep(100)) answers.add(await answerOf(way))
+    for (; isLoaded; await sleep(100)) responses.add(await responseOf(way))
   })
   try {
     t.ok((await deploy(serving('two'))).converged)
     await t.rejects(deploy('echo no database; sleep 1; exit 3'), /rolled back/)
-    t.strictSame([...answers].sort(), ['200 one hush', '200 two hush'], 'no request failed, or reached the bad release')
-    t.strictSame(await Promise.all(ways.map(answerOf)), Array(4).fill('200 two hush'))
+    t.strictSame([...responses].sort(), ['200 one hush', '200 two hush'], 'no request failed, or reached the bad release')
+    t.strictSame(await Promise.all(ways.map(responseOf)), Array(4).fill('200 two hush'))
     const lines: string[] = []
     for await (const { text } of manager.services.logs('My_Shop_web')) lines.push(text)
     t.ok(lines.includes('no database') && lines.includes('two hush'), 'the log outlives the pods')
@@ -78,7 +78,7 @@ services:
     await Promise.all(clients)
   }
   await eventually('it has shrunk', async () => (await taskPods()).length === 2)
-  t.strictSame([...answers].sort(), ['200 one hush', '200 two hush'])
+  t.strictSame([...responses].sort(), ['200 one hush', '200 two hush'])
 
   for (const minRunning of [2, 1]) {
     await deploy(serving('two'), `replicas: 2\n      x-skein-min-running: ${minRunning}`)

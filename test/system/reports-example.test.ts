@@ -23,8 +23,8 @@ t.test('the schedule, the bar and the cache outlive the leader', { skip: noBrows
   )
   const urls = ports.slice(0, 3).map((port) => `http://127.0.0.1:${port}`)
   const leader = await eventually('all instances name one leader', async () => {
-    const answers = await Promise.all(urls.map(async (url) => (await fetch(`${url}/report?user=nobody`)).json()))
-    const [name, ...others] = new Set(answers.map((answer) => (answer as { leader?: string }).leader))
+    const responses = await Promise.all(urls.map(async (url) => (await fetch(`${url}/report?user=nobody`)).json()))
+    const [name, ...others] = new Set(responses.map((response) => (response as { leader?: string }).leader))
     return others.length === 0 ? name : undefined
   })
   const at = Number(leader.slice('app'.length))
@@ -36,10 +36,10 @@ t.test('the schedule, the bar and the cache outlive the leader', { skip: noBrows
   const pages = survivors.map(({ page }) => page)
   const onBoth = (what: string, holds: (page: Page) => Promise<boolean>) =>
     eventually(what, async () => (await Promise.all(pages.map(holds))).every(Boolean))
-  const save = async (cron: string, answer: RegExp) => {
+  const save = async (cron: string, response: RegExp) => {
     await creator.fill('input', cron)
     await creator.click('text=Save')
-    await eventually(`the answer to ${cron}`, async () => answer.test(await textOf(creator, 'output')))
+    await eventually(`the answer to ${cron}`, async () => response.test(await textOf(creator, 'output')))
   }
 
   await save('<b>every day</b>', /cron/)

@@ -37,7 +37,7 @@ export class DataSite extends Site {
   }
 
   proxyOf(): SiteProxy {
-    return { answer: () => undefined }
+    return { handle: () => undefined }
   }
 
   requestsPerSecond(): number {

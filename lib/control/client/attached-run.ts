@@ -29,10 +29,10 @@ export async function* attachedOutputOf(
   if (isTerminal(task.observed)) return exitOf(task)
   const lines = new Lines(task, calls)
   const request = { type: 'attach', hasInput: input !== undefined } as const
-  for await (const answer of channelTo(calls, { name: 'jobs.run', ref: task.id, request, input, signal })) {
-    if (answer.type !== 'output') continue
-    if (onOutput === undefined) yield* lines.push(answer.stream, answer.data)
-    else await onOutput(answer.stream, answer.data)
+  for await (const response of channelTo(calls, { name: 'jobs.run', ref: task.id, request, input, signal })) {
+    if (response.type !== 'output') continue
+    if (onOutput === undefined) yield* lines.push(response.stream, response.data)
+    else await onOutput(response.stream, response.data)
   }
   yield* lines.end()
   // Only the record tells a command that has finished from one that its node has stopped.

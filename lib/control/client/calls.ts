@@ -71,12 +71,12 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
   const done = async <T>(
     o: WaitingCall | undefined,
     act: () => Promise<T>,
-    goalOf: (answer: T) => Goal | undefined,
+    goalOf: (result: T) => Goal | undefined,
   ): Promise<T> => {
     const beganMs = clock.now()
-    const answer = await act()
-    const goal = o?.wait === true ? goalOf(answer) : undefined
-    if (goal === undefined) return answer
+    const result = await act()
+    const goal = o?.wait === true ? goalOf(result) : undefined
+    if (goal === undefined) return result
     const timeoutMs = o?.deadlineMs === undefined ? undefined : Math.max(0, beganMs + o.deadlineMs - clock.now())
     for await (const followed of followAndWarn([goal], {
       ...(timeoutMs !== undefined && { timeoutMs }),
@@ -85,7 +85,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     })) {
       if (followed.state === 'failed') throw followed.error
     }
-    return answer
+    return result
   }
   const logs = (
     name: string,

@@ -19,7 +19,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller, Params } from '../../protocol/contract/control.js'
 import type { EventOptions } from '../../protocol/contract/insight/events.js'
 
-/** How often a follower asks. An empty answer costs the leader one round of heartbeats. */
+/** How often a follower asks. An empty response costs the leader one round of heartbeats. */
 const followEveryMs = 300
 
 interface Page<Item> {
@@ -60,7 +60,7 @@ function history<Item>(
     namespaceId ??= namespace?.id
     if (namespace !== undefined && namespace.id !== namespaceId) throw namespaceRemoved(namespace.name)
     if (stale === true && items.length === 0 && !follow) {
-      // An empty answer has no event that could carry the mark.
+      // An empty response has no event that could carry the mark.
       const { voters, reachable } = (await caller.call('status', {}, headOf(name, withoutRequestId(o)))).quorum
       const message = `${name} refused: the manager has no quorum, and may lack the events of that time. Bring managers back`
       throw new SkeinError('ERR_SKEIN_NO_QUORUM', message, { voters, reachable })

@@ -16,8 +16,8 @@ export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'config
       create: async (spec, o) => await call('secrets.create', newPayload('secret', spec), o),
       get: (ref, o) => call('secrets.get', { ref }, o),
       async matches(ref, data, o) {
-        const answer: unknown = await call('secrets.matches', { ref, data: checkPayload('secret', toBytes(data)) }, o)
-        if (typeof answer === 'boolean') return answer
+        const response: unknown = await call('secrets.matches', { ref, data: checkPayload('secret', toBytes(data)) }, o)
+        if (typeof response === 'boolean') return response
         // Without a quorum, a manager of release 0.4.0 answers `{ stale: true }`, which a caller would take for a match.
         const message = 'secrets.matches refused: the manager has no quorum. Bring managers back'
         throw new SkeinError('ERR_SKEIN_NO_QUORUM', message, (await call('status', {}, withoutRequestId(o))).quorum)

@@ -1,4 +1,4 @@
-/** Reads task lists of any length page by page, or in one answer if the manager does not support paging. */
+/** Reads task lists of any length page by page, or in one response if the manager does not support paging. */
 
 import { isSkeinError } from '../../base/errors.js'
 import { type Gap, instantReports, type Reports } from '../../model/tasks/reports.js'

@@ -17,19 +17,19 @@ export async function rebalance({ call, clock }: Calls, ref: string, o: WaitingC
   const endMs = clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY)
   const plan = await call('services.rebalance', { ref }, o, waiting)
   if (o?.wait !== true || (plan.count === 0 && !isAlreadyRebalancing(plan))) return plan
-  for (let answeredAtMs = clock.now(); ; await pause(clock, pollMs, o.signal)) {
+  for (let respondedAtMs = clock.now(); ; await pause(clock, pollMs, o.signal)) {
     const service = await call('services.get', { ref }, signalOf(o)).catch((error: unknown) => {
-      const mayWait = clock.now() < Math.min(endMs, answeredAtMs + unansweredMaxMs)
+      const mayWait = clock.now() < Math.min(endMs, respondedAtMs + unansweredMaxMs)
       if (!mayWait || o.signal?.aborted || retryClassOf(error) === undefined) throw error
     })
     if (service === undefined) continue
     const { state = 'done', moved = 0, reason } = service.rebalance ?? {}
     if (service.stale !== true) {
-      answeredAtMs = clock.now()
+      respondedAtMs = clock.now()
       if (state === 'done') return plan
       if (state === 'stopped') throw unfinished(service, `has stopped after ${tasksText(moved)}: ${reason}`)
     }
-    if (clock.now() >= Math.min(endMs, answeredAtMs + unansweredMaxMs))
+    if (clock.now() >= Math.min(endMs, respondedAtMs + unansweredMaxMs))
       throw unfinished(service, `did not finish in time, and continues in the background; ${tasksText(moved)} moved so far`)
   }
 }

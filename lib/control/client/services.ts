@@ -59,11 +59,11 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
   const changed = async (o: WaitingCall | undefined, act: () => Promise<Service>, kind?: ChangeKind): Promise<Service> => {
     const beganMs = clock.now()
     const write = async (): Promise<Service> => {
-      const answer = await act()
-      for (const text of answer.warnings ?? []) warnings.ofWrite(text, o)
-      return answer
+      const result = await act()
+      for (const text of result.warnings ?? []) warnings.ofWrite(text, o)
+      return result
     }
-    const goalOf = (answer: Service) => goalUnlessStopped(kind ?? kindOfWrite(answer), answer)
+    const goalOf = (result: Service) => goalUnlessStopped(kind ?? kindOfWrite(result), result)
     const left = () => o?.deadlineMs !== undefined && { deadlineMs: Math.max(1, beganMs + o.deadlineMs - clock.now()) }
     const written = await done(o, write, goalOf)
     if (o?.wait !== true) return written

@@ -4,7 +4,7 @@ import { notify } from '../../base/user-code.js'
 import { invalidOption, rejectUnknownOptions, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Tasks } from '../../protocol/contract/tasks.js'
 import type { Calls } from './calls.js'
-import { channelTo, unanswered } from './task-channel.js'
+import { channelTo, missingResponseError } from './task-channel.js'
 
 export function taskAccess(
   calls: Pick<Calls, 'caller' | 'call'>,
@@ -21,31 +21,31 @@ export function taskAccess(
       const { input, terminal, env, workingDir, user, signal } = o
       const settings = { terminal: terminal || undefined, env, workingDir, user }
       const request = { type: 'exec', command, hasInput: input !== undefined, ...settings } as const
-      for await (const answer of channelTo(calls, { name, ref, request, input, signal })) {
-        if (answer.type === 'exit') return answer.code
-        if (answer.type === 'output') await o.onOutput?.(answer.stream, answer.data)
-        if (answer.type === 'started') notify('tasks.exec: onStart', o.onStart)
+      for await (const response of channelTo(calls, { name, ref, request, input, signal })) {
+        if (response.type === 'exit') return response.code
+        if (response.type === 'output') await o.onOutput?.(response.stream, response.data)
+        if (response.type === 'started') notify('tasks.exec: onStart', o.onStart)
       }
-      throw unanswered(name, signal)
+      throw missingResponseError(name, signal)
     },
     async stats(ref, o) {
       rejectUnknownOptions('tasks.stats', o, ['signal'], sharedOptions)
-      for await (const answer of calls.caller.stream('tasks.stats', { ref }, o?.signal))
-        if (answer.type === 'stats') return answer.stats
-      throw unanswered('tasks.stats', o?.signal)
+      for await (const response of calls.caller.stream('tasks.stats', { ref }, o?.signal))
+        if (response.type === 'stats') return response.stats
+      throw missingResponseError('tasks.stats', o?.signal)
     },
     async statPath(ref, path, o) {
       const name = 'tasks.statPath'
       rejectUnknownOptions(name, o, ['signal'], sharedOptions)
-      for await (const answer of channelTo(calls, { name, ref, request: { type: 'stat', path }, signal: o?.signal }))
-        if (answer.type === 'path') return answer.stat
-      throw unanswered(name, o?.signal)
+      for await (const response of channelTo(calls, { name, ref, request: { type: 'stat', path }, signal: o?.signal }))
+        if (response.type === 'path') return response.stat
+      throw missingResponseError(name, o?.signal)
     },
     async *readArchive(ref, path, o) {
       const name = 'tasks.readArchive'
       rejectUnknownOptions(name, o, ['signal'], sharedOptions)
-      for await (const answer of channelTo(calls, { name, ref, request: { type: 'read', from: path }, signal: o?.signal }))
-        if (answer.type === 'output') yield answer.data
+      for await (const response of channelTo(calls, { name, ref, request: { type: 'read', from: path }, signal: o?.signal }))
+        if (response.type === 'output') yield response.data
     },
     async writeArchive(ref, dir, archive, o) {
       const name = 'tasks.writeArchive'

@@ -8,7 +8,7 @@ import { anySignal } from '../../base/async/any-signal.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
 import type { TerminalSize } from '../../model/tasks/task-io.js'
-import { piecesOf, type TaskAnswer, type TaskRequest, taskRequestSchema } from '../../protocol/contract/peers/task-access.js'
+import { piecesOf, type TaskRequest, type TaskResponse, taskRequestSchema } from '../../protocol/contract/peers/task-access.js'
 import type { Calls } from './calls.js'
 
 type ChannelCalls = Pick<Calls, 'caller' | 'call'>
@@ -27,8 +27,8 @@ interface Opening {
 /** How long a broken channel waits to learn of a new leader. A longer time delays the error when no manager is left. */
 const electionMs = 5_000
 
-/** Yields the node's answers, and ends only after `exit`. An error of the input breaks the channel, and is thrown. */
-export async function* channelTo(calls: ChannelCalls, opening: Opening): AsyncGenerator<TaskAnswer, void> {
+/** Yields the node's responses, and ends only after `exit`. An error of the input breaks the channel, and is thrown. */
+export async function* channelTo(calls: ChannelCalls, opening: Opening): AsyncGenerator<TaskResponse, void> {
   const { name, ref, input } = opening
   const id = nanoid()
   const request = checked(name, { ...opening.request, id })
@@ -36,17 +36,17 @@ export async function* channelTo(calls: ChannelCalls, opening: Opening): AsyncGe
   const signal = opening.signal === undefined ? over.signal : anySignal([opening.signal, over.signal])
   let leader: Promise<string | undefined> | undefined
   try {
-    for await (const answer of calls.caller.stream('tasks.exec', { ref, request }, signal)) {
+    for await (const response of calls.caller.stream('tasks.exec', { ref, request }, signal)) {
       over.signal.throwIfAborted()
-      if (answer.type === 'started') leader = leaderOf(calls.call, opening.signal)
-      yield answer
-      if (answer.type === 'exit') return
-      if (answer.type === 'started' && input)
-        feed(calls, answer.task, id, input, signal).catch((error: unknown) => over.abort(error))
+      if (response.type === 'started') leader = leaderOf(calls.call, opening.signal)
+      yield response
+      if (response.type === 'exit') return
+      if (response.type === 'started' && input)
+        feed(calls, response.task, id, input, signal).catch((error: unknown) => over.abort(error))
     }
-    throw unanswered(name, opening.signal)
+    throw missingResponseError(name, opening.signal)
   } catch (error) {
-    if (opening.signal?.aborted) throw unanswered(name, opening.signal)
+    if (opening.signal?.aborted) throw missingResponseError(name, opening.signal)
     throw await explained(calls.call, over.signal.aborted ? over.signal.reason : error, opening, leader)
   } finally {
     over.abort()
@@ -87,8 +87,8 @@ async function explained(
   const before = retryClassOf(cause) && (await leader)
   if (before === undefined) return cause
   // Only a leader answers this call, so it waits for an election.
-  const answer = await call('tasks.get', { ref }, { signal, deadlineMs: electionMs }).catch((error: unknown) => error)
-  if (isSkeinError(answer, 'ERR_SKEIN_BAD_ACCESS_KEY')) return answer
+  const response = await call('tasks.get', { ref }, { signal, deadlineMs: electionMs }).catch((error: unknown) => error)
+  if (isSkeinError(response, 'ERR_SKEIN_BAD_ACCESS_KEY')) return response
   if (((await leaderOf(call, signal)) ?? before) === before) return cause
   const { code, detail, message } = cause as SkeinError
   const what = request.type === 'exec' ? 'exec' : request.type === 'attach' ? 'run' : 'copy'
@@ -108,7 +108,7 @@ function checked(name: string, request: object): TaskRequest {
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${name}: ${option}: ${issues[0].message}`, { option })
 }
 
-export function unanswered(what: string, signal: AbortSignal | undefined): SkeinError {
+export function missingResponseError(what: string, signal: AbortSignal | undefined): SkeinError {
   if (signal?.aborted) return new SkeinError('ERR_SKEIN_ABORTED', `${what} was aborted by its caller`, { what })
   return new SkeinError('ERR_SKEIN_STOPPED', `${what}: the task's node stopped responding`, { what })
 }

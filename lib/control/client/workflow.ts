@@ -90,9 +90,9 @@ export class Workflow<in Event = never> {
   }
 
   /** Waits for the caller's own code before the first write, but not past the signal or the deadline. Throws as `throwIfOver`. */
-  async within<T>(answer: T | Promise<T>): Promise<T> {
+  async within<T>(result: T | Promise<T>): Promise<T> {
     const { signal, deadlineMs } = this.#options
-    const work = signal === undefined ? Promise.resolve(answer) : abortable(Promise.resolve(answer), signal, this.name)
+    const work = signal === undefined ? Promise.resolve(result) : abortable(Promise.resolve(result), signal, this.name)
     if (deadlineMs !== undefined && !(await settlesWithin(work, this.clock, Math.min(this.remainingMs ?? 0, timerMaxMs))))
       throw this.#timedOut(deadlineMs)
     return await work

@@ -6,7 +6,7 @@ export class Contacts {
   readonly #clock: Pick<Clock, 'now'>
   /** The start of the term. Replies from earlier leaders are unknown, but count from before this time. */
   readonly #sinceMs: number
-  readonly #answeredMs = new Map<string, number>()
+  readonly #respondedMs = new Map<string, number>()
 
   constructor(clock: Pick<Clock, 'now'>) {
     this.#clock = clock
@@ -14,12 +14,12 @@ export class Contacts {
   }
 
   /** Call this just before replying to the node. */
-  answer(node: string): void {
-    this.#answeredMs.set(node, this.#clock.now())
+  recordResponse(node: string): void {
+    this.#respondedMs.set(node, this.#clock.now())
   }
 
   /** Milliseconds since the last reply that could have reset the node's self-fencing timer. */
   silentMs(node: string): number {
-    return this.#clock.now() - (this.#answeredMs.get(node) ?? this.#sinceMs)
+    return this.#clock.now() - (this.#respondedMs.get(node) ?? this.#sinceMs)
   }
 }

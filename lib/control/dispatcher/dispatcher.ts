@@ -5,7 +5,7 @@ import type { CatalogService } from '../../model/traffic/catalog.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
 import type {
   Assignments,
-  BeatAnswer,
+  BeatResponse,
   Observation,
   SessionApi,
   SessionHello,
@@ -41,7 +41,7 @@ export class Dispatcher implements SessionApi {
     return await this.#leading().open(node, hello)
   }
 
-  async beat(node: string, session: string, agoMs?: number, observation?: Observation): Promise<BeatAnswer> {
+  async beat(node: string, session: string, agoMs?: number, observation?: Observation): Promise<BeatResponse> {
     return this.#leading().beat(node, session, agoMs, observation)
   }
 

@@ -7,7 +7,7 @@
  * Workers of all releases obey that period, so the leader can place two heartbeats right after the end of a monitor period.
  *
  * From level 8, a heartbeat also says which tasks the worker cannot observe. It vouches for the other tasks only up to the last ping
- * that their drivers have answered.
+ * that their drivers have responded.
  */
 import { containerWaitMs } from '../../model/tasks/outliving.js'
 import { type Gap, type Gaps, inheritedMs, noGaps } from '../../model/tasks/reports.js'

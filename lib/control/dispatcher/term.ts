@@ -17,7 +17,7 @@ import type { Evidence } from '../../overlay/transport/transport.js'
 import type { Endpoints } from '../../protocol/contract/networks.js'
 import {
   type Assignments,
-  type BeatAnswer,
+  type BeatResponse,
   type ManagerAddress,
   type Observation,
   reportedStates,
@@ -211,7 +211,7 @@ export class Term {
       throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'sessions', retryAfterMs })
     }
     // Opening a session commits an entry, which confirms this leader. The reply therefore resets the node's self-fencing timer.
-    this.#contacts.answer(node)
+    this.#contacts.recordResponse(node)
     // Record the reports before marking the node ready. Otherwise tasks that ended during its absence would appear to be running.
     await this.#tasks.add(this.#updatesOf(node, reports).updates)
     this.#reported.add(node)
@@ -274,9 +274,9 @@ export class Term {
     }
   }
 
-  beat(node: string, session: string, agoMs = 0, observation?: Observation): BeatAnswer {
+  beat(node: string, session: string, agoMs = 0, observation?: Observation): BeatResponse {
     this.#signOfLife(node, session, agoMs)
-    this.#contacts.answer(node)
+    this.#contacts.recordResponse(node)
     this.#sendWithheld(node, session)
     const usualMs = beatPeriodMs(this.#deps.settings(), this.#deps.random)
     // Below level 8 the heartbeat may pass a manager that refuses the field.

@@ -20,8 +20,8 @@ export interface FeatureDeps
   control(): ControlServer
   /** Node ids. */
   managers(): readonly string[]
-  /** The raft ids of the voters, and of those that answer. */
-  voters(): { readonly all: readonly number[]; readonly answering: ReadonlySet<number> }
+  /** The raft ids of the voters, and of those that respond. */
+  voters(): { readonly all: readonly number[]; readonly responsive: ReadonlySet<number> }
   /** The Raft snapshots on their way from and to this manager. */
   snapshotTransfers(): RaftRunnerStatus['transfers']
   /** Undefined unless this manager leads. */

@@ -11,8 +11,8 @@ import type { View } from '../../protocol/store/view.js'
 import type { Reconciler, TrafficOf } from '../orchestrator/index.js'
 import type { CallContext, Handlers } from './api/handlers.js'
 import type { Controller } from './controllers/leadership.js'
-import type { Ending } from './problem-answer.js'
 import type { Finder, Found, ProblemId, Topic } from './problem-facts.js'
+import type { Ending } from './problem-outcome.js'
 
 export interface ManagerFeature<Methods = object, Offers = object, Endings = object> {
   readonly handlers?: Methods
@@ -49,7 +49,7 @@ export interface Hooks {
   bindingsFor(specs: readonly ServiceSpec[], namespace: string): Promise<readonly Op[]>
   /** The operations that follow a write of a service, in its command. */
   opsAfterWrite(view: View, namespace: string, service: string, spec: ServiceSpec): readonly Op[]
-  /** Returns a test for the nodes that do not answer although no leader can record that. Undefined while there is a leader. */
+  /** Returns a test for the nodes that do not respond although no leader can record that. Undefined while there is a leader. */
   unrecordedSilence(): ((node: Node) => boolean) | undefined
   openProblem(id: ProblemId): Found | undefined
 }

@@ -111,7 +111,7 @@ export class Manager<Offers extends Hooks = Hooks> {
       store,
       leaderNode: () => this.leaderNode(),
       voters: () => this.voters(),
-      answering: () => this.voters([...this.#reachable()]),
+      responsive: () => this.voters([...this.#reachable()]),
     })
     this.#deps = this.#newDeps()
     this.vote = new OwnVote({ ...this.#deps, floor: () => this.#floor(), hasSpares: options.votersWanted !== undefined })
@@ -409,12 +409,12 @@ export class Manager<Offers extends Hooks = Hooks> {
   #reachable(): ReadonlySet<number> {
     const { conf, quorum, role, id } = this.raft.status()
     if (role === 'leader') return new Set(quorum.answering)
-    const answering = conf.voters.filter((voter) => {
+    const responsive = conf.voters.filter((voter) => {
       if (voter === id) return true
       const node = this.links.nodeOf(voter)
       return node !== undefined && this.#o.pool.link(node) !== undefined
     })
-    return new Set(answering)
+    return new Set(responsive)
   }
 
   #roleChanged(role: string, term: number): void {
@@ -532,7 +532,7 @@ export class Manager<Offers extends Hooks = Hooks> {
       control: () => this.control,
       controllers: () => (this.leading ? this.#led?.group.healths() : undefined),
       managers: () => this.managers().map((each) => each.node),
-      voters: () => ({ all: raft.status().conf.voters, answering: this.#reachable() }),
+      voters: () => ({ all: raft.status().conf.voters, responsive: this.#reachable() }),
       snapshotTransfers: () => raft.status().transfers,
       observeLeader: (listener) => this.observeLeader(listener),
       readSecret: secretOpener(store, o),

@@ -3,14 +3,14 @@ import { abortable } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Node } from '../../model/nodes/node.js'
-import type { AskProxy, ProxyAnswer, ProxyRequest } from '../../protocol/contract/peers/proxy.js'
+import type { AskProxy, ProxyRequest, ProxyResponse } from '../../protocol/contract/peers/proxy.js'
 import type { View } from '../../protocol/store/view.js'
 
-/** `isUnknown`: the node gave no answer, and `problem` says why. */
-export type NodeAnswer = ProxyAnswer & { readonly node: Node; readonly isUnknown?: true }
+/** `isUnknown`: the node gave no response, and `problem` says why. */
+export type NodeProxyResponse = ProxyResponse & { readonly node: Node; readonly isUnknown?: true }
 
 /** Two rounds of questions fit into a call's default deadline. */
-const answerMs = 4_000
+const responseTimeoutMs = 4_000
 const textSchema = v.pipe(v.string(), v.maxLength(4_096))
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const requestCount = v.object({ requests: count, errors: count, unanswered: v.optional(count) })
@@ -21,7 +21,7 @@ const canaryReport = v.object({
   canary: requestCount,
   old: requestCount,
 })
-const answerSchema = v.object({
+const responseSchema = v.object({
   canaries: v.optional(v.array(canaryReport)),
   idleMs: v.optional(v.array(count)),
   problem: v.optional(textSchema),
@@ -40,13 +40,13 @@ export class Proxies {
     this.#send = send
   }
 
-  async ask(node: Node, request: ProxyRequest): Promise<NodeAnswer> {
+  async ask(node: Node, request: ProxyRequest): Promise<NodeProxyResponse> {
     if (node.state === 'down') return { node, problem: 'it is down' }
     const overdue = new AbortController()
     const { signal } = overdue
-    const cancel = this.#clock.after(answerMs, () => overdue.abort())
+    const cancel = this.#clock.after(responseTimeoutMs, () => overdue.abort())
     try {
-      return { ...v.parse(answerSchema, await abortable(this.#send(node.id, request, signal), signal, request.type)), node }
+      return { ...v.parse(responseSchema, await abortable(this.#send(node.id, request, signal), signal, request.type)), node }
     } catch (error) {
       return { node, problem: signal.aborted ? 'it did not respond in time' : messageOf(error), isUnknown: true }
     } finally {
@@ -54,13 +54,13 @@ export class Proxies {
     }
   }
 
-  askAll(request: ProxyRequest): Promise<readonly NodeAnswer[]> {
+  askAll(request: ProxyRequest): Promise<readonly NodeProxyResponse[]> {
     return Promise.all([...this.#view().nodes()].map((node) => this.ask(node, request)))
   }
 }
 
 /** The first few problems, each with its node. */
-export function listProblems(answers: readonly NodeAnswer[]): string {
-  const all = answers.filter(({ problem }) => problem).map(({ node, problem }) => `node ${node.name}: ${problem}`)
+export function listProblems(responses: readonly NodeProxyResponse[]): string {
+  const all = responses.filter(({ problem }) => problem).map(({ node, problem }) => `node ${node.name}: ${problem}`)
   return [...all.slice(0, 3), ...(all.length > 3 ? [`and ${all.length - 3} more`] : [])].join('; ')
 }

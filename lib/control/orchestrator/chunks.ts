@@ -74,7 +74,7 @@ function cut(whole: Op): Op[] {
   return pieces
 }
 
-/** Each command causes a message to each of its nodes, and their answers. A large assignment is therefore cut node by node. */
+/** Each command causes a message to each of its nodes, and their responses. A large assignment is therefore cut node by node. */
 function byNode(op: Extract<Op, { op: 'tasks.assign' }>): Op {
   const ofNode = new Map<string, number[]>()
   for (const [at, node] of op.nodes.entries()) {

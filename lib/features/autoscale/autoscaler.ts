@@ -37,7 +37,7 @@ interface Followed {
 
 /** A longer pause delays growth. A round costs a few microseconds for each service and node. */
 const roundMs = 500
-/** Covers the proxies' answers and the write of a sleep. If the leader dies in between, new clients wait this long. */
+/** Covers the proxies' responses and the write of a sleep. If the leader dies in between, new clients wait this long. */
 const sleepHoldMs = 10_000
 
 /** Lets `control/orchestrator/autoscale` decide about every service with `autoscale`, and writes the counts. */
@@ -89,7 +89,7 @@ export class Autoscaler {
     if (sleepy.length > 0) this.loop.spawn('sleep', () => abortable(this.#putToSleep(sleepy), this.loop.signal, 'sleep'))
   }
 
-  /** The proxies hold new clients from their last answer on. Otherwise a client could still reach a task that then stops. */
+  /** The proxies hold new clients from their last response on. Otherwise a client could still reach a task that then stops. */
   async #putToSleep(sleepy: readonly Service[]): Promise<void> {
     const held = await this.#idleOf(sleepy, 0)
     const writes = (await this.#idleOf(held, sleepHoldMs)).map(async (service) => {
@@ -110,13 +110,13 @@ export class Autoscaler {
     if (services.length === 0) return []
     const { clock, proxies } = this.#deps
     const all = await proxies.askAll({ type: 'idle', services: services.map(({ id }) => id), holdMs })
-    const answers = all.filter(({ node }) => node.state !== 'down')
+    const responses = all.filter(({ node }) => node.state !== 'down')
     return services.filter((service, at) => {
       const followed = this.#followed.get(service.id)
       if (followed === undefined) return false
       const downAfterMs = downAfterMsOf(service)
-      // A node that does not answer may have a client, so it counts as busy.
-      const idleMs = answers.reduce((least, answer) => Math.min(least, answer.idleMs?.[at] ?? 0), downAfterMs)
+      // A node that does not respond may have a client, so it counts as busy.
+      const idleMs = responses.reduce((least, response) => Math.min(least, response.idleMs?.[at] ?? 0), downAfterMs)
       Object.assign(followed, { askAtMs: clock.now() + downAfterMs - idleMs, askedVersion: service.version })
       return idleMs === downAfterMs && followed.maySleep
     })

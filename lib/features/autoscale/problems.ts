@@ -1,7 +1,7 @@
 /** Finds the autoscalers that cannot do their work. Pure. */
 
-import { type Answer, askService, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, tasksProblemId } from '../../control/manager/problem-facts.js'
+import { askService, closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import type { ScalingObstacle } from '../../model/spec/autoscale.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
@@ -48,7 +48,7 @@ function ofAutoscaler(service: Service): Found | undefined {
   }
 }
 
-function endOfAutoscaler(facts: Facts, id: string): Answer {
+function endOfAutoscaler(facts: Facts, id: string): ProblemOutcome {
   return askService(facts, id, ({ spec, asleep, running }) => {
     if (!spec.autoscale) return closed('autoscaling was switched off')
     if (asleep) return closed('the service has gone to sleep')

@@ -4,7 +4,7 @@ import { listOf } from '../../model/nodes/host-measures.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
 import type { BackupOptions } from '../../protocol/contract/data/backup.js'
 
-/** The file is complete by now, so it must not wait long for these answers. */
+/** The file is complete by now, so it must not wait long for these responses. */
 const askWithinMs = 15_000
 
 export async function omissionsOfFile({ call }: Calls, { images, signal }: BackupOptions): Promise<readonly string[]> {

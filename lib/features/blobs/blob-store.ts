@@ -9,7 +9,7 @@ import { messageOf, SkeinError } from '../../base/errors.js'
 import { rename } from '../../base/storage/busy-files.js'
 import { syncDirectory } from '../../base/storage/whole-file.js'
 import { memory } from '../../base/text/size-text.js'
-import { type BlobStoreRequest, blobAnswerSchema } from '../../protocol/contract/peers/blob-store.js'
+import { type BlobStoreRequest, blobResponseSchema } from '../../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import { sealedOffsetOf } from './pieces.js'
 
@@ -35,7 +35,7 @@ export class BlobStore {
   }
 
   /** @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_CORRUPT, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION */
-  async answer(request: BlobStoreRequest, signal: AbortSignal): Promise<readonly string[]> {
+  async handle(request: BlobStoreRequest, signal: AbortSignal): Promise<readonly string[]> {
     try {
       if (request.type === 'list') return await this.#list()
       await this.#carryOut(request, await this.#dir(), signal)
@@ -98,7 +98,7 @@ export class BlobStore {
   async #list(): Promise<readonly string[]> {
     const path = this.#given ?? (await this.#made)
     const names = path === undefined ? [] : await readdir(path).catch(ifMissing([]))
-    return names.filter((name) => v.is(blobAnswerSchema.item, name))
+    return names.filter((name) => v.is(blobResponseSchema.item, name))
   }
 
   async #carryOut(request: Exclude<BlobStoreRequest, { type: 'list' }>, dir: string, signal: AbortSignal): Promise<void> {

@@ -1,7 +1,7 @@
 /** Finds the stored images and files that lack copies. Pure. */
 
-import { type Answer, closed, headOf, recovered, unknown } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, nodeProblemId, type ProblemId } from '../../control/manager/problem-facts.js'
+import { closed, headOf, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { type BlobUse, blobUses, describeBlobUses } from '../../protocol/store/resources/blob/queries.js'
@@ -42,7 +42,7 @@ function* findBlobs({ view }: Facts): Generator<Found> {
   }
 }
 
-function endOfBlobs({ view }: Facts, subject: string): Answer {
+function endOfBlobs({ view }: Facts, subject: string): ProblemOutcome {
   const [namespace, lack] = headOf(subject)
   const copies = [...blobUses(view)].flatMap(({ blob }) =>
     namespaceOf(blob) === namespace ? liveHolders(view, blob).length : [],

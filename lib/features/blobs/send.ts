@@ -80,10 +80,10 @@ export async function sendBlobs(port: BlobPort, clock: Clock, given: readonly So
     for (const source of missing) offsets.set(source, offsets.get(source) ?? 0)
     for (const source of missing) await send(source)
     for (;;) {
-      const answer = await port('blobs.await', { digests: [...sources.keys()] })
-      if (answer.state === 'safe') return
-      if (answer.state === 'waiting') throw interrupted(`no second node can store a replica (${answer.why})`)
-      if (answer.state === 'lost') throw interrupted('the node that received it was lost')
+      const response = await port('blobs.await', { digests: [...sources.keys()] })
+      if (response.state === 'safe') return
+      if (response.state === 'waiting') throw interrupted(`no second node can store a replica (${response.why})`)
+      if (response.state === 'lost') throw interrupted('the node that received it was lost')
       advancedAtMs = clock.now()
       await renew()
     }

@@ -9,9 +9,9 @@ import { setImmediate } from '../../base/timers.js'
 import {
   batchBytes,
   batchOpsMax,
-  type CacheAnswer,
   type CacheBatch,
   type CacheOp,
+  type CacheResponse,
   type CacheResult,
   type CacheResults,
   cacheLevel,
@@ -57,7 +57,7 @@ export class Batcher {
   #waitingBytes = 0
   #pass: { readonly id: string; readonly receivedMs: number } | undefined
   #tick = 0
-  #answeredTick = 0
+  #lastResponseTick = 0
   /** Why the latest attempt failed, until one succeeds. */
   #failure: unknown
   #isDraining = false
@@ -121,7 +121,7 @@ export class Batcher {
     try {
       const { results, pass } = await this.#call(request)
       this.#pass = pass === undefined ? this.#warnOfLevel() : { id: pass, receivedMs: this.clock.now() }
-      this.#answeredTick = this.#tick
+      this.#lastResponseTick = this.#tick
       this.#failure = undefined
       for (const [at, each] of batch.entries()) {
         if (at >= results.length) notRun(each, at)
@@ -144,7 +144,7 @@ export class Batcher {
     return { ops, pass: { id: this.#pass.id, ageMsMax: Number.isFinite(endMs) ? endMs - this.#pass.receivedMs : 0 } }
   }
 
-  async #call(request: CacheBatch): Promise<CacheAnswer> {
+  async #call(request: CacheBatch): Promise<CacheResponse> {
     const { caller } = this.#deps
     const head = { requestId: nanoid(), deadlineMs: attemptMs }
     try {
@@ -179,7 +179,7 @@ export class Batcher {
     const nowMs = this.clock.now()
     this.#tick++
     for (const each of this.#waiting) {
-      const isSilent = this.#tick - Math.max(each.tick, this.#answeredTick) >= silentTicksMax
+      const isSilent = this.#tick - Math.max(each.tick, this.#lastResponseTick) >= silentTicksMax
       if (isSilent && each.patience.isHasty && mayMiss(each.op)) settle(each, null)
       this.#endIfOver(each, nowMs)
     }

@@ -44,7 +44,7 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
   return {
     'cache.batch': async (batch, { namespace, deadlineMs }) => {
       const term = deps.term()
-      // A new cluster reaches its level within moments. If it stays below, the answer says so.
+      // A new cluster reaches its level within moments. If it stays below, the response says so.
       if (!isOn()) await levelReached(store, [{ what: 'cache', level: cacheLevel }], clock, { deadlineMs }).catch(() => undefined)
       // A deposed leader would serve values that its successor has replaced, and would acknowledge deletes in vain.
       await deps.linearizable(Math.min(deadlineMs, deps.leaderWaitMs))

@@ -2,9 +2,9 @@
 
 import {
   batchBytes,
-  type CacheAnswer,
   type CacheBatch,
   type CacheOp,
+  type CacheResponse,
   type CacheResult,
   isScan,
   type Pass,
@@ -34,16 +34,16 @@ export class NamespaceCache {
     return { entries: this.entries.size, sizeBytes: this.entries.sizeBytes, ...this.#counts }
   }
 
-  run({ ops, pass }: CacheBatch, nowMs: number): CacheAnswer {
+  run({ ops, pass }: CacheBatch, nowMs: number): CacheResponse {
     const maySet = pass !== undefined && this.#usePass(pass, nowMs)
     const results: CacheResult[] = []
-    let answerBytes = 0
+    let responseBytes = 0
     for (const op of ops) {
       if (op.op === 'set' && !maySet) break
       const result = this.#apply(op, nowMs)
       results.push(result)
-      if (result instanceof Uint8Array) answerBytes += result.length
-      if (answerBytes >= batchBytes || isScan(op)) break
+      if (result instanceof Uint8Array) responseBytes += result.length
+      if (responseBytes >= batchBytes || isScan(op)) break
     }
     return { results, pass: this.#issuePass(nowMs) }
   }

@@ -1,7 +1,7 @@
 /** All that one leader has cached, within one limit. Pure. */
 
 import { fairCap } from '../../base/fair-cap.js'
-import type { CacheAnswer, CacheBatch } from '../../model/apps/cache.js'
+import type { CacheBatch, CacheResponse } from '../../model/apps/cache.js'
 import { inNamespace, type NamespaceRef } from '../../model/tenants/namespace.js'
 import type { CacheUsage } from '../../protocol/contract/apps/cache.js'
 import { NamespaceCache } from './namespace-cache.js'
@@ -29,13 +29,13 @@ export class TermCache {
     return Array.from(this.#caches.values(), ({ namespace, cache }) => ({ ...inNamespace(namespace.name), ...cache.usage }))
   }
 
-  run(namespace: NamespaceRef, batch: CacheBatch, cacheBytes: number, nowMs: number): CacheAnswer {
+  run(namespace: NamespaceRef, batch: CacheBatch, cacheBytes: number, nowMs: number): CacheResponse {
     const cache = this.#caches.get(namespace.id)?.cache ?? this.#add(namespace)
     const [bytesMax, before] = [this.#nextLimit(cacheBytes), cache.entries.sizeBytes]
-    const answer = cache.run(batch, nowMs)
+    const response = cache.run(batch, nowMs)
     this.#sizeBytes += cache.entries.sizeBytes - before
     if (this.#sizeBytes > bytesMax) this.#trim(bytesMax)
-    return answer
+    return response
   }
 
   /** Frees the memory of removed namespaces and of some expired entries, and follows a lowered limit. */

@@ -32,7 +32,7 @@ import { OwnLocks } from './own-locks.js'
 import { RejectionQueue } from './rejection-queue.js'
 import { holdForSchedule } from './schedule.js'
 
-/** How long a stop waits for each answer of the cluster. Without an answer, the leases expire by themselves. */
+/** How long a stop waits for each response of the cluster. Without a response, the leases expire by themselves. */
 const farewellMs = 1_000
 const mayHaveKeys = (lease: HeldLease): boolean => lease.mayHaveKeys
 
@@ -203,7 +203,7 @@ export class Coordinator {
 
   /**
    * Lets jobs and cron runs finish. Then aborts all work and locks, waits for the work to settle and the locks to be released, then ends the leases. Never rejects. Idempotent.
-   * @param deserted Aborts when too few managers remain to answer.
+   * @param deserted Aborts when too few managers remain to respond.
    * @param together The coordinators of the process's namespaces, which stop now too. Their work may hold this one's locks.
    */
   stop(deserted?: AbortSignal, together: readonly Coordinator[] = []): Promise<void> {
@@ -241,9 +241,9 @@ export class Coordinator {
     await this.#briefly(this.#pool.close(stopped('lease')), deserted)
   }
 
-  async #briefly(answer: Promise<unknown>, deserted: AbortSignal | undefined): Promise<void> {
+  async #briefly(response: Promise<unknown>, deserted: AbortSignal | undefined): Promise<void> {
     const done = new AbortController()
-    await Promise.race([answer, pause(this.#deps.clock, farewellMs, anySignal([done.signal, deserted ?? done.signal]))])
+    await Promise.race([response, pause(this.#deps.clock, farewellMs, anySignal([done.signal, deserted ?? done.signal]))])
     done.abort()
   }
 

@@ -72,7 +72,7 @@ export class HeldLease {
     return this.#upkeep.ttlMs
   }
 
-  /** See `LeaseAnswer`. */
+  /** See `LeaseResponse`. */
   get hasHandBack(): boolean {
     return this.#upkeep.renewal.hasHandBack === true
   }
@@ -109,7 +109,7 @@ export class HeldLease {
   }
 
   /**
-   * Repeats a write until it has an answer.
+   * Repeats a write until it has a response.
    * @throws {SkeinError} a final rejection, or ERR_SKEIN_ABORTED if the lease ends
    */
   call<M extends UnaryMethod>(method: M, params: Params<M>): Promise<Result<M>> {
@@ -138,7 +138,7 @@ export class HeldLease {
   #write<M extends UnaryMethod>(method: M, params: Params<M>): Promise<Result<M>> {
     const { caller, clock, random } = this.#deps
     const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
-    const answer = retry(
+    const response = retry(
       () => caller.call(method, params as never, head),
       async (error, retries) => {
         if (isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) this.#lose('the cluster has ended it')
@@ -147,7 +147,7 @@ export class HeldLease {
         if (!this.isLive()) throw error
       },
     )
-    return abortable(answer, this.signal, method) as Promise<Result<M>>
+    return abortable(response, this.signal, method) as Promise<Result<M>>
   }
 
   /** Never rejects. If the cluster refuses, the whole lease is given up, because renewals would keep the claim for ever. */

@@ -15,9 +15,9 @@ export interface Renewal {
   readonly untilMs: number
   /** The leader's wall clock, less the holder's monotonic clock. */
   readonly wallOffsetMs: number
-  /** When the renewal was sent, if its answer said that the lease has no keys. Otherwise minus infinity. */
+  /** When the renewal was sent, if its response said that the lease has no keys. Otherwise minus infinity. */
   readonly keylessMs: number
-  /** See `LeaseAnswer`. */
+  /** See `LeaseResponse`. */
   readonly hasHandBack?: true
 }
 

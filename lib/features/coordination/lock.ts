@@ -14,8 +14,8 @@ import type { OwnLocks } from './own-locks.js'
 
 type Reason = 'held' | 'no-answer'
 
-/** `waitMs` limits the wait for other holders. The cluster gets at least this long to answer, so a free lock is not missed. */
-const answerMsMin = 2_000
+/** `waitMs` limits the wait for other holders. The cluster gets at least this long to respond, so a free lock is not missed. */
+const responseMsMin = 2_000
 const checkManagers = 'check that a majority of managers runs'
 
 /** See `Locks.acquire`. */
@@ -33,7 +33,7 @@ export async function acquireLock(
   if (typeof waitMs !== 'number' || !(waitMs >= 0)) throw unexpected(label, 'waitMs', 'expected milliseconds from 0', waitMs)
   const [clock, { random }] = [callClockOf(deps), deps]
   const endMs = clock.now() + waitMs
-  const answerMs = Math.min(deadlineMs, Math.max(waitMs, answerMsMin))
+  const responseTimeoutMs = Math.min(deadlineMs, Math.max(waitMs, responseMsMin))
   const givenUp = new AbortController()
   const unlisten = whenAborted(signal, () =>
     givenUp.abort(new SkeinError('ERR_SKEIN_ABORTED', `${label}: aborted`, { what: label }, { cause: signal?.reason })),
@@ -47,19 +47,24 @@ export async function acquireLock(
       givenUp.abort(timeout(label, timeoutMs, { reason }, `${label}: ${message}`)),
     )
   }
-  const awaitAnswer = (): void =>
-    limit(answerMs, answerMs, 'no-answer', `the cluster did not respond within ${answerMs} ms; ${checkManagers}`)
+  const awaitResponse = (): void =>
+    limit(
+      responseTimeoutMs,
+      responseTimeoutMs,
+      'no-answer',
+      `the cluster did not respond within ${responseTimeoutMs} ms; ${checkManagers}`,
+    )
   let claim: OwnClaim | undefined
   try {
     // If the lease is lost during the wait, ask again under a new lease.
     for (;;) {
       givenUp.signal.throwIfAborted()
-      awaitAnswer()
+      awaitResponse()
       claim = new OwnClaim(await abortable(pool.getInOrder(terms), givenUp.signal, label), makeId(random))
       // A call without a time limit waits out a burst. If the cluster is silent meanwhile, the end of the lease ends the wait.
       const isPatient = claim.lease.isCrowded && waitMs === Number.POSITIVE_INFINITY
       if (isPatient) cancelTimer?.()
-      const asked = claim.ask({ name, kind: 'lock', ifFree: clock.now() >= endMs }, isPatient ? awaitAnswer : undefined)
+      const asked = claim.ask({ name, kind: 'lock', ifFree: clock.now() >= endMs }, isPatient ? awaitResponse : undefined)
       await abortable(asked, givenUp.signal, label)
       limit(
         Math.ceil(endMs - clock.now()),
@@ -74,7 +79,7 @@ export async function acquireLock(
     }
   } catch (error) {
     void claim?.release(error)
-    throw givenUp.signal.aborted ? givenUp.signal.reason : explained(label, waitMs, answerMs, error)
+    throw givenUp.signal.aborted ? givenUp.signal.reason : explained(label, waitMs, responseTimeoutMs, error)
   } finally {
     cancelTimer?.()
     unlisten()
@@ -97,7 +102,7 @@ function lockOf(name: string, fence: number, claim: OwnClaim, signal: AbortSigna
   return { name, fence: BigInt(fence), signal, release, [Symbol.asyncDispose]: release }
 }
 
-function explained(label: string, waitMs: number, answerMs: number, error: unknown): unknown {
+function explained(label: string, waitMs: number, responseTimeoutMs: number, error: unknown): unknown {
   // The leader does not send ERR_SKEIN_TIMEOUT itself, because callers retry that code.
   if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'held') {
     const { holder } = error.detail
@@ -105,7 +110,7 @@ function explained(label: string, waitMs: number, answerMs: number, error: unkno
   }
   // Only the opening of the lease was in doubt. The lock was not asked for.
   if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN') || isSkeinError(error, 'ERR_SKEIN_TIMEOUT'))
-    return timeout(label, answerMs, { reason: 'no-answer' }, `${label}: the cluster did not respond; ${checkManagers}`)
+    return timeout(label, responseTimeoutMs, { reason: 'no-answer' }, `${label}: the cluster did not respond; ${checkManagers}`)
   if (!(error instanceof SkeinError) || namesLock(error, label)) return error
   return new SkeinError(error.code, `${label}: ${error.message}`, error.detail, { cause: error })
 }

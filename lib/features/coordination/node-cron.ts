@@ -9,7 +9,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 
 /** What node-cron's `setRunCoordinator` takes. `key` names a task and one of its times. */
 export interface RunCoordinator {
-  /** True for the first process that asks. Rejects if the cluster does not answer, and node-cron then skips the time. */
+  /** True for the first process that asks. Rejects if the cluster does not respond, and node-cron then skips the time. */
   shouldRun(key: string, ttlMs: number): Promise<boolean>
   onComplete(key: string): Promise<void>
 }

@@ -48,16 +48,16 @@ export class OwnClaim implements ClaimListener {
     const { lease, ticket } = this
     if (!lease.isLive()) return this.lost(lease.signal.reason)
     lease.claims.set(ticket, this)
-    const answer = lease.ask({ ...request, ticket, lease: lease.id }, () => {
+    const response = lease.ask({ ...request, ticket, lease: lease.id }, () => {
       this.#ended.signal.throwIfAborted()
       onSent?.()
     })
-    this.#asked = answer.then(
+    this.#asked = response.then(
       () => 'queued',
       () => 'refused',
     )
     try {
-      const grant = await answer
+      const grant = await response
       if (grant !== null) this.granted(grant)
     } catch (error) {
       if (lease.isLive() && error !== this.signal.reason) throw error

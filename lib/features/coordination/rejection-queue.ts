@@ -21,21 +21,21 @@ export class RejectionQueue {
    * Waits for the caller's turn. The returned function ends the turn, and only its first call counts.
    * @throws {SkeinError} ERR_SKEIN_ABORTED
    */
-  async enter(signal: AbortSignal): Promise<(answer: 'accepted' | 'refused') => void> {
+  async enter(signal: AbortSignal): Promise<(outcome: 'accepted' | 'refused') => void> {
     const { clock, random } = this.#deps
-    const [before, answered] = [this.#last, deferred<'accepted' | 'refused' | 'withdrawn'>()]
+    const [before, settled] = [this.#last, deferred<'accepted' | 'refused' | 'withdrawn'>()]
     this.#last = before.then(async () => {
-      const answer = await answered.promise
-      if (answer !== 'withdrawn') this.#rejections = answer === 'accepted' ? undefined : (this.#rejections ?? -1) + 1
+      const outcome = await settled.promise
+      if (outcome !== 'withdrawn') this.#rejections = outcome === 'accepted' ? undefined : (this.#rejections ?? -1) + 1
     })
     try {
       await abortable(before, signal, 'retry')
       if (this.#rejections !== undefined) await pause(clock, backoffMs(this.#rejections, delay, random), signal)
       signal.throwIfAborted()
     } catch (error) {
-      answered.resolve('withdrawn')
+      settled.resolve('withdrawn')
       throw error
     }
-    return answered.resolve
+    return settled.resolve
   }
 }

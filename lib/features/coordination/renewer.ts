@@ -44,8 +44,8 @@ export async function openLease(deps: HolderDeps, terms: LeaseTerms, stopping: A
     const params = { ...terms, nonce: makeId(random), node, ...(epoch !== undefined && { epoch }) }
     const head = { requestId: makeId(random), deadlineMs: openDeadlineMs, ...(epoch !== undefined && { by: node }) }
     try {
-      const answer = await caller.call('leases.open', params, head)
-      if (clock.now() - sentMs < trustedPart * answer.ttlMs) return new Renewer(deps, answer, sentMs, stopping)
+      const response = await caller.call('leases.open', params, head)
+      if (clock.now() - sentMs < trustedPart * response.ttlMs) return new Renewer(deps, response, sentMs, stopping)
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) throw error
     }
@@ -71,13 +71,13 @@ class Renewer implements LeaseRenewal {
   #cancelRenewals: (() => void) | undefined
   #closed: Promise<void> | undefined
 
-  constructor(deps: HolderDeps, { lease, ttlMs, ...answer }: Result<'leases.open'>, sentMs: number, stopping: AbortSignal) {
+  constructor(deps: HolderDeps, { lease, ttlMs, ...response }: Result<'leases.open'>, sentMs: number, stopping: AbortSignal) {
     this.id = lease
     this.ttlMs = ttlMs
     this.#deps = deps
     this.#stopping = stopping
     this.#renewedMs = sentMs
-    this.renewal = this.#renewalOf(answer)
+    this.renewal = this.#renewalOf(response)
     setMaxListeners(0, this.signal)
   }
 
@@ -164,13 +164,13 @@ class Renewer implements LeaseRenewal {
     const sentMs = clock.now()
     try {
       const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
-      const answer = await caller.call('leases.renew', { lease: this.id }, head)
+      const response = await caller.call('leases.renew', { lease: this.id }, head)
       if (!this.isLive() || sentMs < this.#renewedMs) return
       this.#renewedMs = sentMs
-      this.renewal = this.#renewalOf(answer)
+      this.renewal = this.#renewalOf(response)
       this.#listener?.renewed?.(this.renewal)
       this.#armExpiry()
-      if (this.#stream === undefined || this.#stream.sinceMs < sentMs) this.#checkStream(answer.sent)
+      if (this.#stream === undefined || this.#stream.sinceMs < sentMs) this.#checkStream(response.sent)
     } catch (error) {
       if (isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) this.#lose('the cluster has ended it')
       if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) this.#lose('its namespace was removed')

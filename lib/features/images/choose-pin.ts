@@ -1,4 +1,4 @@
-/** Decides what a tag is pinned to, from the answers of the registry and the engines. Pure. */
+/** Decides what a tag is pinned to, from the responses of the registry and the engines. Pure. */
 
 import { canonicalImage, type LocalImage, readImage } from '../../model/data/image.js'
 import type { TaskTemplate } from '../../model/spec/service.js'
@@ -25,8 +25,8 @@ export function unprovenDigests(holdings: Holdings): readonly string[] {
 }
 
 /** The registry's digest that all holders have under the tag. */
-export function sharedDigest(answers: readonly EngineCalls['findImage'][1][]): string | undefined {
-  const digests = new Set(answers.flatMap(({ id, digest }) => (id === undefined ? [] : [digest])))
+export function sharedDigest(responses: readonly EngineCalls['findImage'][1][]): string | undefined {
+  const digests = new Set(responses.flatMap(({ id, digest }) => (id === undefined ? [] : [digest])))
   return digests.size === 1 ? [...digests][0] : undefined
 }
 

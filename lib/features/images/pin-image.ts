@@ -75,10 +75,10 @@ export async function findImagePin(
   const found = await engines.askAll(asked, 'findImage', { image, ...owner }, lookUpMs)
   const known = lastDeployed(store.view(), image, spec.name, namespace)
   // A remote system may have its own way to the registry, which the leader lacks.
-  const hasCopy = can.remote || known !== undefined || found.some(({ answer }) => answer.id !== undefined)
-  const held = new Map(found.map(({ node, answer }) => [node.name, answer]))
+  const hasCopy = can.remote || known !== undefined || found.some(({ response }) => response.id !== undefined)
+  const held = new Map(found.map(({ node, response }) => [node.name, response]))
   const withinMs = registryMs[isHomemade(held) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
-  const { holdings, answer } = await askAbout(image, held, (reference) =>
+  const { holdings, response } = await askAbout(image, held, (reference) =>
     askRegistry(
       deps,
       namespace,
@@ -90,13 +90,13 @@ export async function findImagePin(
   const was = store.view().serviceByName(spec.name, namespace)?.spec.task
   const rebuilt = known === undefined ? [] : rebuiltDigests(holdings, known)
   const usable = suitable.length > 0 ? holdings : withoutStandIns(image, holdings, was)
-  const pin = choosePin(image, answer, withoutDigests(usable, rebuilt), was, known?.digest)
+  const pin = choosePin(image, response, withoutDigests(usable, rebuilt), was, known?.digest)
   const pinned = { ...spec, task: { ...task, ...pin } }
-  if (answer?.type === 'found' || (answer === undefined && (pin !== undefined || asked.length === 0))) return { spec: pinned }
+  if (response?.type === 'found' || (response === undefined && (pin !== undefined || asked.length === 0))) return { spec: pinned }
   const why =
-    answer === undefined
+    response === undefined
       ? 'no engine responds'
-      : registryErrorMessage(registry, answer, store.view().registry(registry, namespace))
+      : registryErrorMessage(registry, response, store.view().registry(registry, namespace))
   if (pin === undefined && was !== undefined && isPinned(was) && !acceptMissingImage)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} was not changed: image ${image}: ${why}`, {
       what: 'image',
@@ -123,11 +123,11 @@ export async function findHeldPin(deps: ImageDeps, spec: ServiceSpec, { namespac
   const nodes = engines.nodes(spec.placement?.constraints, driverOf(spec.task), owner).slice(0, enginesAskedMax)
   if (storedPin(store.view(), namespace, spec.task, nodes) !== undefined) return spec
   const found = await engines.askAll(nodes, 'findImage', { image, ...owner }, lookUpMs)
-  const digest = sharedDigest(found.map(({ answer }) => answer))
+  const digest = sharedDigest(found.map(({ response }) => response))
   if (digest === undefined) return spec
   const pinned = `${image}@${digest}`
   const was = store.view().serviceByName(spec.name, namespace)?.spec.task
-  const holdings = new Map(found.map(({ node, answer }) => [node.name, answer]))
+  const holdings = new Map(found.map(({ node, response }) => [node.name, response]))
   const needsProof = was?.image !== pinned && unprovenDigests(holdings).length > 0
   // An image that was built here has a digest too in containerd's store. The usual look-up tells how to pin it.
   const proof = needsProof ? await askRegistry(deps, namespace, pinned, nodes, registryMs.pulled) : undefined
@@ -139,8 +139,8 @@ async function askAbout(
   image: string,
   held: Holdings,
   ask: (reference: string) => Promise<RegistryAnswer | undefined>,
-): Promise<{ readonly holdings: Holdings; readonly answer: RegistryAnswer | undefined }> {
-  if (parseImage(image).namesRegistry) return { holdings: held, answer: await ask(image) }
+): Promise<{ readonly holdings: Holdings; readonly response: RegistryAnswer | undefined }> {
+  if (parseImage(image).namesRegistry) return { holdings: held, response: await ask(image) }
   // An image came from Docker Hub if the Hub has its digest.
   const digests = unprovenDigests(held)
   const proofs = await Promise.all(digests.map((digest) => ask(`${image}@${digest}`)))
@@ -148,8 +148,8 @@ async function askAbout(
     held,
     digests.filter((_, at) => proofs[at]?.type === 'missing' || proofs[at]?.type === 'denied'),
   )
-  if (isHomemade(holdings)) return { holdings, answer: undefined }
-  return { holdings, answer: proofs.find((proof) => proof?.type === 'unreachable') ?? (await ask(image)) }
+  if (isHomemade(holdings)) return { holdings, response: undefined }
+  return { holdings, response: proofs.find((proof) => proof?.type === 'unreachable') ?? (await ask(image)) }
 }
 
 /** Looks in the namespace's services, the latest first, and then in their earlier versions. The named service leads both parts. */
@@ -205,7 +205,7 @@ async function askRegistry(
       return await own
     // A slow registry looks like an unresponsive node, so the first request stays open and only two more engines are asked.
     const next = askRegistry(deps, namespace, image, hasEnded ? others : others.slice(0, 2), Math.max(1, endMs - clock.now()))
-    const reached = next.then((answer) => (answer?.type === 'found' ? answer : asked.catch(() => answer)))
+    const reached = next.then((response) => (response?.type === 'found' ? response : asked.catch(() => response)))
     return await Promise.race([asked.catch(() => reached), reached])
   }
   if (nodes !== 'leader' && credentials === undefined && !isLoopbackRegistry(reference.registry)) return undefined
@@ -215,12 +215,12 @@ async function askRegistry(
   )
 }
 
-/** The leader does without TLS only where all engines that answer would do so too. */
+/** The leader does without TLS only where all engines that respond would do so too. */
 export async function isInsecure(engines: Engines, registry: string): Promise<boolean> {
   if (registry === dockerHub) return false
   if (isLoopbackRegistry(registry)) return true
-  const answers = await engines.askAll(engines.nodes().slice(0, enginesAskedMax), 'isInsecure', { registry }, lookUpMs)
-  return answers.length > 0 && answers.every(({ answer }) => answer)
+  const responses = await engines.askAll(engines.nodes().slice(0, enginesAskedMax), 'isInsecure', { registry }, lookUpMs)
+  return responses.length > 0 && responses.every(({ response }) => response)
 }
 
 export function credentialsFor(deps: ImageDeps, registry: string, namespace: string | undefined): Credentials | undefined {

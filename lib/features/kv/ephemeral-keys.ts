@@ -22,7 +22,7 @@ export class EphemeralKeys {
     return { [Symbol.dispose]: () => void this.#listeners.delete(own) }
   }
 
-  /** Call this before the write, because a write without an answer may still have happened. */
+  /** Call this before the write, because a write without a response may still have happened. */
   willWrite(key: string, lease: AbortSignal): void {
     this.#latestKey = key
     if (lease === this.#lease) return

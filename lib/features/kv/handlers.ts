@@ -63,7 +63,7 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
     'kv.increment': (params, context) => resultOf({ op: 'kv.increment', ...params }, context),
     'kv.touch': async (params, context) => (await resultOf({ op: 'kv.touch', ...params }, context)) === 1,
     'kv.put': (params, context) => submit([{ op: 'kv.put', ...params }], context),
-    'kv.puts': async ({ puts }, context) => answersOf('kv.puts', await submitPuts(store, puts, context), context),
+    'kv.puts': async ({ puts }, context) => responsesOf('kv.puts', await submitPuts(store, puts, context), context),
     'kv.delete': async ({ key, ifVersion }, context) => {
       // A put carries the condition, in the same command: all operations happen or none, and watchers hear only of the deletion.
       const condition: readonly KeyOp[] =
@@ -104,11 +104,11 @@ function* keysSeen(
 }
 
 /** If one command may be retried, the whole call fails. The retry finds the outcomes of the others by their request ids. */
-export function answersOf<Answer>(
+export function responsesOf<Reply>(
   method: UnaryMethod,
-  outcomes: readonly PromiseSettledResult<Answer>[],
+  outcomes: readonly PromiseSettledResult<Reply>[],
   { requestId }: CallContext,
-): (Answer | Pick<SkeinError, 'code' | 'message' | 'detail'>)[] {
+): (Reply | Pick<SkeinError, 'code' | 'message' | 'detail'>)[] {
   return outcomes.map((outcome) => {
     if (outcome.status === 'fulfilled') return outcome.value
     const error: unknown = outcome.reason

@@ -12,7 +12,7 @@ export interface CatchUpDeps {
   confirm(): Promise<void>
   /** `none`: no running manager has the older code. */
   refresh(): Promise<'done' | 'none'>
-  /** @param error Undefined after the answer `none`. */
+  /** @param error Undefined after the response `none`. */
   onRejected(error: unknown): void
 }
 
@@ -42,10 +42,10 @@ export class CatchUp {
     const wake = (): void => this.#idle?.abort()
     ended.addEventListener('abort', wake, { once: true })
     while (!ended.aborted && isNeeded()) {
-      const isAnswered = await this.#attempt()
-      await pause(clock, isAnswered ? againMs : 10 * againMs, ended)
+      const hasResponse = await this.#attempt()
+      await pause(clock, hasResponse ? againMs : 10 * againMs, ended)
       this.#idle = new AbortController()
-      if (isAnswered && !ended.aborted && !hasCallers()) await pause(clock, idleMs, this.#idle.signal)
+      if (hasResponse && !ended.aborted && !hasCallers()) await pause(clock, idleMs, this.#idle.signal)
     }
     ended.removeEventListener('abort', wake)
     this.#isRunning = false

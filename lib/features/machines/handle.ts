@@ -5,7 +5,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { notBytes } from '../../base/machines/checks.js'
 import { machineKey, messageBytesMax } from '../../model/apps/machine.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
-import type { Codec, MachineAnswer, ReadOptions, Replicated } from '../../protocol/contract/apps/machines.js'
+import type { Codec, MachineResponse, ReadOptions, Replicated } from '../../protocol/contract/apps/machines.js'
 import { countdown, headOf, invalidOption } from '../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 import { versionOf } from './codec-version.js'
@@ -27,7 +27,7 @@ export interface MachineHandleDeps {
 }
 
 const consistencies: readonly unknown[] = ['linearizable', 'lease', 'stale']
-/** How long a proposer that has the leader's answer waits for its own copy. A copy that is restoring may take much longer. */
+/** How long a proposer that has the leader's response waits for its own copy. A copy that is restoring may take much longer. */
 const ownCopyMs = 1_000
 
 export function handleOf(deps: MachineHandleDeps, name: string, codec: Codec<unknown>): Replicated<unknown, unknown> {
@@ -43,7 +43,7 @@ export function handleOf(deps: MachineHandleDeps, name: string, codec: Codec<unk
         throw isUnknown ? versionUnknown(name, error) : error
       })
       const own = await ownResult(deps, name, index, left())
-      // The copies disagree only if the managers run different code. Every proposer then gets the leader's answer.
+      // The copies disagree only if the managers run different code. Every proposer then gets the leader's response.
       const result = answer.type === 'missing' || answer.type === own?.type ? own : undefined
       if (result?.type === 'value') return (copyPlain(result.value) as { readonly value: unknown }).value
       if (result?.type === 'local' && 'own' in result) return result.own
@@ -55,9 +55,9 @@ export function handleOf(deps: MachineHandleDeps, name: string, codec: Codec<unk
     },
     async query(message, o) {
       const head = headOf('query', o)
-      const answer = await caller.call('machines.query', { name, message: encodedQuery(name, message) }, head)
-      if (answer.type !== 'missing') return opened(name, 'query', answer)
-      throw new SkeinError('ERR_SKEIN_TIMEOUT', answer.words, { what: 'machine', timeoutMs: head.deadlineMs })
+      const response = await caller.call('machines.query', { name, message: encodedQuery(name, message) }, head)
+      if (response.type !== 'missing') return opened(name, 'query', response)
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', response.words, { what: 'machine', timeoutMs: head.deadlineMs })
     },
     read: (look, o) => read(deps, name, look, o),
   }
@@ -139,9 +139,9 @@ function encodedQuery(name: string, message: unknown): Uint8Array {
   throw invalidOption('message', `${text}; ${plainDataHint}`, undefined)
 }
 
-function opened(name: string, method: 'apply' | 'query', answer: Exclude<MachineAnswer, { type: 'missing' }>): unknown {
-  if (answer.type === 'value') return decodePlain(answer.data)
-  throw answer.type === 'threw'
-    ? machineFailed(name, method, answer.words, { code: answer.code })
-    : machineFailed(name, 'result', answer.words)
+function opened(name: string, method: 'apply' | 'query', response: Exclude<MachineResponse, { type: 'missing' }>): unknown {
+  if (response.type === 'value') return decodePlain(response.data)
+  throw response.type === 'threw'
+    ? machineFailed(name, method, response.words, { code: response.code })
+    : machineFailed(name, 'result', response.words)
 }

@@ -5,11 +5,11 @@ import { dismissPromise } from '../../base/user-code.js'
 import { decode } from '../../base/wire/codec.js'
 import { encodeKeepingMarks } from '../../base/wire/leading-mark.js'
 import { messageBytesMax } from '../../model/apps/machine.js'
-import type { MachineAnswer } from '../../protocol/contract/apps/machines.js'
+import type { MachineResponse } from '../../protocol/contract/apps/machines.js'
 import { thrownMessage } from './failure.js'
 import { copyPlain, encodePlain, plainDataHint } from './plain-data.js'
 
-/** As `MachineAnswer`, before it travels. `own` is the app's value or exception, and exists only where the method ran. */
+/** As `MachineResponse`, before it travels. `own` is the app's value or exception, and exists only where the method ran. */
 export type Result = { readonly sizeBytes: number } & (
   | { readonly type: 'value'; readonly value: unknown }
   | { readonly type: 'threw'; readonly words: string; readonly code?: string; readonly own?: unknown }
@@ -41,7 +41,7 @@ export function resultOf(method: 'apply' | 'query', run: () => unknown): Result 
   }
 }
 
-export function answerOf(result: Result | undefined): MachineAnswer {
+export function machineResponseOf(result: Result | undefined): MachineResponse {
   if (result === undefined)
     return { type: 'missing', words: 'the command was applied once, but its result is no longer retained' }
   if (result.type === 'value') return { type: 'value', data: encodePlain(result.value) }

@@ -41,11 +41,11 @@ export function namespaceHandlers(
         labels: checkLabels(labels),
         settings,
       } as const
-      const answers = await engines.askAll(engines.nodes(), 'listVolumes', {}, lookUpMs / 2)
+      const responses = await engines.askAll(engines.nodes(), 'listVolumes', {}, lookUpMs / 2)
       // If the name is taken, the command is refused, or is a repetition.
-      const adopted = adopt === undefined || view().namespace(name) !== undefined ? [] : adoptOps(view(), answers, name, adopt)
+      const adopted = adopt === undefined || view().namespace(name) !== undefined ? [] : adoptOps(view(), responses, name, adopt)
       await submit([create, ...adopted], context)
-      const earlier = earlierData(view(), answers).get(name)
+      const earlier = earlierData(view(), responses).get(name)
       const isUndecided =
         settings.blockMetadata === undefined && engines.nodes().length > 0 && levelOf(view().cluster) >= blockMetadataLevel
       const warning = `in a cloud, the containers of ${name} can reach the metadata service, which may hold credentials or a join string; block it with skein namespace update ${name} --block-metadata`

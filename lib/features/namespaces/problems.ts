@@ -1,7 +1,7 @@
 /** Finds the purges that do not end. Pure. */
 
-import { recovered } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { recovered } from '../../control/manager/problem-outcome.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { contentsOf } from '../../protocol/store/resources/namespace/queries.js'
 import { awaitedNodes } from './purge-plan.js'

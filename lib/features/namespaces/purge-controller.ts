@@ -74,8 +74,8 @@ export class PurgeController {
   async #removeSlotVolumes({ id, name: namespace }: NamespaceRef): Promise<void> {
     const [{ engines }, { signal }] = [this.#deps, this.loop]
     const scope = scopeOf({ namespace, namespaceId: id })
-    for (const { node, answer } of await engines.askAll(engines.nodes(), 'listSlotVolumes', {}, listWithinMs, signal))
-      for (const { name } of answer)
+    for (const { node, response } of await engines.askAll(engines.nodes(), 'listSlotVolumes', {}, listWithinMs, signal))
+      for (const { name } of response)
         if (name.startsWith(scope)) await engines.ask(node.id, 'removeVolume', { name }, removeWithinMs, signal)
   }
 
@@ -86,12 +86,12 @@ export class PurgeController {
       ...headOf('purge', { signal: this.loop.signal, deadlineMs: removeWithinMs }),
       namespace: namespace.name,
     })
-    // The list of volumes leaves out an engine that does not answer.
+    // The list of volumes leaves out an engine that does not respond.
     const holders = volumeHolders(store.view(), namespace.name, store.time.now())
-    const answers = await Promise.allSettled(
+    const results = await Promise.allSettled(
       holders.map(({ id }) => engines.ask(id, 'listVolumes', {}, listWithinMs, this.loop.signal)),
     )
-    const failures: unknown[] = answers.flatMap((answer) => (answer.status === 'rejected' ? answer.reason : []))
+    const failures: unknown[] = results.flatMap((response) => (response.status === 'rejected' ? response.reason : []))
     for (const { name, node = '' } of (await control.carryOut('volumes.list', {}, head())).items) {
       if (!this.#isDue(namespace)) return
       const force = isDataGivenUp(store.view(), node, store.time.now())

@@ -3,8 +3,8 @@
 import type { Clock } from '../../base/clock.js'
 import { isProduction } from '../../base/system.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
-import type { End } from '../../control/manager/problem-answer.js'
 import type { Facts } from '../../control/manager/problem-facts.js'
+import type { End } from '../../control/manager/problem-outcome.js'
 import type { Node } from '../../model/nodes/node.js'
 import { describeTaskReason } from '../../model/reasons/task.js'
 import { allNamespaces } from '../../model/tenants/namespace.js'
@@ -67,11 +67,11 @@ export class ProblemCollector {
   }
 
   get lacksVoter(): boolean {
-    const { all, answering } = this.#deps.voters()
-    return all.some((id) => !answering.has(id))
+    const { all, responsive } = this.#deps.voters()
+    return all.some((id) => !responsive.has(id))
   }
 
-  /** Returns a test for the nodes that do not answer although no leader can record that. Undefined while there is a leader. */
+  /** Returns a test for the nodes that do not respond although no leader can record that. Undefined while there is a leader. */
   unrecordedSilence(): ((node: Node) => boolean) | undefined {
     return this.isLed ? undefined : this.#silence()
   }
@@ -113,10 +113,10 @@ export class ProblemCollector {
   /** A leader judges workers by their sessions. Without one, the failure detector is all that is left. */
   #silence(): (node: Node) => boolean {
     const { node: self, membership, voters } = this.#deps
-    const [{ all, answering }, { isLed }] = [voters(), this]
+    const [{ all, responsive }, { isLed }] = [voters(), this]
     return ({ id, raftId = 0 }) => {
       if (id === self) return false
-      if (all.includes(raftId) && !answering.has(raftId)) return true
+      if (all.includes(raftId) && !responsive.has(raftId)) return true
       return !isLed && (membership?.member(id)?.state ?? 'alive') !== 'alive'
     }
   }
@@ -132,7 +132,7 @@ export class ProblemCollector {
       nowMs,
       wallMs,
       self,
-      quorum: { voters: all.length, reachable: Math.min(voters().answering.size, all.length - silent.length) },
+      quorum: { voters: all.length, reachable: Math.min(voters().responsive.size, all.length - silent.length) },
       voterIds: all,
       isProduction: isProduction(),
       leaderlessSinceMs: this.isLed ? undefined : (this.#leaderlessSinceMs ?? wallMs),

@@ -14,8 +14,8 @@ import { findNode } from '../../protocol/store/queries.js'
 import { noWebhook } from '../../protocol/store/resources/problem/ops.js'
 import type { ProblemMonitor } from './monitor.js'
 
-/** A leader that needs longer is probably gone, and this manager's own answer is better than none. */
-const leaderAnswerMs = 3_000
+/** A leader that needs longer is probably gone, and this manager's own response is better than none. */
+const leaderResponseMs = 3_000
 /** How many election timeouts a manager that reaches a majority waits for a leader, so that an ordinary election is no problem. */
 const elections = 3
 
@@ -63,7 +63,7 @@ export function reportHandlers({ store, node }: FeatureDeps, ask: AskPeerReport)
   }
 }
 
-/** Only the leader knows why tasks wait. Undefined if this manager has to answer. */
+/** Only the leader knows why tasks wait. Undefined if this manager has to respond. */
 async function askLeader(deps: FeatureDeps, context: CallContext): Promise<ProblemList | undefined> {
   const { clock, node, leaderNode } = deps
   const { requestId, principal, namespace, isClusterWide, signal } = context
@@ -72,7 +72,7 @@ async function askLeader(deps: FeatureDeps, context: CallContext): Promise<Probl
     const leader = leaderNode()
     if (leader === node) return undefined
     try {
-      const deadlineMs = Math.ceil(Math.min(leaderAnswerMs, context.deadlineMs / 2))
+      const deadlineMs = Math.ceil(Math.min(leaderResponseMs, context.deadlineMs / 2))
       const head = {
         requestId,
         principal,

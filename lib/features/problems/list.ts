@@ -8,7 +8,7 @@ import type { Problem } from '../../protocol/contract/insight/problems.js'
 
 export type Dated = Found & { readonly sinceMs: number }
 
-/** What a caller may see. Everybody sees the loss of the quorum, because it makes every answer stale. */
+/** What a caller may see. Everybody sees the loss of the quorum, because it makes every response stale. */
 export interface Audience {
   /** Absent: all namespaces. */
   readonly namespace?: string

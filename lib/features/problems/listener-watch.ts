@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../base/clock.js'
 import type { Listening } from '../../control/manager/problem-facts.js'
-import type { NodeAnswer, Proxies } from '../../control/manager/proxies.js'
+import type { NodeProxyResponse, Proxies } from '../../control/manager/proxies.js'
 import { isFailing } from '../../model/spec/health.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { isProven } from '../../model/tasks/rollout.js'
@@ -63,18 +63,18 @@ export class ListenerWatch {
 
   async #probe(view: View, id: string): Promise<void> {
     const tasks = [...view.tasksOfService(id)].filter((task) => task.observed === 'running' && task.desired === 'running')
-    const answers: NodeAnswer[] = []
-    const isAccepted = (): boolean => answers.some(({ problem }) => problem === undefined)
+    const responses: NodeProxyResponse[] = []
+    const isAccepted = (): boolean => responses.some(({ problem }) => problem === undefined)
     this.#probing.add(id)
-    for (const task of tasks.slice(0, probesMax.tasks)) if (!isAccepted()) answers.push(...(await this.#ask(view, task)))
+    for (const task of tasks.slice(0, probesMax.tasks)) if (!isAccepted()) responses.push(...(await this.#ask(view, task)))
     this.#probing.delete(id)
-    const [before, atMs, why] = [this.of(id), this.#deps.clock.wallMs(), answers[0]?.problem]
+    const [before, atMs, why] = [this.of(id), this.#deps.clock.wallMs(), responses[0]?.problem]
     if (isAccepted()) this.#results.set(id, { state: 'accepted', atMs })
-    else if (why === undefined || answers.some(({ isUnknown }) => isUnknown)) this.#results.set(id, { state: 'unknown', atMs })
+    else if (why === undefined || responses.some(({ isUnknown }) => isUnknown)) this.#results.set(id, { state: 'unknown', atMs })
     else this.#results.set(id, { state: 'refused', atMs, why, sinceMs: before.state === 'refused' ? before.sinceMs : atMs })
   }
 
-  async #ask(view: View, task: Task): Promise<readonly NodeAnswer[]> {
+  async #ask(view: View, task: Task): Promise<readonly NodeProxyResponse[]> {
     const [node, ports] = [view.node(task.node ?? ''), visitedPorts(view.spec(task.service, task.specVersion))]
     if (node === undefined || node.state === 'down' || isFailing(task)) return []
     return await Promise.all(ports.map((port) => this.#deps.proxies.ask(node, { type: 'probe', task: taskId(task), port })))

@@ -1,7 +1,7 @@
 /** Finds the containers of Compose mode that their slots no longer use, although nobody has replaced them. Pure. */
 
-import { askNode, closed, type Ending } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { askNode, closed, type Ending } from '../../control/manager/problem-outcome.js'
 import type { SetAsideContainer } from '../../model/nodes/set-aside.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 

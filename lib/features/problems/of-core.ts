@@ -1,7 +1,7 @@
 /** The problems that belong to no other feature: of the quorum, nodes, services, controllers and the webhook. Pure. */
 
-import { type Answer, askNode, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { askNode, closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { describeDuplicates } from '../../model/nodes/duplicates.js'
 import { endOfSetAsideContainer, findSetAsideContainers } from './of-containers.js'
 import { endOfCrashes } from './of-crashes.js'
@@ -114,7 +114,7 @@ function* findControllers({ view, self, controllers = [] }: Facts): Generator<Fo
 }
 
 /** A change of leader proves nothing until the new leader's controller has succeeded. */
-function endOfController({ controllers }: Facts, name: string): Answer {
+function endOfController({ controllers }: Facts, name: string): ProblemOutcome {
   if (controllers === undefined) return unknown('only the leader does this work')
   const controller = controllers.find((each) => each.name === name)
   if (controller === undefined && controllers.every(({ isWell }) => isWell))

@@ -1,7 +1,7 @@
 /** Finds slow crash loops, such as a memory leak causes: the task runs nearly all the time, but keeps dying. Pure. */
 
-import { askService, closed, type Ending, recovered } from '../../control/manager/problem-answer.js'
 import { counted, crashOf, type Facts, type Found, tasksProblemId } from '../../control/manager/problem-facts.js'
+import { askService, closed, type Ending, recovered } from '../../control/manager/problem-outcome.js'
 import { isCurrent } from '../../control/orchestrator/index.js'
 import { span } from '../../model/nodes/host-measures.js'
 import type { Service } from '../../model/spec/service.js'

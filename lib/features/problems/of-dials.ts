@@ -1,7 +1,7 @@
 /** Finds the nodes that must be dialled and cannot be. Pure. */
 
-import { askNode, closed, type Ending, recovered, unknown } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { askNode, closed, type Ending, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { nodeLevelOf } from '../../model/level.js'
 import { closedRemedy, dialLevel } from '../../model/nodes/dials.js'
 import type { Node } from '../../model/nodes/node.js'

@@ -1,7 +1,7 @@
 /** Finds the access keys that are in use and about to expire. Pure. */
 
-import { type Answer, closed, recovered } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { closed, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
 import { span } from '../../model/nodes/host-measures.js'
 import { holderOf, labelOfKey } from '../../model/tenants/access-key.js'
 
@@ -31,7 +31,7 @@ export function* findExpiringKeys({ view, wallMs }: Facts): Generator<Found> {
   }
 }
 
-export function endOfExpiringKey({ view, wallMs }: Facts, id: string): Answer {
+export function endOfExpiringKey({ view, wallMs }: Facts, id: string): ProblemOutcome {
   const key = view.accessKey(id)
   return key !== undefined && wallMs >= (key.expiresAtMs ?? Infinity) ? closed('the key has expired') : recovered
 }

@@ -1,7 +1,15 @@
 /** Finds the problems of the quorum, of nodes and of their hosts. Pure. */
 
-import { type Answer, askNode, closed, headOf, isRetired, recovered, unknown } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined, nodeProblemId } from '../../control/manager/problem-facts.js'
+import {
+  askNode,
+  closed,
+  headOf,
+  isRetired,
+  type ProblemOutcome,
+  recovered,
+  unknown,
+} from '../../control/manager/problem-outcome.js'
 import { findLevel, softwareOf } from '../../model/level.js'
 import { closedRemedy, portsOf } from '../../model/nodes/dials.js'
 import { driverTroubles } from '../../model/nodes/driver-status.js'
@@ -17,7 +25,7 @@ const newLeaderMs = 3_000
 /** A node's first figures arrive within this time. */
 const firstReportMs = 10_000
 
-/** By node id, the nodes that do not answer or cannot run all tasks. */
+/** By node id, the nodes that do not respond or cannot run all tasks. */
 export function findNodes(facts: Facts): ReadonlyMap<string, Found> {
   const found = new Map<string, Found>()
   for (const node of facts.view.nodes()) {
@@ -210,7 +218,7 @@ export function* findHosts(facts: Facts, troubled: ReadonlyMap<string, Found>): 
   }
 }
 
-export function endOfHost(facts: Facts, subject: string): Answer {
+export function endOfHost(facts: Facts, subject: string): ProblemOutcome {
   const [id, check] = headOf(subject)
   return askNode(facts, id, ({ name, role }) => {
     // Only a check without findings deletes the record.
@@ -247,7 +255,7 @@ export function findUnchecked(
   return [...line('disk, clock and certificate', unmeasured), ...line('ports', unlisted), ...line('requests', uncounted)]
 }
 
-export function endOfReleases(facts: Facts): Answer {
+export function endOfReleases(facts: Facts): ProblemOutcome {
   const own = facts.view.node(facts.self)
   const version = own && softwareOf(own)?.version
   const other = [...facts.view.nodes()].find((node) => (softwareOf(node)?.version ?? version) !== version && !isRetired(node))

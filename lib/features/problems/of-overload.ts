@@ -1,7 +1,7 @@
 /** Finds overloaded nodes and frequent elections. Their kind is `host`, which clients of earlier releases know. Pure. */
 
-import { askNode, closed, type Ending, recovered, unknown } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { askNode, closed, type Ending, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { limits, span } from '../../model/nodes/host-measures.js'
 import { describeLag, isLagging, lagLimitMs, lagRemedy, overloadRemedy } from '../../model/nodes/overload.js'
 import { recentFailovers } from './failovers.js'

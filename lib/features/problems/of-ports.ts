@@ -1,17 +1,17 @@
 /** Finds the ports that nodes cannot open, and the services that visitors cannot connect to. Pure. */
 
 import { presentService } from '../../control/manager/api/present/present.js'
+import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
 import {
-  type Answer,
   askNode,
   askService,
   closed,
   headOf,
   isSwitchedOff,
+  type ProblemOutcome,
   recovered,
   unknown,
-} from '../../control/manager/problem-answer.js'
-import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+} from '../../control/manager/problem-outcome.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import { type ClosedPort, closedPortsMax, everyPort, publishedName } from '../../model/traffic/closed-port.js'
 import type { Service as Shown } from '../../protocol/contract/service-state.js'
@@ -33,7 +33,7 @@ export function entrancesOf({ spec, ports = [] }: Shown): readonly string[] {
   ]
 }
 
-/** The nodes that answer. `ports` is undefined for a node that has not reported them. */
+/** The nodes that respond. `ports` is undefined for a node that has not reported them. */
 function reports({ view, load, isSilent }: Facts) {
   const nodes = [...view.nodes()].filter((node) => node.state !== 'down' && !isSilent(node))
   return nodes.map(({ id, name }) => ({ node: id, nodeName: name, ports: load(id)?.closedPorts }))
@@ -62,7 +62,7 @@ export function* findPorts(facts: Facts): Generator<Found> {
       }
 }
 
-export function endOfPorts(facts: Facts, subject: string): Answer {
+export function endOfPorts(facts: Facts, subject: string): ProblemOutcome {
   const [{ view, load }, [id, name]] = [facts, headOf(subject)]
   return askNode(facts, id, (node) => {
     const ports = load(id)?.closedPorts
@@ -121,7 +121,7 @@ export function ofListener({ listeningOf }: Facts, shown: Shown): Found | undefi
   }
 }
 
-export function endOfListener(facts: Facts, id: string, sinceMs: number): Answer {
+export function endOfListener(facts: Facts, id: string, sinceMs: number): ProblemOutcome {
   return askService(facts, id, (_, service) => {
     const { state, atMs } = facts.listeningOf(id)
     if (state === 'accepted' && facts.wallMs - atMs <= facts.nowMs - sinceMs) return recovered
@@ -130,7 +130,7 @@ export function endOfListener(facts: Facts, id: string, sinceMs: number): Answer
   })
 }
 
-export function endOfReach(facts: Facts, id: string): Answer {
+export function endOfReach(facts: Facts, id: string): ProblemOutcome {
   return askService(facts, id, (shown) => {
     const [names, all] = [entrancesOf(shown), reports(facts)]
     if (names.length === 0) return closed('the service no longer has a route or a published port')

@@ -1,8 +1,8 @@
 /** Finds the problems of services: of their rollouts, jobs, tasks and traffic. Pure. */
 
 import { presentService } from '../../control/manager/api/present/present.js'
-import { type Answer, askService, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
 import { crashOf, type Facts, type Found, joined, tasksProblemId } from '../../control/manager/problem-facts.js'
+import { askService, closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { gateOf } from '../../control/orchestrator/start-conditions.js'
 import { isOneOff } from '../../model/spec/one-off.js'
 import { resolveDependency } from '../../model/spec/order.js'
@@ -111,7 +111,7 @@ function ofRollout(
   return { ...failed, sinceMs: stuckSinceMs, title: `The rollout of ${subject} is stuck`, remedy }
 }
 
-export function endOfRollout(facts: Facts, id: string): Answer {
+export function endOfRollout(facts: Facts, id: string): ProblemOutcome {
   return askService(facts, id, ({ gate, rollout, portCheck, running, job, asleep }, service) => {
     if (gate !== undefined) return unknown('the new version waits to start')
     if (service.rollout?.rollback !== undefined) return closed('the update was rolled back to the earlier version')
@@ -175,7 +175,7 @@ function ofJob({ view }: Facts, service: Service, { name, job, gate, why }: Show
   }
 }
 
-export function endOfJob(facts: Facts, id: string, sinceMs: number): Answer {
+export function endOfJob(facts: Facts, id: string, sinceMs: number): ProblemOutcome {
   return askService(facts, id, ({ job }, { succeededAtMs = 0 }) => {
     if (job?.state === 'succeeded' || succeededAtMs > sinceMs) return recovered
     return job === undefined ? closed('the service is no longer a job') : unknown('no run has succeeded since', `rollout/${id}`)

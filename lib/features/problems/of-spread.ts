@@ -1,7 +1,7 @@
 /** Finds the services whose replicas have all ended up on one node, although another could take some. Pure. */
 
-import { type Answer, askService, closed, recovered } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { askService, closed, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
 import { obstacleOf } from '../../control/orchestrator/rebalance/obstacles.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import { Mover } from '../../scheduler/index.js'
@@ -35,7 +35,7 @@ export function* findLostSpread({ view, nowMs }: Facts): Generator<Found> {
   }
 }
 
-export function endOfLostSpread(facts: Facts, id: string): Answer {
+export function endOfLostSpread(facts: Facts, id: string): ProblemOutcome {
   return askService(facts, id, () =>
     facts.view.runningOfService(id).size > 1 ? recovered : closed('its replicas cannot be spread now'),
   )

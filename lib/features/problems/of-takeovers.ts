@@ -1,7 +1,7 @@
 /** Finds the services that a deploy has stopped for a successor, and that no deploy is going to start or remove. Pure. */
 
-import { type Answer, askService, recovered } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { askService, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import { isSetAside } from '../../model/traffic/handover.js'
@@ -30,6 +30,6 @@ export function* findTakeovers({ view }: Facts): Generator<Found> {
   }
 }
 
-export function endOfTakeover(facts: Facts, id: string): Answer {
+export function endOfTakeover(facts: Facts, id: string): ProblemOutcome {
   return askService(facts, id, () => recovered)
 }

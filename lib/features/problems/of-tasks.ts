@@ -1,6 +1,5 @@
 /** Finds the one problem of a service whose tasks do not all work. Pure. */
 
-import { type Answer, askService, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
 import {
   counted,
   crashOf,
@@ -10,6 +9,7 @@ import {
   nodeProblemId,
   tasksProblemId,
 } from '../../control/manager/problem-facts.js'
+import { askService, closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { lacksDocker, noDockerAdvice } from '../../model/nodes/no-docker.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Service } from '../../model/spec/service.js'
@@ -117,7 +117,7 @@ function ofOutage({ view }: Facts, service: Service, { id, name, job, gate, why 
   }
 }
 
-export function endOfTasks(facts: Facts, id: string): Answer {
+export function endOfTasks(facts: Facts, id: string): ProblemOutcome {
   return askService(facts, id, ({ asleep, job, desired, running, ready = running }, service) => {
     if (asleep) return closed('the service has gone to sleep')
     if (job?.state === 'succeeded') return recovered
@@ -138,7 +138,7 @@ function isFirstStart({ provenVersion, rollout }: Service, worst: SlotTrouble | 
   return worst.task.generation === 1 && nowMs - (worst.sinceMs ?? nowMs) < startMs.beside
 }
 
-/** The tasks that are on record as running on nodes that do not answer. `mayServe` counts those that are not known to be gone. */
+/** The tasks that are on record as running on nodes that do not respond. `mayServe` counts those that are not known to be gone. */
 function awayTasks({ view, isSilent }: Facts, { id }: Service, troubled: ReadonlyMap<string, Found>) {
   const away = { count: 0, mayServe: 0, nodes: [] as string[] }
   if (troubled.size === 0) return away

@@ -1,15 +1,15 @@
-/** Finds the services that answer with errors. Pure. */
+/** Finds the services that respond with errors. Pure. */
 
+import { type Facts, type Found, nodeProblemId, tasksProblemId } from '../../control/manager/problem-facts.js'
 import {
-  type Answer,
   askService,
   closed,
   isSwitchedOff,
+  type ProblemOutcome,
   recovered,
   unknown,
   unknownMsMax,
-} from '../../control/manager/problem-answer.js'
-import { type Facts, type Found, nodeProblemId, tasksProblemId } from '../../control/manager/problem-facts.js'
+} from '../../control/manager/problem-outcome.js'
 import { listOf, span } from '../../model/nodes/host-measures.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
@@ -74,7 +74,7 @@ function lastErrors({ lastRequestsOf, wallMs }: Facts, shown: Shown) {
     : undefined
 }
 
-export function endOfErrors(facts: Facts, id: string): Answer {
+export function endOfErrors(facts: Facts, id: string): ProblemOutcome {
   return askService(facts, id, (shown) => {
     const [{ requests, errors }, last] = [facts.requestsOf(id), facts.lastRequestsOf(id)]
     const isLow = Math.round(errors) <= shareOfErrors.warning * requests

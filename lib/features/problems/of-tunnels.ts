@@ -1,7 +1,7 @@
 /** Finds the pairs of nodes that cannot reach each other on a routed network. Pure. */
 
-import { askNode, closed, type Ending, headOf, recovered, unknown } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { askNode, closed, type Ending, headOf, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { isInUse } from '../../model/routed/allocate.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'

@@ -1,15 +1,15 @@
 /** Remembers the listed problems between checks, and lets one go only with an answer. Pure. */
 
+import type { Facts, Found, ProblemId, Topic } from '../../control/manager/problem-facts.js'
 import {
-  type Answer,
   closed,
   type End,
   type Ending,
   headOf,
+  type ProblemOutcome,
   unknown,
   unknownMsMax,
-} from '../../control/manager/problem-answer.js'
-import type { Facts, Found, ProblemId, Topic } from '../../control/manager/problem-facts.js'
+} from '../../control/manager/problem-outcome.js'
 import type { Notice } from '../../model/problem.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
@@ -73,21 +73,23 @@ export class OpenProblems {
   }
 
   #follow(facts: Facts, open: Open): readonly Dated[] {
-    const [{ problem }, answer] = [open, answerFor(facts, open, this.#endings)]
-    if (answer.is === 'unknown') {
+    const [{ problem }, outcome] = [open, outcomeFor(facts, open, this.#endings)]
+    if (outcome.is === 'unknown') {
       this.#sinceMs.set(problem.id, problem.sinceMs)
-      return [{ ...problem, unknown: answer.why, ...(answer.cause && { causes: [answer.cause] }) }]
+      return [{ ...problem, unknown: outcome.why, ...(outcome.cause && { causes: [outcome.cause] }) }]
     }
     this.#open.delete(problem.id)
-    this.#ends.set(problem.id, answer)
+    this.#ends.set(problem.id, outcome)
     return []
   }
 }
 
-function answerFor(facts: Facts, { problem, foundAtMs }: Open, endings: Record<Topic, Ending>): Answer {
+function outcomeFor(facts: Facts, { problem, foundAtMs }: Open, endings: Record<Topic, Ending>): ProblemOutcome {
   const [[topic, subject], absentMs] = [headOf(problem.id), facts.nowMs - foundAtMs]
   if (!Object.hasOwn(endings, topic)) return closed("the leader's release has no such check")
-  const answer = endings[topic as Topic](facts, subject, problem.sinceMs)
-  if (answer.is === 'unknown' && absentMs >= unknownMsMax) return closed(`nothing has been known for a day: ${answer.why}`)
-  return answer.is === 'recovered' && absentMs < (problem.relapseMs ?? 0) ? unknown('it has not run for long enough yet') : answer
+  const outcome = endings[topic as Topic](facts, subject, problem.sinceMs)
+  if (outcome.is === 'unknown' && absentMs >= unknownMsMax) return closed(`nothing has been known for a day: ${outcome.why}`)
+  return outcome.is === 'recovered' && absentMs < (problem.relapseMs ?? 0)
+    ? unknown('it has not run for long enough yet')
+    : outcome
 }

@@ -127,9 +127,13 @@ export class Adder {
     for (const pending of batch) pending.state = 'sent'
     const deadlineMs = Math.max(1, Math.max(...batch.map(({ endMs }) => endMs)) - clock.now())
     try {
-      const answers = await caller.call('queues.add', { queue: this.#queue, entries }, { requestId: makeId(random), deadlineMs })
-      this.#knowsReplace ||= entries.some(({ replace }, at) => replace !== undefined && Array.isArray(answers[at]))
-      const again = commands.flatMap((parts, at) => deliver(parts, answers[at] as Result<'queues.add'>[number]))
+      const responses = await caller.call(
+        'queues.add',
+        { queue: this.#queue, entries },
+        { requestId: makeId(random), deadlineMs },
+      )
+      this.#knowsReplace ||= entries.some(({ replace }, at) => replace !== undefined && Array.isArray(responses[at]))
+      const again = commands.flatMap((parts, at) => deliver(parts, responses[at] as Result<'queues.add'>[number]))
       if (again.length > 0) this.#pending = [...again, ...this.#pending]
     } catch (error) {
       const isOpen = isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')
@@ -183,20 +187,20 @@ function commandsOf(batch: readonly Pending[]): readonly (readonly Pending[])[] 
 }
 
 /** Returns the parts to send again. When a shared command is refused, some of its parts may still fit by themselves. */
-function deliver(parts: readonly Pending[], answer: Result<'queues.add'>[number]): readonly Pending[] {
-  if (!('code' in answer)) {
-    const last = answer.at(-1)
+function deliver(parts: readonly Pending[], response: Result<'queues.add'>[number]): readonly Pending[] {
+  if (!('code' in response)) {
+    const last = response.at(-1)
     const version = typeof last === 'number' ? last : 0
     let at = 0
     for (const { addition, settle } of parts) {
-      settle({ news: answer.slice(at, at + addition.jobs.length) as Newness[], version })
+      settle({ news: response.slice(at, at + addition.jobs.length) as Newness[], version })
       at += addition.jobs.length
     }
     return []
   }
   if (parts.length === 1)
     parts[0]?.settle({
-      error: new SkeinError(answer.code, answer.message, upgradedDetail(answer.code, answer.message, answer.detail)),
+      error: new SkeinError(response.code, response.message, upgradedDetail(response.code, response.message, response.detail)),
     })
   return parts.filter(({ state }) => state === 'sent').map((part) => Object.assign(part, { isAlone: true, state: 'unsent' }))
 }

@@ -22,7 +22,7 @@ export class Failures {
     this.#deps = deps
   }
 
-  /** @param lateReport Given if the lease was lost before the cluster answered. Only the job's record then says what counted. */
+  /** @param lateReport Given if the lease was lost before the cluster responded. Only the job's record then says what counted. */
   ended(attempt: Attempt, ending: Ending, lateReport?: Promise<unknown>): void {
     if (isFailure(ending)) {
       const failuresLeft = ending.outcome === 'final' ? 1 : attempt.taken[5]

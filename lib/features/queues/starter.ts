@@ -9,7 +9,7 @@ import { Stopwatches } from './stopwatches.js'
 
 export interface Start {
   readonly attempt: { start(): void; started(): void }
-  /** Asks the leader something. A renewal that was sent earlier has its answer by then. Never rejects. */
+  /** Asks the leader something. A renewal that was sent earlier has its response by then. Never rejects. */
   readonly roundTrip: () => Promise<unknown>
 }
 

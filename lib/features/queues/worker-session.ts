@@ -55,7 +55,7 @@ export class WorkerSession {
   readonly #reports: Report[] = []
   readonly #done = deferred()
   readonly #unlisten: () => void
-  /** By job. A revocation can overtake the answer that brings its job. */
+  /** By job. A revocation can overtake the response that brings its job. */
   #revoked: ReadonlyMap<string, Revocation> | undefined
   #turns = 0
   /** The jobs that the exchange in flight may bring. */

@@ -28,7 +28,7 @@ export interface WorkerTerms extends Pick<AttemptDeps, 'queue' | 'handler'>, Pic
   readonly stopMs: number
 }
 
-/** How long a stop waits for the answer to its last report. Without an answer, the jobs are freed when the lease ends. */
+/** How long a stop waits for the response to its last report. Without a response, the jobs are freed when the lease ends. */
 const farewellMs = 1_000
 /** A thousand jobs may fail in a second. Their errors are kept with them. */
 const warnEveryMs = 1_000

@@ -2,8 +2,8 @@ import type { Handlers } from '../../control/manager/api/handlers.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
-import { recovered } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { recovered } from '../../control/manager/problem-outcome.js'
 import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
 import { describeData, isPath, sourceOf } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
@@ -50,9 +50,9 @@ async function machinesOf({ store, engines }: FeatureDeps): Promise<ReadonlyMap<
     engines.askAll(nodes, 'surveyData', { places: [] }, surveyWithinMs),
   ])
   return new Map(
-    inspections.map(({ node, answer }) => {
-      const found = sources.filter((source, at) => answer[at]?.state === 'present' && !(isPath(source) && answer[at].isEmpty))
-      return [node.id, { found, freeBytes: surveys.find((each) => each.node === node)?.answer.engineDisk.freeBytes }]
+    inspections.map(({ node, response }) => {
+      const found = sources.filter((source, at) => response[at]?.state === 'present' && !(isPath(source) && response[at].isEmpty))
+      return [node.id, { found, freeBytes: surveys.find((each) => each.node === node)?.response.engineDisk.freeBytes }]
     }),
   )
 }

@@ -239,10 +239,10 @@ export class AcmeController {
       signal.throwIfAborted()
       if (isWildcard(host)) return await this.#addRecord(challengeRecord(host, answer), signal)
       for (let round = 1; ; round++, await wait()) {
-        const answers = await proxies.askAll({ type: 'challenge', host, token, answer })
-        const verdict = judgeChallenge(answers, this.#deps.node, round)
+        const responses = await proxies.askAll({ type: 'challenge', host, token, answer })
+        const verdict = judgeChallenge(responses, this.#deps.node, round)
         if (verdict === 'published') return
-        if (verdict === 'failed') throw new Error(`no node can answer the challenge: ${listProblems(answers)}`)
+        if (verdict === 'failed') throw new Error(`no node can answer the challenge: ${listProblems(responses)}`)
       }
     }
     return await orderCertificate(host, { ...acme, accountKey, signal, publish, limited, pause: wait })

@@ -8,8 +8,8 @@ export interface OrderDeps extends AcmeOptions {
   readonly accountKey: string
   readonly signal: AbortSignal
   /** Resolves when the nodes, or the name servers, answer the challenge. */
-  publish(token: string, answer: string): Promise<void>
-  /** Receives the `Retry-After` header of each answer with status 429 or 503 (RFC 8555 §6.6). */
+  publish(token: string, keyAuthorization: string): Promise<void>
+  /** Receives the `Retry-After` header of each response with status 429 or 503 (RFC 8555 §6.6). */
   limited(retryAfter: unknown): void
   /** Waits before the next poll. Rejects once the order is given up. */
   pause(): Promise<void>
@@ -32,13 +32,15 @@ export async function orderCertificate(host: string, deps: OrderDeps): Promise<s
     if (limit !== undefined) throw limit // no request follows a rate limit
     return Object.assign(config, settings)
   })
-  const listener = response.use((answer) => {
-    if (answer.config.signal === deps.signal && (answer.status === 429 || answer.status === 503)) {
-      deps.limited(answer.headers['retry-after'])
-      const detail: unknown = answer.data?.detail
-      limit = new Error(`the authority responded with status ${answer.status}${typeof detail === 'string' ? `: ${detail}` : ''}`)
+  const listener = response.use((response) => {
+    if (response.config.signal === deps.signal && (response.status === 429 || response.status === 503)) {
+      deps.limited(response.headers['retry-after'])
+      const detail: unknown = response.data?.detail
+      limit = new Error(
+        `the authority responded with status ${response.status}${typeof detail === 'string' ? `: ${detail}` : ''}`,
+      )
     }
-    return answer
+    return response
   })
   try {
     return await placeOrder(acme, host, deps)

@@ -64,18 +64,18 @@ export class CanaryWatch {
     return services.length === 0 ? undefined : { restMs: roundMs }
   }
 
-  /** A node that does not answer keeps its last counts. */
+  /** A node that does not respond keeps its last counts. */
   async #count(services: readonly Service[]): Promise<Map<string, Counted>> {
     const { store, proxies } = this.#deps
     const askedAtMs = store.time.now()
-    const answers = (await proxies.askAll({ type: 'canaries' })).map(({ node, canaries = [] }) => ({
+    const responses = (await proxies.askAll({ type: 'canaries' })).map(({ node, canaries = [] }) => ({
       node,
       byService: new Map(canaries.map((report) => [report.service, report])),
     }))
     const counted = services.map((service): [string, Counted] => {
       const [period, last] = [periodOf(service), this.#counted.get(service.id)]
       const reports = new Map(last?.traffic.period === period ? last.reports : [])
-      for (const { node, byService } of answers) {
+      for (const { node, byService } of responses) {
         const report = byService.get(service.id)
         if (report?.period === period) reports.set(`${node.id} ${report.counter}`, report)
       }

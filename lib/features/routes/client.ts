@@ -14,8 +14,8 @@ export function routesClient(calls: Calls): Pick<Cluster, 'certificates' | 'why'
       const endMs = clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY) * 0.9
       const { addressesOf, tryConnection, withConnection } = await import('./why.js')
       const addresses = await addressesOf(o?.address ?? host)
-      const answer = await call('routes.why', { url, addresses }, o, { own: ['address'], name: 'why' })
-      return await withConnection(answer, addresses, port, (to) => tryConnection(to, port, endMs - clock.now(), o?.signal))
+      const response = await call('routes.why', { url, addresses }, o, { own: ['address'], name: 'why' })
+      return await withConnection(response, addresses, port, (to) => tryConnection(to, port, endMs - clock.now(), o?.signal))
     },
   }
 }

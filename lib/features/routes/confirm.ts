@@ -2,8 +2,8 @@
 
 import { pause, settlesWithin } from '../../base/pause.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
-import { isRetired } from '../../control/manager/problem-answer.js'
-import { listProblems, type NodeAnswer } from '../../control/manager/proxies.js'
+import { isRetired } from '../../control/manager/problem-outcome.js'
+import { listProblems, type NodeProxyResponse } from '../../control/manager/proxies.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import type { Node } from '../../model/nodes/node.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
@@ -23,7 +23,7 @@ export async function confirmRoutes(
   nodes: readonly Node[],
   { services, withinMs }: { readonly services: readonly string[]; readonly withinMs: number },
 ): Promise<string> {
-  const open = new Map<string, NodeAnswer>(nodes.map((node) => [node.id, { node, problem: 'it did not respond in time' }]))
+  const open = new Map<string, NodeProxyResponse>(nodes.map((node) => [node.id, { node, problem: 'it did not respond in time' }]))
   const over = new AbortController()
   const confirm = async (id: string): Promise<void> => {
     for (let pauseMs = retry.firstMs; !over.signal.aborted; pauseMs = Math.min(2 * pauseMs, retry.maxMs)) {
@@ -31,9 +31,9 @@ export async function confirmRoutes(
       if (node === undefined || !canConfirm(node)) break
       // Another deploy may change the routes meanwhile, and no proxy would ever confirm the old ones.
       const wanted = services.map((service) => ({ id: service, digest: routesDigest(deps.catalogEntry(service)) }))
-      const answer = await deps.proxies.ask(node, { type: 'routes', services: wanted })
-      if (answer.problem === undefined) break
-      open.set(id, answer)
+      const response = await deps.proxies.ask(node, { type: 'routes', services: wanted })
+      if (response.problem === undefined) break
+      open.set(id, response)
       await pause(deps.clock, pauseMs, over.signal)
     }
     open.delete(id)

@@ -30,8 +30,8 @@ export function routeHandlers(
         const message = `service ${spec.name} has no routes or ports, so there are no requests to hold`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'hold', reason: 'not-applicable' })
       }
-      const answers = await proxies.askAll({ type: 'hold', service: id, forMs })
-      const missed = answers.filter(({ node, problem }) => problem !== undefined && node.state !== 'down')
+      const responses = await proxies.askAll({ type: 'hold', service: id, forMs })
+      const missed = responses.filter(({ node, problem }) => problem !== undefined && node.state !== 'down')
       return { service: spec.name, unconfirmed: missed.map(({ node }) => node.name) }
     },
     'routes.confirm': async ({ services, withinMs }, context) => {

@@ -1,7 +1,7 @@
 /** Finds the certificates of routes that fail or expire. Pure. */
 
-import { type Answer, closed, headOf, recovered, unknown } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { closed, headOf, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { renewalMs } from './certificates.js'
 import { endOfUntrustedProxy, findUntrustedProxies } from './proxy-problems.js'
@@ -33,7 +33,7 @@ function* findCertificates({ view, certificates }: Facts): Generator<Found> {
 }
 
 /** A new leader does not know that the last order failed. */
-function endOfCertificate({ certificates, wallMs }: Facts, subject: string): Answer {
+function endOfCertificate({ certificates, wallMs }: Facts, subject: string): ProblemOutcome {
   const [, host] = headOf(subject)
   const certificate = certificates.find((each) => each.host === host)
   if (certificate === undefined) return closed('no route uses it any more')

@@ -1,7 +1,7 @@
 /** Lists the services whose address rules see a load balancer in place of their clients. Pure. */
 
-import { type Answer, closed } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { closed, type ProblemOutcome } from '../../control/manager/problem-outcome.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
 import { mistakesProxy } from '../../model/traffic/untrusted-proxy.js'
 
@@ -26,6 +26,6 @@ export function* findUntrustedProxies({ view, load }: Facts): Generator<Found> {
     }
 }
 
-export function endOfUntrustedProxy(): Answer {
+export function endOfUntrustedProxy(): ProblemOutcome {
   return closed('no node reports such requests any more')
 }

@@ -11,7 +11,7 @@ const secretWarningMs = 14 * 86_400_000
 export interface Judged extends RouteCertificate {
   /** When the state next changes by time alone. */
   readonly changesAtMs: number
-  /** With the private key, so no answer may hold it. */
+  /** With the private key, so no response may hold it. */
   readonly pem?: string | undefined
 }
 

@@ -1,7 +1,7 @@
 /** Lists the routes, ports and certificates that are not served as their specs declare. Pure. */
 
-import { type Answer, closed, recovered } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { closed, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import {
   addressesBesides,
@@ -53,6 +53,6 @@ export function* findSwitches({ view }: Facts): Generator<Found> {
   }
 }
 
-export function endOfSwitch({ view }: Facts, id: string): Answer {
+export function endOfSwitch({ view }: Facts, id: string): ProblemOutcome {
   return view.service(id) === undefined ? closed('the service was removed') : recovered
 }

@@ -1,6 +1,6 @@
 /** The step of `skein why` between the node that takes a request and the node of its task. */
 
-import type { NodeAnswer, Proxies } from '../../control/manager/proxies.js'
+import type { NodeProxyResponse, Proxies } from '../../control/manager/proxies.js'
 import { nodeLevelOf } from '../../model/level.js'
 import { dialLevel, dialRemedy } from '../../model/nodes/dials.js'
 import { listOf } from '../../model/nodes/host-measures.js'
@@ -29,7 +29,7 @@ export async function tunnelSteps(
   const isClosed = ({ id, address }: Node): boolean => address === '' || isUndiallable(id)
   const some = (nodes: readonly Node[]) => nodes.toSorted((a, b) => Number(isClosed(b)) - Number(isClosed(a))).slice(0, nodesMax)
   const taskOn = new Map(tasks.map(({ node, task }) => [node, task]))
-  const ask = async (from: Node, to: Node): Promise<NodeAnswer> => {
+  const ask = async (from: Node, to: Node): Promise<NodeProxyResponse> => {
     if (from.id === to.id) return { node: from }
     if (nodeLevelOf(from) < dialLevel) return { node: from, problem: 'it runs an older release', isUnknown: true }
     return await proxies.ask(from, { type: 'tunnel', task: taskOn.get(to) ?? '', port })

@@ -1,7 +1,7 @@
 /** `skein why URL`: checks each step of a request's path. It goes on past a broken step where the next one can be judged. */
 
 import { presentMode } from '../../control/manager/api/present/present-mode.js'
-import { listProblems, type NodeAnswer, type Proxies } from '../../control/manager/proxies.js'
+import { listProblems, type NodeProxyResponse, type Proxies } from '../../control/manager/proxies.js'
 import { unreadyTasksOf } from '../../control/orchestrator/index.js'
 import { type LegacyPathStepReason, legacyPathStepText, withoutPublisher } from '../../model/legacy-text/path-step.js'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
@@ -74,9 +74,9 @@ export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: read
 
   const published = publishedBackend(view, seen, port)
   const asked = await proxies.askAll({ type: 'listener', scheme, port, ...(published && { service: published.service.id }) })
-  const answers = visibility.namespace === defaultNamespace ? asked : asked.map(withoutHolder)
-  const reached = answers.filter((answer) => addresses.some((address) => isAt(answer, address)))
-  const doors = reached.length > 0 ? reached : answers
+  const responses = visibility.namespace === defaultNamespace ? asked : asked.map(withoutHolder)
+  const reached = responses.filter((response) => addresses.some((address) => isAt(response, address)))
+  const doors = reached.length > 0 ? reached : responses
   const entries = doors.flatMap(({ node, problem }) => (problem === undefined ? node : []))
   const steps = [judgeName(host, addresses, reached), markUnknown(judgeListeners(port, doors), doors)]
   if (published !== undefined) {
@@ -144,17 +144,17 @@ function publishedBackend(view: View, seen: NamespaceView, number: number): (Bac
 }
 
 /** A proxy names the service that has taken the port of the routes. */
-function withoutHolder(answer: NodeAnswer): NodeAnswer {
-  return { ...answer, problem: answer.problem && withoutPublisher(answer.problem) }
+function withoutHolder(response: NodeProxyResponse): NodeProxyResponse {
+  return { ...response, problem: response.problem && withoutPublisher(response.problem) }
 }
 
-function judgeListeners(port: number, answers: readonly NodeAnswer[]): PathStep {
-  const count = answers.filter(({ problem }) => problem === undefined).length
-  if (count === 0) return found('listening node', 'broken', `no node listens on port ${port}: ${listProblems(answers)}`)
-  const message = `port ${port} is open on ${count} of ${answers.length} nodes`
-  return count === answers.length
+function judgeListeners(port: number, responses: readonly NodeProxyResponse[]): PathStep {
+  const count = responses.filter(({ problem }) => problem === undefined).length
+  if (count === 0) return found('listening node', 'broken', `no node listens on port ${port}: ${listProblems(responses)}`)
+  const message = `port ${port} is open on ${count} of ${responses.length} nodes`
+  return count === responses.length
     ? found('listening node', 'ok', message)
-    : found('listening node', 'warning', `${message}; ${listProblems(answers)}`)
+    : found('listening node', 'warning', `${message}; ${listProblems(responses)}`)
 }
 
 function missingRoute({ host, path, port }: UrlTarget, others: readonly OwnedRoute[], { namespace }: Visibility): PathStep {
@@ -217,33 +217,33 @@ async function walkTasks(deps: WalkDeps, { service, port }: Backend, entries: re
     return [found('healthy task', 'broken', `service ${service.spec.name} has no healthy task: ${why}`)]
   }
   const probes = healthy.slice(0, probedTasksMax).map(({ task, node }) => proxies.ask(node, { type: 'probe', task, port }))
-  const answers = await Promise.all(probes)
-  const accepting = healthy.filter((_, at) => answers[at]?.problem === undefined)
+  const responses = await Promise.all(probes)
+  const accepting = healthy.filter((_, at) => responses[at]?.problem === undefined)
   // After a wait for a silent node, a third round of questions would miss the call's deadline.
-  const asked = answers.some(({ isUnknown }) => isUnknown) ? [] : entries
+  const asked = responses.some(({ isUnknown }) => isUnknown) ? [] : entries
   const errors = accepting.length === 0 ? undefined : deps.errorsOf(service.id)
   const has = `service ${service.spec.name} has ${healthy.length}`
   return [
     unready === undefined
       ? found('healthy task', 'ok', has)
       : found('healthy task', 'warning', `${has}, and ${alsoUnready.length + 1} not ready: ${await explain(unready)}`),
-    markUnknown(judgeProbes(answers), answers),
+    markUnknown(judgeProbes(responses), responses),
     ...(await tunnelSteps(deps, asked, accepting, port)),
     ...(errors === undefined ? [] : [found('answer', 'warning', `${errors}; see skein status`)]),
   ]
 }
 
-function judgeProbes(answers: readonly NodeAnswer[]): PathStep {
-  const count = answers.filter(({ problem }) => problem === undefined).length
-  if (count === 0) return found('port', 'broken', listProblems(answers.slice(0, 1)))
-  const message = `${count} of ${answers.length} tasks accept a connection`
-  return count === answers.length
+function judgeProbes(responses: readonly NodeProxyResponse[]): PathStep {
+  const count = responses.filter(({ problem }) => problem === undefined).length
+  if (count === 0) return found('port', 'broken', listProblems(responses.slice(0, 1)))
+  const message = `${count} of ${responses.length} tasks accept a connection`
+  return count === responses.length
     ? found('port', 'ok', message)
-    : found('port', 'warning', `${message}; ${listProblems(answers)}`)
+    : found('port', 'warning', `${message}; ${listProblems(responses)}`)
 }
 
 /** A step is unknown if all that speaks against it is the silence of nodes. */
-function markUnknown(step: PathStep, answers: readonly NodeAnswer[]): PathStep {
-  const isUnknown = step.state !== 'ok' && answers.every(({ problem, isUnknown }) => problem === undefined || isUnknown)
-  return isUnknown ? { ...step, unknown: true, text: `not checked on ${listProblems(answers)}` } : step
+function markUnknown(step: PathStep, responses: readonly NodeProxyResponse[]): PathStep {
+  const isUnknown = step.state !== 'ok' && responses.every(({ problem, isUnknown }) => problem === undefined || isUnknown)
+  return isUnknown ? { ...step, unknown: true, text: `not checked on ${listProblems(responses)}` } : step
 }

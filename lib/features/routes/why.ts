@@ -26,22 +26,22 @@ export async function addressesOf(host: string): Promise<readonly string[]> {
 
 /** Adds the caller's connection to the step `listening node`. A step of its own would move those that programs read by position. */
 export async function withConnection(
-  answer: UrlWhy,
+  result: UrlWhy,
   addresses: readonly string[],
   port: number,
   attempt: (address: string) => Promise<Attempt>,
 ): Promise<UrlWhy> {
-  const [name, listener, route, task] = answer.steps
-  if (addresses.length === 0 || listener?.step !== 'listening node' || listener.state === 'broken') return answer
+  const [name, listener, route, task] = result.steps
+  if (addresses.length === 0 || listener?.step !== 'listening node' || listener.state === 'broken') return result
   const wouldWake = codeOf(route) === 'published-port' && codeOf(task) === 'asleep'
   const owner = name?.state === 'ok' || codeOf(name) === 'foreign-addresses' ? 'node' : 'other'
   const found = wouldWake
     ? unknown('no connection was tried, because it would wake the service')
     : judge(await Promise.all(addresses.slice(0, addressesMax).map(attempt)), port, owner)
   const worse = listener.state === 'ok' || found.state === 'broken' ? found : listener
-  const steps = answer.steps.with(1, { step: listener.step, ...worse, text: `${listener.text}; ${found.text}` })
+  const steps = result.steps.with(1, { step: listener.step, ...worse, text: `${listener.text}; ${found.text}` })
   const broken = steps.find(({ state }) => state === 'broken')
-  return { ...answer, steps, ...(broken && { broken }) }
+  return { ...result, steps, ...(broken && { broken }) }
 }
 
 /** Sends nothing. Never rejects. */

@@ -31,8 +31,8 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
       const home =
         stacksMayMove(store.view()) && membersOf(store.view(), of).length > 0 ? stackNodeOf(store.view(), of) : undefined
       const items = Array.from(store.view().nodes(), ({ id, name }): HostSurvey => {
-        const host = hosts.find(({ node }) => node.id === id)?.answer
-        const found = findings.find(({ node }) => node.id === id)?.answer
+        const host = hosts.find(({ node }) => node.id === id)?.response
+        const found = findings.find(({ node }) => node.id === id)?.response
         return {
           node: id,
           ...(host && { isCaller: host.machines.includes(asked.machine) }),

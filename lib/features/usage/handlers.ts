@@ -26,9 +26,9 @@ type Deps = Pick<ControlDeps, 'store' | 'load' | 'node' | 'clock'> & { readonly 
 type UsageHandlers = Handlers<keyof typeof usageMethods>
 
 /** A node that takes longer is named as unreported. */
-const answerMs = 2_000
+const responseTimeoutMs = 2_000
 const nodesAtOnce = 128
-/** The answer travels in one message. */
+/** The response travels in one message. */
 const tasksMax = 10_000
 
 export function usageHandlers(deps: Deps): UsageHandlers {
@@ -105,9 +105,9 @@ async function tasksOf(deps: Deps, filter: { service?: string; node?: string }, 
     const names = { id, name, ...inNamespace(task.namespace), service: task.service, node: on }
     return { names: { ...names, nodeName: view.node(on)?.name ?? on }, isCounted: record && isProxied(view, record) }
   })
-  const answers = await askNodes(deps, new Set(tasks.map((task) => task.service)), items)
+  const responses = await askNodes(deps, new Set(tasks.map((task) => task.service)), items)
   const [own, traffic] = [new Map<string, TaskUsageRow>(), new Map<string, Traffic>()]
-  for (const [from, rows] of answers) {
+  for (const [from, rows] of responses) {
     if (rows === undefined) unreported.push(from)
     for (const row of rows ?? []) {
       own.set(`${from} ${row.id}`, row)
@@ -137,10 +137,10 @@ async function askNodes(
   const passing = usage.rows().filter(({ service, row }) => row.traffic !== undefined && services.has(service))
   for (const { node, service } of [...tasks.map(({ names }) => names), ...passing])
     if (store.view().node(node)?.state !== 'down') asked.set(node, (asked.get(node) ?? new Set<string>()).add(service))
-  const [inTurn, endMs] = [limited(nodesAtOnce), clock.now() + answerMs]
+  const [inTurn, endMs] = [limited(nodesAtOnce), clock.now() + responseTimeoutMs]
   const ask = (node: string, ids: ReadonlySet<string>) =>
-    usage.ask(node, { type: 'tasks', services: [...ids] }, Math.max(1, endMs - clock.now()), (answer) =>
-      read(readTaskUsageRows, answer),
+    usage.ask(node, { type: 'tasks', services: [...ids] }, Math.max(1, endMs - clock.now()), (response) =>
+      read(readTaskUsageRows, response),
     )
   return await Promise.all([...asked].map(async ([node, ids]) => [node, await inTurn(() => ask(node, ids))] as const))
 }
@@ -155,12 +155,12 @@ async function historyOf(deps: Deps, of: { service?: string; stack?: string; nod
   const { usage, store } = deps
   const request = { type: 'hour', ...subjectOf(deps, of, context) } as const
   const [steps, own] = [usage.steps(), usage.hour(request)]
-  // This manager may have started within the hour, or was cut off. The other managers are trusted, so their answers have no schema.
+  // This manager may have started within the hour, or was cut off. The other managers are trusted, so their responses have no schema.
   const others = managersOf(store.view()).filter(
     ({ id }) => own.length < steps.length && id !== deps.node && usage.isReported(id),
   )
   const theirs = await Promise.all(
-    others.map(({ id }) => usage.ask(id, request, answerMs / 2, (answer) => answer as readonly HourEntry[])),
+    others.map(({ id }) => usage.ask(id, request, responseTimeoutMs / 2, (response) => response as readonly HourEntry[])),
   )
   const figures = new Map([...theirs.flatMap((entries) => entries ?? []), ...own])
   return { stepMs, points: steps.map((step) => ({ at: new Date(step * stepMs), ...figures.get(step) })), stale: false }

@@ -138,8 +138,8 @@ export class UsageWatch {
     return this.#unreported.nodes
   }
 
-  /** Resolves with undefined if the node does not answer. */
-  async ask<T>(node: string, request: UsageRequest, deadlineMs: number, read: (answer: unknown) => T): Promise<T | undefined> {
+  /** Resolves with undefined if the node does not respond. */
+  async ask<T>(node: string, request: UsageRequest, deadlineMs: number, read: (response: unknown) => T): Promise<T | undefined> {
     try {
       return read(await this.#deps.usage?.ask(node, request, deadlineMs))
     } catch {

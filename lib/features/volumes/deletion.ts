@@ -32,9 +32,9 @@ export async function rejectOfflineNodes(
     ...withEngines.map(({ id, name }) => ({ node: id, nodeName: name, what: "a global service's volume" })),
   ]
   const asked = engines.nodes().filter(({ id }) => homes.some(({ node }) => node === id))
-  const answered = new Set((await engines.askAll(asked, 'listVolumes', {}, 2 * lookUpMs)).map(({ node }) => node.id))
+  const responded = new Set((await engines.askAll(asked, 'listVolumes', {}, 2 * lookUpMs)).map(({ node }) => node.id))
   const lines = homes.flatMap(({ node, nodeName, what }) =>
-    answered.has(node) ? [] : `${what} is on ${nodeName}, which is offline`,
+    responded.has(node) ? [] : `${what} is on ${nodeName}, which is offline`,
   )
   if (lines.length === 0) return
   const message = `${lines.join('; ')}; bring the node back, or remove the stack without its volumes; nothing was removed`

@@ -26,7 +26,7 @@ interface Affected {
   readonly unsure?: { readonly node: Node; readonly volume: string }
 }
 
-/** Measuring walks all files. Without an answer, the table's fate stands. */
+/** Measuring walks all files. Without a response, the table's fate stands. */
 const measureWithinMs = 2 * lookUpMs
 
 /** Leaves out the data that is kept, and empty volumes. @param on Only the data on the node with this id counts. */
@@ -43,8 +43,8 @@ export async function fatesOf(
     const needsSize = here.some(({ fate }) => fate.fate === 'retired')
     const question = { names: here.map(({ unsure }) => unsure?.volume ?? ''), depth: needsSize ? 'full' : 'fresh' } as const
     const withinMs = needsSize ? measureWithinMs : lookUpMs
-    const [answered] = await engines.askAll(here.length === 0 ? [] : [node], 'lookAtVolumes', question, withinMs)
-    return here.map((each, index) => [each, answered?.answer[index]] as const)
+    const [response] = await engines.askAll(here.length === 0 ? [] : [node], 'lookAtVolumes', question, withinMs)
+    return here.map((each, index) => [each, response?.response[index]] as const)
   })
   const inspections = new Map((await Promise.all(inspectionsByNode)).flat())
   return all.flatMap((each) =>

@@ -231,7 +231,7 @@ function lostDataMessage(view: View, { name, node = '', nodeName }: Volume): str
     : `volume ${name} is on ${nodeName}, which is down or gone; bring the node back, or give up the data with --force`
 }
 
-/** A node without tasks may stay `degraded` for long, so what counts is whether its engine answers. */
+/** A node without tasks may stay `degraded` for long, so what counts is whether its engine responds. */
 async function isLost({ store, engines }: VolumeDeps, { name, node, services, copies }: Volume): Promise<boolean> {
   if (node === undefined || copies.some((copy) => copy.node === node)) return false
   const view = store.view()
@@ -312,19 +312,19 @@ function noSuchVolume(binding: string, ref = unscopedData(binding)): SkeinError<
 /** Leaves out the engines' volumes that neither the cluster nor one that it was restored from has created or adopted. */
 async function listVolumes({ store, engines, clock }: VolumeDeps): Promise<readonly Volume[]> {
   const knownBefore = knownCopies(store.view())
-  const answers = await engines.askAll(engines.nodes(), 'listVolumes', {}, listWithinMs)
+  const responses = await engines.askAll(engines.nodes(), 'listVolumes', {}, listWithinMs)
   const view = store.view()
   const known = new Set([...knownBefore, ...knownCopies(view)])
   const copies = new Map<string, VolumeCopy[]>([...view.volumes(), ...view.automaticVolumes()].map(({ name }) => [name, []]))
   // A copy of sent files is listed under its bindings, if it has any.
   const ofPaths = new Set([...copies.keys()].filter(isPath).map(sourceOf))
-  for (const { node, answer } of answers) {
-    for (const { name, driver, mountpoint, labels, isOurs, isOnNodeDisk } of answer.filter((each) => !ofPaths.has(each.name))) {
+  for (const { node, response } of responses) {
+    for (const { name, driver, mountpoint, labels, isOurs, isOnNodeDisk } of response.filter((each) => !ofPaths.has(each.name))) {
       const home = homeOf(view, name)
       const isAdopted = home === undefined ? view.volume(name) !== undefined && !isOnNodeDisk : home.node === node.id
       const isInherited = view.volume(name) === undefined && view.cluster?.restoredFrom?.includes(labels[clusterLabel] ?? '')
       // A copy without a record and a note may be incomplete, so only an operator can judge it.
-      if ((!isOurs && !isAdopted && !isInherited) || (holdsCopy(name) && isDescribed(known, name, answer))) continue
+      if ((!isOurs && !isAdopted && !isInherited) || (holdsCopy(name) && isDescribed(known, name, response))) continue
       if (!copies.has(name)) copies.set(name, [])
       copies.get(name)?.push({ node: node.id, nodeName: node.name, driver, mountpoint, labels })
     }

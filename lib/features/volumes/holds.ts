@@ -84,8 +84,8 @@ export class VolumeHolds {
       const entry = { list, againAtMs: clock.now() + repeatMs }
       this.#told.set(node.id, entry)
       const turn = Promise.resolve(before).then(async () => {
-        const answers = await engines.askAll([node], 'holdVolumes', { names }, lookUpMs, signal)
-        if (answers.length > 0 && names.length === 0) entry.againAtMs = Number.POSITIVE_INFINITY
+        const responses = await engines.askAll([node], 'holdVolumes', { names }, lookUpMs, signal)
+        if (responses.length > 0 && names.length === 0) entry.againAtMs = Number.POSITIVE_INFINITY
         if (this.#turns.get(node.id) === turn) this.#turns.delete(node.id)
       })
       this.#turns.set(node.id, turn)

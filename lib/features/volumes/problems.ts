@@ -1,7 +1,7 @@
 /** Finds the problems of volumes and their copies. Pure. */
 
-import { type Answer, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined, nodeProblemId } from '../../control/manager/problem-facts.js'
+import { closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { overdueCopies, type Schedule, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
 import { endsOf } from '../../control/orchestrator/volumes/work.js'
 import { isRunCopy } from '../../model/data/copy-volume.js'
@@ -127,7 +127,7 @@ function newestTransfer({ view }: Facts, name: string, kind: string): Transfer |
   return all.sort((a, b) => a.startedAtMs - b.startedAtMs).at(-1)
 }
 
-function endOfVolume(facts: Facts, subject: string): Answer {
+function endOfVolume(facts: Facts, subject: string): ProblemOutcome {
   // The name of a directory has slashes too.
   const [, name = '', kind = ''] = /^(.*)\/(\w+)$/s.exec(subject) ?? []
   if (kind === 'unmeasured') return endOfUnmeasured(facts, name)
@@ -137,7 +137,7 @@ function endOfVolume(facts: Facts, subject: string): Answer {
   return closed(`the ${kind} was ${transfer?.phase === 'cancelled' ? 'cancelled' : 'not repeated'}`)
 }
 
-function endOfCopies(facts: Facts, subject: string, sinceMs: number): Answer {
+function endOfCopies(facts: Facts, subject: string, sinceMs: number): ProblemOutcome {
   const { view } = facts
   const name = view.volume(subject) ? subject : subject.replace(/\/(away|overdue)$/, '')
   if (homeOf(view, name) === undefined) return closed('the data was removed')

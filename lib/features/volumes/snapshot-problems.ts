@@ -1,7 +1,7 @@
 /** Finds scheduled snapshots that pause their tasks for long, or lack disk space. Pure. */
 import { memory } from '../../base/text/size-text.js'
-import { type Answer, closed, recovered } from '../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { closed, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
 import { keepOf, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
 import { longPauseMs, pauseText, snapshotModesAdvice } from '../../model/data/restore-point.js'
 import { describeData } from '../../model/data/volume.js'
@@ -47,7 +47,7 @@ export function* findSnapshotCosts({ view }: Facts): Generator<Found> {
   }
 }
 
-export function endOfSnapshotCost({ view }: Facts, name: string): Answer {
+export function endOfSnapshotCost({ view }: Facts, name: string): ProblemOutcome {
   if (!schedulesOf(view).some(({ names }) => names.includes(name))) return closed('the data no longer has a schedule')
   return copiesOf(view, name).length > 0 ? recovered : closed('its snapshots were removed')
 }

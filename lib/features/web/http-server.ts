@@ -62,8 +62,8 @@ export async function serveHttp(
       socket.on('error', () => socket.destroy())
       upgrade(request, socket, head).catch((error: unknown) => {
         const status = statusOf(error)
-        const answer = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nconnection: close\r\ncontent-type: text/plain; charset=utf-8`
-        socket.end(`${answer}\r\n\r\n${messageOf(error)}\n`, () => socket.destroy())
+        const response = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nconnection: close\r\ncontent-type: text/plain; charset=utf-8`
+        socket.end(`${response}\r\n\r\n${messageOf(error)}\n`, () => socket.destroy())
       })
     })
   try {

@@ -70,8 +70,8 @@ export function rateLimitStore(cluster: Pick<Cluster, 'kv'>, options: RateLimitS
       const keys = new KeySpace(cluster.kv, `${store.prefix}${limiters.size > 0 ? name : ''}`, options.deadlineMs)
       limiters.set(name, { limit: limit || Number.POSITIVE_INFINITY, counts: new HitCounts(keys, countMax, windowMs) })
     },
-    get: async (client) => answerFor([...limiters.values()], await onAll((counts) => counts.get(client))),
-    increment: async (client) => answerFor([...limiters.values()], await onAll((counts) => counts.increment(client))) as Hits,
+    get: async (client) => resultFor([...limiters.values()], await onAll((counts) => counts.get(client))),
+    increment: async (client) => resultFor([...limiters.values()], await onAll((counts) => counts.increment(client))) as Hits,
     async decrement(client) {
       try {
         await onAll((counts) => counts.decrement(client))
@@ -87,15 +87,15 @@ export function rateLimitStore(cluster: Pick<Cluster, 'kv'>, options: RateLimitS
 }
 
 /** The lowest count with which every limiter that is over its limit refuses. A higher one would make others refuse too. */
-function answerFor(limiters: readonly Limiter[], all: readonly (Hits | undefined)[]): Hits | undefined {
-  let answer = all.filter((hits) => hits !== undefined).sort((a, b) => a.totalHits - b.totalHits)[0]
+function resultFor(limiters: readonly Limiter[], all: readonly (Hits | undefined)[]): Hits | undefined {
+  let result = all.filter((hits) => hits !== undefined).sort((a, b) => a.totalHits - b.totalHits)[0]
   for (const [at, { limit }] of limiters.entries()) {
     const hits = all[at]
     if (hits === undefined || (Number.isFinite(limit) && hits.totalHits <= limit)) continue
     const totalHits = Math.min(hits.totalHits, limit + 1)
-    if (totalHits >= (answer?.totalHits ?? 0)) answer = { totalHits, resetTime: hits.resetTime }
+    if (totalHits >= (result?.totalHits ?? 0)) result = { totalHits, resetTime: hits.resetTime }
   }
-  return answer
+  return result
 }
 
 /** Two windows cannot share a count, because it would end with the shorter one. */

@@ -144,8 +144,8 @@ export class Session implements AsyncDisposable {
       return await this.connect(url, { ...o, ...renewal, signal: connecting.signal })
     } catch (error) {
       const hint = dir === undefined && context?.ssh === undefined ? privateAddressHint(url) : undefined
-      const isUnanswered = isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') || isSkeinError(this.signal.reason, 'ERR_SKEIN_TIMEOUT')
-      if (hint !== undefined && isUnanswered && this.output.options.format === 'table') this.output.print(hint)
+      const hasNoResponse = isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') || isSkeinError(this.signal.reason, 'ERR_SKEIN_TIMEOUT')
+      if (hint !== undefined && hasNoResponse && this.output.options.format === 'table') this.output.print(hint)
       if (dir === undefined || !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error
       // A killed peer leaves its control file behind.
       const message = `${error.message}; the peer of ${dir} appears to have stopped: start it again with ${dir === installedDir ? 'systemctl' : `\`skein up --dir ${dir}\``} (if it runs with --listen none, its managers are not responding)`

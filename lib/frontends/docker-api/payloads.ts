@@ -76,7 +76,7 @@ function routesOf({ cluster, rights, logger }: DockerApiDeps, kind: PayloadKind,
     const isTemplate = Boolean(Templating?.Name)
     const { id } = await payloads.create({ name, labels, data, ...noteFor(isTemplate ? { Templating } : {}) }, call)
     const warning = `${kind} ${name}: skein fills in no template, so tasks get the data as it was sent`
-    // Docker's command prints no warning of this answer.
+    // Docker's command prints no warning of this response.
     if (isTemplate) logger.warn({}, warning)
     // The engine sends `ID`, and clients that were generated from its definition read `Id`.
     return json({ ID: id, Id: id, ...(isTemplate && { Warnings: [warning] }) }, 201)

@@ -10,7 +10,7 @@ export interface Rights {
   readonly seesValues: boolean
 }
 
-/** The role of a key never changes, so the first answer is kept. */
+/** The role of a key never changes, so the first response is kept. */
 export function rightsOf(cluster: Cluster): () => Promise<Rights> {
   let known: Rights | undefined
   return async () => {
@@ -28,7 +28,7 @@ export function rightsOf(cluster: Cluster): () => Promise<Rights> {
   }
 }
 
-/** A replacer for `JSON.stringify`. It searches the whole answer, so that no route can hand a viewer a value by mistake. */
+/** A replacer for `JSON.stringify`. It searches the whole response, so that no route can hand a viewer a value by mistake. */
 export function withoutValues(name: string, value: unknown): unknown {
   if (name === 'Env' && Array.isArray(value)) return value.map((pair) => String(pair).replace(/=.*/s, `=${hiddenValue}`))
   return isPrivateLabel(name) ? hiddenValue : withoutLogins(name, value)

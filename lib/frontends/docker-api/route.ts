@@ -1,4 +1,4 @@
-/** What a resource's file needs to serve its paths: the dependencies, the request, and the kinds of answer. */
+/** What a resource's file needs to serve its paths: the dependencies, the request, and the kinds of response. */
 import type { Readable, Writable } from 'node:stream'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
@@ -30,7 +30,7 @@ export interface ApiRequest {
   readonly query: Query
   /** The minor number of the API version in the path: 41 for `/v1.41/`. Without a prefix, that of the advertised version. */
   readonly minor: number
-  /** Aborts when the client has gone, the answer has ended, or the server stops. */
+  /** Aborts when the client has gone, the response has ended, or the server stops. */
   readonly signal: AbortSignal
   /** The options for a call of the cluster. */
   readonly call: { readonly signal: AbortSignal }
@@ -40,7 +40,7 @@ export interface ApiRequest {
   body<T>(reader: Reader<T>): Promise<T>
 }
 
-export type Answer =
+export type ApiResponse =
   | {
       readonly type: 'whole'
       readonly status: number
@@ -54,7 +54,7 @@ export type Answer =
 export interface Route {
   /** A method and a path without a version, such as `GET /nodes/{id}`. `{name}` may contain slashes, and `*` is any method. */
   readonly pattern: string
-  handle(request: ApiRequest): Promise<Answer>
+  handle(request: ApiRequest): Promise<ApiResponse>
 }
 
 export function route(pattern: string, handle: Route['handle']): Route {
@@ -62,19 +62,19 @@ export function route(pattern: string, handle: Route['handle']): Route {
 }
 
 /** The server hides in it what a viewer may not see. */
-export function json(value: unknown, status = 200): Answer {
+export function json(value: unknown, status = 200): ApiResponse {
   return { type: 'whole', status, json: value }
 }
 
-export function empty(status = 200): Answer {
+export function empty(status = 200): ApiResponse {
   return { type: 'whole', status }
 }
 
 /**
  * The headers leave at once, and the next chunk is pulled only when the client has taken the last. So check the request before
- * this answer: an error of `chunks` can only break the connection. `chunks` must end when the request's signal aborts.
+ * this response: an error of `chunks` can only break the connection. `chunks` must end when the request's signal aborts.
  */
-export function stream(contentType: string, chunks: AsyncIterable<Uint8Array | string>): Answer {
+export function stream(contentType: string, chunks: AsyncIterable<Uint8Array | string>): ApiResponse {
   return { type: 'stream', contentType, chunks }
 }
 
@@ -82,6 +82,6 @@ export function stream(contentType: string, chunks: AsyncIterable<Uint8Array | s
  * Takes over the connection for raw bytes, until `run` resolves. `input` ends when the client closes its half. It is empty for
  * a client that asked for no upgrade.
  */
-export function hijack(contentType: string, run: (input: Readable, output: Writable) => Promise<void>): Answer {
+export function hijack(contentType: string, run: (input: Readable, output: Writable) => Promise<void>): ApiResponse {
   return { type: 'hijack', contentType, run }
 }

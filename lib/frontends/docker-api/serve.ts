@@ -8,7 +8,7 @@ import { guarded, invalidLoggerMessage, isLogger, stderrLogger } from '../../bas
 import { systemClock } from '../../base/system.js'
 import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import { answerRequests } from './http/exchange.js'
+import { serveRequests } from './http/exchange.js'
 import { type DockerApiTls, type Listener, listenOnPort, listenOnSocket } from './http/listen.js'
 import { rightsOf } from './rights.js'
 import type { DockerApiDeps } from './route.js'
@@ -68,7 +68,7 @@ export async function serveDockerApi(cluster: Cluster, given: DockerApiOptions):
     stopping: over.signal,
   })
   try {
-    const listener = await listenAt(o ?? {}, (server) => answerRequests(server, deps, allRoutes(deps)))
+    const listener = await listenAt(o ?? {}, (server) => serveRequests(server, deps, allRoutes(deps)))
     let stopped: Promise<void> | undefined
     const stop = (): Promise<void> => {
       over.abort()

@@ -20,8 +20,8 @@ export class SharedReads {
   }
 
   /**
-   * The call begins after this request, so the answer includes every change that had been confirmed by then.
-   * @param key Names the question. `read` takes no request's signal, because its answer serves several.
+   * The call begins after this request, so the response includes every change that had been confirmed by then.
+   * @param key Names the question. `read` takes no request's signal, because its response serves several.
    */
   get<T>(key: string, read: () => Promise<T>): Promise<T> {
     const recent = this.#recent.get(key)

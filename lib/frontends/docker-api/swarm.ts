@@ -85,7 +85,7 @@ export function swarmRoutes(deps: DockerApiDeps): readonly Route[] {
         NodeID: selfId,
         NodeAddr: hostOf({ address: self?.address ?? '' }),
         LocalNodeState: 'active',
-        // Unlike Swarm's, a worker answers for the whole cluster too.
+        // Unlike Swarm's, a worker responds for the whole cluster too.
         ControlAvailable: true,
         Error: '',
         RemoteManagers: managers.map(({ id, address }) => ({ NodeID: id, Addr: address })),

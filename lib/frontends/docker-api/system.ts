@@ -1,9 +1,9 @@
-/** `/_ping` and `/version`, which answer without the cluster. */
+/** `/_ping` and `/version`, which respond without the cluster. */
 import { releaseVersion } from '../../base/version.js'
 import { apiMinor, serverVersion } from './meta.js'
-import { type Answer, type Route, route } from './route.js'
+import { type ApiResponse, type Route, route } from './route.js'
 
-const pong: Answer = {
+const pong: ApiResponse = {
   type: 'whole',
   status: 200,
   text: 'OK',

@@ -62,7 +62,7 @@ export async function deleteRules(shell: Shell, present: readonly string[], sour
   if (args.length > 0) await shell.run('set -f; for rule; do ufw delete $rule; done', { args })
 }
 
-/** The addresses that the server cannot dial. By default a refusal counts as an answer, because no peer may listen there yet. */
+/** The addresses that the server cannot dial. By default a refusal counts as a response, because no peer may listen there yet. */
 export async function undialled(shell: Shell, addresses: readonly HostPort[], { mustAccept = false } = {}): Promise<string[]> {
   const script = `while [ $# -gt 0 ]; do
       { said=$(timeout ${dialSeconds} bash -c ': <"/dev/tcp/$0/$1"' "$1" "$2" 2>&1) || case $said in ${mustAccept ? '' : '*refused*) ;;'} *) echo "$3"; esac; } &
@@ -72,7 +72,7 @@ export async function undialled(shell: Shell, addresses: readonly HostPort[], { 
   return args.length === 0 ? [] : (await shell.run(script, { args })).split('\n').filter(Boolean)
 }
 
-/** Dials the server's ports from this machine, and returns a warning unless all answer. */
+/** Dials the server's ports from this machine, and returns a warning unless all respond. */
 export async function checkVisitors(target: string, ports: readonly number[], o: SshOptions): Promise<string[]> {
   const { stdout } = await promisify(execFile)('ssh', sshArguments(target, o, ['-G']))
   if (/^proxy(?:jump|command) /m.test(stdout))

@@ -172,8 +172,8 @@ export async function inspect(shell: Shell): Promise<Facts> {
 /** Runs each command, and returns its stdout. A command that fails gives what it has printed. */
 async function ask<Name extends string>(shell: Shell, questions: Record<Name, string>): Promise<Record<Name, string>> {
   const script = Object.values(questions).map((command) => `(${command || ':'}\n) </dev/null 2>/dev/null; printf '\\0'`)
-  const answers = (await shell.run(`set +e\n${script.join('\n')}`)).split('\0')
-  return Object.fromEntries(Object.keys(questions).map((name, at) => [name, answers[at] ?? ''])) as Record<Name, string>
+  const responses = (await shell.run(`set +e\n${script.join('\n')}`)).split('\0')
+  return Object.fromEntries(Object.keys(questions).map((name, at) => [name, responses[at] ?? ''])) as Record<Name, string>
 }
 
 function linesOf(text: string): string[] {

@@ -76,7 +76,7 @@ async function installOnThisHost(o: InstallServerOptions): Promise<ServerChange>
   }
 }
 
-/** Empty if the cluster does not answer, or no longer accepts the string. The installation goes on without it. */
+/** Empty if the cluster does not respond, or no longer accepts the string. The installation goes on without it. */
 async function clusterOf(join: string, { signal }: InstallOptions): Promise<{ id?: string; isRouted?: boolean }> {
   try {
     await using client = await connect(join, { signal })

@@ -31,15 +31,15 @@ export interface ListedServer {
   readonly why: string
 }
 
-/** Asks each server and the cluster. It also answers while servers or the cluster are down. */
+/** Asks each server and the cluster. It also responds while servers or the cluster are down. */
 export async function listServers(given: SshOptions & { readonly context: ServerContext }): Promise<readonly ListedServer[]> {
   const o = copyInput(given)
   await using opened = await openServers(o.context.targets, o)
-  const answering = opened.servers.map(({ facts }) => facts.target)
+  const responsive = opened.servers.map(({ facts }) => facts.target)
   let [nodes, trouble] = [[] as readonly Node[], '']
   try {
-    if (answering.length === 0 && opened.failures.size > 0) throw new Error('no server is responding')
-    await using client = await connectTo({ ...o.context, targets: answering }, o)
+    if (responsive.length === 0 && opened.failures.size > 0) throw new Error('no server is responding')
+    await using client = await connectTo({ ...o.context, targets: responsive }, o)
     const { items, stale } = await client.nodes.list()
     ;[nodes, trouble] = [
       items.map((node) => (stale ? { ...node, state: 'unknown' } : node)),

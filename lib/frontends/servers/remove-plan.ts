@@ -13,7 +13,7 @@ import type { Facts } from './inspect.js'
 import type { ServerRecord } from './records.js'
 import { serverError } from './ssh.js'
 
-/** A server that does not answer has a `failure` in place of `facts`. One that is not in the cluster has no `node`. */
+/** A server that does not respond has a `failure` in place of `facts`. One that is not in the cluster has no `node`. */
 export interface Leaver extends ServerRecord {
   readonly failure: unknown
   /** Whether the context names it. */

@@ -37,7 +37,7 @@ export interface RemoveOptions extends ChangeOptions {
   /** Also deletes the peer's directory, its settings, and the cluster's volumes on the server. */
   readonly purge?: boolean | undefined
   /**
-   * Forgets a server that does not answer. Also allows bound data on a node that is down, or when no node is left, and stops
+   * Forgets a server that does not respond. Also allows bound data on a node that is down, or when no node is left, and stops
    * tasks that no other server can run. It never gives up the quorum.
    */
   readonly force?: boolean | undefined

@@ -23,14 +23,14 @@ import { parseTarget, type SshOptions, serverError, sshArguments, sshFailure } f
 export interface TunnelOptions extends SshOptions {
   /** An access key or a join string. */
   readonly connect: string
-  /** Servers of the cluster, as `user@host`. One that answers is enough. */
+  /** Servers of the cluster, as `user@host`. One that responds is enough. */
   readonly targets: readonly string[]
 }
 
 /** The head start of each server. A dead server costs this much; with less, a slow network causes needless logins. */
 const headStartMs = 1_000
-/** For the login, and again for the peer's answer. */
-const answerMs = 10_000
+/** For the login, and again for the peer's response. */
+const responseTimeoutMs = 10_000
 /** Time for a person to answer ssh's questions. */
 const promptMs = 120_000
 /** After all servers have failed, the client's dials of its remaining addresses get the same error for this long. */
@@ -52,7 +52,7 @@ export async function connectThroughSsh({ connect, targets, signal, ...ssh }: Tu
   const transport = new SshTransport(targets, addresses, ssh)
   // Each address that the client knows stands for a target. The key's own names may resolve only on the servers.
   const url = `${connect.slice(0, connect.lastIndexOf('@'))}@${transport.entries.join(',')}`
-  const loginMs = 2 * answerMs + (targets.length + addresses.length) * headStartMs + (ssh.mayPrompt ? promptMs : 0)
+  const loginMs = 2 * responseTimeoutMs + (targets.length + addresses.length) * headStartMs + (ssh.mayPrompt ? promptMs : 0)
   return await connectOver({ clock: systemClock, transport, loginMs }, url, { signal })
 }
 
@@ -100,7 +100,7 @@ class SshTransport implements Transport {
     throw invalidOption('listen', 'listen: a client listens nowhere', undefined)
   }
 
-  /** Tries the targets from one server, until one answers or the login fails. */
+  /** Tries the targets from one server, until one responds or the login fails. */
   async #through(target: string, targets: readonly string[], credentials: Credentials, ssh: SshOptions): Promise<Connection> {
     const errors: unknown[] = []
     for (const destination of targets) {
@@ -108,7 +108,7 @@ class SshTransport implements Transport {
       const { stream, stderr } = forward(target, destination, ssh)
       const giveUp = new AbortController()
       const forget = whenAborted(ssh.signal, () => giveUp.abort())
-      const cancel = systemClock.after(ssh.mayPrompt ? promptMs : 2 * answerMs, () => giveUp.abort())
+      const cancel = systemClock.after(ssh.mayPrompt ? promptMs : 2 * responseTimeoutMs, () => giveUp.abort())
       try {
         return await this.#ws.dial(destination, credentials, giveUp.signal, stream)
       } catch (error) {
@@ -132,7 +132,10 @@ class SshTransport implements Transport {
 /** Starts `ssh -W`, which ends with the stream or with this process. `stderr` resolves once it has ended. */
 function forward(target: string, destination: string, ssh: SshOptions): { stream: Duplex; stderr: Promise<string> } {
   // A refused forwarding is logged at INFO. As a master, this ssh would take the user's other sessions with it.
-  const settings = ['LogLevel=INFO', 'ControlMaster=no', `ConnectTimeout=${answerMs / 1_000}`].flatMap((each) => ['-o', each])
+  const settings = ['LogLevel=INFO', 'ControlMaster=no', `ConnectTimeout=${responseTimeoutMs / 1_000}`].flatMap((each) => [
+    '-o',
+    each,
+  ])
   // A group of its own spares ssh a Ctrl-C, after which a command still needs its connection. But it cannot prompt there.
   const detached = !ssh.mayPrompt && process.platform !== 'win32'
   const child = spawn('ssh', sshArguments(target, ssh, ['-W', destination, ...settings]), { detached })

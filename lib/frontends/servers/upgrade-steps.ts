@@ -26,8 +26,8 @@ export async function runningOn({ shell, facts }: Server): Promise<Running> {
     pid=$(show "$1" MainPID); systemctl -q is-active "$1" || pid=0; echo $pid
     echo "$(readlink /proc/$pid/exe | sed -n 's|^${paths.versions}/\\([^/]*\\)/bin/node$|\\1|p')"
     echo "$(readlink ${previousLink})"; echo "$(sed -n 's/.*"format": *"*\\([0-9]*\\).*/\\1/p' "$2/identity.json")"; show "$1" KillMode`
-  const answer = await shell.run(script, { args: [setupOf(facts, '').name, facts.dir] })
-  const [pid, folder, previous, format, killMode = ''] = answer.split('\n')
+  const response = await shell.run(script, { args: [setupOf(facts, '').name, facts.dir] })
+  const [pid, folder, previous, format, killMode = ''] = response.split('\n')
   return {
     pid: Number(pid) || undefined,
     folder: folder || undefined,

@@ -81,7 +81,7 @@ export class Raft {
     reply({ term: this.currentTerm })
   }
 
-  // A client's command, which is a string. The client has its answer when the entry is applied.
+  // A client's command, which is a string. The client has its response when the entry is applied.
   clientRequest(command) {
     // TODO 2: a leader appends the command, and replicates it. Other servers ignore it.
   }

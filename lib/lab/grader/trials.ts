@@ -206,7 +206,7 @@ function disturb(sim: GraderSimulation, name: MessageName, take: (step: Step) =>
   const leader = sim.judge.leaderAmong(sim.ids)
   if (message === undefined || leader?.id !== message.to || message.term > leader.term) return
   const { id, term } = leader
-  // A leader may step down when no majority answers it (thesis §6.2), so all answer first.
+  // A leader may step down when no majority answers it (thesis §6.2), so all respond first.
   const beat = (): boolean => {
     const first = sim.messages.length
     take({ kind: 'wake', server: id })

@@ -51,8 +51,8 @@ export class Client {
     return request
   }
 
-  fail(request: Request, answer: string): void {
-    this.#end(request, 'failed', answer)
+  fail(request: Request, response: string): void {
+    this.#end(request, 'failed', response)
   }
 
   /** The server lost its memory, and with it the client's connection. */
@@ -67,7 +67,7 @@ export class Client {
     if (!this.#waiting.get(now.id)?.size) return
     for (const { id, index } of reads) this.requests[id]!.readIndex ??= index
     if (now.applied !== before) yield* this.#confirmWrites(now, before.length)
-    if (now.applied !== before || reads.length > 0) yield* this.#answerReads(now)
+    if (now.applied !== before || reads.length > 0) yield* this.#serveReads(now)
     if (now.log !== was.log) this.#failDeletedWrites(was, now)
     if (was.role !== 'leader' || now.role === 'leader') return
     for (const request of this.waitingAt(now.id))
@@ -85,7 +85,7 @@ export class Client {
     }
   }
 
-  *#answerReads({ id, applied }: ServerView): Generator<Explanation> {
+  *#serveReads({ id, applied }: ServerView): Generator<Explanation> {
     for (const request of this.waitingAt(id)) {
       if ((request.readIndex ?? Infinity) > applied.length) continue
       const index = applied.findLastIndex(isWrite) + 1
@@ -111,9 +111,9 @@ export class Client {
     if (written.index > (this.#known?.index ?? 0)) this.#known = written
   }
 
-  #end(request: Request, state: Request['state'], answer: string): void {
+  #end(request: Request, state: Request['state'], response: string): void {
     request.state = state
-    request.answer = answer
+    request.answer = response
     this.#waiting.get(request.server)?.delete(request)
   }
 }

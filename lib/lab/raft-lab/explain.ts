@@ -69,9 +69,9 @@ function* explainReply(decision: Decision, { type, from, term, index, logTerm }:
   if (term > 0 && term < was.term) {
     const older = `term ${term} is older than its own term ${was.term}.`
     const isObeyed = off.includes('term-check') && was.role !== 'leader' && (type === 'MsgApp' || type === 'MsgHeartbeat')
-    const isUnanswered = reply === undefined && !type.endsWith('Resp')
+    const hasNoResponse = reply === undefined && !type.endsWith('Resp')
     if (isObeyed) yield [`${who} obeys S${from}, although ${older}`, '§5.1', { breach: 'term-check' }]
-    else yield [`${who} disregards S${from}: ${older}`, '§5.1', isUnanswered ? { departure: 'staleTerm' } : {}]
+    else yield [`${who} disregards S${from}: ${older}`, '§5.1', hasNoResponse ? { departure: 'staleTerm' } : {}]
   } else if (type === 'MsgVote' || type === 'MsgPreVote') yield explainVote(decision, decision.received!)
   else if (type === 'MsgApp' && reply?.reject)
     yield [`${who} rejects the append: it has no entry ${index} of term ${logTerm}. S${from} must try an earlier index.`, '§5.3']
@@ -144,7 +144,7 @@ function explainLeadersCommit({ was, now, off }: Decision): Explanation {
 }
 
 function* explainRead({ was, now, off }: Decision): Generator<Explanation> {
-  if (now.readsAnswered === was.readsAnswered) return
+  if (now.readsServed === was.readsServed) return
   if (!off.includes('quorum-read')) yield [`S${now.id} may answer the read: a majority confirmed the leader.`, '§8']
   else yield [`S${now.id} serves the read, although no majority has confirmed the leader.`, '§8', { breach: 'quorum-read' }]
 }

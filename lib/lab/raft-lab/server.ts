@@ -25,7 +25,7 @@ export interface Cell {
   readonly removes?: number
 }
 
-/** A read whose server may answer once it has applied entry `index`. */
+/** A read whose server may respond once it has applied entry `index`. */
 export interface ConfirmedRead {
   readonly id: number
   readonly index: number
@@ -46,7 +46,7 @@ export interface ServerView {
   readonly applied: readonly Cell[]
   /** Leader only: the highest index known to be on a majority's disks. */
   readonly majorityIndex: number
-  readonly readsAnswered: number
+  readonly readsServed: number
 }
 
 const roles = {
@@ -75,7 +75,7 @@ export class Server {
   readonly confirmedReads: ConfirmedRead[] = []
   #log: readonly Cell[] = []
   #applied: readonly Cell[] = []
-  #readsAnswered = 0
+  #readsServed = 0
 
   constructor(id: number, settings: Settings, random: Random) {
     this.id = id
@@ -135,7 +135,7 @@ export class Server {
       log: this.#log,
       applied: this.#applied,
       majorityIndex: state === 'StateLeader' ? tracker.committedIndex() : 0,
-      readsAnswered: this.#readsAnswered,
+      readsServed: this.#readsServed,
     }
   }
 
@@ -146,7 +146,7 @@ export class Server {
       const { snapshot, entries, messages, readStates } = this.node.ready()
       if (snapshot) this.#log = cellsOf(snapshot)
       if (entries[0]) this.#log = [...this.#log.slice(0, entries[0].index - 1), ...entries.map(cellOf)]
-      this.#readsAnswered += readStates.length
+      this.#readsServed += readStates.length
       for (const { index, requestCtx } of readStates) this.confirmedReads.push({ id: Number(decoder.decode(requestCtx)), index })
       for (const message of messages) {
         if (message.type === 'MsgStorageAppend') this.writes.push({ dueMs: nowMs + diskMs[this.diskSpeed], write: message })

@@ -221,7 +221,7 @@ export class Checks {
     this.#reads.set(request, this.#lastCommitted)
   }
 
-  readAnswered(view: NodeView, request: number, index: number): void {
+  readServed(view: NodeView, request: number, index: number): void {
     const floor = this.#reads.get(request)
     this.counts.reads++
     if (floor === undefined) this.fail('reads', `${view.id}: answers read ${request}, which nobody asked`)
@@ -233,7 +233,7 @@ export class Checks {
     if (view.term < this.#newestLedTerm) {
       this.fail('lease', `${view.id}: reads by its lease of term ${view.term}, term ${this.#newestLedTerm} has a leader`)
     }
-    this.readAnswered(view, request, index)
+    this.readServed(view, request, index)
   }
 
   /** Checks one follower as its leader sees it. */

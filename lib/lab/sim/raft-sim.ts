@@ -438,7 +438,7 @@ export class RaftSim implements SimContext, SimGroup {
     this.checks.fail('liveness', `no convergence within ${LIVENESS_TIMEOUTS_MAX} timeouts: ${this.#picture()}`)
   }
 
-  /** A group with nothing to do keeps its leader and sends heartbeats and their answers only. */
+  /** A group with nothing to do keeps its leader and sends heartbeats and their responses only. */
   #runQuiet(leader: SimNode): void {
     const timeout = this.plan.core.electionTick * TICK
     const { term } = leader.view

@@ -169,7 +169,7 @@ export class SimNode {
     if (index === undefined) this.act(() => core.readIndex(numberToBytes(request, 4)))
     else {
       this.#leaseReads.push({ request, index })
-      this.#answerLeaseReads(core)
+      this.#serveLeaseReads(core)
       this.#settle(core)
     }
   }
@@ -248,7 +248,7 @@ export class SimNode {
     this.#write({ mark, entries: [], responses: [] })
   }
 
-  /** A sync has ended: everything in it is durable, so its answers may leave. */
+  /** A sync has ended: everything in it is durable, so its responses may leave. */
   synced(): void {
     const core = this.#core
     if (core === undefined) return
@@ -263,7 +263,7 @@ export class SimNode {
     for (const record of durable) {
       if (record.snapshot !== undefined) this.#restore(record.snapshot)
       if (record.mark !== undefined) this.disk.compact(record.mark.index - this.#sim.plan.trailingEntries)
-      if (this.#unanswered.delete(record.responses)) this.#answer(core, record.responses)
+      if (this.#unanswered.delete(record.responses)) this.#respond(core, record.responses)
     }
     this.#settle(core)
   }
@@ -271,7 +271,7 @@ export class SimNode {
   /** Injected bug: sends the responses without waiting any longer for the sync. */
   impatient(responses: readonly Message[]): void {
     if (this.#core === undefined || !this.#unanswered.delete(responses)) return
-    this.#answer(this.#core, responses)
+    this.#respond(this.#core, responses)
     this.#settle(this.#core)
   }
 
@@ -283,7 +283,7 @@ export class SimNode {
     const work = this.#applyQueue.shift()
     assert(work !== undefined, 'the applier ends only what it began')
     this.#apply(core, work.entries)
-    this.#answer(core, work.responses)
+    this.#respond(core, work.responses)
     if (this.#applyQueue.length > 0) this.#scheduleApply()
     this.#settle(core)
   }
@@ -319,7 +319,7 @@ export class SimNode {
         return
       }
       for (const { index, requestCtx } of ready.readStates) {
-        this.#sim.checks.readAnswered(this.view, bytesToNumber(requestCtx), index)
+        this.#sim.checks.readServed(this.view, bytesToNumber(requestCtx), index)
       }
       if (this.#sim.plan.core.asyncStorageWrites) this.#handOut(core, ready)
       else if (!this.#carryOut(core, ready)) return
@@ -381,7 +381,7 @@ export class SimNode {
     this.#write({ hardState, snapshot: hasSnapshot(snapshot) ? snapshot : undefined, entries, responses })
     const { diskAnswers } = this.#sim.hooks
     if (diskAnswers === 'at-once') {
-      this.#answer(core, responses)
+      this.#respond(core, responses)
       return
     }
     this.#unanswered.add(responses)
@@ -405,7 +405,7 @@ export class SimNode {
     this.#sim.after(delay, { type: 'applied', node: this.id, life: this.#life })
   }
 
-  #answer(core: SimCore, responses: readonly Message[]): void {
+  #respond(core: SimCore, responses: readonly Message[]): void {
     for (const response of responses) {
       if (response.to !== this.id) this.#send(response)
       else {
@@ -447,11 +447,11 @@ export class SimNode {
       checks.applies(this.view, entry, this.#app.hash)
       if (entry.type !== 'EntryNormal') this.#reconfigure(core, entry)
     }
-    this.#answerLeaseReads(core)
+    this.#serveLeaseReads(core)
   }
 
   /** Answers reads whose index is applied. Falls back to ReadIndex if the lease has expired. */
-  #answerLeaseReads(core: SimCore): void {
+  #serveLeaseReads(core: SimCore): void {
     if (this.#leaseReads.length === 0) return
     const due = this.#leaseReads.filter(({ index }) => index <= this.#app.applied)
     this.#leaseReads = this.#leaseReads.filter(({ index }) => index > this.#app.applied)

@@ -11,7 +11,7 @@ export const valueBytesMax = 1024 * 1024
 
 /** The most operations in one call. */
 export const batchOpsMax = 1_000
-/** A call or an answer takes no further value once it has this size. */
+/** A call or a response takes no further value once it has this size. */
 export const batchBytes = 1024 * 1024
 
 /** A key here is the cache's name, a slash, and the app's key. Only `set` can do harm if it is repeated or late. */
@@ -53,7 +53,7 @@ export interface CacheResults {
 export type CacheResult = CacheResults[keyof CacheResults]
 
 /**
- * The leader's permission to store the values of one batch. Each answer brings a new pass, and the first batch that shows a pass
+ * The leader's permission to store the values of one batch. Each response brings a new pass, and the first batch that shows a pass
  * uses it up. A `set` that the network has delayed therefore stores nothing after its retry, after a later call of its process,
  * after its deadline, or on another leader.
  */
@@ -68,8 +68,8 @@ export interface CacheBatch {
   readonly pass?: Pass
 }
 
-export interface CacheAnswer {
-  /** For the first operations. The others have not run, because the answer is full or a `set` had no valid pass. */
+export interface CacheResponse {
+  /** For the first operations. The others have not run, because the response is full or a `set` had no valid pass. */
   readonly results: readonly CacheResult[]
   /** Absent below `cacheLevel`. */
   readonly pass?: string

@@ -128,7 +128,7 @@ export const endOutcomes = ['completed', 'failed', 'final', 'timeout', 'released
 /** Limits for the whole cluster. Every manager holds all jobs in memory. */
 export const jobsMax = 1_000_000
 export const jobsBytesMax = 256 * 1024 * 1024
-/** In one namespace. One answer lists them all. */
+/** In one namespace. One response lists them all. */
 export const queuesMax = 1_000
 export const dataBytesMax = 1024 * 1024
 export const resultBytesMax = 256 * 1024

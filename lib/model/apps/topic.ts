@@ -12,10 +12,10 @@ export function isLarge({ data }: Pick<SentMessage, 'data'>): boolean {
   return data.length > smallMessageBytesMax
 }
 
-/** The most messages in one call or answer. */
+/** The most messages in one call or response. */
 export const batchMessagesMax = 1_000
 
-/** A call or an answer takes no further message once it has this size. */
+/** A call or a response takes no further message once it has this size. */
 export const batchBytes = 1024 * 1024
 
 /** The most topics that one peer or client subscribes to. Every poll names all of them. */

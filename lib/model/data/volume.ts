@@ -211,7 +211,7 @@ export function fillForSlot(text: string, spec: ResolvedServiceSpec, service: st
   return fillTemplates(text, { 'Service.ID': service, 'Service.Name': spec.name, 'Task.Slot': String(slot) })
 }
 
-/** The leader's answer to a task that is about to mount data. */
+/** The leader's response to a task that is about to mount data. */
 export type Admission =
   /** With `refusal`, the driver rejects the task for that reason. A driver that ignores it keeps waiting. */
   | { readonly type: 'wait'; readonly refusal?: string }

@@ -10,14 +10,14 @@ export interface Dial {
   readonly from: string
   readonly to: string
   readonly address: string
-  /** Absent if the right node answered. */
+  /** Absent if the right node responded. */
   readonly fault?: string
   /** `from` runs an older release, which only counts its links. The result holds for the pair, and not for the address. */
   readonly isInferred?: true
 }
 
 export interface DialReport {
-  /** The voters that answer. */
+  /** The voters that respond. */
   readonly answering: readonly string[]
   /** The dials between managers, and those from and to each node with a failed dial. */
   readonly dials: readonly Dial[]
@@ -45,8 +45,8 @@ export function judgePairs(nodes: readonly string[], dials: readonly Dial[]): Re
  * An election is certain only among a majority that all reach each other, because any of them may have the longest log. The
  * largest such groups have a member in common while they are a majority, so the worst loss shrinks them all.
  */
-export function spareVoters(voters: number, answering: readonly string[], cut: readonly Pair[]): number {
-  return largestGroup(answering, cut) - (Math.floor(voters / 2) + 1)
+export function spareVoters(voters: number, responsive: readonly string[], cut: readonly Pair[]): number {
+  return largestGroup(responsive, cut) - (Math.floor(voters / 2) + 1)
 }
 
 function largestGroup(nodes: readonly string[], cut: readonly Pair[]): number {

@@ -1,7 +1,7 @@
 /** Judges a canary by its requests. Pure. */
 import type { RequestCount, VersionCounts } from './canary.js'
 
-/** From this many requests on, the rate itself decides. With fewer, two unlucky answers would condemn a version. */
+/** From this many requests on, the rate itself decides. With fewer, two unlucky responses would condemn a version. */
 const manyRequests = 50
 /** Errors that a sound version has this seldom fail the canary. The counts are judged every second, which multiplies the risk. */
 const failingChance = 0.001

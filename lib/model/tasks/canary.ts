@@ -76,7 +76,7 @@ export interface RequestCount {
   readonly requests: number
   /** Requests that ended with a 5xx response. */
   readonly errors: number
-  /** Requests that a canary has got, and has not begun to answer. Absent if there are none. */
+  /** Requests that a canary has got, and has not begun to respond. Absent if there are none. */
   readonly unanswered?: number | undefined
 }
 

@@ -89,7 +89,7 @@ export function bucketOf(durationMs: number): number {
 
 /** The duration that 95 % of the requests stayed below, as the geometric middle of its bucket. */
 export function p95Of({ latencies }: Pick<Traffic, 'latencies'>): number | undefined {
-  let left = 0.95 * answersOf(latencies)
+  let left = 0.95 * countResponses(latencies)
   for (let at = 0; at < latencies.length; at += 2) {
     left -= latencies[at + 1] as number
     if (left <= 0) return firstBoundMs * 2 ** (((latencies[at] as number) + 0.5) / 2)
@@ -98,11 +98,11 @@ export function p95Of({ latencies }: Pick<Traffic, 'latencies'>): number | undef
 }
 
 export function meanLatencyOf({ latencySumMs, latencies }: Traffic): number | undefined {
-  const answers = answersOf(latencies)
-  return answers > 0 ? latencySumMs / answers : undefined
+  const responseCount = countResponses(latencies)
+  return responseCount > 0 ? latencySumMs / responseCount : undefined
 }
 
-function answersOf(latencies: readonly number[]): number {
+function countResponses(latencies: readonly number[]): number {
   return latencies.reduce((sum, count, at) => (at % 2 === 1 ? sum + count : sum), 0)
 }
 

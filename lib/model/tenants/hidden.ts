@@ -14,7 +14,7 @@ function isLogin(field: string | undefined, name: string, value: unknown): boole
   return /pass|token|secret|key/i.test(name) || /(?:pass|token|secret|key)\w{0,16}=|:\/\/[^/@]*@/i.test(value)
 }
 
-/** Searches the whole answer, so that no new method or field can hand out a spec with its values. */
+/** Searches the whole response, so that no new method or field can hand out a spec with its values. */
 export function withoutValues(value: unknown, field?: string): unknown {
   if (field === 'note' && typeof value === 'string') return noteWithoutLogins(value)
   if (Array.isArray(value)) return value.map((item) => withoutValues(item))

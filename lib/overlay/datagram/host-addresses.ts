@@ -3,7 +3,7 @@ export type LookupHost = (host: string) => Promise<readonly string[]>
 
 interface Entry {
   addresses: readonly string[]
-  /** Index of the address to try next while no address has answered. */
+  /** Index of the address to try next while no address has responded. */
   turn: number
   askedMs: number
   /** A lookup is in progress. */

@@ -19,7 +19,7 @@ import type { Rights } from './rights.js'
 /** Above this many owners, bucket hashes (2 KB) are exchanged first and the digest covers only the buckets that differ. */
 export const ownersPerDigest = 500
 /** Bytes of rows in one reply, sent in chunks. The receiver then requests the rest. */
-export const answerBytes = 256 * 1024
+export const responseBytes = 256 * 1024
 
 export interface ComparisonDeps {
   readonly scope: string
@@ -115,10 +115,10 @@ export class Comparison {
         deltas.push(delta)
         bytes += deltaBytes(delta)
         isCut = delta.to < delta.max
-        if (!isCut || bytes >= answerBytes) break
+        if (!isCut || bytes >= responseBytes) break
         peer = { epoch: delta.epoch, gc: delta.gc, max: delta.to }
       }
-      if (bytes < answerBytes) continue
+      if (bytes < responseBytes) continue
       isCut = true
       break
     }

@@ -3,8 +3,8 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
 import type { Reader } from '../../base/wire/decode.js'
-import { AnswerBudget } from './answer-budget.js'
 import { decodeGossip, encodeGossip, type GossipMessage, gossipMessageMaxBytes } from './messages.js'
+import { ResponseBudget } from './response-budget.js'
 import type { Part } from './rights.js'
 import { defaultSpaceTiming, type OwnerState, type Send, Space, type SpaceTiming } from './space.js'
 import { Table } from './table.js'
@@ -79,7 +79,7 @@ export class Gossip implements AsyncDisposable {
   #malformed = 0
   #strange = 0
   #overasked = 0
-  readonly #budget = new AnswerBudget()
+  readonly #budget = new ResponseBudget()
   #unreadable = 0
   /** The `overfull` count of scopes that were left. */
   #overfull = 0
@@ -258,9 +258,9 @@ export class Gossip implements AsyncDisposable {
         return
       }
       this.#received++
-      const answers = scope.space.receive(from, message)
-      const bytesSent = this.#send(scope.space, answers)
-      if (isBounded && (message.type !== 'deltas' || answers.length > 0)) this.#budget.spend(from, bytesSent)
+      const responses = scope.space.receive(from, message)
+      const bytesSent = this.#send(scope.space, responses)
+      if (isBounded && (message.type !== 'deltas' || responses.length > 0)) this.#budget.spend(from, bytesSent)
       this.#settle(scope)
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error

@@ -352,10 +352,10 @@ export class Space {
   /** Handles a message and returns the replies. Ignores the owners that the sender may not report. */
   receive(from: string, message: GossipMessage): Send[] {
     assert(message.scope === this.#scope, 'messages are sorted by scope')
-    return this.#answer(from, message).map((answer) => ({ to: from, message: answer }))
+    return this.#respond(from, message).map((response) => ({ to: from, message: response }))
   }
 
-  #answer(from: string, message: GossipMessage): readonly GossipMessage[] {
+  #respond(from: string, message: GossipMessage): readonly GossipMessage[] {
     switch (message.type) {
       case 'fingerprint':
         this.#noteEarlyAsker(from)
@@ -366,10 +366,10 @@ export class Space {
       case 'digest': {
         if (message.range.of === 'all') this.#noteEarlyAsker(from)
         this.#noteClaims(from, message.owners)
-        const answers = this.#comparison.onDigest(from, message)
+        const responses = this.#comparison.onDigest(from, message)
         const own = message.answer === 'wants-answer' ? message.owners.find(({ owner }) => owner === this.#self) : undefined
         if (own !== undefined) this.#meetOwnPast(from, own)
-        return answers
+        return responses
       }
       default:
         return this.#onDeltas(from, message)
@@ -505,9 +505,9 @@ export class Space {
     else if (this.#rights.part === 'holder') for (const { keyspace, before } of updates) this.#heat(keyspace, before)
     if (updates.length > 0) this.#stir()
     for (const owner of gaps) this.#gapsAsked.add(owner)
-    const answers = gaps.length === 0 ? [] : [this.#comparison.asking(gaps)]
+    const responses = gaps.length === 0 ? [] : [this.#comparison.asking(gaps)]
     // If no delta was accepted, asking for more would fetch the same rows again.
-    return more === undefined || heard.length === 0 ? answers : [...answers, this.#comparison.askingMore(from, more, heard)]
+    return more === undefined || heard.length === 0 ? responses : [...responses, this.#comparison.askingMore(from, more, heard)]
   }
 
   /**

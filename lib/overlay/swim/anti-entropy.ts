@@ -13,7 +13,7 @@ const settleMs = 300
 /** While updates keep arriving, a sync is postponed for one to two times this duration. */
 const patienceMs = 2000
 /** A reply that takes longer counts as lost. */
-const answerMs = 150
+const responseMs = 150
 /** Minimum intervals between sync requests: normally, and while catching up. */
 const pauseMs = 1000
 const hotPauseMs = 250
@@ -31,7 +31,7 @@ const idsPerPull = 128
 /** Limit on the entries of `#pulledMs`. */
 const pulledMax = 4096
 /** Replies of up to this many records, about one packet, are always sent. */
-const smallAnswer = 8
+const smallResponse = 8
 /** Limits on open sync requests: members tracked, time to reply, and full-table replies accepted per member. */
 const [askedMax, owedMs, owedMax] = [32, 10_000, 4]
 /** How long finished rumours are resent to members whose digest differs. */
@@ -57,7 +57,7 @@ export class Sync {
   #changes = 0
   /** When each member's record was last pulled, from any peer. */
   readonly #pulledMs = new Map<NodeId, number>()
-  readonly #answers = new SyncBudget()
+  readonly #responseBudget = new SyncBudget()
   /** Members recently sent a sync request, oldest first. `owed` is how many full tables of briefs each may still send. */
   readonly #asked = new Map<NodeId, { atMs: number; owed: number }>()
 
@@ -69,7 +69,7 @@ export class Sync {
 
   /** Requests left unanswered because the budget was exhausted. */
   get leftOpen(): number {
-    return this.#answers.leftOpen
+    return this.#responseBudget.leftOpen
   }
 
   /** Compares the digest from a ping or ack with the local digest. */
@@ -88,12 +88,12 @@ export class Sync {
   /** Resends recently finished rumours, which saves a sync if the member missed them. Skipped while other rumours are active. */
   #remind(from: NodeId): void {
     const { rumours, table, nowMs } = this.#local
-    if (rumours.size > 0 || nowMs - rumours.toldMs > remindMs || !this.#answers.hasPlenty(nowMs)) return
+    if (rumours.size > 0 || nowMs - rumours.toldMs > remindMs || !this.#responseBudget.hasPlenty(nowMs)) return
     const records = rumours.told.filter((record) => {
       const held = table.get(record.id)
       return held !== undefined && compareRecords(record, held) === 0
     })
-    if (records.length > 0) this.#answers.spendLittle(this.#local.sendAll(from, { type: 'gossip' }, records))
+    if (records.length > 0) this.#responseBudget.spendLittle(this.#local.sendAll(from, { type: 'gossip' }, records))
   }
 
   /** Waits for updates in flight, then syncs if the table has not changed or `#patientUntilMs` has passed. */
@@ -112,7 +112,7 @@ export class Sync {
   }
 
   #askNeighbour(digest: number): void {
-    this.#local.after(answerMs, () => {
+    this.#local.after(responseMs, () => {
       if (this.#local.table.digest !== digest) return
       const neighbour = pick(this.#local.random, [...this.#local.links])
       if (neighbour !== undefined) this.ask(neighbour)
@@ -134,7 +134,7 @@ export class Sync {
 
   onSync(from: NodeId, theirs: Uint32Array): void {
     const count = theirs.length
-    if (!isBucketing(count, bucketCount) || !this.#answers.mayAnswer(from, this.#local.nowMs)) return
+    if (!isBucketing(count, bucketCount) || !this.#responseBudget.mayRespond(from, this.#local.nowMs)) return
     const ours = foldBuckets(this.#local.table.buckets, count)
     const shelves = new Map<number, readonly MemberRecord[]>()
     for (let at = 0; at < count; at++) if (ours[at] !== theirs[at]) shelves.set(at, this.#local.table.inBucket(at, count))
@@ -195,17 +195,17 @@ export class Sync {
     return verdict.state === 'dead' && other.state === 'alive' && verdict.epoch === other.epoch && this.#settleOpposite(verdict)
   }
 
-  /** Pulls these members' records, except those requested within `answerMs`, whose reply is probably in flight. */
+  /** Pulls these members' records, except those requested within `responseMs`, whose reply is probably in flight. */
   pullMissed(from: NodeId, ids: readonly NodeId[]): void {
     const { nowMs } = this.#local
-    const wanted = ids.filter((id) => nowMs - (this.#pulledMs.get(id) ?? Number.NEGATIVE_INFINITY) >= answerMs)
+    const wanted = ids.filter((id) => nowMs - (this.#pulledMs.get(id) ?? Number.NEGATIVE_INFINITY) >= responseMs)
     if (wanted.length === 0) return
     for (const id of wanted) if (this.#pulledMs.size < pulledMax || this.#pulledMs.has(id)) this.#pulledMs.set(id, nowMs)
     this.#pull(from, wanted)
   }
 
   prune(nowMs: number): void {
-    for (const [id, atMs] of this.#pulledMs) if (nowMs - atMs >= answerMs) this.#pulledMs.delete(id)
+    for (const [id, atMs] of this.#pulledMs) if (nowMs - atMs >= responseMs) this.#pulledMs.delete(id)
   }
 
   #pull(from: NodeId, ids: readonly NodeId[]): void {
@@ -272,11 +272,11 @@ export class Sync {
   }
 
   #share(to: NodeId, records: readonly MemberRecord[]): void {
-    const isLittle = records.length <= smallAnswer
-    if (!isLittle && !this.#answers.mayAnswer(to, this.#local.nowMs)) return
+    const isLittle = records.length <= smallResponse
+    if (!isLittle && !this.#responseBudget.mayRespond(to, this.#local.nowMs)) return
     const sizeBytes = this.#local.sendAll(to, { type: 'share' }, records)
-    if (isLittle) this.#answers.spendLittle(sizeBytes)
-    else this.#answers.spend(to, sizeBytes)
+    if (isLittle) this.#responseBudget.spendLittle(sizeBytes)
+    else this.#responseBudget.spend(to, sizeBytes)
   }
 
   #sendBriefs(to: NodeId, count: number, shelves: ReadonlyMap<number, readonly MemberRecord[]>): void {
@@ -296,7 +296,7 @@ export class Sync {
         tooLong.set(bucket, held)
         continue
       }
-      this.#answers.spend(to, sizeBytes)
+      this.#responseBudget.spend(to, sizeBytes)
       if (sizeBytes > remaining) flush()
       buckets.push(bucket)
       briefs.push(...held)

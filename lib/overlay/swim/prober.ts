@@ -22,7 +22,7 @@ const pursuedMax = 4
 const errandsMax = 1024
 /** The longest time after its start for which a member postpones probing. */
 const quietMaxMs = 10_000
-/** Timeout of the first test datagram. Processes that start together answer late. */
+/** Timeout of the first test datagram. Processes that start together respond late. */
 const trialMs = 500
 
 /** One attempt to reach a member, by every available route. */
@@ -78,7 +78,7 @@ export class Prober {
   readonly #misses = new Map<NodeId, Misses>()
   readonly #coordinates = new Map<NodeId, Coordinate>()
   /** Members reached only by link or relay since the last datagram ack. */
-  readonly #unanswered = new Set<NodeId>()
+  readonly #unresponsive = new Set<NodeId>()
   #quietUntilMs: () => number = () => Number.NEGATIVE_INFINITY
   /** A datagram of ours was answered. */
   #hasPassed = false
@@ -207,7 +207,7 @@ export class Prober {
     const own = this.#nextSeq()
     const nack = this.#local.after(leftMs * 0.8, () => {
       this.#local.sendSurely(asker, { type: 'nack', seq })
-      // A late answer still helps: the errand stays until the asker has given up.
+      // A late response still helps: the errand stays until the asker has given up.
       this.#local.after(leftMs * 0.2, () => this.#errands.delete(own))
     })
     this.#errands.set(own, { asker, seq, target, nack })
@@ -332,7 +332,7 @@ export class Prober {
       probe.unheard.add(id)
       this.#local.sendSurely(id, { type: 'ping-req', seq: probe.seq, target: probe.id, remainingMs }, suspicions)
     }
-    // From here on an answer may be to any of several pings.
+    // From here on a response may be to any of several pings.
     probe.isTimed = false
     if (this.#local.takesDatagrams(member)) this.#ping(member, probe.seq, 'datagram')
     if (links.has(probe.id)) this.#ping(member, probe.seq, 'link')
@@ -407,7 +407,7 @@ export class Prober {
   #datagramPassed(from: NodeId): void {
     this.#hasPassed = true
     this.#misses.delete(from)
-    this.#unanswered.clear()
+    this.#unresponsive.clear()
     if (!this.#local.hasDatagrams) this.#lanesChanged('both')
   }
 
@@ -415,9 +415,9 @@ export class Prober {
   #missed(id: NodeId): void {
     const member = this.#local.table.get(id)
     if (!this.#local.takesDatagrams(member)) return
-    this.#unanswered.add(id)
+    this.#unresponsive.add(id)
     const capable = this.#local.someone(unansweredMax, (other) => isHere(other) && this.#local.takesDatagrams(other)).length
-    if (this.#unanswered.size >= capable && this.#isDatagramLess()) {
+    if (this.#unresponsive.size >= capable && this.#isDatagramLess()) {
       this.#lanesChanged('stream')
       return
     }
@@ -430,7 +430,7 @@ export class Prober {
   /** Whether enough datagrams in a row were lost to conclude that the fault is local. */
   #isDatagramLess(): boolean {
     let misses = 0
-    for (const id of this.#unanswered) misses += this.#misses.get(id)?.count ?? 1
+    for (const id of this.#unresponsive) misses += this.#misses.get(id)?.count ?? 1
     return misses >= missesMax
   }
 
@@ -455,7 +455,7 @@ export class Prober {
    * Switches to links if our last datagram failed and all other members have switched, which leaves no member to test against.
    */
   #giveUpDatagrams(): void {
-    if (this.#unanswered.size === 0 || !this.#local.hasDatagrams) return
+    if (this.#unresponsive.size === 0 || !this.#local.hasDatagrams) return
     const [other] = this.#local.someone(1, isHere)
     const [open] = this.#local.someone(1, (member) => isHere(member) && this.#local.takesDatagrams(member))
     // A lone member concludes nothing: the last peer to leave stopped listening before its links closed.

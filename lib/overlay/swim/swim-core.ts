@@ -229,7 +229,7 @@ export class SwimCore {
       for (const record of records) if (this.#ledger.learn(record, origin, from)) changes++
       if (message.type === 'share') this.#sync.learned(changes)
       this.#sync.heard(this.#local.updateCount - updatesBefore)
-      if (this.#hear(packet)) this.#answer(packet, lane)
+      if (this.#hear(packet)) this.#respond(packet, lane)
     })
   }
 
@@ -408,7 +408,7 @@ export class SwimCore {
     return true
   }
 
-  #answer({ from, message, records }: Packet, lane: Lane): void {
+  #respond({ from, message, records }: Packet, lane: Lane): void {
     switch (message.type) {
       case 'ping':
         this.#prober.onPing(from, message.seq, lane)
@@ -457,7 +457,7 @@ export class SwimCore {
     if (wanted.length > 0) this.#sync.pullMissed(from, wanted.slice(0, profilesMax))
   }
 
-  /** Contacts a few members at a time until one answers. Used after a restart or a long sleep. */
+  /** Contacts a few members at a time until one responds. Used after a restart or a long sleep. */
   #contactMembers(): void {
     this.#local.timers.cancel(this.#nextContact)
     if (this.#wasHeard || this.#ledger.isLeaving) return

@@ -34,7 +34,7 @@ export class SyncBudget {
   leftOpen = 0
 
   /** One reply may overdraw the budget by any amount. Otherwise a very large table could never be sent. */
-  mayAnswer(asker: NodeId, nowMs: number): boolean {
+  mayRespond(asker: NodeId, nowMs: number): boolean {
     const hasPlenty = this.hasPlenty(nowMs)
     // A waiting requester keeps its start tag, and so stays ahead of later arrivals.
     const begins = this.#waiting.get(asker) ?? this.#waitingBefore.get(asker) ?? this.#beginOf(asker)
@@ -51,7 +51,7 @@ export class SyncBudget {
     return false
   }
 
-  /** Charges a reply that `mayAnswer` allowed. */
+  /** Charges a reply that `mayRespond` allowed. */
   spend(asker: NodeId, sizeBytes: number): void {
     this.#leftBytes = Math.max(-burstBytes, this.#leftBytes - sizeBytes)
     const begins = this.#beginOf(asker)

@@ -1,10 +1,10 @@
 import { SkeinError } from '../../base/errors.js'
 
 /** The part of a link needed to check that the remote process is alive. */
-export interface Answering {
+export interface ProbedLink {
   readonly instance: string
   /** The last probe answered, or 0. Other traffic proves nothing, because it may have been in flight when the peer died. */
-  readonly answeredProbe: number
+  readonly ackedProbe: number
   /** Asks for a sign of life. Returns the probe's number, larger each time. */
   probe(): number
 }
@@ -15,7 +15,7 @@ interface Probe {
 }
 
 /** A link that does not answer a probe within this time may be replaced. */
-const answerMs = 1_000
+const responseTimeoutMs = 1_000
 /** How long a probe's result is valid. A refused process retries well within this time. */
 const validMs = 30_000
 
@@ -29,24 +29,24 @@ export function yieldsTo(holder: string, claimant: string): boolean {
 
 /**
  * Handles two processes with one node id, caused by a copied data directory or a restart after an unnoticed crash. The new
- * process waits while the old link is probed, and is refused as long as the old process answers.
+ * process waits while the old link is probed, and is refused as long as the old process responds.
  */
 export class DuplicateIds {
-  readonly #probes = new WeakMap<Answering, Probe>()
+  readonly #probes = new WeakMap<ProbedLink, Probe>()
 
   /** Whether a link of this process may take the place of `before`; called again with each attempt. */
-  judge(node: string, instance: string, before: Answering | undefined, nowMs: number): SkeinError | undefined {
+  judge(node: string, instance: string, before: ProbedLink | undefined, nowMs: number): SkeinError | undefined {
     if (before === undefined || before.instance === instance) return undefined
     const last = this.#probes.get(before)
     // Ignore an old probe, because the process may have died since.
     const probe = last !== undefined && nowMs - last.sentMs < validMs ? last : undefined
-    const hasAnswered = probe !== undefined && before.answeredProbe >= probe.number
-    if (probe === undefined || hasAnswered) this.#probes.set(before, { number: before.probe(), sentMs: nowMs })
-    if (hasAnswered) {
+    const hasResponded = probe !== undefined && before.ackedProbe >= probe.number
+    if (probe === undefined || hasResponded) this.#probes.set(before, { number: before.probe(), sentMs: nowMs })
+    if (hasResponded) {
       const message = `another process runs as node ${node} and answers: was its data directory copied? Stop one of the two, and give a new peer an empty directory`
       return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name: node })
     }
-    if (probe !== undefined && nowMs - probe.sentMs >= answerMs) return undefined
+    if (probe !== undefined && nowMs - probe.sentMs >= responseTimeoutMs) return undefined
     return new SkeinError('ERR_SKEIN_BUSY', `an older link of node ${node} is up and was asked for a sign of life; try again`, {
       limit: 'links of a node',
     })

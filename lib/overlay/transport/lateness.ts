@@ -20,7 +20,7 @@ export function afterFairly(clock: Clock, delayMs: number, act: () => void): () 
   return () => cancel()
 }
 
-export function noAnswer(what: string, timeoutMs: number): SkeinError {
+export function noResponseError(what: string, timeoutMs: number): SkeinError {
   return new SkeinError('ERR_SKEIN_TIMEOUT', `${what}: no response within ${timeoutMs} ms`, { what, timeoutMs })
 }
 

@@ -201,7 +201,7 @@ export class LinkPool implements AsyncDisposable {
     const giveUp = new AbortController()
     const onAbort = (): void => giveUp.abort(abortedDial(address, signal))
     signal?.addEventListener('abort', onAbort, { once: true })
-    const cancel = afterFairly(clock, deadlineMs, () => giveUp.abort(noAnswer(address, deadlineMs)))
+    const cancel = afterFairly(clock, deadlineMs, () => giveUp.abort(noResponseError(address, deadlineMs)))
     this.#dials.add(giveUp)
     let connection: Connection | undefined
     try {
@@ -210,7 +210,7 @@ export class LinkPool implements AsyncDisposable {
       return await abortable(this.#shake(connection, 'dialler', purpose, meant), giveUp.signal, `dial ${address}`)
     } catch (error) {
       const isLate = isSkeinError(giveUp.signal.reason, 'ERR_SKEIN_UNREACHABLE')
-      if (isLate && hasStalledAfterConnect(error)) throw noAnswer(address, deadlineMs, stalledMessage)
+      if (isLate && hasStalledAfterConnect(error)) throw noResponseError(address, deadlineMs, stalledMessage)
       throw giveUp.signal.aborted ? giveUp.signal.reason : error
     } finally {
       cancel()
@@ -243,7 +243,7 @@ export class LinkPool implements AsyncDisposable {
     begun.start()
   }
 
-  /** Reports that a kept peer is not answering. Its link is replaced if it proves to be stuck. Idempotent. */
+  /** Reports that a kept peer is not responding. Its link is replaced if it proves to be stuck. Idempotent. */
   doubt(node: string): void {
     if (this.#reconnectors.has(node)) this.#stuck.doubt(node)
   }
@@ -622,7 +622,7 @@ function stopped(): SkeinError {
 const stalledMessage =
   '; TCP connected, but TLS stalled, so the peer is frozen or overloaded, or the path drops large packets (lower the MTU)'
 
-function noAnswer(address: string, timeoutMs: number, more = ''): SkeinError {
+function noResponseError(address: string, timeoutMs: number, more = ''): SkeinError {
   const cause = new SkeinError('ERR_SKEIN_TIMEOUT', 'no response', { what: 'dial', timeoutMs })
   return new SkeinError(
     'ERR_SKEIN_UNREACHABLE',

@@ -70,8 +70,8 @@ export interface LinkDeps {
 
 const ping = Uint8Array.of(1)
 const pong = Uint8Array.of(2)
-/** Control messages with a 32-bit number: a pacing mark and its acknowledgement, a liveness probe and its answer. */
-const [markType, readType, probeType, answerType] = [3, 4, 5, 6]
+/** Control messages with a 32-bit number: a pacing mark and its acknowledgement, a liveness probe and its response. */
+const [markType, readType, probeType, responseType] = [3, 4, 5, 6]
 const numberedBytes = 5
 /** The message limit for unauthenticated peers, which need only short requests and must not exhaust memory. */
 const newcomerMaxBytes = 512 * 1024
@@ -99,9 +99,9 @@ export class Link implements RpcLink {
   /** The trust state against which the other end was last verified. */
   #judgedBy: Trust
   #lastProbe = 0
-  #answeredProbe = 0
-  /** Resolved by the answer to the latest probe. */
-  #answer: Deferred<void> | undefined
+  #ackedProbe = 0
+  /** Resolved by the response to the latest probe. */
+  #probeResponse: Deferred<void> | undefined
   #cancelTimer: () => void = () => undefined
 
   constructor(deps: LinkDeps) {
@@ -313,7 +313,7 @@ export class Link implements RpcLink {
   }
 
   #control(message: Uint8Array): void {
-    if (message.length === 1 && message[0] === ping[0]) this.#outbox.sendAnswer(channels.control, pong)
+    if (message.length === 1 && message[0] === ping[0]) this.#outbox.sendResponse(channels.control, pong)
     if (message.length !== numberedBytes) return
     const number = Buffer.from(message).readUInt32BE(1)
     if (message[0] === markType) {
@@ -321,23 +321,23 @@ export class Link implements RpcLink {
       this.#acknowledgeRead()
     }
     if (message[0] === readType) this.#outbox.read(number)
-    if (message[0] === probeType) this.#outbox.sendAnswer(channels.control, numbered(answerType, number))
-    if (message[0] !== answerType) return
-    this.#answeredProbe = number
+    if (message[0] === probeType) this.#outbox.sendResponse(channels.control, numbered(responseType, number))
+    if (message[0] !== responseType) return
+    this.#ackedProbe = number
     if (number !== this.#lastProbe) return
-    this.#answer?.resolve()
-    this.#answer = undefined
+    this.#probeResponse?.resolve()
+    this.#probeResponse = undefined
   }
 
   /** Acknowledges the newest mark, which covers all earlier marks. Retried on drain, because the peer's sending depends on it. */
   #acknowledgeRead(): void {
-    if (this.#readUpTo === undefined || !this.#outbox.sendAnswer(channels.control, numbered(readType, this.#readUpTo))) return
+    if (this.#readUpTo === undefined || !this.#outbox.sendResponse(channels.control, numbered(readType, this.#readUpTo))) return
     this.#readUpTo = undefined
   }
 
   /** The last probe that the other end answered; 0 before the first. */
-  get answeredProbe(): number {
-    return this.#answeredProbe
+  get ackedProbe(): number {
+    return this.#ackedProbe
   }
 
   get isStillBelieved(): boolean {
@@ -362,18 +362,18 @@ export class Link implements RpcLink {
     return Math.max(0, this.#deps.options.clock.now() - this.#upSinceMs)
   }
 
-  /** Asks the other end's process for a sign of life: see `answeredProbe`. Returns the probe's number. */
+  /** Asks the other end's process for a sign of life: see `ackedProbe`. Returns the probe's number. */
   probe(): number {
     this.#lastProbe++
     if (this.#state === 'up') this.#outbox.sendLossy(channels.control, numbered(probeType, this.#lastProbe))
     return this.#lastProbe
   }
 
-  /** Sends a probe and resolves when the other end answers. */
-  answer(): Promise<void> {
+  /** Sends a probe and resolves when the other end responds. */
+  awaitProbe(): Promise<void> {
     this.probe()
-    this.#answer ??= deferred()
-    return this.#answer.promise
+    this.#probeResponse ??= deferred()
+    return this.#probeResponse.promise
   }
 
   #isMember(): boolean {

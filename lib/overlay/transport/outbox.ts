@@ -12,7 +12,7 @@ const lossyMaxBytes = 8 * 1024 * 1024
 /** Ordered messages are refused while this much is queued. */
 const orderedMaxBytes = 32 * 1024 * 1024
 /** Unsent replies to control messages. Each costs the peer a few bytes and costs us a few hundred bytes of memory. */
-const answersMax = 32
+const responsesMax = 32
 /** With this much queued, the other end is assumed not to read and the link is dropped. */
 const overrunBytes = 2 * orderedMaxBytes
 /** On a slow line ordered messages use small frames, because a heartbeat waits for at least one frame. */
@@ -68,7 +68,7 @@ export class Outbox {
   /** Total bytes handed to the connection. */
   #givenBytes = 0
   /** The end offsets, in `#givenBytes`, of control replies that may still be buffered. */
-  #answers: readonly number[] = []
+  #responses: readonly number[] = []
   #closed = false
   /** Lossy messages dropped because the link was congested. */
   dropped = 0
@@ -111,13 +111,13 @@ export class Outbox {
     for (const frame of framesOf(this.version, channel, message)) this.#give(frame)
   }
 
-  /** Replies to a control message ahead of all queues. Returns false if closed or if `answersMax` replies are still buffered. */
-  sendAnswer(channel: Channel, message: Uint8Array): boolean {
+  /** Replies to a control message ahead of all queues. Returns false if closed or if `responsesMax` replies are still buffered. */
+  sendResponse(channel: Channel, message: Uint8Array): boolean {
     const goneBytes = this.#givenBytes - this.#connection.bufferedBytes
-    this.#answers = this.#answers.filter((upToBytes) => upToBytes > goneBytes)
-    if (this.#closed || this.#answers.length >= answersMax) return false
+    this.#responses = this.#responses.filter((upToBytes) => upToBytes > goneBytes)
+    if (this.#closed || this.#responses.length >= responsesMax) return false
     this.sendAtOnce(channel, message)
-    this.#answers = [...this.#answers, this.#givenBytes]
+    this.#responses = [...this.#responses, this.#givenBytes]
     return true
   }
 

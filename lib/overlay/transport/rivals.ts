@@ -1,8 +1,8 @@
 import { parseHostPort } from '../../base/host-port.js'
 import type { Rivalry } from '../../model/nodes/duplicates.js'
-import type { Answering } from './duplicate-ids.js'
+import type { ProbedLink } from './duplicate-ids.js'
 
-type Holder = Answering & { readonly remote: string }
+type Holder = ProbedLink & { readonly remote: string }
 
 interface Claim {
   readonly holder: Holder
@@ -23,14 +23,14 @@ export class Rivals {
     this.#expire(nowMs)
     const last = this.#claims.get(node)
     // A later claim may be the holder's own restart after a crash, so it needs a probe of its own.
-    const isOpen = last?.holder === holder && holder.answeredProbe < last.probe
+    const isOpen = last?.holder === holder && holder.ackedProbe < last.probe
     this.#claims.set(node, { holder, probe: isOpen ? last.probe : holder.probe(), remote, atMs: nowMs })
   }
 
   list(nowMs: number): readonly Rivalry[] {
     this.#expire(nowMs)
     return [...this.#claims].flatMap(([node, { holder, probe, remote }]) =>
-      holder.answeredProbe >= probe ? { node, holder: hostOf(holder.remote), refused: hostOf(remote) } : [],
+      holder.ackedProbe >= probe ? { node, holder: hostOf(holder.remote), refused: hostOf(remote) } : [],
     )
   }
 

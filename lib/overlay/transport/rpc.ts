@@ -8,7 +8,7 @@ import type { CallLane } from '../../protocol/contract/call.js'
 import type { Identity, LinkRole, LinkSide } from '../../protocol/security/index.js'
 import { CallBudget } from './call-budget.js'
 import { Outlet, StreamReader } from './flow.js'
-import { afterFairly, noAnswer } from './lateness.js'
+import { afterFairly, noResponseError } from './lateness.js'
 import { errorFromWire, errorToWire } from './remote-errors.js'
 import { type CallMode, decodeRpc, encodeRpc, headOfCall, isResult, type RpcMessage } from './rpc-messages.js'
 
@@ -324,7 +324,7 @@ export class Rpc {
     const cancelTimer =
       deadlineMs === undefined
         ? undefined
-        : afterFairly(this.#deps.clock, deadlineMs, () => this.#giveUp(id, noAnswer(method, deadlineMs)))
+        : afterFairly(this.#deps.clock, deadlineMs, () => this.#giveUp(id, noResponseError(method, deadlineMs)))
     signal?.addEventListener('abort', onAbort, { once: true })
     const outgoing = {
       id,
@@ -421,15 +421,15 @@ export class Rpc {
   /** Never rejects. Errors are sent to the caller. */
   async #run(id: number, call: Incoming, method: string, handle: () => ReturnType<RpcHandler>): Promise<void> {
     try {
-      const answer = await handle()
+      const result = await handle()
       if (call.isDropped) return
       if (call.outlet !== undefined) {
-        if (!isAsyncIterable(answer)) throw wrongMode(method, 'one answer: use call')
-        await this.#sendItems(id, call.outlet, answer, call.abort.signal)
+        if (!isAsyncIterable(result)) throw wrongMode(method, 'one answer: use call')
+        await this.#sendItems(id, call.outlet, result, call.abort.signal)
         if (!call.isDropped) this.#send({ type: 'end', id })
       } else {
-        if (isAsyncIterable(answer)) throw wrongMode(method, 'a stream: use stream')
-        this.#deps.send(encodeRpc({ type: 'result', id, value: answer }), 'bounded', call.channel)
+        if (isAsyncIterable(result)) throw wrongMode(method, 'a stream: use stream')
+        this.#deps.send(encodeRpc({ type: 'result', id, value: result }), 'bounded', call.channel)
       }
     } catch (error) {
       if (!call.isDropped) this.#send({ type: 'error', id, ...errorToWire(error, method) }, call.channel)

@@ -12,7 +12,7 @@ export interface StuckLinksDeps {
 }
 
 /** A healthy link answers a probe well within this time. */
-const answerMs = 500
+const responseTimeoutMs = 500
 /** The first dial's timeout, doubled for each retry. TCP resends a lost SYN after one second, then two, then four. */
 const dialMs = 1_500
 /** The minimum interval between dials. */
@@ -20,7 +20,7 @@ const leastMs = 500
 
 /**
  * Replaces links that are stuck in TCP's exponential backoff. After a four-second outage a link may stay silent for four more.
- * When a caller reports no answer, a new link is dialled and takes over unless the old link answers first.
+ * When a caller reports no response, a new link is dialled and takes over unless the old link responds first.
  */
 export class StuckLinks {
   readonly #deps: StuckLinksDeps
@@ -31,14 +31,14 @@ export class StuckLinks {
     this.#deps = deps
   }
 
-  /** Probes the node's link and replaces it if no answer comes. Idempotent. */
+  /** Probes the node's link and replaces it if no response comes. Idempotent. */
   doubt(node: string): void {
     const link = this.#deps.link(node)
     if (link === undefined || this.#doubts.has(node)) return
     const over = new AbortController()
     this.#doubts.set(node, over)
-    // Wait for the probe's answer, not just any traffic. Each direction retransmits separately, and the caller needs ours.
-    void raceLasting(link.answer(), link.ended).then(() => over.abort())
+    // Wait for the probe's response, not just any traffic. Each direction retransmits separately, and the caller needs ours.
+    void raceLasting(link.awaitProbe(), link.ended).then(() => over.abort())
     void this.#replace(node, link, over.signal).finally(() => {
       if (this.#doubts.get(node) === over) this.#doubts.delete(node)
     })
@@ -58,7 +58,7 @@ export class StuckLinks {
   async #replace(node: string, link: Link, signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps
     const isStuck = (): boolean => !signal.aborted && this.#deps.link(node) === link
-    await pause(clock, answerMs, signal)
+    await pause(clock, responseTimeoutMs, signal)
     for (let deadlineMs = dialMs; isStuck(); deadlineMs *= 2) {
       const atLeast = pause(clock, leastMs, signal)
       try {

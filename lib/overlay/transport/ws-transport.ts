@@ -188,11 +188,11 @@ class WsListener implements Listener {
     const tls = new TLSSocket(raw, {
       isServer: true,
       secureContext: strangersContext,
-      SNICallback: (name, answer) => {
-        if (this.#credentials.knows(name)) answer(null, this.#credentials.context())
+      SNICallback: (name, respond) => {
+        if (this.#credentials.knows(name)) respond(null, this.#credentials.context())
         // An error closes the socket without the alert that means "another cluster".
-        else if (this.#credentials.lacksRecords()) answer(new Error('this manager is not ready'))
-        else answer(null, strangersContext)
+        else if (this.#credentials.lacksRecords()) respond(new Error('this manager is not ready'))
+        else respond(null, strangersContext)
       },
       requestCert: true,
       rejectUnauthorized: false,

@@ -12,8 +12,8 @@ export type Finding =
 
 export type AddressChange = { readonly type: 'moved'; readonly address: string } | { readonly type: 'lost' }
 
-/** Link-local addresses, which an interface gives itself when DHCP does not answer. */
-const unanswered = /^(169\.254\.|fe80:)/i
+/** Link-local addresses, which an interface gives itself when DHCP does not respond. */
+const linkLocal = /^(169\.254\.|fe80:)/i
 const loopback = /^(127\.|::1$)/
 
 /**
@@ -31,7 +31,7 @@ export function findAddress(
   interfaces: readonly InterfaceAddress[],
   others: readonly string[],
 ): Finding {
-  const outside = interfaces.filter(({ internal, address }) => !internal && !unanswered.test(address))
+  const outside = interfaces.filter(({ internal, address }) => !internal && !linkLocal.test(address))
   const here = [home, told].find((each) => outside.some(({ address }) => address === parseAddress(each).host))
   if (here !== undefined) return { state: 'found', address: here }
   const to = hostsOf(others)
@@ -68,7 +68,7 @@ export const anywhere = ['192.0.2.1', '2001:db8::1']
 
 /** Whether the host has several IPv4 addresses that others might dial, as a container on two networks does. */
 export function hasSeveralNetworks(interfaces: readonly InterfaceAddress[]): boolean {
-  const outside = interfaces.filter((each) => !each.internal && !each.isEngineBridge && !unanswered.test(each.address))
+  const outside = interfaces.filter((each) => !each.internal && !each.isEngineBridge && !linkLocal.test(each.address))
   return outside.filter(({ family }) => family === 'IPv4').length > 1
 }
 
@@ -99,7 +99,7 @@ export function widenedListen(
 ): string | undefined {
   if (!listen?.startsWith('0.0.0.0:')) return undefined
   const interfaces = hostAddresses()
-  const outside = interfaces.filter((each) => !each.internal && !each.isEngineBridge && !unanswered.test(each.address))
+  const outside = interfaces.filter((each) => !each.internal && !each.isEngineBridge && !linkLocal.test(each.address))
   const known = advertise ?? last ?? ''
   // After a boot, the IPv4 address that the others know may arrive later than an IPv6 address.
   const isKnownByIPv4 = hostsOf([known]).some((host) => isIP(host) === 4) && !isOnBridge(known, interfaces)
@@ -130,7 +130,7 @@ export function findingByRoute(
   interfaces: readonly InterfaceAddress[],
 ): Finding {
   const source = sources.find((each) => interfaces.some(({ address, internal }) => address === each && !internal))
-  if (source === undefined || unanswered.test(source)) return { state: 'nowhere' }
+  if (source === undefined || linkLocal.test(source)) return { state: 'nowhere' }
   return { state: 'found', address: formatHostPort({ host: source, port: parseAddress(bound).port }) }
 }
 

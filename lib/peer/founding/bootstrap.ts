@@ -29,14 +29,14 @@ import {
 } from '../../protocol/security/index.js'
 import {
   type Beginning,
-  type MeetAnswer,
   type MeetRequest,
+  type MeetResponse,
   type Person,
   packBeginning,
   packMemory,
   readBeginning,
-  readMeetAnswer,
   readMeetRequest,
+  readMeetResponse,
   readMemory,
 } from './founding-messages.js'
 import { expectMismatchMessage, FoundingObstacles } from './obstacles.js'
@@ -176,7 +176,7 @@ export class Bootstrap {
    * Handles `join.meet` during the founding.
    * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ALREADY_EXISTS
    */
-  async asked(given: unknown): Promise<MeetAnswer> {
+  async asked(given: unknown): Promise<MeetResponse> {
     const request = readMeetRequest(given)
     if (!secretsEqual(request.secret, this.#deps.token.secret)) throw wrongSecret()
     // Contact the sender even if its request is refused, so that both sides learn the reason.
@@ -273,14 +273,14 @@ export class Bootstrap {
         const { role, node } = link.identity
         if (role !== 'manager') {
           // A worker proves that the cluster exists. Do not send it the token's secret, which is for managers only.
-          this.#obstacles.answered(address)
+          this.#obstacles.onResponse(address)
           this.#saw(address, 'member')
           this.#carryOut(this.#core.heard({ id: node, name: '', address }, { type: 'founded' }, clock.now()))
           return
         }
         const request: MeetRequest = { secret: token.secret, expect, from: self, known: this.#known(), question }
-        const { from, known, answer } = readMeetAnswer(await link.call('join.meet', request, { deadlineMs: callMs }))
-        this.#obstacles.answered(address, from?.id)
+        const { from, known, answer } = readMeetResponse(await link.call('join.meet', request, { deadlineMs: callMs }))
+        this.#obstacles.onResponse(address, from?.id)
         if (from !== undefined) this.#meet(from, known)
         const { id, name } = from ?? { id: '', name: '' }
         // The address may be an alias of our own.
@@ -298,7 +298,7 @@ export class Bootstrap {
 
   #onRejected(address: string, error: unknown): void {
     const { self, clock } = this.#deps
-    this.#obstacles.unanswered(address, error)
+    this.#obstacles.onFailure(address, error)
     if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === otherNumber)
       this.#obstacles.otherNumber(address, undefined, clock.now())
     // Retrying cannot resolve a name conflict.
@@ -370,7 +370,7 @@ export function meetingCredentials(token: FoundingToken, id: string, keys: KeyPa
  * Handles `join.meet` when this peer is not, or no longer, founding.
  * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_BAD_MESSAGE
  */
-export function answerLater(given: unknown, beginning: Beginning | undefined): MeetAnswer {
+export function handleLateMeet(given: unknown, beginning: Beginning | undefined): MeetResponse {
   if (beginning === undefined) return { from: undefined, known: [], answer: { type: 'founded' } }
   const { secret } = readMeetRequest(given)
   const { cluster, dataKey, access, members } = beginning

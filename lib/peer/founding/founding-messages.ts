@@ -6,7 +6,7 @@ import type { Access } from '../../model/nodes/access.js'
 import { checkLabels, checkNodeName } from '../../model/nodes/check-node.js'
 import type { Availability } from '../../model/nodes/node.js'
 import { mapOf } from '../../model/validate.js'
-import type { Answer, FoundingMemory, Question } from './paxos.js'
+import type { FoundingMemory, PaxosResponse, Question } from './paxos.js'
 
 /** A participant in the founding, with the fields of its future node record. */
 export interface Person {
@@ -46,10 +46,10 @@ export interface MeetRequest {
   readonly question: Question<Uint8Array>
 }
 
-export interface MeetAnswer {
+export interface MeetResponse {
   readonly from: Person | undefined
   readonly known: readonly string[]
-  readonly answer: Answer<Uint8Array>
+  readonly answer: PaxosResponse<Uint8Array>
 }
 
 /** Size limit in bytes of the encoded initial state. The largest possible founding needs a tenth of it. */
@@ -100,7 +100,7 @@ const requestSchema = v.object({
     v.object({ type: v.literal('accept'), ballot, value }),
   ]),
 })
-const answerSchema = v.object({
+const responseSchema = v.object({
   from: v.nullish(person),
   known,
   answer: v.variant('type', [
@@ -134,8 +134,8 @@ export function readMeetRequest(given: unknown): MeetRequest {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readMeetAnswer(given: unknown): MeetAnswer {
-  const { from, known, answer } = read('the answer to join.meet', answerSchema, given)
+export function readMeetResponse(given: unknown): MeetResponse {
+  const { from, known, answer } = read('the answer to join.meet', responseSchema, given)
   const whole = answer.type === 'promised' ? { ...answer, accepted: answer.accepted ?? undefined } : answer
   return { from: from ?? undefined, known, answer: whole }
 }

@@ -15,7 +15,7 @@ export class FoundingObstacles {
   readonly #name: string
   readonly #expect: number
   /** Address → why the last request failed. */
-  readonly #unanswered = new Map<string, string>()
+  readonly #unresponsive = new Map<string, string>()
   /** Address → the id of the participant that last responded there. */
   readonly #responders = new Map<string, string>()
   /** This peer's address, if the join string does not name it. */
@@ -29,18 +29,18 @@ export class FoundingObstacles {
     this.#expect = expect
   }
 
-  answered(address: string, id?: string): void {
+  onResponse(address: string, id?: string): void {
     if (id !== undefined) this.#responders.set(address, id)
-    this.#unanswered.delete(address)
+    this.#unresponsive.delete(address)
     this.#otherNumbers.delete(address)
   }
 
-  unanswered(address: string, error: unknown): void {
+  onFailure(address: string, error: unknown): void {
     this.#responders.delete(address)
     const namesAddress =
       (isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') && error.detail.address === address) ||
       (isSkeinError(error, 'ERR_SKEIN_OTHER_CLUSTER') && error.detail.reason === 'unrecognized')
-    this.#unanswered.set(address, namesAddress ? messageOf(error) : `${address}: ${messageOf(error)}`)
+    this.#unresponsive.set(address, namesAddress ? messageOf(error) : `${address}: ${messageOf(error)}`)
   }
 
   /** Records the host names that currently do not resolve. */
@@ -82,7 +82,7 @@ export class FoundingObstacles {
     const wrong = present.flatMap(({ id, name, address }) => {
       if (id === own?.id || !reached.has(id)) return []
       if (address === own?.address) return `${name} advertises ${address}, the same address as this peer`
-      if (this.#unanswered.has(address)) return `${name} advertises ${address}, which this peer cannot reach`
+      if (this.#unresponsive.has(address)) return `${name} advertises ${address}, which this peer cannot reach`
       return (this.#responders.get(address) ?? id) === id ? [] : `${name} advertises ${address}, where another peer responds`
     })
     return wrong.length === 0 ? undefined : `${wrong.slice(0, toldMax).join('; ')}. ${addressRemedy}`
@@ -98,7 +98,7 @@ export class FoundingObstacles {
     const names = present.map(({ name }) => (name === this.#name ? `${name} (this peer)` : name))
     const here = `${present.length} of ${this.#expect} here: ${names.join(', ')}`
     const addresses = new Set(present.map(({ address }) => address))
-    const silent = [...this.#unanswered].filter(([address]) => !addresses.has(address))
+    const silent = [...this.#unresponsive].filter(([address]) => !addresses.has(address))
     const missing = [...this.#unresolved, ...silent.map(([, why]) => why)]
     if (missing.length === 0) return present.length < this.#expect ? `${here}; the others have not responded` : here
     const more = missing.length > toldMax ? [`and ${missing.length - toldMax} more`] : []

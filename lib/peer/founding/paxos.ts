@@ -36,7 +36,7 @@ export type Question<V> =
   | { readonly type: 'prepare'; readonly ballot: Ballot }
   | { readonly type: 'accept'; readonly ballot: Ballot; readonly value: V }
 
-export type Answer<V> =
+export type PaxosResponse<V> =
   | { readonly type: 'present' }
   | { readonly type: 'promised'; readonly ballot: Ballot; readonly accepted: FoundingMemory<V>['accepted'] }
   | { readonly type: 'accepted'; readonly ballot: Ballot }
@@ -67,7 +67,7 @@ interface Campaign<V> {
   value: V | undefined
 }
 
-/** A participant counts as present for this long after its last answer. */
+/** A participant counts as present for this long after its last response. */
 const presentMs = 5_000
 /** Timeout of the first ballot, and the upper bound of the random pause before the next one. */
 const campaignMs = 4_000
@@ -143,8 +143,8 @@ export class FoundingCore<V> {
     return { memory: this.#remember({ ...this.#memory, promised: begun.ballot }), ...this.#askAgain(begun) }
   }
 
-  /** Handles a request. The answer may be sent only after `memory`, and every earlier one, is durable. */
-  asked(question: Question<V>, mayBootstrap = true): { readonly answer: Answer<V>; readonly memory?: FoundingMemory<V> } {
+  /** Handles a request. The response may be sent only after `memory`, and every earlier one, is durable. */
+  asked(question: Question<V>, mayBootstrap = true): { readonly answer: PaxosResponse<V>; readonly memory?: FoundingMemory<V> } {
     const outcome = this.outcome
     if (outcome !== undefined) return { answer: outcome }
     if (question.type === 'hello' || !mayBootstrap) return { answer: { type: 'present' } }
@@ -160,25 +160,25 @@ export class FoundingCore<V> {
     return { answer: { type: 'accepted', ballot }, memory }
   }
 
-  /** Handles an answer. `from` is the identity that the sender claims. */
-  heard(from: Attendee, answer: Answer<V>, nowMs: number): Effects<V> {
+  /** Handles a response. `from` is the identity that the sender claims. */
+  heard(from: Attendee, response: PaxosResponse<V>, nowMs: number): Effects<V> {
     if (from.id !== this.self.id) this.#seenMs.set(from.id, { who: from, atMs: nowMs })
     if (this.outcome !== undefined) return { outcome: this.outcome }
-    switch (answer.type) {
+    switch (response.type) {
       case 'present':
         return {}
       case 'founded':
-        return { outcome: answer }
+        return { outcome: response }
       case 'decided':
-        return this.#decide(this.#memory.promised, answer.value)
+        return this.#decide(this.#memory.promised, response.value)
       case 'refused':
-        this.#round = Math.max(this.#round, answer.promised.round)
-        if (this.#campaign !== undefined && isBelow(this.#campaign.ballot, answer.promised)) this.#giveUp(nowMs)
+        this.#round = Math.max(this.#round, response.promised.round)
+        if (this.#campaign !== undefined && isBelow(this.#campaign.ballot, response.promised)) this.#giveUp(nowMs)
         return {}
       case 'promised':
-        return this.#promised(from, answer)
+        return this.#promised(from, response)
       case 'accepted':
-        return this.#accepted(from, answer.ballot)
+        return this.#accepted(from, response.ballot)
     }
   }
 
@@ -189,7 +189,7 @@ export class FoundingCore<V> {
     return this.#propose(campaign, value)
   }
 
-  #promised(who: Attendee, { ballot, accepted }: Extract<Answer<V>, { type: 'promised' }>): Effects<V> {
+  #promised(who: Attendee, { ballot, accepted }: Extract<PaxosResponse<V>, { type: 'promised' }>): Effects<V> {
     const campaign = this.#campaign
     if (campaign === undefined || !isSame(campaign.ballot, ballot) || campaign.phase !== 'preparing') return {}
     campaign.promises.set(who.id, { who, accepted })

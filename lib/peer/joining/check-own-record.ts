@@ -32,9 +32,9 @@ export async function ownRecordGone(deps: OwnRecordDeps): Promise<SkeinError | u
     await pause(clock, askEveryMs, signal)
     if (signal.aborted) return undefined
     for (const { identity } of pool.links) {
-      // A demoted manager's answer is not authoritative.
+      // A demoted manager's response is not authoritative.
       if (identity.role !== 'manager') continue
-      const error = await answerOf(deps, identity.node)
+      const error = await responseOf(deps, identity.node)
       const isDemoted = isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.role === 'demoted'
       if (error === undefined || isDemoted) known()
       if (isSkeinError(error, 'ERR_SKEIN_REMOVED')) return error
@@ -47,7 +47,7 @@ export async function ownRecordGone(deps: OwnRecordDeps): Promise<SkeinError | u
 }
 
 /** Only a leader answers a forwarded read, after a quorum has confirmed it. So "not found" is never stale. */
-async function answerOf({ node, random, signal, forward }: OwnRecordDeps, manager: string): Promise<unknown> {
+async function responseOf({ node, random, signal, forward }: OwnRecordDeps, manager: string): Promise<unknown> {
   try {
     await forward(manager, 'nodes.get', { ref: node }, { requestId: makeId(random), deadlineMs: askEveryMs, signal })
     return undefined

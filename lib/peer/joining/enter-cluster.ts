@@ -11,8 +11,8 @@ import type { Triage } from '../../overlay/swim/index.js'
 import type { LinkPool, Transport } from '../../overlay/transport/index.js'
 import { type Invitation, trustOf, trustOfToken } from '../../protocol/security/index.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
-import { answerLater, Bootstrap, type BootstrapEnd, meetingCredentials } from '../founding/bootstrap.js'
-import { type Beginning, type MeetAnswer, readDecided } from '../founding/founding-messages.js'
+import { Bootstrap, type BootstrapEnd, handleLateMeet, meetingCredentials } from '../founding/bootstrap.js'
+import { type Beginning, type MeetResponse, readDecided } from '../founding/founding-messages.js'
 import type { OwnKeys } from '../keys/own-keys.js'
 import type { StartupWatch } from './startup-watch.js'
 
@@ -42,8 +42,8 @@ export class ClusterJoin {
   #meeting: Bootstrap | undefined
 
   /** Answers `join.meet`. */
-  async asked(question: unknown, own: OwnKeys): Promise<MeetAnswer> {
-    return this.#meeting === undefined ? answerLater(question, beginningOf(own)) : await this.#meeting.asked(question)
+  async asked(question: unknown, own: OwnKeys): Promise<MeetResponse> {
+    return this.#meeting === undefined ? handleLateMeet(question, beginningOf(own)) : await this.#meeting.asked(question)
   }
 
   /**
@@ -149,7 +149,7 @@ async function join(
   const { role, root, secret } = token
   const { node: id, name, address } = identity
   own.credentials.replace({ own: undefined, trust: trustOfToken(token) })
-  const answer = await joinCluster({
+  const response = await joinCluster({
     pool,
     addresses: new Seeds([...new Set([...addresses, ...met])], lookup, clock),
     clock,
@@ -163,14 +163,14 @@ async function join(
     if (token.seed !== undefined && isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) logger.error({ addresses }, noClusterAdvice)
     throw error
   })
-  await own.certified(own.keys, answer)
+  await own.certified(own.keys, response)
   const { joining: _, raftId: __, ...rest } = identity
   return {
     ...rest,
-    cluster: answer.trust.cluster,
-    name: answer.name,
-    role: answer.role,
-    managers: answer.managers.map(({ node, address }) => ({ node, address })),
-    ...(answer.raftId !== undefined && { raftId: answer.raftId }),
+    cluster: response.trust.cluster,
+    name: response.name,
+    role: response.role,
+    managers: response.managers.map(({ node, address }) => ({ node, address })),
+    ...(response.raftId !== undefined && { raftId: response.raftId }),
   }
 }

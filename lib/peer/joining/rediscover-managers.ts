@@ -64,7 +64,7 @@ export class ManagerRediscovery {
     })
   }
 
-  /** Never rejects. An address that does not answer is dialled again in the next round. */
+  /** Never rejects. An address that does not respond is dialled again in the next round. */
   async #check(): Promise<void> {
     const { node: self, seeds, pool, manager, managers, heard, onRejected } = this.#deps
     if (!this.#isLost()) return

@@ -21,7 +21,7 @@ export interface Doubt {
   readonly signal: AbortSignal
 }
 
-/** If no peer answers within this time, the directory is trusted: the whole cluster may be starting. */
+/** If no peer responds within this time, the directory is trusted: the whole cluster may be starting. */
 const dialMs = 2_000
 
 /**

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
-import type { RenewAnswer } from '../../protocol/contract/peers/join.js'
+import type { RenewResponse } from '../../protocol/contract/peers/join.js'
 import {
   type Credentials,
   checkNew,
@@ -25,9 +25,9 @@ export interface CertificateRenewerDeps {
   /** This peer may be a copy. By changing the key, it would keep its original from ever renewing. */
   readonly mayBeCopy?: boolean
   /** Asks the leader for a certificate for these keys. */
-  renew(keys: KeyPair): Promise<RenewAnswer>
+  renew(keys: KeyPair): Promise<RenewResponse>
   /** Saves the new certificate and starts presenting it. */
-  adopt(keys: KeyPair, answer: RenewAnswer): Promise<void>
+  adopt(keys: KeyPair, response: RenewResponse): Promise<void>
 }
 
 /** A root rotation makes every node renew. Spread over this time, 1,000 nodes cause 200 renewals a second. */
@@ -40,9 +40,9 @@ const lockedOutRetryMs = 10_000
 export class CertificateRenewer {
   readonly #deps: CertificateRenewerDeps
   #chance: number
-  /** Counts requests for an immediate renewal. `#answered` is the count when the last successful renewal began. */
+  /** Counts requests for an immediate renewal. `#fulfilled` is the count when the last successful renewal began. */
   #reasons = 0
-  #answered = 0
+  #fulfilled = 0
   #failures = 0
   #cancel: (() => void) | undefined
   #unobserve: (() => void) | undefined
@@ -65,7 +65,7 @@ export class CertificateRenewer {
   }
 
   get #isAsked(): boolean {
-    return this.#reasons > this.#answered
+    return this.#reasons > this.#fulfilled
   }
 
   async stop(): Promise<void> {
@@ -127,13 +127,13 @@ export class CertificateRenewer {
       const keys = await this.#nextKeys()
       if (bridge()) this.#reasons++
       const reasons = this.#reasons // a request that arrives during this call needs another renewal
-      const answer = await renew(keys)
-      const validity = readCertificate(answer.certificate)
+      const response = await renew(keys)
+      const validity = readCertificate(response.certificate)
       checkNew(validity, clock.wallMs())
       // A key that has served another role must not stay in use.
-      if (keys === credentials.state.own?.keys && answer.role !== credentials.role) this.#reasons++
-      await adopt(keys, answer)
-      this.#answered = reasons
+      if (keys === credentials.state.own?.keys && response.role !== credentials.role) this.#reasons++
+      await adopt(keys, response)
+      this.#fulfilled = reasons
       this.#chance = random()
       const isOld = renewalDelayMs(validity, this.#chance, clock.wallMs(), 0) === 0
       // If the new certificate is already due, the clocks differ by days. Back off: the next would be due too.

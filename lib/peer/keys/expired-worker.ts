@@ -6,7 +6,7 @@ import type { Random } from '../../base/random.js'
 import { clientPool } from '../../control/client/connection/client-pool.js'
 import { joinCluster } from '../../control/client/connection/join-requests.js'
 import type { Transport } from '../../overlay/transport/index.js'
-import type { RenewAnswer } from '../../protocol/contract/peers/join.js'
+import type { RenewResponse } from '../../protocol/contract/peers/join.js'
 import { Credentials, type JoinToken, type KeyPair, trustOfToken } from '../../protocol/security/index.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
 
@@ -33,14 +33,14 @@ export async function renewWithToken({
   transport,
   replaceKey,
   ...asking
-}: ExpiredWorker): Promise<RenewAnswer> {
+}: ExpiredWorker): Promise<RenewResponse> {
   const { clock, random } = asking
   const { role, root, secret } = token
   const { node: id, name, address } = self
   const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, () => clock.wallMs())
   const pool = clientPool(credentials, { clock, random, transport })
   const request = { id, role, secret, name, address, availability: 'active', labels: {}, isReturning: true } as const
-  const ask = async (more: object): Promise<RenewAnswer> => ({
+  const ask = async (more: object): Promise<RenewResponse> => ({
     ...(await joinCluster({ ...asking, pool, keys, root, request: { ...request, ...more } })),
     was: 'newcomer',
   })
@@ -49,11 +49,11 @@ export async function renewWithToken({
   } catch (rejection) {
     if (!isSkeinError(rejection, 'ERR_SKEIN_ALREADY_EXISTS')) throw rejection
     // The key is not on record. An older manager rejects the certificate as an unknown field, so it is sent only now.
-    const answer = await ask({ certificate }).catch((error: unknown) => {
+    const response = await ask({ certificate }).catch((error: unknown) => {
       throw isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE') ? rejection : error
     })
     replaceKey()
-    return answer
+    return response
   } finally {
     await pool.stop()
   }

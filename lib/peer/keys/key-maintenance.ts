@@ -10,7 +10,7 @@ import { askManagers } from '../../control/client/connection/ask-managers.js'
 import { askCredential } from '../../control/client/connection/join-requests.js'
 import type { Manager } from '../../control/manager/index.js'
 import type { Link, LinkPool } from '../../overlay/transport/index.js'
-import { type KeyRequest, type RenewAnswer, readRenewAnswer, type TrustUpdate } from '../../protocol/contract/peers/join.js'
+import { type KeyRequest, type RenewResponse, readRenewResponse, type TrustUpdate } from '../../protocol/contract/peers/join.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import {
   bindingBytes,
@@ -45,9 +45,9 @@ export interface KeyWorkDeps {
   /** Receives the complete list of removed nodes, possibly more than once. */
   removed(nodes: readonly string[]): void
   /** Renews an expired certificate, or that of a superseded key. Undefined for a peer without a directory or a join string. */
-  readonly renewWithToken?: ((keys: KeyPair) => Promise<RenewAnswer>) | undefined
+  readonly renewWithToken?: ((keys: KeyPair) => Promise<RenewResponse>) | undefined
   /** Saves and presents the new certificate, and takes on the role that it names. */
-  renewed(keys: KeyPair, answer: RenewAnswer): Promise<void>
+  renewed(keys: KeyPair, response: RenewResponse): Promise<void>
 }
 
 const callMs = 5_000
@@ -82,7 +82,7 @@ export class KeyWork {
       isLockedOut: () => this.#needsToken(),
       mayBeCopy: pool.isRenamed,
       renew: (keys) => this.#renew(keys),
-      adopt: (keys, answer) => deps.renewed(keys, answer),
+      adopt: (keys, response) => deps.renewed(keys, response),
     })
     this.#trust = new TrustFollower({ pool, clock, logger, learn: (news) => this.learn(news) })
     const newestRoot = (): Uint8Array | undefined => own.credentials.newestRoot
@@ -217,7 +217,7 @@ export class KeyWork {
     return renewWithToken !== undefined && (this.#isKeyRejected || (self().role === 'worker' && clock.wallMs() > endsMs))
   }
 
-  async #renew(keys: KeyPair): Promise<RenewAnswer> {
+  async #renew(keys: KeyPair): Promise<RenewResponse> {
     const { own, renewWithToken } = this.#deps
     // Managers remember only the last requesting key and its replacement. A third key would displace the one on disk.
     if (own.isHeldBack) await own.save()
@@ -232,7 +232,7 @@ export class KeyWork {
     })
   }
 
-  async #askLeader(keys: KeyPair): Promise<RenewAnswer> {
+  async #askLeader(keys: KeyPair): Promise<RenewResponse> {
     const { own, pool, clock, random, signal } = this.#deps
     const { node: id } = this.#deps.self()
     const prove = (binding: Uint8Array): KeyRequest => {
@@ -240,7 +240,7 @@ export class KeyWork {
       return { publicKey, proof: provePossession(keys, { purpose: 'renew', id, publicKey, binding }) }
     }
     const manager = this.#deps.manager()
-    const askItself = async (self: Manager): Promise<RenewAnswer> => {
+    const askItself = async (self: Manager): Promise<RenewResponse> => {
       const binding = randomBytes(bindingBytes) // a local call has no connection to bind to
       const key = own.credentials.certificate?.fingerprint ?? ''
       return await self.joining().renew({ node: id, role: 'manager', key }, prove(binding), binding)
@@ -265,7 +265,7 @@ export class KeyWork {
     if (manager !== undefined) void leads(manager, asking).then(() => over.abort())
     try {
       return await askManagers({ ...options, signal: asking }, async (link) =>
-        readRenewAnswer(await link.call('join.renew', prove(link.binding), { deadlineMs: callMs })),
+        readRenewResponse(await link.call('join.renew', prove(link.binding), { deadlineMs: callMs })),
       )
     } catch (error) {
       if (manager?.leading) return await askItself(manager)

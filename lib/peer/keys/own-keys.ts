@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Access } from '../../model/nodes/access.js'
 import { type Keyring, sameSecrets } from '../../model/nodes/keyring.js'
-import type { JoinAnswer, RenewAnswer, TrustUpdate } from '../../protocol/contract/peers/join.js'
+import type { JoinResponse, RenewResponse, TrustUpdate } from '../../protocol/contract/peers/join.js'
 import { Credentials, type KeyPair, type KeyStore, type StoredKeys } from '../../protocol/security/index.js'
 
 /** Delay before retrying a failed save, for example on a full disk. */
@@ -70,10 +70,10 @@ export class OwnKeys {
    */
   async certified(
     keys: KeyPair,
-    { certificate, trust: told, dataKey, version }: JoinAnswer | RenewAnswer,
+    { certificate, trust: told, dataKey, version }: JoinResponse | RenewResponse,
     onShown: () => void = () => undefined,
   ): Promise<void> {
-    // The answer may be older than a trust update received meanwhile. It must not bring back a retired root.
+    // The response may be older than a trust update received meanwhile. It must not bring back a retired root.
     const trust = version < this.#trustVersion ? this.#stored.trust : told
     this.#stored = { ...this.#stored, keys, certificate, trust, dataKey, meeting: undefined }
     this.#show = () => {

@@ -4,9 +4,9 @@ import type { BlobStore } from '../../features/blobs/index.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import {
   type AskBlobStore,
-  blobAnswerSchema,
   blobReadSchema,
   blobRequestSchema,
+  blobResponseSchema,
   blobStoreTicket,
 } from '../../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
@@ -18,7 +18,7 @@ import { read } from './read-parameters.js'
 const briefMs = 120_000
 
 export function blobStoreHandler(blobStore: () => BlobStore): RpcHandler {
-  return (value, { signal }) => blobStore().answer(read(blobRequestSchema, value), signal)
+  return (value, { signal }) => blobStore().handle(read(blobRequestSchema, value), signal)
 }
 
 export function offerBlobStore(bulk: Bulk, blobStore: BlobStore): void {
@@ -31,11 +31,11 @@ export function offerBlobStore(bulk: Bulk, blobStore: BlobStore): void {
 
 export function blobStoreAsker(self: string, blobStore: BlobStore, pool: LinkPool, clock: Clock): AskBlobStore {
   return async (node, request, signal) => {
-    if (node === self) return await blobStore.answer(request, signal)
+    if (node === self) return await blobStore.handle(request, signal)
     const deadlineMs = request.type === 'copy' || request.type === 'verify' ? timerMaxMs : briefMs
     try {
       await linked(pool, clock, node, signal)
-      return read(blobAnswerSchema, await pool.call(node, 'agent.shelf', request, { signal, deadlineMs }))
+      return read(blobResponseSchema, await pool.call(node, 'agent.shelf', request, { signal, deadlineMs }))
     } catch (error) {
       throw asBroken(error)
     }

@@ -27,7 +27,7 @@ interface Way {
 /** From a worker to its manager, on to the leader, and on to the node. */
 const hopsMax = 3
 const requestSchema = v.object({ offer: offerSchema, params: v.unknown(), hops: v.picklist([1, 2, 3]) })
-/** An address that did not answer is left alone for this long. Each try may cost the whole deadline of a dial. */
+/** An address that did not respond is left alone for this long. Each try may cost the whole deadline of a dial. */
 const undialledMs = 60_000
 const itemBytesMax = 512 * 1024
 

@@ -57,14 +57,14 @@ function callHandler(method: UnaryMethod, { gate, manager }: ControlHandlerDeps)
       ...(signal && { signal }),
       ...(deploy && { deploy }),
     }
-    const answer = await gate.call(forwarded ? 'forwarded' : 'link', method, params, head)
-    if (token === undefined || identity.role !== 'operator' || own === undefined) return answer
+    const response = await gate.call(forwarded ? 'forwarded' : 'link', method, params, head)
+    if (token === undefined || identity.role !== 'operator' || own === undefined) return response
     // The token may belong to a new root that revokes this client. Catch up with the leader and check the client again.
     await own.confirm(deadlineMs).catch((error: unknown) => {
       throw token === 'replaced' ? unknownOutcome(method, requestId, error) : error
     })
     if (!link.isStillBelieved) throw outdatedClient()
-    return answer
+    return response
   }
 }
 

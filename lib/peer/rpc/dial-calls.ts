@@ -2,7 +2,13 @@
 import { isOneOf, messageOf } from '../../base/errors.js'
 import type { Manager } from '../../control/manager/index.js'
 import { type LinkPool, noLinkTo } from '../../overlay/transport/index.js'
-import { type DialAnswer, type DialRequest, dialAnswerMs, dialMs, faultLengthMax } from '../../protocol/contract/peers/dials.js'
+import {
+  type DialRequest,
+  type DialResponse,
+  dialMs,
+  dialResponseMs,
+  faultLengthMax,
+} from '../../protocol/contract/peers/dials.js'
 import type { Ingress } from '../../runtime/ingress/index.js'
 
 export interface Dialler {
@@ -22,21 +28,21 @@ const passing = [
 ] as const
 
 /** Carries out a request for this node, and sends any other to its node. @throws {SkeinError} as `Link.call` */
-export async function answerDial(peer: Dialler, request: DialRequest): Promise<unknown> {
+export async function handleDial(peer: Dialler, request: DialRequest): Promise<unknown> {
   const { node, targets, own, dials } = request
   const pool = peer.thePool()
   if (node !== peer.id) {
     const link = pool.link(node)
     if (link === undefined) throw noLinkTo(node)
-    return await link.call('agent.dial', request, { deadlineMs: dialAnswerMs })
+    return await link.call('agent.dial', request, { deadlineMs: dialResponseMs })
   }
   if (own !== undefined) peer.ingress?.openTunnels(own.isDiallable ? undefined : { except: new Set(own.except) })
   if (dials !== undefined) peer.manager?.survey.adopt(dials)
   return await Promise.all(targets.map(({ id, address }) => tryAddress(pool, id, address)))
 }
 
-/** The handshake proves who answers. A second link leaves the main link alone, and every release accepts it. */
-async function tryAddress(pool: LinkPool, node: string, address: string): Promise<DialAnswer[number]> {
+/** The handshake proves who responds. A second link leaves the main link alone, and every release accepts it. */
+async function tryAddress(pool: LinkPool, node: string, address: string): Promise<DialResponse[number]> {
   try {
     const link = await pool.dial(address, { purpose: 'bulk', deadlineMs: dialMs })
     link.close('not in use')

@@ -35,7 +35,7 @@ export function localLogs(
   return isSearch(request) ? matching(agent.logs(task, options), request) : agent.logs(task, options)
 }
 
-/** Applies `tail` to the matches. Without it, one match more than the limit tells the leader that the answer is cut. */
+/** Applies `tail` to the matches. Without it, one match more than the limit tells the leader that the response is cut. */
 async function* searched(
   read: (options: LogOptions) => AsyncIterable<UnitLogLine>,
   { tail, ...options }: LogOptions,

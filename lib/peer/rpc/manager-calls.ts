@@ -65,7 +65,7 @@ export function engineSender(
 
 export function proxyAsker(pool: LinkPool, clock: Clock, self: string, ingress: () => Ingress): ManagerOptions['askProxy'] {
   return async (to, request, signal) => {
-    if (to === self) return await ingress().answerLeader(request)
+    if (to === self) return await ingress().handleLeaderRequest(request)
     await linked(pool, clock, to, signal)
     return await pool.call(to, 'agent.proxy', request, { signal })
   }

@@ -75,7 +75,7 @@ async function* logs(deps: OwnLogsDeps, request: LogRequest, signal?: AbortSigna
   yield* withoutManager(reading, request, new LogPosition(request))
 }
 
-/** The relay would wait for a manager in silence, so this node's own lines take its place whenever no manager answers. */
+/** The relay would wait for a manager in silence, so this node's own lines take its place whenever no manager responds. */
 async function* following(reading: Reading, request: LogRequest, head: StreamHead | undefined): AsyncGenerator<LogLine> {
   const { clock, relay, signal } = reading
   const position = new LogPosition(request)
@@ -102,7 +102,7 @@ function isAlone({ choice, signal }: Reading): Promise<boolean> {
   )
 }
 
-/** A followed log polls this node until a manager answers. Returns the request for what the other nodes wrote meanwhile. */
+/** A followed log polls this node until a manager responds. Returns the request for what the other nodes wrote meanwhile. */
 async function* withoutManager(
   reading: Reading,
   request: LogRequest,
@@ -133,8 +133,8 @@ async function read({ clock, agent, self, scope, signal }: Reading, request: Log
   const node = { ...self(), state: 'ready' } as const
   const listed = (agent()?.loggedTasks() ?? []).map(({ id }) => ({ id, node: node.id }))
   const agentLogs = (_: string, ...asked: Parameters<Agent['keptLogs']>) => (agent() as Agent).keptLogs(...asked)
-  const { lines, notices, answers } = await gatherLogs({ clock, agentLogs, nodes: [node], listed }, scope, request, signal)
-  return { lines, notices, beganMs: answers[0]?.beganMs ?? clock.wallMs() }
+  const { lines, notices, responses } = await gatherLogs({ clock, agentLogs, nodes: [node], listed }, scope, request, signal)
+  return { lines, notices, beganMs: responses[0]?.beganMs ?? clock.wallMs() }
 }
 
 /** Finds the name among this node's tasks. The gate has cut `namespace` to the caller's rights, and a worker's own apply too. */

@@ -23,7 +23,7 @@ import { installBulkHandlers, type PeerBulk } from './bulk.js'
 import { type ControlHandlerDeps, installControlHandlers } from './control-handlers.js'
 import { read } from './read-parameters.js'
 import { taskHandler } from './task-access.js'
-import { answerUsage, type OwnUsage } from './usage-calls.js'
+import { handleUsageRequest, type OwnUsage } from './usage-calls.js'
 
 export interface PeerHandlerDeps extends ControlHandlerDeps {
   /** The last known managers, to which a worker redirects callers. */
@@ -80,18 +80,18 @@ export function installHandlers(handlers: Map<string, RpcHandler>, deps: PeerHan
   installSessionHandlers(handlers, { manager, pool: deps.pool, clock: deps.clock })
   handlers.set('agent.dial', (value) => deps.dial(read(dialRequestSchema, value)))
   handlers.set('agent.engine', (value, { signal }) => deps.engine(value, signal))
-  handlers.set('agent.proxy', (value) => deps.ingress().answerLeader(value as ProxyRequest))
+  handlers.set('agent.proxy', (value) => deps.ingress().handleLeaderRequest(value as ProxyRequest))
   installBulkHandlers(handlers, deps.bulk)
   handlers.set('agent.report', async () => deps.report())
   handlers.set('agent.shelf', blobStoreHandler(deps.blobStore))
   handlers.set('agent.task', taskHandler(deps.agent))
-  handlers.set('agent.usage', async (value) => answerUsage(deps.usage, value))
+  handlers.set('agent.usage', async (value) => handleUsageRequest(deps.usage, value))
   handlers.set('agent.logs', (value, { signal }) => {
     const { task, request } = read(agentLogsSchema, value)
     return deps.localLogs(task, readParams('logs', request), signal)
   })
   handlers.set('ingress.ticket', async (value, { identity }) => deps.ingress().issueTicket(identity.node, value))
-  handlers.set('machine.call', (value, { signal }) => manager().offers.machineHub.answer(value, signal))
+  handlers.set('machine.call', (value, { signal }) => manager().offers.machineHub.handleCall(value, signal))
   handlers.set('vote.acknowledged', async (value) => manager().vote.acknowledged(read(v.number(), value)))
   handlers.set(
     'vote.stopping',

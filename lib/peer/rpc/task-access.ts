@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
-import { type AskTask, taskAnswerSchema, taskRequestSchema } from '../../protocol/contract/peers/task-access.js'
+import { type AskTask, taskRequestSchema, taskResponseSchema } from '../../protocol/contract/peers/task-access.js'
 import type { Agent } from '../../runtime/agent/index.js'
 import { linked } from './manager-calls.js'
 import { read } from './read-parameters.js'
@@ -11,8 +11,8 @@ import { read } from './read-parameters.js'
 type OwnAgent = () => Agent | undefined
 
 const callSchema = v.object({ task: v.pipe(v.string(), v.maxLength(255)), request: taskRequestSchema })
-/** The largest answer, stats, has ten fields. */
-const answerValuesMax = 64
+/** The largest response, stats, has ten fields. */
+const responseValuesMax = 64
 
 export function taskHandler(agent: OwnAgent): RpcHandler {
   return (value, { signal }) => {
@@ -25,8 +25,8 @@ export function taskAsker(self: string, agent: OwnAgent, pool: LinkPool, clock: 
   return async function* (node, task, request, signal) {
     if (node === self) return yield* accessOf(agent).ask(task, request, signal)
     await linked(pool, clock, node, signal)
-    for await (const answer of pool.stream(node, 'agent.task', { task, request }, { signal, itemValuesMax: answerValuesMax }))
-      yield read(taskAnswerSchema, answer)
+    for await (const response of pool.stream(node, 'agent.task', { task, request }, { signal, itemValuesMax: responseValuesMax }))
+      yield read(taskResponseSchema, response)
   }
 }
 

@@ -18,14 +18,16 @@ const requestSchema = v.object({
   removed: v.optional(v.object({ owner: v.optional(id), stack: v.optional(v.string()) })),
 })
 
-export function answerUsage(own: OwnUsage, value: unknown): unknown {
+export function handleUsageRequest(own: OwnUsage, value: unknown): unknown {
   const request: UsageRequest = read(requestSchema, value)
   return request.type === 'tasks' ? own.taskUsage(request.services) : (own.manager()?.offers.usage.hour(request) ?? [])
 }
 
 export function usageAsker(self: string, own: OwnUsage, pool: Pick<LinkPool, 'call'>): AskUsage {
   return async (node, request, deadlineMs) =>
-    node === self ? answerUsage(own, request) : await pool.call(node, 'agent.usage', forAnyRelease(request), { deadlineMs })
+    node === self
+      ? handleUsageRequest(own, request)
+      : await pool.call(node, 'agent.usage', forAnyRelease(request), { deadlineMs })
 }
 
 /** The mark lets a manager before release 0.7.0 ignore the field. */

@@ -17,14 +17,14 @@ export interface BeatRelayDeps {
   pool(): Pick<LinkPool, 'call' | 'ended'>
 }
 
-type Answer = Awaited<ReturnType<SessionApi['beat']>>
+type RelayedResponse = Awaited<ReturnType<SessionApi['beat']>>
 
 interface Beat {
   readonly node: string
   readonly session: string
   readonly heardMs: number
   readonly observation: Observation | undefined
-  readonly answer: Deferred<Answer>
+  readonly response: Deferred<RelayedResponse>
 }
 
 interface Gathered {
@@ -47,7 +47,7 @@ const beatsSchema = v.object({
   ),
 })
 const rejectionSchema = v.object({ code: v.string(), message: v.string(), detail: v.unknown() })
-const answersSchema = v.array(
+const responsesSchema = v.array(
   v.union([
     v.object({
       heartbeatMs: v.number(),
@@ -69,13 +69,13 @@ export class BeatRelay {
   }
 
   /** Resolves with what the leader answers. @throws as `SessionApi.beat` and `LinkPool.call` */
-  async beat(leader: string, node: string, session: string, observation?: Observation): Promise<Answer> {
+  async beat(leader: string, node: string, session: string, observation?: Observation): Promise<RelayedResponse> {
     const gathered = this.#gathered.get(leader) ?? this.#begin(leader)
-    const answer = deferred<Answer>()
-    gathered.beats.push({ node, session, heardMs: this.#deps.clock.now(), observation, answer })
+    const response = deferred<RelayedResponse>()
+    gathered.beats.push({ node, session, heardMs: this.#deps.clock.now(), observation, response })
     // A batch of many lists of tasks could exceed the size of a message.
     if (gathered.beats.length >= beatsMax || observation?.gaps.length) this.#passOn(leader)
-    return await answer.promise
+    return await response.promise
   }
 
   #begin(leader: string): Gathered {
@@ -110,26 +110,26 @@ export class BeatRelay {
     }))
     try {
       const options = { deadlineMs: relayMs, channel: 'session' } as const
-      const answers = read(answersSchema, await this.#deps.pool().call(leader, 'relay.beats', { beats: told }, options))
-      for (const [at, { answer }] of beats.entries()) {
-        const given = answers[at]
-        if (given === undefined) answer.reject(unanswered())
+      const responses = read(responsesSchema, await this.#deps.pool().call(leader, 'relay.beats', { beats: told }, options))
+      for (const [at, { response }] of beats.entries()) {
+        const given = responses[at]
+        if (given === undefined) response.reject(missingResponseError())
         else if ('refusal' in given) {
           const { code, message, detail } = given.refusal
-          answer.reject(errorFromWire(code, message, detail, 'relay.beats'))
+          response.reject(errorFromWire(code, message, detail, 'relay.beats'))
         } else {
           const { ledAgoMs, ...rest } = given
-          answer.resolve({ ...rest, ...(ledAgoMs !== undefined && { ledAgoMs }) })
+          response.resolve({ ...rest, ...(ledAgoMs !== undefined && { ledAgoMs }) })
         }
       }
     } catch (error) {
-      for (const { answer } of beats) answer.reject(error)
+      for (const { response } of beats) response.reject(error)
     }
   }
 }
 
-/** The leader's handler for a batch. Returns one answer for each heartbeat, in order. */
-export async function answerBeats(api: Pick<SessionApi, 'beat'>, value: unknown): Promise<readonly unknown[]> {
+/** The leader's handler for a batch. Returns one response for each heartbeat, in order. */
+export async function handleBeats(api: Pick<SessionApi, 'beat'>, value: unknown): Promise<readonly unknown[]> {
   const { beats } = read(beatsSchema, value)
   return await Promise.all(
     beats.map(async ({ node, session, agoMs, observation }) => {
@@ -143,6 +143,6 @@ export async function answerBeats(api: Pick<SessionApi, 'beat'>, value: unknown)
   )
 }
 
-function unanswered(): SkeinError {
+function missingResponseError(): SkeinError {
   return new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'the leader did not answer every heartbeat', { path: 'answers' })
 }

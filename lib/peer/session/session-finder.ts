@@ -10,7 +10,7 @@ import type { LinkPool } from '../../overlay/transport/index.js'
 import { type AssignmentPiece, joinPieces } from '../../protocol/contract/peers/assignment-pieces.js'
 import type {
   Assignments,
-  BeatAnswer,
+  BeatResponse,
   ManagerAddress,
   Observation,
   SessionApi,
@@ -39,7 +39,7 @@ export interface FoundSession {
   readonly closed: AbortSignal
 }
 
-/** A manager that does not answer within this time is skipped. */
+/** A manager that does not respond within this time is skipped. */
 const callMs = 5_000
 /**
  * How long a manager holds a session request while no leader is known. An election normally ends well within this time, so agents
@@ -88,7 +88,7 @@ export class SessionFinder {
   #leader: string | undefined
   /** Managers tried since a session last opened. */
   readonly #tried = new Set<string>()
-  /** Calls of the present session that wait for an answer. */
+  /** Calls of the present session that wait for a response. */
   #calls = { unanswered: 0 }
   #cancelStandby: (() => void) | undefined
   #rebalancer: SessionRebalancer | undefined
@@ -206,7 +206,7 @@ export class SessionFinder {
     this.#tried.clear()
     this.#leader = leader
     way.isOpen = true
-    // If the route closed before the answer arrived, nothing would cancel the timers started below.
+    // If the route closed before the response arrived, nothing would cancel the timers started below.
     if (way.closed.signal.aborted || (this.#deps.manager() !== undefined && !way.isDetour)) return
     this.#planStandby()
     const { clock, random, pool } = this.#deps
@@ -345,7 +345,7 @@ export class SessionFinder {
         }
       },
       beat: async (_node, session, _agoMs, observation) =>
-        (await counted(this.#beat(way.manager.node, session, observation))) as BeatAnswer,
+        (await counted(this.#beat(way.manager.node, session, observation))) as BeatResponse,
       assignments: (_node, session, signal) => this.#assignments(way, session, signal),
       report: async (_node, session, reports: readonly TaskReport[]) =>
         (await call('session.report', { session, reports })) as { forget: readonly string[] },

@@ -22,7 +22,7 @@ import {
   type TaskReport,
 } from '../../protocol/contract/peers/session.js'
 import { read } from '../rpc/read-parameters.js'
-import { answerBeats, BeatRelay } from './heartbeat-relay.js'
+import { BeatRelay, handleBeats } from './heartbeat-relay.js'
 import { observationSchema } from './observation-schema.js'
 import { leaderWaitMs } from './session-finder.js'
 
@@ -115,11 +115,11 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: 
       const params = parseParams(act, given)
       if (act === 'open') await manager().servingWithin(leaderWaitMs, signal)
       const leader = relayTo(manager())
-      const answer =
+      const response =
         leader === undefined
           ? await perform(act, identity.node, params)
           : await passedOn(pool().call(leader, `relay.${act}`, { node: identity.node, params }, { deadlineMs: relayMs, signal }))
-      return act === 'open' && leader !== undefined ? { ...(answer as SessionOpened), leader } : answer
+      return act === 'open' && leader !== undefined ? { ...(response as SessionOpened), leader } : response
     })
     handlers.set(`relay.${act}`, async (value, { signal }) => {
       const { node, params } = read(relayedSchema, value)
@@ -135,7 +135,7 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: 
     if (leader === undefined) return await manager().sessions().beat(identity.node, session, undefined, observation)
     return await passedOn(beats.beat(leader, identity.node, session, observation))
   })
-  handlers.set('relay.beats', async (value) => await answerBeats(manager().sessions(), value))
+  handlers.set('relay.beats', async (value) => await handleBeats(manager().sessions(), value))
   handlers.set('session.assignments', (given, { identity, signal }) => {
     const params = read(listenSchema, given)
     const leader = relayTo(manager())

@@ -17,7 +17,7 @@ export interface DrainOptions {
   readonly deserted?: AbortSignal
   /**
    * Records that an active node is drained only in order to stop, so that `Undraining` reverts it. Called before the drain,
-   * because the process may be killed or the answer lost.
+   * because the process may be killed or the response lost.
    */
   draining(): Promise<void>
 }

@@ -13,7 +13,7 @@ const pollIntervalMs = 10
 
 /**
  * Never rejects.
- * @param deserted Aborts when too few managers remain to answer.
+ * @param deserted Aborts when too few managers remain to respond.
  * @param resigned The agent's session when this leader resigned. Leadership may have moved since.
  */
 export async function handOverEarly(

@@ -56,7 +56,7 @@ export async function removeOwnNode({ node, clock, random, pool, managers }: Lea
     )
     return undefined
   } catch (error) {
-    // The removal usually closes the link before the answer arrives. The next dial is then refused.
+    // The removal usually closes the link before the response arrives. The next dial is then refused.
     return isOneOf(error, ['ERR_SKEIN_REMOVED', 'ERR_SKEIN_NOT_FOUND']) ? undefined : error
   }
 }

@@ -1,6 +1,6 @@
 /**
  * The clock for the time limits of the app's calls. It stands still during a block, because the app can then neither send a call
- * nor take its answer. Leases, schedules and the time limits of work must never use it.
+ * nor take its response. Leases, schedules and the time limits of work must never use it.
  */
 import { whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'

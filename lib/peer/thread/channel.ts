@@ -9,7 +9,7 @@ import { pack, packError, type Tally, unpack } from './values.js'
 /** A method takes one argument, and a signal if its caller gave one. */
 export type Methods<T> = { readonly [M in keyof T]: (argument: never, signal: never) => unknown }
 export type Argument<F> = F extends (...all: infer All) => unknown ? All[0] : never
-export type Answer<F> = F extends (...all: never[]) => infer Value ? Awaited<Value> : never
+export type CallResult<F> = F extends (...all: never[]) => infer Value ? Awaited<Value> : never
 
 type SignalState = 'none' | 'live' | 'aborted'
 type Message =
@@ -53,14 +53,14 @@ export class CallChannel<Own, Other extends Methods<Other>> {
     argument?: Argument<Other[M]>,
     signal?: AbortSignal,
     tally?: Tally,
-  ): Promise<Answer<Other[M]>> {
+  ): Promise<CallResult<Other[M]>> {
     if (this.#closed !== undefined) throw this.#closed
-    const [id, answer] = [++this.#lastId, deferred<unknown>()]
+    const [id, response] = [++this.#lastId, deferred<unknown>()]
     this.#send(['call', id, pack(argument, tally), method, signal === undefined ? 'none' : signal.aborted ? 'aborted' : 'live'])
-    this.#asked.set(id, answer)
+    this.#asked.set(id, response)
     const unlisten = whenAborted(signal, () => this.#send(['abort', id, undefined]))
     try {
-      return (await answer.promise) as Answer<Other[M]>
+      return (await response.promise) as CallResult<Other[M]>
     } finally {
       this.#asked.delete(id)
       unlisten()
@@ -75,18 +75,18 @@ export class CallChannel<Own, Other extends Methods<Other>> {
   /** Rejects all present and later calls. */
   close(error: Error): void {
     this.#closed ??= error
-    for (const answer of this.#asked.values()) answer.reject(error)
+    for (const response of this.#asked.values()) response.reject(error)
     this.#port.close()
   }
 
   #receive(message: Message): void {
     const [, id, value] = message
-    if (message[0] === 'call') void this.#answer(id, message[3], value, message[4])
+    if (message[0] === 'call') void this.#respond(id, message[3], value, message[4])
     else if (message[0] === 'abort') this.#serving.get(id)?.abort()
     else this.#asked.get(id)?.[message[0]](unpack(value))
   }
 
-  async #answer(id: number, method: string, argument: unknown, state: SignalState): Promise<void> {
+  async #respond(id: number, method: string, argument: unknown, state: SignalState): Promise<void> {
     const controller = state === 'none' ? undefined : new AbortController()
     if (controller !== undefined) this.#serving.set(id, controller)
     if (state === 'aborted') controller?.abort()

@@ -6,7 +6,7 @@ interface HangDeps {
   readonly hangMs: number
   /** Resolves in a turn of the app's event loop. */
   ping(): Promise<void>
-  /** Changes while the loop turns. The answer to a ping can wait behind two blocks in a row. */
+  /** Changes while the loop turns. The response to a ping can wait behind two blocks in a row. */
   turns(): number
   /** A hang is reported again after each `hangMs`. */
   changed(state: 'hangs' | 'runs'): void

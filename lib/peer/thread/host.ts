@@ -50,9 +50,9 @@ export class Host {
     // A blocked app gets no event of its worker.
     process.on('exit', (code) => {
       this.urgent({ type: 'died', cause: packError(cause ?? `exit code ${code}`) })
-      this.count('answers')
+      this.count('responses')
     })
-    ports.questions.on('message', ([method, argument]: [string, unknown]) => this.#answer(method, argument))
+    ports.questions.on('message', ([method, argument]: [string, unknown]) => this.#respond(method, argument))
     this.channel.serve({ ping: () => this.#beat(), now: () => systemClock.now(), flush: async () => await this.outbox.sent })
     watchHangs({
       clock: systemClock,
@@ -96,14 +96,14 @@ export class Host {
     Atomics.notify(this.#data.cells, cell[what])
   }
 
-  #answer(method: string, argument: unknown): void {
+  #respond(method: string, argument: unknown): void {
     const port = this.#data.ports.questions
     try {
       port.postMessage(['returned', pack(this.channel.run(method, argument))])
     } catch (error) {
       port.postMessage(['threw', packError(error)])
     }
-    this.count('answers')
+    this.count('responses')
   }
 
   async #openLease(deps: ApiDeps, { id: to, terms, namespace }: Argument<ThreadCalls['openLease']>) {

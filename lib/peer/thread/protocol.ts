@@ -15,7 +15,7 @@ import type { Dashboard, Metrics, Peer, PeerEvents } from '../types.js'
 
 export interface Ports {
   readonly calls: MessagePort
-  /** Calls for whose answer the app blocks. */
+  /** Calls for whose response the app blocks. */
   readonly questions: MessagePort
   /** What decides whether a signal has aborted. The app also reads this port while its event loop is blocked. */
   readonly urgent: MessagePort
@@ -30,8 +30,8 @@ export interface ThreadData {
   readonly nodeOptions: string | undefined
 }
 
-/** Offsets in shared memory. `beatMs` is the thread's clock, cut to 32 bits. The others count answers, changes and the app's turns. */
-export const cell = { answers: 0, beatMs: 1, catalog: 2, endpoints: 3, turns: 4 } as const
+/** Offsets in shared memory. `beatMs` is the thread's clock, cut to 32 bits. The others count responses, changes and the app's turns. */
+export const cell = { responses: 0, beatMs: 1, catalog: 2, endpoints: 3, turns: 4 } as const
 
 /** `to` is the number that the app gave a lease, or a stream under a lease. */
 export type Urgent =

@@ -8,13 +8,13 @@ import type { Logger } from '../../base/logger.js'
 import { runtimeName } from '../../base/runtime-name.js'
 import { systemClock } from '../../base/system.js'
 import { deathGraceMs } from '../../model/apps/lease.js'
-import { type Answer, type Argument, CallChannel } from './channel.js'
+import { type Argument, CallChannel, type CallResult } from './channel.js'
 import { type AppCalls, cell, type Notice, type Ports, type ThreadCalls, type Urgent } from './protocol.js'
 import { spawn, threadDied } from './spawn.js'
 import { pack, unpack } from './values.js'
 
 /** A silent thread blocks the app for this long at most. With less, a thread that is only busy would lose its leases. */
-export const answerMsMax = 10_000
+export const responseMsMax = 10_000
 /** The wait is counted in slices, so that a pause of the whole process does not use it up. */
 const sliceMs = 20
 
@@ -75,34 +75,34 @@ export class Thread {
   }
 
   /** Calls a synchronous method. @throws {SkeinError} its error, ERR_SKEIN_STOPPED, ERR_SKEIN_THREAD_FAILED */
-  ask<M extends keyof ThreadCalls>(method: M, argument?: Argument<ThreadCalls[M]>): Answer<ThreadCalls[M]> {
-    const answer = this.tryAsk(method, argument)
-    if (answer !== undefined) return answer.value
+  ask<M extends keyof ThreadCalls>(method: M, argument?: Argument<ThreadCalls[M]>): CallResult<ThreadCalls[M]> {
+    const response = this.tryAsk(method, argument)
+    if (response !== undefined) return response.value
     throw this.ended.reason ?? new SkeinError('ERR_SKEIN_THREAD_FAILED', "skein's thread does not respond", { what: 'silent' })
   }
 
   /** Like `ask`, but undefined if the thread has ended or is silent. */
-  tryAsk<M extends keyof ThreadCalls>(method: M, argument?: Argument<ThreadCalls[M]>, withinMs = answerMsMax) {
+  tryAsk<M extends keyof ThreadCalls>(method: M, argument?: Argument<ThreadCalls[M]>, withinMs = responseMsMax) {
     const port = this.#ports.questions
-    if (this.ended.aborted || !this.#awaitAnswer(withinMs)) return undefined
+    if (this.ended.aborted || !this.#awaitResponse(withinMs)) return undefined
     receiveMessageOnPort(port) // drops an answer that came too late
     port.postMessage([method, pack(argument)])
     this.#questions++
-    if (!this.#awaitAnswer(withinMs)) return undefined
+    if (!this.#awaitResponse(withinMs)) return undefined
     const [outcome, value] = receiveMessageOnPort(port)?.message ?? []
     if (outcome === 'threw') throw unpack(value)
-    if (outcome === 'returned') return { value: unpack(value) as Answer<ThreadCalls[M]> }
+    if (outcome === 'returned') return { value: unpack(value) as CallResult<ThreadCalls[M]> }
     this.catchUp() // a dying thread wakes the app without an answer
     return undefined
   }
 
   /** True once no question is open. */
-  #awaitAnswer(withinMs: number): boolean {
-    for (const limitMs = Math.min(this.#waitedMs + withinMs, answerMsMax); ; this.#waitedMs += sliceMs) {
-      const answers = Atomics.load(this.cells, cell.answers)
-      if (((this.#questions - answers) | 0) <= 0) break
+  #awaitResponse(withinMs: number): boolean {
+    for (const limitMs = Math.min(this.#waitedMs + withinMs, responseMsMax); ; this.#waitedMs += sliceMs) {
+      const responseCount = Atomics.load(this.cells, cell.responses)
+      if (((this.#questions - responseCount) | 0) <= 0) break
       if (this.#waitedMs >= limitMs) return false
-      Atomics.wait(this.cells, cell.answers, answers, sliceMs)
+      Atomics.wait(this.cells, cell.responses, responseCount, sliceMs)
     }
     this.#waitedMs = 0
     return true
@@ -119,7 +119,7 @@ export class Thread {
 
   /**
    * A thread that runs out of memory closes its ports silently, and the leader ends its leases after `deathGraceMs`. So once
-   * its beat is late, only an answer proves that it runs.
+   * its beat is late, only a response proves that it runs.
    */
   provesAlive(untilMs: number): boolean {
     const nowMs = systemClock.now()

@@ -19,9 +19,9 @@ import type { Dashboard, Peer, PeerEvents } from '../types.js'
 import type { Facts, Readings } from './protocol.js'
 import { RemoteCaller } from './remote-caller.js'
 import { remoteClients, remoteEndpoints } from './remote-endpoints.js'
-import { answerMsMax, Thread } from './thread.js'
+import { responseMsMax, Thread } from './thread.js'
 
-/** An idle thread answers in a fraction of a millisecond. */
+/** An idle thread responds in a fraction of a millisecond. */
 const factsWithinMs = 20
 
 /** @param network For tests: the URL of a module whose export `network` is a `PeerNetwork`. */
@@ -140,9 +140,9 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     if (facts !== undefined) return this.#remember(facts)
     thread.catchUp()
     if (this.#busySinceMs === undefined) void this.#awaitFacts()
-    const isOverdue = systemClock.now() - (this.#busySinceMs ?? 0) > answerMsMax
+    const isOverdue = systemClock.now() - (this.#busySinceMs ?? 0) > responseMsMax
     if (!thread.ended.aborted && !isOverdue) return this.#last.facts
-    // The answer may only have been held up by a block of the app.
+    // The response may only have been held up by a block of the app.
     const down = { ...this.#last.facts, leading: false, isReady: false, isLive: false, mayLead: false }
     return thread.tryAsk('facts', undefined, factsWithinMs)?.value ?? down
   }

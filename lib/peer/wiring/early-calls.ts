@@ -1,6 +1,6 @@
 /**
  * A starting manager accepts links before it has loaded its tables, and relays control calls as a worker would. If no other
- * manager answers, such a call would retry until its deadline and a watch for ever. This file hands them to the local manager.
+ * manager responds, such a call would retry until its deadline and a watch for ever. This file hands them to the local manager.
  */
 import { once, setMaxListeners } from 'node:events'
 import { anySignal } from '../../base/async/any-signal.js'
@@ -65,11 +65,11 @@ async function* earlyStream(run: Run, context: Context, opened: AbortSignal): As
   await heldBack(context, opened)
   if (opened.aborted) return yield* run(context) as AsyncIterable<unknown>
   const unanswered = new AbortController()
-  let isAnswered = false
-  opened.addEventListener('abort', () => isAnswered || unanswered.abort(), { once: true })
+  let hasResponse = false
+  opened.addEventListener('abort', () => hasResponse || unanswered.abort(), { once: true })
   for await (const item of run(endedBy(context, unanswered.signal)) as AsyncIterable<unknown>) {
     if (unanswered.signal.aborted) break
-    isAnswered = true
+    hasResponse = true
     yield item
   }
   if (unanswered.signal.aborted) yield* run(context) as AsyncIterable<unknown>

@@ -5,7 +5,7 @@ import { isProduction, systemLookup, systemRandom } from '../../base/system.js'
 import type { ManagerChoice } from '../../control/client/connection/manager-choice.js'
 import { Seeds } from '../../control/client/connection/seeds.js'
 import { acceptsMemory } from '../../model/nodes/in-memory.js'
-import type { RenewAnswer } from '../../protocol/contract/peers/join.js'
+import type { RenewResponse } from '../../protocol/contract/peers/join.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import { type JoinToken, type KeyPair, KeyStore, parseJoinString } from '../../protocol/security/index.js'
 import { removeOpenControlFile } from '../directory/control-file-location.js'
@@ -135,7 +135,7 @@ export function startRediscovery(peer: PeerState): void {
 }
 
 /** A rejection fails the start of a peer whose certificate has expired. A running peer keeps its tasks, unless its node was removed. */
-async function renewExpired(peer: PeerState, token: JoinToken, keys: KeyPair): Promise<RenewAnswer> {
+async function renewExpired(peer: PeerState, token: JoinToken, keys: KeyPair): Promise<RenewResponse> {
   const addresses = [
     ...new Set([...((await peer.seeds?.list()) ?? []), ...peer.managerAddresses().map(({ address }) => address)]),
   ]
@@ -182,7 +182,7 @@ export function startKeyWork(peer: PeerState, choice: ManagerChoice): void {
       for (const each of [peer.gossip?.endpoints.announcements, peer.eventSources]) each?.remove(nodes)
     },
     renewWithToken: token && dir && ((keys) => renewExpired(peer, token, keys)),
-    renewed: async (keys, answer) => await peer.roles?.renewed(keys, answer),
+    renewed: async (keys, response) => await peer.roles?.renewed(keys, response),
   })
   work.start()
   peer.keyWork = work

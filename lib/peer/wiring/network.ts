@@ -21,7 +21,7 @@ import { PeerMembership } from '../membership/peer-membership.js'
 import { throwIfStopping } from '../parts.js'
 import { offerBlobStore } from '../rpc/blob-store-calls.js'
 import { auditRejections } from '../rpc/control-handlers.js'
-import { answerDial } from '../rpc/dial-calls.js'
+import { handleDial } from '../rpc/dial-calls.js'
 import { callEngine } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
 import { installHandlers } from '../rpc/peer-handlers.js'
@@ -47,7 +47,7 @@ export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
     pool: () => peer.thePool(),
     clock: peer.clock,
     gate,
-    dial: (request) => answerDial(peer, request),
+    dial: (request) => handleDial(peer, request),
     engine: (request, signal) => callEngine(peer.options.drivers, request, signal),
     ingress: () => started(peer.ingress, 'ingress'),
     meet: (question) => peer.clusterJoin.asked(question, peer.ownKeys()),

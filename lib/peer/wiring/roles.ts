@@ -21,7 +21,7 @@ import type { StartupWatch } from '../joining/startup-watch.js'
 import { throwIfStopping } from '../parts.js'
 import { RoleChange } from '../role-change.js'
 import { blobStoreAsker } from '../rpc/blob-store-calls.js'
-import { answerDial } from '../rpc/dial-calls.js'
+import { handleDial } from '../rpc/dial-calls.js'
 import { dataHost, engineStoreHost, filesReporter } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
 import { taskAsker } from '../rpc/task-access.js'
@@ -70,7 +70,7 @@ export async function startRoles(peer: PeerState, holders: Holders, events: AppE
         ingress: () => started(peer.ingress, 'ingress'),
         bulk: peer.bulk,
         usage: usageSources(peer),
-        askDial: (request) => answerDial(peer, request),
+        askDial: (request) => handleDial(peer, request),
         askPeerReport: (node, address) => askPeerReport(peer, node, address),
         askBlobStore: blobStoreAsker(peer.id, peer.theBlobStore(), pool, peer.clock),
         askTask: taskAsker(peer.id, () => peer.agent, peer.thePool(), peer.clock),

@@ -169,8 +169,8 @@ export interface Cluster extends Topics, Coordination {
    */
   audit(o?: EventOptions): AsyncIterable<AuditEntry>
   /**
-   * Lists what is wrong now, with one entry for each cause and the worst first. It answers without a quorum too. If no manager
-   * answers, that is the one entry. The cluster's admin gets all namespaces, unless the call names one.
+   * Lists what is wrong now, with one entry for each cause and the worst first. It responds without a quorum too. If no manager
+   * responds, that is the one entry. The cluster's admin gets all namespaces, unless the call names one.
    * @example
    * const { items } = await cluster.problems()
    * for (const { severity, title, remedy } of items) console.log(`${severity}: ${title}; ${remedy}`)

@@ -8,13 +8,13 @@ import type { Traits } from './define.js'
 type Methods = typeof controlMethods
 
 export type AnyMethod = keyof Methods
-/** A method that answers with a stream. */
+/** A method that responds with a stream. */
 export type StreamMethod = { [M in AnyMethod]: Methods[M]['effect'] extends 'stream' ? M : never }[AnyMethod]
-/** A method that answers once. */
+/** A method that responds once. */
 export type UnaryMethod = Exclude<AnyMethod, StreamMethod>
 
 export type Params<M extends AnyMethod> = NonNullable<Methods[M]['types']>[0]
-/** The answer, or one item of a stream. */
+/** The response, or one item of a stream. */
 export type Result<M extends AnyMethod> = NonNullable<Methods[M]['types']>[1]
 
 export const methodNames = Object.keys(controlMethods) as readonly AnyMethod[]

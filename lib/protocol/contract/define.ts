@@ -8,7 +8,7 @@ export type Auditing = 'changes' | 'always' | 'refusals'
 
 interface Common<Schema, Params, Result> {
   readonly params: Schema
-  /** The answer, or one item of a stream. Write `returns<T>()`. */
+  /** The response, or one item of a stream. Write `returns<T>()`. */
   readonly result: Returns<Result>
   /** The roles that may call the method: see `accesses`. Some choices need a parameter, and do not compile without it. */
   readonly access:
@@ -45,23 +45,23 @@ interface Read<Params, Result> {
   readonly effect: 'read'
   /**
    * What a manager without a quorum does.
-   * - `marked`: it answers from its own tables, and marks the answer as stale.
-   * - `refused`: for answers on which programs base decisions.
-   * - `ifAsked`: refused, but the parameter `stale` asks for this manager's own answer at any time.
-   * - `always`: the answer is about this manager, and never needs the leader.
+   * - `marked`: it responds from its own tables, and marks the response as stale.
+   * - `refused`: for responses on which programs base decisions.
+   * - `ifAsked`: refused, but the parameter `stale` asks for this manager's own response at any time.
+   * - `always`: the response is about this manager, and never needs the leader.
    */
   readonly stale:
     | 'refused'
     | 'always'
     | ([Result] extends [readonly unknown[]] ? never : [Result] extends [object] ? 'marked' : never)
     | (Params extends { readonly stale: boolean } ? 'ifAsked' : never)
-  /** The answer may be long, so the leader serves one such read in each turn of the event loop. */
+  /** The response may be long, so the leader serves one such read in each turn of the event loop. */
   readonly isList?: true
   /** The cluster's admin may also ask about a removed namespace, as long as the audit trail has an entry of it. */
   readonly outlivesNamespace?: true
 }
 
-/** A write needs a quorum. If its answer is lost, its outcome is unknown. */
+/** A write needs a quorum. If its response is lost, its outcome is unknown. */
 interface Write<Params> {
   readonly effect: 'write'
   /**
@@ -78,7 +78,7 @@ interface Write<Params> {
   readonly isSentOnce?: true
   /** Its parameters are those of a put, and the caller's `PutGatherer` may send several in one call. */
   readonly isPut?: true
-  /** The answer is a join token, which grants access to the cluster. With `replaced`, the call has changed the token. */
+  /** The response is a join token, which grants access to the cluster. With `replaced`, the call has changed the token. */
   readonly token?: 'shown' | 'replaced'
 }
 
@@ -140,7 +140,7 @@ export function defineMethod<Schema extends v.GenericSchema, Result, Effect exte
   return declaration
 }
 
-/** Names the type of a method's answer. Answers come from managers, which are trusted, so they have no schema. */
+/** Names the type of a method's response. Responses come from managers, which are trusted, so they have no schema. */
 export function returns<Result>(): Returns<Result> {
   return {}
 }

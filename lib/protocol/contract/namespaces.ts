@@ -229,7 +229,7 @@ export const namespaceMethods = {
     keyRole: 'clusterAdmin',
     level: 6,
   }),
-  /** Answers with what goes. A retry with the same request id lists nothing. */
+  /** Responds with what goes. A retry with the same request id lists nothing. */
   'namespaces.purge': defineMethod({
     params: byName,
     result: returns<readonly NamespaceContent[]>(),

@@ -39,7 +39,7 @@ export interface UrlWhy {
   readonly url: string
   /** In the order in which a request takes them. */
   readonly steps: readonly PathStep[]
-  /** The first broken step. Absent if the URL should answer. */
+  /** The first broken step. Absent if the URL should respond. */
   readonly broken?: PathStep
   /** Set if the response came from a manager without quorum. */
   readonly stale?: boolean

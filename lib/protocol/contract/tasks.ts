@@ -11,7 +11,7 @@ import type { Call } from './call.js'
 import { defineMethod, returns } from './define.js'
 import type { LogLine, LogSearchOptions } from './insight/logs.js'
 import type { List, Meta } from './objects.js'
-import { type TaskAnswer, taskRequestSchema } from './peers/task-access.js'
+import { type TaskResponse, taskRequestSchema } from './peers/task-access.js'
 import { byRef, ref } from './schemas.js'
 
 /** One attempt to run a replica of a service. A restart makes a new task. */
@@ -190,7 +190,7 @@ export interface TaskPage extends List<Task> {
 /** @internal */
 export const taskMethods = {
   /**
-   * Returns all tasks, or one page if `after` is set. Pass '' for the first page, then each answer's `next`. Pages include the
+   * Returns all tasks, or one page if `after` is set. Pass '' for the first page, then each response's `next`. Pages include the
    * tasks of removed services that are still stopping. Release 0.1.0 has no paging, and refuses `after`.
    */
   'tasks.list': defineMethod({
@@ -241,7 +241,7 @@ export const taskMethods = {
   }),
   'tasks.exec': defineMethod({
     params: v.strictObject({ ref, request: taskRequestSchema }),
-    result: returns<TaskAnswer>(),
+    result: returns<TaskResponse>(),
     effect: 'stream',
     servedBy: 'leader',
     access: 'operators',
@@ -251,7 +251,7 @@ export const taskMethods = {
   }),
   'tasks.stats': defineMethod({
     params: byRef,
-    result: returns<TaskAnswer>(),
+    result: returns<TaskResponse>(),
     effect: 'stream',
     servedBy: 'leader',
     access: 'everybody',

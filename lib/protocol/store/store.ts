@@ -230,9 +230,9 @@ export class Store implements AsyncDisposable {
       // A rejection or no-op may rest on stale tables: commands may be in flight, or this leader may be deposed. Commit an empty
       // command, then decide again.
       await this.#submit([], { ...options, requestId: makeId(this.#random) })
-      const answered =
+      const applied =
         options.requestId === undefined ? undefined : this.#tables.outcomeOf(options.requestId, options.fingerprints)
-      if (answered?.ok === true) return answered
+      if (applied?.ok === true) return applied
       decided = decide(this.#tables, ops)
     }
     return decided.length === 0 ? { ok: true, version: this.appliedIndex } : await this.#submit(decided, options)

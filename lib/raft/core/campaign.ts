@@ -34,14 +34,14 @@ export function hasUnappliedConfChange({ log }: Server): boolean {
 export function campaign(raft: Server, kind: CampaignKind): void {
   if (kind === 'pre-election') raft.becomePreCandidate()
   else raft.becomeCandidate()
-  const [request, answer] =
+  const [request, responseType] =
     kind === 'pre-election' ? (['MsgPreVote', 'MsgPreVoteResp'] as const) : (['MsgVote', 'MsgVoteResp'] as const)
   const term = kind === 'pre-election' ? raft.term + 1 : raft.term
   const { log } = raft
   for (const id of raft.tracker.voters.ids()) {
     if (id === raft.id) {
       // Our own vote counts once it is durable, like any other.
-      raft.queue(makeMessage(answer, raft.id, id, term))
+      raft.queue(makeMessage(responseType, raft.id, id, term))
       continue
     }
     const context = kind === 'transfer' ? TRANSFER_CONTEXT : null

@@ -240,7 +240,7 @@ export class Tracker implements Acknowledged {
     if (!this.#votes.has(id)) this.#votes.set(id, vote === 'granted')
   }
 
-  /** A voter's answer in the present election; undefined until it arrives. */
+  /** A voter's response in the present election; undefined until it arrives. */
   voteOf(id: RaftId): 'granted' | 'rejected' | undefined {
     if (!this.#votes.has(id)) return undefined
     return this.#votes.get(id) ? 'granted' : 'rejected'

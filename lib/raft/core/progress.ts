@@ -97,7 +97,7 @@ export class Progress {
   pendingSnapshot = 0
   /** Whether the peer has responded since the last quorum check. */
   recentActive = false
-  /** Waiting for an answer or a heartbeat before the next append. */
+  /** Waiting for a response or a heartbeat before the next append. */
   appendPaused = false
 
   constructor(id: RaftId, next: number, isLearner: boolean, limits: InflightLimits) {

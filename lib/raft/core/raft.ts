@@ -147,7 +147,7 @@ export class Raft implements Server {
     // Term 0 marks local messages, and requests on their way to a leader of any term.
     if (m.term !== 0 && m.term !== this.term) {
       if (m.term < this.term) {
-        this.#answerStale(m)
+        this.#respondToStale(m)
         return
       }
       if (this.#shouldIgnore(m)) return
@@ -210,7 +210,7 @@ export class Raft implements Server {
     this.becomeFollower(m.term, fromLeader ? m.from : NONE)
   }
 
-  #answerStale(m: Message): void {
+  #respondToStale(m: Message): void {
     const { checkQuorum, preVote } = this.options
     if ((checkQuorum || preVote) && (m.type === 'MsgHeartbeat' || m.type === 'MsgApp')) {
       // This peer raised its term while partitioned, and the leader's followers will not vote for it. Replying with the higher
@@ -231,14 +231,14 @@ export class Raft implements Server {
       (this.vote === NONE && this.lead === NONE) ||
       // Granting a pre-vote changes no state.
       (m.type === 'MsgPreVote' && m.term > this.term)
-    const answer = m.type === 'MsgVote' ? 'MsgVoteResp' : 'MsgPreVoteResp'
+    const responseType = m.type === 'MsgVote' ? 'MsgVoteResp' : 'MsgPreVoteResp'
     // Learners vote too: the candidate may know of their promotion before they do.
     if (!mayVote || !this.log.isUpToDate(m.index, m.logTerm)) {
-      this.send(answer, m.from, { reject: true, ...(this.options.electionsAsInEtcd ? {} : this.#lastCommitted()) })
+      this.send(responseType, m.from, { reject: true, ...(this.options.electionsAsInEtcd ? {} : this.#lastCommitted()) })
       return
     }
     // Reply with the request's term, because a pre-vote is granted for a future term.
-    this.queue(makeMessage(answer, this.id, m.from, m.term))
+    this.queue(makeMessage(responseType, this.id, m.from, m.term))
     if (m.type === 'MsgPreVote') return
     this.electionElapsed = 0
     this.vote = m.from

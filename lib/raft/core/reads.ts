@@ -22,29 +22,29 @@ export function releasePostponedReads(raft: Server): void {
 
 function enqueue(raft: Server, request: Message): void {
   const { committed } = raft.log
-  if (raft.options.readOnlyOption === 'lease') answer(raft, request, committed)
+  if (raft.options.readOnlyOption === 'lease') respond(raft, request, committed)
   else raft.reads.add(committed, request)
 }
 
 function askForConfirmation(raft: Server): void {
   raft.reads.ack(raft.id, raft.reads.lastPosition)
-  answerConfirmed(raft)
+  respondToConfirmed(raft)
   if (raft.reads.lastPosition > 0) broadcastHeartbeat(raft)
 }
 
-/** A follower's heartbeat answer proves that it still followed us at the position it echoes. */
+/** A follower's heartbeat response proves that it still followed us at the position it echoes. */
 export function acknowledgeReads(raft: Server, from: RaftId, context: Uint8Array | null): void {
   const position = readPosition(context)
   if (position === 0) return
   raft.reads.ack(from, position)
-  answerConfirmed(raft)
+  respondToConfirmed(raft)
 }
 
-function answerConfirmed(raft: Server): void {
-  for (const { index, request } of raft.reads.takeConfirmed(raft.tracker.voters)) answer(raft, request, index)
+function respondToConfirmed(raft: Server): void {
+  for (const { index, request } of raft.reads.takeConfirmed(raft.tracker.voters)) respond(raft, request, index)
 }
 
-function answer(raft: Server, request: Message, index: number): void {
+function respond(raft: Server, request: Message, index: number): void {
   if (request.from === NONE || request.from === raft.id) {
     raft.readStates.push({ index, requestCtx: request.entries[0]!.data })
     return

@@ -353,7 +353,7 @@ export class RaftRunner implements AsyncDisposable {
   }
 
   /**
-   * A piece of a snapshot from the leader; resolves with the answer, which the transport takes back to the sender.
+   * A piece of a snapshot from the leader; resolves with the response, which the transport takes back to the sender.
    * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_WIRE_VERSION, ERR_SKEIN_BUSY, ERR_SKEIN_STOPPED
    */
   async receiveSnapshotPiece(from: RaftId, piece: Uint8Array): Promise<Uint8Array> {
@@ -482,7 +482,7 @@ export class RaftRunner implements AsyncDisposable {
     this.#reader.leaves()
     if (ready.softState !== undefined) this.#softStateChanged(ready.softState.raftState)
     if (ready.snapshot !== undefined) this.#applier.restoring(ready.snapshot.index)
-    this.#reader.answered(ready.readStates)
+    this.#reader.onReadStates(ready.readStates)
     for (const message of ready.messages) {
       if (message.to === APPEND_THREAD) this.#appender.push(message)
       else if (message.to === APPLY_THREAD) this.#applier.push(message)

@@ -33,7 +33,7 @@ export interface RaftRunnerStatus {
   readonly conf: ConfState
   /** By member; empty unless this peer leads. */
   readonly progress: ReadonlyMap<RaftId, ProgressStatus>
-  /** Whether enough voters answer. */
+  /** Whether enough voters respond. */
   readonly quorum: QuorumStatus
   /** Snapshots on their way from and to this peer. */
   readonly transfers: readonly SnapshotTransfer[]

@@ -93,7 +93,7 @@ export interface AgentStopOptions {
    * `keep-containers` leaves containers running and stops all other tasks.
    */
   readonly drain?: 'stop-tasks' | 'leave-tasks' | 'keep-containers'
-  /** Aborts when too few managers remain to record the leave request. The agent then stops waiting for an answer. */
+  /** Aborts when too few managers remain to record the leave request. The agent then stops waiting for a response. */
   readonly unheard?: AbortSignal
 }
 
@@ -447,6 +447,6 @@ interface SessionOutcome {
   readonly error: unknown
   readonly wasOpen: boolean
   readonly isLeaderGone: boolean
-  /** The manager's answer named the leader. */
+  /** The manager's response named the leader. */
   readonly isRedirected: boolean
 }

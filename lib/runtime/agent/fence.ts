@@ -59,8 +59,8 @@ export class Fence {
   }
 
   /**
-   * Records that the request sent at `sent` was answered by a manager that was leader at most `ledAgoMs` before answering.
-   * Overdue tasks are stopped first: an answer from before a host slept proves nothing about the time since.
+   * Records that the request sent at `sent` was answered by a manager that was leader at most `ledAgoMs` before responding.
+   * Overdue tasks are stopped first: a response from before a host slept proves nothing about the time since.
    */
   confirmContact(sent: Moment, ledAgoMs: number): void {
     this.check()

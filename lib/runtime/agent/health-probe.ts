@@ -78,7 +78,7 @@ export function addressOf(given: number | string | undefined, { unit, spec }: Pr
   if (port === undefined) throw new Error('the task has no port to probe')
   const forwarded = unit.forwardedPorts?.[`${port}/tcp`]
   if (forwarded !== undefined) return { host: '127.0.0.1', port: forwarded }
-  // On the node's own port, another program could answer for the container.
+  // On the node's own port, another program could respond for the container.
   if (unit.host === undefined && hasOwnAddress(spec)) throw new Error('the container has no address')
   return { host: unit.host ?? '127.0.0.1', port }
 }

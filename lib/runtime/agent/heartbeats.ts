@@ -2,7 +2,7 @@ import { abortable } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { momentOf } from '../../base/moment.js'
-import { afterFairly, noAnswer } from '../../overlay/transport/lateness.js'
+import { afterFairly, noResponseError } from '../../overlay/transport/lateness.js'
 import type { SessionApi, SessionOpened } from '../../protocol/contract/peers/session.js'
 import type { Reporter } from './reporter.js'
 import type { Worker } from './worker.js'
@@ -43,14 +43,14 @@ export async function beat(
   const send = async (timeoutMs: number): Promise<void> => {
     if (signal.aborted) return
     const sent = momentOf(clock)
-    cancel = afterFairly(clock, timeoutMs, () => failed.reject(noAnswer('heartbeat', timeoutMs)))
-    const answer = await api.beat(node, opened.session, undefined, isAsked ? worker.observer.observation() : undefined)
+    cancel = afterFairly(clock, timeoutMs, () => failed.reject(noResponseError('heartbeat', timeoutMs)))
+    const response = await api.beat(node, opened.session, undefined, isAsked ? worker.observer.observation() : undefined)
     if (isOver || signal.aborted) return
     cancel()
-    if (answer.ledAgoMs !== undefined) worker.confirmContact(sent, answer.ledAgoMs)
-    isAsked = answer.observe !== undefined
-    if (answer.observe !== undefined) worker.observer.replied(answer.observe)
-    cancel = sendAfter(answer.heartbeatMs)
+    if (response.ledAgoMs !== undefined) worker.confirmContact(sent, response.ledAgoMs)
+    isAsked = response.observe !== undefined
+    if (response.observe !== undefined) worker.observer.replied(response.observe)
+    cancel = sendAfter(response.heartbeatMs)
   }
   let cancel = sendAfter(opened.heartbeatMs)
   const unsubscribe = reporter.onStarted(() => {

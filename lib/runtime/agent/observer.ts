@@ -28,14 +28,14 @@ interface TaskGap {
 
 interface Pings {
   /** When the last answered ping was sent. */
-  answeredMs: number
+  ackedPingMs: number
   isPending: boolean
   /** Why the last ping failed. */
   why: string | undefined
 }
 
-/** A slower answer restarts the monitor periods of the driver's tasks. Until then it holds up the reports on the whole node. */
-const answerMs = 3_000
+/** A slower response restarts the monitor periods of the driver's tasks. Until then it holds up the reports on the whole node. */
+const responseTimeoutMs = 3_000
 /** The time between pings while no monitor period waits for one. */
 const idlePingMs = 5_000
 /** The time between pings without a session. A monitor period may be running, and no leader can say so. */
@@ -97,9 +97,9 @@ export class Observer {
   observation(): Observation {
     const nowMs = this.#deps.clock.now()
     let lagMs = 0
-    for (const [driver, { answeredMs, why }] of this.#pings) {
-      if (why === undefined) lagMs = Math.max(lagMs, this.#repliedMs - answeredMs)
-      else for (const task of this.#deps.tasksOf(driver)) this.#open(task, 'driver', answeredMs, why)
+    for (const [driver, { ackedPingMs, why }] of this.#pings) {
+      if (why === undefined) lagMs = Math.max(lagMs, this.#repliedMs - ackedPingMs)
+      else for (const task of this.#deps.tasksOf(driver)) this.#open(task, 'driver', ackedPingMs, why)
     }
     // The tasks of one engine have the same gap.
     const gaps = new Map<string, ReportedGap & { readonly tasks: string[] }>()
@@ -129,9 +129,9 @@ export class Observer {
         this.#pings.delete(driver.name)
         continue
       }
-      const pings = this.#pings.get(driver.name) ?? { answeredMs: nowMs - longAgoMs, isPending: false, why: undefined }
+      const pings = this.#pings.get(driver.name) ?? { ackedPingMs: nowMs - longAgoMs, isPending: false, why: undefined }
       this.#pings.set(driver.name, pings)
-      const isDue = wanted === 'fresh' || pings.why !== undefined || nowMs >= pings.answeredMs + idlePingMs
+      const isDue = wanted === 'fresh' || pings.why !== undefined || nowMs >= pings.ackedPingMs + idlePingMs
       if (isDue && !pings.isPending) void this.#ping(driver, pings)
     }
   }
@@ -142,14 +142,14 @@ export class Observer {
     const [sentMs, over] = [clock.now(), new AbortController()]
     pings.isPending = true
     try {
-      await within(clock, answerMs, Promise.resolve(driver.ping?.(over.signal)), signal, 'ping')
+      await within(clock, responseTimeoutMs, Promise.resolve(driver.ping?.(over.signal)), signal, 'ping')
       if (pings.why !== undefined) for (const task of this.#deps.tasksOf(driver.name)) this.#close(task, 'driver')
-      Object.assign(pings, { answeredMs: sentMs, why: undefined })
+      Object.assign(pings, { ackedPingMs: sentMs, why: undefined })
     } catch (error) {
       if (signal.aborted) return
       const isSlow = isSkeinError(error, 'ERR_SKEIN_TIMEOUT')
-      pings.why = isSlow ? `the ${driver.name} driver gets no response within ${answerMs / 1000} s` : messageOf(error)
-      for (const task of this.#deps.tasksOf(driver.name)) this.#open(task, 'driver', pings.answeredMs, pings.why)
+      pings.why = isSlow ? `the ${driver.name} driver gets no response within ${responseTimeoutMs / 1000} s` : messageOf(error)
+      for (const task of this.#deps.tasksOf(driver.name)) this.#open(task, 'driver', pings.ackedPingMs, pings.why)
     } finally {
       pings.isPending = false
       over.abort()

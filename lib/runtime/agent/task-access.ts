@@ -5,7 +5,7 @@ import { anySignal } from '../../base/async/any-signal.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { kindOf } from '../../base/user-code.js'
 import type { ExecOptions } from '../../model/tasks/task-io.js'
-import { piecesOf, type TaskAnswer, type TaskRequest } from '../../protocol/contract/peers/task-access.js'
+import { piecesOf, type TaskRequest, type TaskResponse } from '../../protocol/contract/peers/task-access.js'
 import type { Unit } from '../drivers/driver.js'
 import { attend } from './attend.js'
 import type { TaskRunner } from './task-runner.js'
@@ -35,7 +35,7 @@ export class TaskAccess {
   }
 
   /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_BUSY */
-  async *ask(task: string, request: TaskRequest, signal: AbortSignal): AsyncGenerator<TaskAnswer, void> {
+  async *ask(task: string, request: TaskRequest, signal: AbortSignal): AsyncGenerator<TaskResponse, void> {
     try {
       if (request.type === 'input') await this.#feed(task, request)
       else if (request.type === 'stats')
@@ -79,7 +79,7 @@ export class TaskAccess {
     }
   }
 
-  async *#run(task: string, callersId: string, work: Work, caller: AbortSignal): AsyncGenerator<TaskAnswer, void> {
+  async *#run(task: string, callersId: string, work: Work, caller: AbortSignal): AsyncGenerator<TaskResponse, void> {
     const [namespace, id] = [this.#namespaceOf(task), this.#keyOf(task, callersId)]
     const own = [...this.#commands.values()].filter((each) => each.namespace === namespace).length
     if (namespace !== undefined && own >= commandsOfTenantMax) {

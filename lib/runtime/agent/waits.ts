@@ -1,7 +1,7 @@
 import { abortable } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
-import { afterFairly, noAnswer } from '../../overlay/transport/lateness.js'
+import { afterFairly, noResponseError } from '../../overlay/transport/lateness.js'
 
 /** @throws {SkeinError} ERR_SKEIN_ABORTED */
 export async function pauseOrThrow(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
@@ -15,7 +15,7 @@ export async function pauseOrThrow(clock: Clock, delayMs: number, signal: AbortS
 }
 
 /**
- * Waits for an answer; a stall of our own process is not held against the other end.
+ * Waits for a response; a stall of our own process is not held against the other end.
  * @throws {SkeinError} ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED, or what `work` rejects with
  */
 export async function within<T>(
@@ -26,10 +26,10 @@ export async function within<T>(
   what: string,
 ): Promise<T> {
   const late = deferred<never>()
-  const cancel = afterFairly(clock, timeoutMs, () => late.reject(noAnswer(what, timeoutMs)))
+  const cancel = afterFairly(clock, timeoutMs, () => late.reject(noResponseError(what, timeoutMs)))
   try {
-    const answer = Promise.race([work, late.promise])
-    return await (signal === undefined ? answer : abortable(answer, signal, what))
+    const result = Promise.race([work, late.promise])
+    return await (signal === undefined ? result : abortable(result, signal, what))
   } finally {
     cancel()
   }

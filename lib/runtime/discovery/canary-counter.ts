@@ -37,7 +37,7 @@ export class CanaryCounter {
   }
 
   /** Counts a request that has ended. @param task The task that was chosen for it. */
-  answered(task: string, outcome: Outcome): void {
+  countResponse(task: string, outcome: Outcome): void {
     const verdict = verdictOf(outcome)
     // Such a request is no error, but it stays unanswered. Otherwise a hung canary with impatient clients would be promoted.
     if (verdict === 'abandoned' && (outcome.durationMs ?? 0) >= shortTimeoutMs) this.sent(task)
@@ -52,7 +52,8 @@ export class CanaryCounter {
    * does not listen would otherwise be promoted without a single error.
    */
   refused(task: string): void {
-    if (this.#catalog.service(this.#catalog.task(task)?.service ?? '')?.canary?.isWatched) this.answered(task, { status: 502 })
+    if (this.#catalog.service(this.#catalog.task(task)?.service ?? '')?.canary?.isWatched)
+      this.countResponse(task, { status: 502 })
   }
 
   reports(): readonly CanaryReport[] {

@@ -10,7 +10,7 @@ export interface Outcome {
   readonly durationMs?: number
 }
 
-/** The statuses of gRPC that stand for a 5xx answer: unknown, deadline exceeded, unimplemented, internal, unavailable, data loss. */
+/** The statuses of gRPC that stand for a 5xx response: unknown, deadline exceeded, unimplemented, internal, unavailable, data loss. */
 const grpcErrors: ReadonlySet<number | undefined> = new Set([2, 4, 12, 13, 14, 15])
 
 /**

@@ -6,7 +6,7 @@ import type { RuntimeDriver } from './driver.js'
  * it, so the record of a node with the built-in drivers needs no level.
  */
 export function declarationsOf(drivers: readonly RuntimeDriver[]): Declarations {
-  // The leader addresses a node, not a driver, so only one store of a peer can answer.
+  // The leader addresses a node, not a driver, so only one store of a peer can respond.
   const storing = drivers.find(({ store }) => store !== undefined)
   return Object.fromEntries(
     drivers.flatMap((driver) => {

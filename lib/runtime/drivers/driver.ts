@@ -30,7 +30,7 @@ export interface RuntimeDriver {
   status?(): DriverStatus
   /**
    * Resolves if the driver would notice the end of its tasks now, and rejects with the reason if not. For a driver that depends on
-   * an engine or an API. Time without an answer does not count towards `update.monitorMs`. It is called about once a second during
+   * an engine or an API. Time without a response does not count towards `update.monitorMs`. It is called about once a second during
    * a deploy, so it must be cheap. Without this method, the driver's tasks always count as observed.
    */
   ping?(signal: AbortSignal): Promise<void>

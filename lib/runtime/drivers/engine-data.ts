@@ -93,7 +93,7 @@ export interface DataCalls {
   /** Also sees what the peer's user cannot. An existing volume counts as `data`, unless a `folder` of it is named. */
   lookAtData: [Pick<Work, 'places'>, readonly RootLook[]]
   // Nodes below feature level 6 do not report the paths.
-  /** Gets the image of a task that is about to come. With `withVolumes`, the node answers with its VOLUME paths. */
+  /** Gets the image of a task that is about to come. With `withVolumes`, the node responds with its VOLUME paths. */
   fetchImage: [
     { readonly task: string; readonly spec: ResolvedServiceSpec['task']; readonly withVolumes?: true },
     readonly string[] | null,

@@ -10,10 +10,10 @@ const usualBytesMax = 256 * 1024
 const restBytes = 4 * 1024 ** 2
 /** Bounds the memory if a busy engine makes a running command look exited again and again. */
 const heldBytesMax = 16 * 1024 ** 2
-/** A check, and the wait for its answer, must both fit into the two seconds. */
+/** A check, and the wait for its response, must both fit into the two seconds. */
 const checkMs = 400
 
-/** @param isRunning Asked only while the reader lags. An error or a late answer counts as false: an engine blocks during an exit. */
+/** @param isRunning Asked only while the reader lags. An error or a late response counts as false: an engine blocks during an exit. */
 export async function* readAhead<Chunk extends Uint8Array>(
   source: AsyncIterable<Chunk>,
   isRunning: (signal: AbortSignal) => Promise<boolean>,

@@ -33,14 +33,14 @@ export function callOn<Remote>(local: (method: string) => Remote | Promise<Remot
 export function openChannel<Remote>(port: Port, local: (method: string) => object): Call<Remote> {
   const waiting = new Map<number, Deferred<unknown>>()
   const serve = callOn(local) as (method: string, ...args: unknown[]) => Promise<unknown>
-  const answer = (message: Message): unknown => port.send(message, undefined, () => undefined) // fails only if the caller is gone
+  const respond = (message: Message): unknown => port.send(message, undefined, () => undefined) // fails only if the caller is gone
   let lastId = 0
   port.on('message', (message: Message, attached?: Socket | Handle) => {
     const { id } = message
     if ('method' in message) {
       serve(message.method, ...message.args, attached).then(
-        (result) => answer({ id, result }),
-        (error: unknown) => answer({ id, error: messageOf(error) }),
+        (result) => respond({ id, result }),
+        (error: unknown) => respond({ id, error: messageOf(error) }),
       )
     } else if (message.error === undefined) waiting.get(id)?.resolve(message.result)
     else waiting.get(id)?.reject(new Error(message.error))

@@ -14,7 +14,7 @@ export interface FoundProxy extends StartedProxy {
 }
 
 /** As long as the watchdog waits. A proxy that is silent for longer is frozen, and would keep its ports for ever. */
-const answerMs = 15_000
+const responseTimeoutMs = 15_000
 
 /** The newest comes first. Removes the sockets of dead proxies, and kills frozen ones. @param local Serves a proxy's calls. */
 export async function findProxies(dir: SocketDir, local: (pid: number) => object): Promise<readonly FoundProxy[]> {
@@ -53,7 +53,7 @@ async function reach(path: string, pid: number, local: object): Promise<FoundPro
     if (!killProxy(pid)) port.disconnect()
   }
   const over = new AbortController()
-  sleep(answerMs, undefined, { signal: over.signal }).then(kill, () => undefined)
+  sleep(responseTimeoutMs, undefined, { signal: over.signal }).then(kill, () => undefined)
   const greeting = await call('greet').catch(() => undefined) // the proxy has ended meanwhile
   over.abort()
   return greeting && { greeting, pid, call, ended, kill, leave: () => port.disconnect() }

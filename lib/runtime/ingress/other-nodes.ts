@@ -20,7 +20,7 @@ export interface OtherNodes {
   readonly peers: readonly HostPort[]
 }
 
-/** Set on a node whose address does not answer. The nodes in `except` cannot be dialled either. */
+/** Set on a node whose address does not respond. The nodes in `except` cannot be dialled either. */
 export interface Undiallable {
   readonly except: ReadonlySet<string>
 }

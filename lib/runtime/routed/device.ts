@@ -124,7 +124,7 @@ export class WireGuardDevice {
   async #ensureRouting(plan: RoutedPlan, links: readonly Link[]): Promise<void> {
     const { node } = this.#deps
     const devices = new Set(links.filter(({ flags }) => flags.includes('UP')).map(({ ifname }) => ifname))
-    // A container asks for remote addresses by ARP, as if they were on its bridge. The host answers for those that it has a route to.
+    // A container asks for remote addresses by ARP, as if they were on its bridge. The host responds for those that it has a route to.
     for (const { bridge } of joinedNetworks(node, plan).filter((network) => devices.has(network.bridge))) {
       await writeFile(`/proc/sys/net/ipv4/conf/${bridge}/proxy_arp`, '1')
       await writeFile(`/proc/sys/net/ipv4/neigh/${bridge}/proxy_delay`, '0')

@@ -70,11 +70,12 @@ await t.test('questions of socket.io that outlast an outage include the forgotte
   outage = ended.promise
   const early = [a.names(), a.io.serverSideEmitWithAck('who')].map((each) => each.catch(() => 'failed'))
   await a.counts(1)
-  const answers = Promise.all([a.names(), ask(a.io), a.io.serverSideEmitWithAck('who')])
+  const responses = Promise.all([a.names(), ask(a.io), a.io.serverSideEmitWithAck('who')])
   t.strictSame(await ask(a.io.local), ['a'])
   ended.resolve()
-  t.strictSame(await answers, [['a', 'b'], ['a', 'b'], ['b']])
-  for (const answer of await Promise.all(early)) t.match(String(answer), /^failed$|b$/, 'an earlier question is never partial')
+  t.strictSame(await responses, [['a', 'b'], ['a', 'b'], ['b']])
+  for (const response of await Promise.all(early))
+    t.match(String(response), /^failed$|b$/, 'an earlier question is never partial')
 })
 
 await t.test('without a quorum', slow, async (t) => {
@@ -91,8 +92,8 @@ await t.test('without a quorum', slow, async (t) => {
   const a = await socketServer(t, peer, 'a', { prefix: 'alone/', deadlineMs })
   await manager.stop()
 
-  const answers = await Promise.all(sessions.map(({ url, cookie }) => visit(url, cookie)))
-  t.match(answers, Array(3).fill({ status: 500, cookie: undefined }), 'a request with a session fails, and keeps its cookie')
+  const responses = await Promise.all(sessions.map(({ url, cookie }) => visit(url, cookie)))
+  t.match(responses, Array(3).fill({ status: 500, cookie: undefined }), 'a request with a session fails, and keeps its cookie')
   for (const { url } of sessions) t.match(await visit(url), { status: 200, text: 'nobody' })
   t.strictSame(await Promise.all([closed.status(), open.status()]), [500, 200], 'a limiter fails, or passes if it is told to')
   await t.resolves(async () => await open.store.decrement('client'), 'a failed decrement cannot end the process')

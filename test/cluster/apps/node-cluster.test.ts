@@ -26,6 +26,6 @@ t.test('each worker of node:cluster listens on a port of its own', { timeout: 60
 
 t.test('a fixed port is taken by one worker and refused to the others', { timeout: 60_000 }, async (t) => {
   const [port] = await freePorts(1)
-  const answers = await startWorkers(t, `127.0.0.1:${port}`)
-  t.same([...answers].sort(), [`127.0.0.1:${port}`, 'ERR_SKEIN_PORT_IN_USE', 'ERR_SKEIN_PORT_IN_USE'])
+  const responses = await startWorkers(t, `127.0.0.1:${port}`)
+  t.same([...responses].sort(), [`127.0.0.1:${port}`, 'ERR_SKEIN_PORT_IN_USE', 'ERR_SKEIN_PORT_IN_USE'])
 })

@@ -127,13 +127,13 @@ t.test('a service warns of its templates, and is refused if one stands in for a 
   const create = async (kind: 'Config' | 'Secret', Name: string, text: string) => {
     await api.ask(`POST /${kind.toLowerCase()}s/create`, { Name, Data: base64(text), Templating: { Name: 'golang' } })
     const ContainerSpec = { Image: `a@sha256:${'0'.repeat(64)}`, [`${kind}s`]: [{ [`${kind}Name`]: Name, File: { Name } }] }
-    const answer = await api.ask('POST /services/create', {
+    const response = await api.ask('POST /services/create', {
       Name,
       Mode: { Replicated: { Replicas: 0 } },
       TaskTemplate: { ContainerSpec },
     })
     for (const resource of ['service', kind.toLowerCase()]) await api.ask(`DELETE /${resource}s/${Name}`)
-    return answer
+    return response
   }
   t.match((await create('Config', 'banner', '{{ .Node.ID }}')).body, { Warnings: [/config banner: .*no template/] })
   for (const kind of ['Config', 'Secret'] as const)

@@ -17,10 +17,10 @@ t.teardown(() => dispatcher.destroy())
 async function visit(url: string, secret: string, extra: Record<string, string> = {}) {
   const ask = (path: string, bearer: string, init: { method?: string; body?: string } = {}) =>
     fetch(new URL(`api/${path}`, url), { ...init, dispatcher, headers: { ...extra, authorization: `Bearer ${bearer}` } })
-  const answer = await ask('session', secret, { method: 'POST' })
-  const { token = '', error } = (await answer.json()) as { token?: string; error?: string }
+  const response = await ask('session', secret, { method: 'POST' })
+  const { token = '', error } = (await response.json()) as { token?: string; error?: string }
   return {
-    status: answer.status,
+    status: response.status,
     error,
     get: (path: string) => ask(path, token),
     signOut: () => ask('session', token, { method: 'DELETE' }),

@@ -46,17 +46,17 @@ t.test('idle connections make room for a probe', async (t) => {
 
 t.test('a starting peer is live but not ready, and a stopped peer closes the port', async (t) => {
   const listen = `127.0.0.1:${await freePort()}`
-  const [asked, answer] = [deferred<void>(), deferred<string>()]
+  const [asked, response] = [deferred<void>(), deferred<string>()]
   const join = (): Promise<string> => {
     asked.resolve()
-    return answer.promise
+    return response.promise
   }
   const starting = createPeer({ monitoring: { listen }, join })
   await asked.promise
   for (const path of ['livez', 'metrics']) t.equal((await fetch(`http://${listen}/${path}`)).status, 200)
   t.strictSame(await (await fetch(`http://${listen}/readyz`)).json(), { ok: false, reasons: ['the peer is starting'] })
   t.equal((await fetch(`http://${listen}/servingz`)).status, 503)
-  answer.resolve(await first.invite('worker'))
+  response.resolve(await first.invite('worker'))
   const peer = await starting
   t.strictSame(await (await get(peer, '/readyz')).json(), { ok: true, reasons: [] })
   await peer.stop()

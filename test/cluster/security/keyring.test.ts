@@ -117,7 +117,7 @@ async function stolenNode(t: Teardown, joinString: string) {
   const pool = LinkPool.client(host, { clock: systemClock, random: systemRandom })
   t.teardown(() => pool.stop())
   const keys = await makeKeyPair()
-  const answer = await joinCluster({
+  const response = await joinCluster({
     pool,
     addresses,
     clock: systemClock,
@@ -135,7 +135,7 @@ async function stolenNode(t: Teardown, joinString: string) {
       labels: {},
     },
   })
-  credentials.replace({ own: { certificate: answer.certificate, keys }, trust: answer.trust })
+  credentials.replace({ own: { certificate: response.certificate, keys }, trust: response.trust })
   const knows: { ring: Keyring | undefined } = { ring: undefined }
   const link = await pool.dial(addresses[0] as string)
   const updates = (async () => {
@@ -144,7 +144,7 @@ async function stolenNode(t: Teardown, joinString: string) {
   // The stream ends with the link when the node is removed.
   updates.catch(() => undefined)
   const ring = await eventually('its keys', async () => knows.ring)
-  return { node, cluster: answer.trust.cluster, ring, latest: () => knows.ring, over: link.ended }
+  return { node, cluster: response.trust.cluster, ring, latest: () => knows.ring, over: link.ended }
 }
 
 t.test('the keys of a removed node are refused under any sender id', async (t) => {

@@ -10,7 +10,7 @@ import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { joinCluster } from '../../../lib/control/client/connection/join-requests.js'
 import { connect } from '../../../lib/index.js'
 import { LinkPool } from '../../../lib/overlay/transport/index.js'
-import { readRenewAnswer } from '../../../lib/protocol/contract/peers/join.js'
+import { readRenewResponse } from '../../../lib/protocol/contract/peers/join.js'
 import {
   Credentials,
   digestOf,
@@ -140,9 +140,9 @@ t.test(
       const link = await pool.dial(peer.address, { purpose: 'bulk' })
       const { publicKey } = next
       const proof = provePossession(next, { purpose: 'renew', id, publicKey, binding: link.binding })
-      const answer = readRenewAnswer(await link.call('join.renew', { publicKey, proof }))
+      const response = readRenewResponse(await link.call('join.renew', { publicKey, proof }))
       link.close('answered')
-      return { certificate: answer.certificate, keys: next }
+      return { certificate: response.certificate, keys: next }
     }
     const early = await renew()
     credentials.replace({ own: early })

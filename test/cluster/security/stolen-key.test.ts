@@ -62,8 +62,8 @@ async function rejectedMethods(link: Link, role: LinkRole): Promise<string[]> {
     return isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.verb === method && error.detail.role === role
   }
   const names = [...methods.keys()]
-  const answers = await Promise.all(names.map(isRejected))
-  return names.filter((_method, at) => answers[at])
+  const responses = await Promise.all(names.map(isRejected))
+  return names.filter((_method, at) => responses[at])
 }
 
 const beyond = (role: LinkRole): string[] =>
@@ -156,11 +156,11 @@ t.test('a worker that restarts without managers still refuses removed nodes', as
   const over = new AbortController()
   const alone = createPeer({ dir, signal: over.signal })
   const stopped = t.rejects(alone, 'it never finds a manager')
-  const answer = async (): Promise<unknown> => {
+  const response = async (): Promise<unknown> => {
     const result = await pool.dial(worker.address).catch((error: unknown) => error)
     return /refused the connection/.test(String(result)) ? result : undefined
   }
-  t.match(await eventually('it listens', answer), { message: /was removed/ })
+  t.match(await eventually('it listens', response), { message: /was removed/ })
   over.abort()
   await stopped
 })

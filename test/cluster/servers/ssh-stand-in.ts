@@ -8,18 +8,18 @@ import { connect } from 'node:net'
 const after = (flag: string): string => process.argv[process.argv.indexOf(flag) + 1] ?? ''
 const [config, host] = [after('-F'), after('--')]
 writeFileSync(`${config}.${host}.${process.pid}`, '')
-const answer: number | string = JSON.parse(readFileSync(config, 'utf8'))[host]
+const response: number | string = JSON.parse(readFileSync(config, 'utf8'))[host]
 
 function fail(message: string): never {
   process.stderr.write(`${message}\n`)
   process.exit(255)
 }
 
-if (answer === 'silent') process.stdin.resume()
-else if (typeof answer === 'string') fail(answer)
+if (response === 'silent') process.stdin.resume()
+else if (typeof response === 'string') fail(response)
 else {
   const [address, port] = after('-W').split(':')
-  const socket = connect(address === '127.0.0.1' ? answer : Number(port), '127.0.0.1')
+  const socket = connect(address === '127.0.0.1' ? response : Number(port), '127.0.0.1')
   socket.on('error', () => fail('channel 0: open failed: connect failed: Connection refused\nstdio forwarding failed'))
   process.stdin.pipe(socket).pipe(process.stdout)
   socket.on('close', () => process.exit())

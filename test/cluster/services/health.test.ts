@@ -82,9 +82,9 @@ await t.test('a failing task gets no connections, unless no task is healthy', as
   })
   const servedBy = (slots: string) =>
     eventually(`slots ${slots} serve`, async () => {
-      const answers = new Set<string>()
-      for (let count = 0; count < 4; count++) answers.add(await (await fetch(`http://127.0.0.1:${published}`)).text())
-      return [...answers].sort().join() === slots && [1, 2].filter((slot) => watched.get(slot)).join() === slots
+      const responses = new Set<string>()
+      for (let count = 0; count < 4; count++) responses.add(await (await fetch(`http://127.0.0.1:${published}`)).text())
+      return [...responses].sort().join() === slots && [1, 2].filter((slot) => watched.get(slot)).join() === slots
     })
   await servedBy('1,2')
   touch('sick1')

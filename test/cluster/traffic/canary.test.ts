@@ -66,7 +66,7 @@ services:
 }
 
 /** Counts the answers by their release, or by their status if that is not 200. */
-async function answers(count: number): Promise<Record<string, number>> {
+async function responses(count: number): Promise<Record<string, number>> {
   const counts: Record<string, number> = {}
   for (let at = 0; at < count; at++) {
     const { status, body } = await get(doors[at % 2] as string, `http://web.test:${shared.httpPort}/`)
@@ -76,18 +76,18 @@ async function answers(count: number): Promise<Record<string, number>> {
   return counts
 }
 
-const answer = (key: string) =>
-  eventually(`all answer ${key}`, async () => (await answers(6).catch(() => undefined))?.[key] === 6)
+const response = (key: string) =>
+  eventually(`all answer ${key}`, async () => (await responses(6).catch(() => undefined))?.[key] === 6)
 const runningIds = async () =>
   (await a.tasks.list({ service: 'shop_web' })).items.filter(({ observed }) => observed === 'running').map(({ id }) => id)
 
 t.test('tasks that are not ready get no request, keep running, and say why', slow, async (t) => {
   t.has(await deploy('v1', '{ percent: 25 }'), { code: 0 })
-  await answer('v1')
+  await response('v1')
   const before = await runningIds()
   writeFileSync(join(dir, 'outage'), '')
   await eventually('none is ready', async () => (await a.services.get('shop_web')).ready === 0)
-  await answer('503')
+  await response('503')
   for (const commandLine of [
     'service ps shop_web --wide',
     'rollout status shop_web',
@@ -99,13 +99,13 @@ t.test('tasks that are not ready get no request, keep running, and say why', slo
   const update = await skein('service update shop_web --env-add RELEASE=v2 --update-progress-deadline 2s')
   t.match(update, { code: 3, text: /was not ready within 2 s/ })
   rmSync(join(dir, 'outage'))
-  await answer('v1')
+  await response('v1')
   t.same(await runningIds(), before)
 })
 
 t.test('a manual canary ends the deploy with 4, also for a service that depends on it, and gets its share', slow, async (t) => {
   t.match(await deploy('v2', '{ percent: 25 }'), { code: 4, text: /skein rollout promote shop_web/ })
-  await eventually('the share is a quarter', async () => (await answers(40)).v2 === 10)
+  await eventually('the share is a quarter', async () => (await responses(40)).v2 === 10)
   t.match(await skein('rollout status shop_web'), { code: 0, text: /canary +waiting: 1 replica, 25% of the requests/ })
   await eventually(
     'both proxies are counted',
@@ -115,10 +115,10 @@ t.test('a manual canary ends the deploy with 4, also for a service that depends 
   const promotion = await skein('rollout promote shop_web')
   t.equal(promotion.code, 0)
   t.notMatch(promotion.text, 'blocked: promoted')
-  t.same(await answers(6), { v2: 6 })
+  t.same(await responses(6), { v2: 6 })
   t.has(await skein('rollout status --wait shop_worker'), { code: 0 })
   t.has(await skein('stack rollback shop'), { code: 0 }, 'a rollback has no canary')
-  t.same(await answers(6), { v1: 6 })
+  t.same(await responses(6), { v1: 6 })
 })
 
 t.test('a canary that fails a third of its requests is rolled back', slow, async (t) => {
@@ -128,14 +128,14 @@ t.test('a canary that fails a third of its requests is rolled back', slow, async
       isOver = true
     },
   )
-  await eventually('the update has ended', async () => (await answers(30)) && isOver)
+  await eventually('the update has ended', async () => (await responses(30)) && isOver)
   t.match(await update, { code: 3, text: /the canary failed \d+ of \d+ requests \(3\d.*the old version failed 0 of/ })
-  t.same(await answers(6), { v1: 6 })
+  t.same(await responses(6), { v1: 6 })
 })
 
 t.test('blue/green gives the new version no request, and an abort ends it', slow, async (t) => {
   t.has(await skein('service update shop_web --env-add RELEASE=v3 --canary-percent 0 --canary-replicas all'), { code: 4 })
-  t.same(await answers(10), { v1: 10 })
+  t.same(await responses(10), { v1: 10 })
   t.equal((await skein('service ps shop_web')).text.match(/ canary$/gm)?.length, 2)
   await eventually(
     'the endpoints say so',
@@ -160,7 +160,7 @@ t.test('a timed canary without requests is promoted, and says so', slow, async (
 t.test('an open event stream counts as served, and a request that hangs as unanswered', slow, async (t) => {
   t.has(await skein('service update shop_web --env-add RELEASE=v5 --canary-percent 100 --canary-promote manual'), { code: 4 })
   const counted = async () => (await a.services.get('shop_web')).rollout?.canary?.counts?.canary
-  await eventually('the canary answers', async () => (await answers(1)).v5)
+  await eventually('the canary answers', async () => (await responses(1)).v5)
   const open = ['/events', '/hang'].map((path) =>
     request({ host: doors[0], port: shared.httpPort, path, headers: { host: 'web.test' } }, (response) => response.resume())
       .on('error', () => {})

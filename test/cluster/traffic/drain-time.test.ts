@@ -84,8 +84,8 @@ async function subscribe(way: Way): Promise<Socket> {
 async function beginRequest(way: Way): Promise<() => Promise<string>> {
   const sent = send(way, 'POST', '/')
   const [response] = await once(sent, 'response')
-  const answer = text(response).catch(String)
-  return () => sent.end('done') && answer
+  const reply = text(response).catch(String)
+  return () => sent.end('done') && reply
 }
 
 const closed = (sockets: readonly Socket[]) =>

@@ -56,11 +56,11 @@ const addRoutes = (...more: Route[]) => a.services.update('web', (spec) => ({ ..
 const placement = { constraints: [`node.id == ${a.id}`] }
 await deploy(a, { name: 'web', task: { command: [process.execPath, '-e', server] }, routes, placement })
 
-const status = (node: string, url = `http://web.test:${httpPort}/`) => get(node, url).then((answer) => answer.status, String)
+const status = (node: string, url = `http://web.test:${httpPort}/`) => get(node, url).then((response) => response.status, String)
 const monitor = (peer: Peer, path: string) => fetch(`http://${peer.monitoring?.address}${path}`)
 /** The server closes after these bytes. Unless they say so, the proxy may send the next POST over that connection. */
-const closing = (answer: string) => answer.replace(/^HTTP\/1.1 [2-5].*\r\n/m, '$&Connection: close\r\n')
-const raw = (answer: string) => `/raw?${Buffer.from(closing(answer), 'latin1').toString('hex')}`
+const closing = (response: string) => response.replace(/^HTTP\/1.1 [2-5].*\r\n/m, '$&Connection: close\r\n')
+const raw = (response: string) => `/raw?${Buffer.from(closing(response), 'latin1').toString('hex')}`
 const head = (path: string, more = '') => `POST ${path} HTTP/1.1\r\nHost: web.test\r\nConnection: close\r\n${more}\r\n`
 const post = (path: string, body: string) => head(path, `Content-Length: ${body.length}\r\n`) + body
 const counts = async () => JSON.parse((await get(near, `http://web.test:${httpPort}/counts`)).body)

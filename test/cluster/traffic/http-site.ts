@@ -33,7 +33,7 @@ export const web = (path = '/') => http('web.test', path)
 export const serves = (...args: Parameters<typeof get>) =>
   eventually(`${args[1]} answers`, () =>
     get(...args).then(
-      (answer) => answer.status === 200 && answer,
+      (response) => response.status === 200 && response,
       () => undefined,
     ),
   )

@@ -15,10 +15,10 @@ for (const node of [near, far]) {
 
   t.test(`${node} routes by host and path, and names the client`, async (t) => {
     const headers = { 'x-forwarded-for': '192.0.2.1', connection: 'close, x-private', 'x-private': '1' }
-    const answer = await get(node, web('/a?b=c'), { headers, localAddress: '127.0.28.9' })
-    t.has(answer.seen, { url: '/a?b=c', headers: { host: `web.test:${httpPort}`, 'x-forwarded-for': '127.0.28.9' } })
-    t.equal(answer.seen.headers['x-private'], undefined)
-    t.same(answer.headers['set-cookie'], ['a=1', 'b=2'])
+    const response = await get(node, web('/a?b=c'), { headers, localAddress: '127.0.28.9' })
+    t.has(response.seen, { url: '/a?b=c', headers: { host: `web.test:${httpPort}`, 'x-forwarded-for': '127.0.28.9' } })
+    t.equal(response.seen.headers['x-private'], undefined)
+    t.same(response.headers['set-cookie'], ['a=1', 'b=2'])
     t.has((await get(node, http('x.apps.test', '/api?q'))).seen, { url: '/?q', headers: { 'x-forwarded-prefix': '/api' } })
     t.equal((await get(node, http('x.apps.test', '/apiary'))).status, 404)
     t.has(await get(node, web(), { method: 'HEAD' }), { status: 200, body: '' })

@@ -46,7 +46,7 @@ t.teardown(async () => {
 const [agent, dispatcher] = [app.endpoints.agent(), app.endpoints.dispatcher()]
 const fetched = async (url: string, init: RequestInit = {}) => (await fetch(url, { ...init, dispatcher })).text()
 const got = async (url: string) => text((await once(get(url, { agent }), 'response'))[0])
-const firstAnswer = (name: string, path = '') =>
+const firstResponse = (name: string, path = '') =>
   eventually(`${name} answers`, () => app.endpoints.pick(name) && got(`http://${name}/${path}`).catch(() => ''))
 
 await deploy(manager, {
@@ -104,10 +104,10 @@ t.test('a request that was sent is never repeated', async (t) => {
 t.test('a hold keeps requests waiting, although the app has open connections', async (t) => {
   await Promise.all([got, fetched, got, fetched].map((ask) => ask('http://web/')))
   await manager.services.hold('web')
-  const answer = fetched('http://web/')
-  t.equal(await Promise.race([answer, eventually('the request is held', () => app.metrics().skein_ingress_held_total)]), 1)
+  const response = fetched('http://web/')
+  t.equal(await Promise.race([response, eventually('the request is held', () => app.metrics().skein_ingress_held_total)]), 1)
   await manager.services.release('web')
-  t.match(await answer, /\.\d\./)
+  t.match(await response, /\.\d\./)
 })
 
 t.test('no request fails during an update', async (t) => {
@@ -125,7 +125,7 @@ t.test('no request fails during an update', async (t) => {
 
 t.test('a task that refuses is passed over, and a port that no task has is an error', async (t) => {
   await deploy(manager, { name: 'half', task: { command, env: { DEAF: '1' } }, ports: [{}], mode: { replicas: 2 }, placement })
-  const task = await firstAnswer('half')
+  const task = await firstResponse('half')
   t.same(
     new Set(await Promise.all(Array.from({ length: 20 }, () => fetched('http://half/', { method: 'POST' })))),
     new Set([task]),
@@ -147,7 +147,7 @@ t.test('an announced app is reached by its name', async (t) => {
   t.teardown(() => own.close())
   await once(own, 'listening')
   manager.announce('api', { http: `127.0.0.1:${(own.address() as AddressInfo).port}` })
-  t.equal(await firstAnswer('api'), 'announced')
+  t.equal(await firstResponse('api'), 'announced')
 })
 
 t.test("SKEIN_SVC_ leads to the stack's own service, and outlasts the proxy", async (t) => {
@@ -155,10 +155,10 @@ t.test("SKEIN_SVC_ leads to the stack's own service, and outlasts the proxy", as
   await promisify(execFile)(process.execPath, [main, '--dir', dir, 'stack', 'deploy', '-c', 'stack.json', '--detach', 'shop'], {
     cwd,
   })
-  const env = JSON.parse(await firstAnswer('web.shop', 'env'))
+  const env = JSON.parse(await firstResponse('web.shop', 'env'))
   t.equal(await got(`http://${env.SKEIN_SVC_WEB}/`), env.SKEIN_TASK)
   t.equal(env.SKEIN_SVC_SHOP_FRONT, env.SKEIN_SVC_FRONT)
-  const front = await firstAnswer('shop_front')
+  const front = await firstResponse('shop_front')
   t.equal(await got(`http://${env.SKEIN_SVC_FRONT_HTTP}/`), front)
   const pid = await eventually('the proxy reports', () => manager.metrics().skein_ingress_pid as number)
   process.kill(pid, 'SIGKILL')

@@ -8,7 +8,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { bindTcp, bindUdp } from '../../../lib/runtime/ingress/bind.js'
 import { Counters } from '../../../lib/runtime/ingress/proxy/counters.js'
-import { answer, readQuery } from '../../../lib/runtime/ingress/proxy/names/dns-messages.js'
+import { encodeDnsAnswer, readQuery } from '../../../lib/runtime/ingress/proxy/names/dns-messages.js'
 import { DnsServer, type Zone } from '../../../lib/runtime/ingress/proxy/names/dns-server.js'
 import { OriginalPorts } from '../../../lib/runtime/ingress/proxy/names/original-port.js'
 import { freePort } from '../../support/ports.js'
@@ -57,7 +57,7 @@ t.test('a slow server is still heard after the next ones were asked', async (t) 
   client.send(query, slow.port, host)
   const [[bytes, from]] = await Promise.all([once(sockets[0], 'message'), once(sockets[1], 'message')])
   const asked = readQuery(bytes)
-  sockets[0].send(asked ? answer(asked, { addresses: ['10.9.9.9'], ttlSeconds: 1 }, 'udp') : '', from.port, host)
+  sockets[0].send(asked ? encodeDnsAnswer(asked, { addresses: ['10.9.9.9'], ttlSeconds: 1 }, 'udp') : '', from.port, host)
   t.has(dns.decode((await once(client, 'message'))[0]), { answers: [{ data: '10.9.9.9' }] })
 })
 
@@ -85,7 +85,7 @@ t.test('a damaged query is dropped, or answered within 512 bytes', async (t) => 
     const bytes = Buffer.from(query)
     for (const [at, value] of damage) bytes[at] = value
     const read = readQuery(bytes)
-    return read === undefined || answer(read, { addresses: many, ttlSeconds: 1 }, 'udp').length <= 512
+    return read === undefined || encodeDnsAnswer(read, { addresses: many, ttlSeconds: 1 }, 'udp').length <= 512
   })
   t.doesNotThrow(() => fc.assert(property, { numRuns: 2_000 }))
 })

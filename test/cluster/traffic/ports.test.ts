@@ -31,7 +31,7 @@ async function addWorker(name: string, options: PeerOptions): Promise<Peer> {
 }
 
 const on = ({ id }: Peer) => ({ constraints: [`node.id == ${id}`] })
-const answers = (host: string, port: number) =>
+const responds = (host: string, port: number) =>
   eventually(`${host}:${port} answers`, () => ask(host, port).catch(() => false as const))
 const refuses = (host: string, port: number) =>
   eventually(`${host}:${port} refuses`, () =>
@@ -54,7 +54,7 @@ t.teardown(async () => {
 t.test('a port with neither number gives the task a PORT, and starts no proxy on other nodes', async (t) => {
   await deploy(a, { name: 'inner', ports: [{}] })
   const endpoint = await eventually('it has an endpoint', () => a.endpoints.list({ service: 'inner' })[0])
-  t.equal(await answers('127.0.0.1', endpoint.ports[0] as number), endpoint.task)
+  t.equal(await responds('127.0.0.1', endpoint.ports[0] as number), endpoint.task)
   t.equal(endpoint.published, undefined)
   // The task's own node runs a proxy, which serves the task's SKEIN_SVC_ variable.
   for (const peer of [a, b, c]) if (peer.id !== endpoint.node) t.equal(peer.metrics().skein_ingress_pid, undefined)
@@ -71,7 +71,7 @@ t.test('every node passes TCP and UDP to two replicas on one node', async (t) =>
   const texts = ['one', '', 'x'.repeat(60_000)]
   const udpTasks = new Set<unknown>()
   for (const host of hosts) {
-    await answers(host, published)
+    await responds(host, published)
     await eventually(
       'both tasks take turns',
       async () => new Set([await ask(host, published), await ask(host, published)]).size === 2,
@@ -105,7 +105,7 @@ t.test('every node passes TCP and UDP to two replicas on one node', async (t) =>
 t.test('no request fails during an update, a drain and scaling down', async (t) => {
   const published = await freePort()
   await deploy(a, { name: 'rolled', mode: { replicas: 3 }, update: { monitorMs: 500 }, ports: [{ published }] })
-  for (const host of hosts) await answers(host, published)
+  for (const host of hosts) await responds(host, published)
   const [served, failures, over] = [new Set<string>(), [] as unknown[], new AbortController()]
   const clients = hosts.map(async (host) => {
     while (!over.signal.aborted)
@@ -128,7 +128,7 @@ t.test('no request fails during an update, a drain and scaling down', async (t) 
 t.test('a draining task gets nothing new, and its stop signal waits for open connections', async (t) => {
   const published = await freePort()
   await deploy(a, { name: 'held', mode: { replicas: 2 }, placement: on(b), ports: [{ published }] })
-  await answers(hostC, published)
+  await responds(hostC, published)
   const open = new Map<string, Awaited<ReturnType<typeof greet>>>()
   await eventually('both tasks have a connection', async () => {
     const greeted = await greet(hostC, published)
@@ -143,7 +143,7 @@ t.test('a draining task gets nothing new, and its stop signal waits for open con
     'the proxy has reported since',
     async () => (await proxyOf(b)) && c.metrics().skein_ingress_open_connections === 2,
   )
-  for (const host of [...hosts, ...hosts, ...hosts]) t.not(await answers(host, published), task)
+  for (const host of [...hosts, ...hosts, ...hosts]) t.not(await responds(host, published), task)
   for (const { socket } of open.values()) t.equal(String(await exchange(socket, 'still here')), 'still here')
   await converged(a, 'held')
 })
@@ -151,7 +151,7 @@ t.test('a draining task gets nothing new, and its stop signal waits for open con
 t.test('a frozen ingress node does not hold up a drain, and a killed proxy comes back', async (t) => {
   const published = await freePort()
   await deploy(a, { name: 'frozen', placement: on(b), ports: [{ published }] })
-  await answers(hostC, published)
+  await responds(hostC, published)
   const { socket } = await greet(hostC, published)
   const proxy = await proxyOf(c)
   await eventually('the tunnel is counted', () => b.metrics().skein_ingress_tunnels)
@@ -166,7 +166,7 @@ t.test('a frozen ingress node does not hold up a drain, and a killed proxy comes
     socket.destroy()
   }
   await a.services.scale('frozen', 1)
-  t.ok(await answers(hostC, published))
+  t.ok(await responds(hostC, published))
 })
 
 t.test('a task that fails its health probe is only the last resort', async (t) => {
@@ -178,13 +178,13 @@ t.test('a task that fails its health probe is only the last resort', async (t) =
     retries: 1_000,
   }
   await deploy(a, { name: 'ill', task: { ...echoTask, health }, mode: { replicas: 2 }, placement: on(b), ports: [{ published }] })
-  const ill = await answers(hostB, published)
+  const ill = await responds(hostB, published)
   writeFileSync(join(dir, ill), '')
   const served = async (host: string) => [
-    ...new Set(await Promise.all(Array.from({ length: 30 }, () => answers(host, published)))),
+    ...new Set(await Promise.all(Array.from({ length: 30 }, () => responds(host, published)))),
   ]
   await eventually('its own node avoids it', async () => !(await served(hostB)).includes(ill))
-  await answers(hostC, published)
+  await responds(hostC, published)
   const [other = '', ...more] = await served(hostC)
   t.same([other === ill, more], [false, []])
   writeFileSync(join(dir, other), '')
@@ -195,13 +195,13 @@ t.test('host mode binds a port to one task of a node', async (t) => {
   const [published, direct] = [await freePort(), await freePort()]
   const ports = [{ published, mode: 'host', address: hostB }] as const
   await a.services.create({ name: 'bound', task: echoTask, mode: { replicas: 2 }, placement: on(b), ports })
-  await answers(hostB, published)
+  await responds(hostB, published)
   const pending = await eventually('the other is explained', async () =>
     (await tasksOf('bound')).find(({ why }) => /taken/.test(why)),
   )
   t.match(pending.why, `port ${hostB}:${published}/tcp is taken on 1 node by a task of bound`)
   await deploy(a, { name: 'direct', ports: [{ published: direct, mode: 'host' }] })
-  t.ok(await answers('127.0.0.1', direct), 'without an address, the process listens there itself')
+  t.ok(await responds('127.0.0.1', direct), 'without an address, the process listens there itself')
 })
 
 t.test('an update moves a port from host mode to ingress and back', async (t) => {
@@ -210,7 +210,7 @@ t.test('an update moves a port from host mode to ingress and back', async (t) =>
   for (const mode of ['ingress', 'host'] as const) {
     await a.services.update('moved', (spec) => ({ ...spec, ports: [{ published, mode }] }))
     await converged(a, 'moved')
-    t.ok(await answers(mode === 'host' ? '127.0.0.1' : hostC, published))
+    t.ok(await responds(mode === 'host' ? '127.0.0.1' : hostC, published))
   }
 })
 
@@ -222,7 +222,7 @@ t.test('a port of a foreign process rejects the task, which names port and node'
   // A task skips the check if the proxy is slow to answer, so the proxy must be running already.
   const other = await freePort()
   await deploy(a, { name: 'other', placement: on(b), ports: [{ published: other }] })
-  await answers(hostB, other)
+  await responds(hostB, other)
   for (const mode of ['host', 'ingress'] as const) {
     await a.services.create({ name: mode, task: echoTask, placement: on(b), ports: [{ published: port, mode }] })
     const { why } = await eventually('it is rejected', async () =>
@@ -237,7 +237,7 @@ t.test('peers on one machine share a port, and a stopping peer lets its connecti
   const published = await freePort()
   const first = await addWorker('first', { listen: `${hostD}:0` })
   await deploy(a, { name: 'shared', placement: on(b), ports: [{ published }] })
-  await answers(hostD, published)
+  await responds(hostD, published)
   const { socket } = await greet(hostD, published)
   const second = await addWorker('second', { listen: `${hostD}:0` })
   await a.services.update('shared', (spec) => ({
@@ -256,7 +256,7 @@ t.test('peers on one machine share a port, and a stopping peer lets its connecti
   t.teardown(() => clearInterval(busy))
   await eventually(
     'the other peer serves',
-    async () => (await answers(hostD, published)) && second.metrics().skein_ingress_connections_total,
+    async () => (await responds(hostD, published)) && second.metrics().skein_ingress_connections_total,
   )
   clearInterval(busy)
   t.match(String(await exchange(socket, 'last')), /^\.*last$/)
@@ -271,7 +271,7 @@ t.test('tasks on a peer that only dials out are reached', async (t) => {
   const published = await freePort()
   const hidden = await addWorker('hidden', { listen: 'none', publishAddress: hostD })
   await deploy(a, { name: 'behind', placement: on(hidden), ports: [{ published }] })
-  for (const host of [...hosts, hostD]) t.ok(await answers(host, published))
+  for (const host of [...hosts, hostD]) t.ok(await responds(host, published))
 })
 
 t.test('traffic between nodes is encrypted unless both trust the network', async (t) => {
@@ -294,9 +294,9 @@ t.test('traffic between nodes is encrypted unless both trust the network', async
   await addTapped('wary', wary, false)
   await addTapped('trusting', trusting, true)
   await deploy(a, { name: 'private', placement: on(owner), ports: [{ published }] })
-  await answers(wary, published)
+  await responds(wary, published)
   t.notOk(Buffer.concat(seen).includes('hello'), 'encrypted if one node does not trust the network')
-  await answers(trusting, published)
+  await responds(trusting, published)
   t.ok(Buffer.concat(seen).includes('hello'), 'plain if both do')
 })
 
@@ -309,7 +309,7 @@ t.test('a worker whose address does not answer opens the tunnels, and `why` name
     addWorker(name, { join, listen: `${host}:0`, advertise: `${host}:${await freePort()}` })
   const [owner] = [await hide('hidden', hostB), await hide('aside', hostC)]
   await deploy(manager, { name: 'behind', placement: on(owner), ports: [{ published }] })
-  await answers(hostA, published)
+  await responds(hostA, published)
   const why = (host: string) => manager.why(`tcp://${host}:${published}`)
   await eventually('every step is good', async () => (await why(hostA)).steps.every(({ state }) => state === 'ok'))
   const broken = await eventually('the tunnel is named', async () =>
@@ -326,7 +326,7 @@ t.test('workers go on with their last routes while the managers are away', async
   const owner = await addWorker('owner', { join, listen: `${hostB}:0` })
   await addWorker('entry', { join, listen: `${hostC}:0` })
   await deploy(manager, { name: 'alone', placement: on(owner), ports: [{ published }] })
-  const task = await answers(hostC, published)
+  const task = await responds(hostC, published)
   await manager.stop()
   t.equal(await ask(hostC, published), task)
 })

@@ -113,8 +113,8 @@ const seenTasks = new Set<string>()
 for (const node of [near, far]) {
   seenTasks.clear()
   await eventually('all tasks answer', async () => {
-    const answers = await Promise.all([1, 2, 3, 4].map(() => get(node, url('sticky.test')).catch(() => undefined)))
-    for (const answer of answers) if (answer?.status === 200) seenTasks.add(answer.seen.task)
+    const responses = await Promise.all([1, 2, 3, 4].map(() => get(node, url('sticky.test')).catch(() => undefined)))
+    for (const response of responses) if (response?.status === 200) seenTasks.add(response.seen.task)
     return seenTasks.size === 3
   })
 }
@@ -385,8 +385,8 @@ t.test('a namespace asks only its own services, and its viewers see no hash or t
   await t.rejects(shop.services.create(spec({ forwardAuth: { url: url(far, '/verify') } })), /may ask only its own services/)
   await t.rejects(shop.services.create(spec({ basicAuth: { secret: 'fewer' } })), { code: 'ERR_SKEIN_NOT_FOUND' })
   await shop.services.create(spec({ forwardAuth, requestHeaders: { 'X-Key': 'hush' } }))
-  const answer = await eventually('the route exists', () => ask('shop.test').then((each) => each.status !== 404 && each))
-  t.match(answer, { status: 503, body: /cannot be authorized/ }, 'the service web of default is not asked')
+  const response = await eventually('the route exists', () => ask('shop.test').then((each) => each.status !== 404 && each))
+  t.match(response, { status: 503, body: /cannot be authorized/ }, 'the service web of default is not asked')
   const viewer = await connect((await a.access.create({ name: 'eye', role: 'viewer', namespace: 'shop' })).key)
   t.teardown(() => viewer.stop())
   t.match(JSON.stringify(await viewer.services.get('app')), /^(?!.*hush).*X-Key/)
@@ -402,9 +402,9 @@ t.test('a cookie keeps a client with its task on every node, and follows a rollo
   }
   await a.services.update('web', (spec) => ({ ...spec, mode: { replicas: 1 }, task: { ...task, env: { V: '2' } } }))
   const moved = await eventually('the client moves', async () => {
-    const answer = await ask('sticky.test', '/', { cookie })
-    if (answer.status !== 200) t.fail(`a request got ${answer.status}`)
-    return answer.seen.task !== first.seen.task && answer
+    const response = await ask('sticky.test', '/', { cookie })
+    if (response.status !== 200) t.fail(`a request got ${response.status}`)
+    return response.seen.task !== first.seen.task && response
   })
   t.match(moved.headers['set-cookie']?.[1], /^pin=/)
   await converged(a, 'web')

@@ -8,10 +8,10 @@ import { openHarness } from '../../protocol/store/harness.js'
 
 t.test('a waiting call keeps its bytes and its deadline, and one that is refused or aborted is never sent', async (t) => {
   const { clock } = await openHarness({ seed: 1 })
-  const [answered, sent] = [deferred(), [] as string[]]
+  const [responded, sent] = [deferred(), [] as string[]]
   const call = async (_: string, { key, value }: { key?: string; value?: Uint8Array }, { deadlineMs }: CallHead) => {
     if (key !== 'first') sent.push(`${key} ${String(value)} ${deadlineMs}`)
-    await answered.promise
+    await responded.promise
   }
   const queue = new CallQueue({ call } as unknown as ControlCaller, clock)
   const [value, cancel] = [Buffer.from('a'), new AbortController()]
@@ -26,7 +26,7 @@ t.test('a waiting call keeps its bytes and its deadline, and one that is refused
   cancel.abort()
   clock.advance(1_000)
   await setImmediate()
-  answered.resolve()
+  responded.resolve()
   await Promise.all([...first, hasty, aborted, patient])
   t.same(sent, ['undefined undefined 5', 'patient a 9000'])
 })

@@ -17,7 +17,7 @@ const { certificate } = authority.credentials('worker', 'worker000001').state.ow
 const taken = { certificate, trust: authority.trust, version: 1, name: 'w1', role: 'worker', managers: [] }
 
 /** Joins as w1 against a scripted manager whose answer depends on the elapsed time. @returns the outcome and its time */
-async function joining(answer: (nowMs: number) => keyof typeof heldName | 'free' | 'other', addresses = ['a:1']) {
+async function joining(respond: (nowMs: number) => keyof typeof heldName | 'free' | 'other', addresses = ['a:1']) {
   const clock = new ManualClock({ wallStartMs: Date.now() })
   let asked = 0
   const link = {
@@ -29,7 +29,7 @@ async function joining(answer: (nowMs: number) => keyof typeof heldName | 'free'
       // The first address is a follower that knows the leader.
       if (addresses.length > 1 && asked % 2 === 1)
         throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'ask the other', { leader: undefined })
-      const how = answer(clock.now())
+      const how = respond(clock.now())
       if (how === 'free' || how === 'other') return taken
       throw new SkeinError('ERR_SKEIN_PRECONDITION', 'w1 is not known to be gone', { what: heldName[how] })
     },
@@ -37,7 +37,7 @@ async function joining(answer: (nowMs: number) => keyof typeof heldName | 'free'
   let dials = 0
   const dial = async (): Promise<typeof link> => {
     dials++
-    if (answer(clock.now()) !== 'other') return link
+    if (respond(clock.now()) !== 'other') return link
     throw new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'its root is not the one of the join string', { reason: 'unknown-root' })
   }
   return { ...(await joinBy(dial, addresses, clock)), dials }
@@ -96,11 +96,11 @@ t.test('a node waiting for its name fails at once if no trusted manager remains'
 t.test('every manager that a worker suggests is tried, because the first may be down', async (t) => {
   const dialled: string[] = []
   const named = ['m1:1', 'm2:1', 'm3:1']
-  const link = (role: string, answer: unknown) => ({
+  const link = (role: string, response: unknown) => ({
     identity: { role },
     binding: new Uint8Array(32),
     close: () => undefined,
-    call: async () => answer,
+    call: async () => response,
   })
   const dial = async (address: string): Promise<unknown> => {
     dialled.push(address)

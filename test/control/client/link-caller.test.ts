@@ -7,7 +7,7 @@ import type { CallHead } from '../../../lib/protocol/contract/call.js'
 
 /** Every wait completes at once and advances the fake clock by its duration. */
 function callerWith(
-  answers: readonly (() => unknown)[],
+  responses: readonly (() => unknown)[],
   stopping = new AbortController().signal,
   better: () => Promise<boolean> = async () => false,
 ) {
@@ -15,7 +15,7 @@ function callerWith(
   const calls: { readonly method: string; readonly requestId: string }[] = []
   const call = async (method: string, { requestId }: { readonly requestId: string }): Promise<unknown> => {
     calls.push({ method, requestId })
-    return answers[calls.length - 1]?.()
+    return responses[calls.length - 1]?.()
   }
   const clock = {
     now: () => nowMs,
@@ -29,7 +29,7 @@ function callerWith(
   }
   const stream = (method: string) => {
     calls.push({ method, requestId: '' })
-    return { [Symbol.asyncIterator]: () => ({ next: async () => answers[calls.length - 1]?.() }) }
+    return { [Symbol.asyncIterator]: () => ({ next: async () => responses[calls.length - 1]?.() }) }
   }
   const link = { call, stream } as unknown as Link
   const choice = { link: async () => link, better }
@@ -123,7 +123,7 @@ async function callOver(managers: Record<'m1' | 'm2', (signal: AbortSignal) => P
   const choice = { link: async () => chosen, better }
   const caller = new LinkCaller({ clock, random: () => 0.5, choice, stopping: new AbortController().signal })
   let isOver = false
-  const [answer] = await Promise.allSettled([
+  const [response] = await Promise.allSettled([
     caller.call('kv.put', put, { ...head, deadlineMs: 20_000 }).finally(() => {
       isOver = true
     }),
@@ -131,15 +131,15 @@ async function callOver(managers: Record<'m1' | 'm2', (signal: AbortSignal) => P
       for (; !isOver; await new Promise((resolve) => setImmediate(resolve))) clock.advance(100)
     })(),
   ])
-  return { answer, asked, tookMs: clock.now(), timersLeft: clock.pending }
+  return { response, asked, tookMs: clock.now(), timersLeft: clock.pending }
 }
 
 t.test('a call to a leaderless manager is retried on a manager with a leader, with the same request id', async (t) => {
   const silent = (signal: AbortSignal): Promise<never> =>
     new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
   for (const m1 of [async () => noQuorum(), silent]) {
-    const { answer, asked, tookMs, timersLeft } = await callOver({ m1, m2: async () => 7 }, true)
-    t.same(answer, { status: 'fulfilled', value: 7 })
+    const { response, asked, tookMs, timersLeft } = await callOver({ m1, m2: async () => 7 }, true)
+    t.same(response, { status: 'fulfilled', value: 7 })
     t.same(asked, ['m1 r-1', 'm2 r-1'])
     t.ok(tookMs < 5_000, 'long before the deadline')
     t.equal(timersLeft, 0)
@@ -147,8 +147,8 @@ t.test('a call to a leaderless manager is retried on a manager with a leader, wi
 })
 
 t.test('if no manager knows a leader, the call fails long before its deadline', async (t) => {
-  const { answer, tookMs, timersLeft } = await callOver({ m1: async () => noQuorum(), m2: async () => 7 }, false)
-  t.match(answer, { status: 'rejected', reason: { code: 'ERR_SKEIN_NO_QUORUM' } })
+  const { response, tookMs, timersLeft } = await callOver({ m1: async () => noQuorum(), m2: async () => 7 }, false)
+  t.match(response, { status: 'rejected', reason: { code: 'ERR_SKEIN_NO_QUORUM' } })
   t.ok(tookMs < 5_000)
   t.equal(timersLeft, 0)
 })
@@ -195,12 +195,12 @@ t.test('followed logs resume on another manager, and other logs are not retried'
     done: false,
     value: { task: 'a', stream: 'stdout', at: new Date(ms), text: String(ms) },
   })
-  const answers = [() => lineAt(50_000), lost, () => lineAt(50_000), () => lineAt(51_000)]
+  const responses = [() => lineAt(50_000), lost, () => lineAt(50_000), () => lineAt(51_000)]
   const asked: unknown[] = []
   let at = 0
   const stream = (_method: string, { params }: { readonly params: unknown }) => {
     asked.push(params)
-    return { [Symbol.asyncIterator]: () => ({ next: async () => answers[at++]?.() }) }
+    return { [Symbol.asyncIterator]: () => ({ next: async () => responses[at++]?.() }) }
   }
   const choice = { link: async () => ({ stream }) as unknown as Link, better: async () => false }
   const caller = new LinkCaller({ clock: instant, random: () => 0.5, choice, stopping: new AbortController().signal })

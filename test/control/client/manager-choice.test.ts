@@ -104,7 +104,7 @@ t.test('after a move for speed, calls under way stay on the detour until its man
   const { choice, first, responses, chosen } = choiceOf({ m1: { leader: 'm2' }, m2: { leader: 'm2' } }, 'm2')
   const reasons: string[] = []
   choice.onMove(({ reason }) => reasons.push(reason))
-  choice.answered(first, 300)
+  choice.onResponse(first, 300)
   await setImmediate()
   t.equal(await chosen(), 'm2')
   t.equal(await choice.better(first), false)

@@ -124,10 +124,10 @@ t.test('a malformed group is refused', async (t) => {
 })
 
 t.test('while a put awaits its answer, the puts of separate callbacks share a call', async (t) => {
-  const [sent, answered] = [[] as string[], deferred()]
+  const [sent, responded] = [[] as string[], deferred()]
   const call = async (method: string, { puts }: { puts?: unknown[] }) => {
     sent.push(`${method} ${puts?.length ?? 1}`)
-    if (puts?.length !== 0) await answered.promise
+    if (puts?.length !== 0) await responded.promise
     return puts?.map(() => 1) ?? 1
   }
   const gatherer = new PutGatherer({ call } as unknown as ControlCaller, new ManualClock())
@@ -136,6 +136,6 @@ t.test('while a put awaits its answer, the puts of separate callbacks share a ca
   await setImmediate()
   await setImmediate()
   t.same(sent, ['kv.put 1', 'kv.put 1', 'kv.puts 0', 'kv.put 1', 'kv.puts 2'], 'once the manager is known to accept groups')
-  answered.resolve()
+  responded.resolve()
   t.same(await Promise.all(puts), [1, 1, 1, 1, 1])
 })

@@ -89,16 +89,16 @@ function ask(
   const messages: string[] = []
   const waits = (why: string): void => void messages.push(why)
   const options = { pool, addresses, what: 'join', timeoutMs, clock, random: seededRandom(1), signal, waits }
-  const answer = askManagers(options, async (link) => await link.call('join.join', {}))
+  const response = askManagers(options, async (link) => await link.call('join.join', {}))
   const turn = setInterval(() => clock.advance(500), 1)
-  return { dialled, messages, answer: answer.finally(() => clearInterval(turn)) }
+  return { dialled, messages, response: response.finally(() => clearInterval(turn)) }
 }
 
-const link = (answer: () => Promise<unknown>): Link => ({ call: answer, close: () => undefined }) as unknown as Link
+const link = (respond: () => Promise<unknown>): Link => ({ call: respond, close: () => undefined }) as unknown as Link
 const refused = (address: string): SkeinError => new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} refused`, { address })
 
 t.test('a dead address and a reassigned address do not prevent joining', async (t) => {
-  const { answer, dialled } = ask(
+  const { response, dialled } = ask(
     async (address) => {
       if (address === 'a:1') throw refused(address)
       if (address === 'b:1') throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', 'another one', { ours: 'x', theirs: 'y' })
@@ -106,13 +106,13 @@ t.test('a dead address and a reassigned address do not prevent joining', async (
     },
     ['a:1', 'b:1', 'c:1'],
   )
-  t.equal(await answer, 'taken in')
+  t.equal(await response, 'taken in')
   t.strictSame(dialled, ['a:1', 'b:1', 'c:1'])
 })
 
 t.test('a waiting caller is given the reason once', async (t) => {
   let tries = 0
-  const { answer, messages } = ask(
+  const { response, messages } = ask(
     async (address) => {
       if (++tries < 30) throw refused(address)
       return link(async () => 'taken in')
@@ -120,7 +120,7 @@ t.test('a waiting caller is given the reason once', async (t) => {
     ['a:1'],
     60_000,
   )
-  t.equal(await answer, 'taken in')
+  t.equal(await response, 'taken in')
   t.strictSame(messages, ['a:1 refused'])
 })
 
@@ -135,10 +135,10 @@ t.test('the final error lists each reason once with its addresses, including unr
     ),
     new ManualClock(),
   )
-  const { answer } = ask(async (address) => {
+  const { response } = ask(async (address) => {
     throw refused(address)
   }, seeds)
-  await t.rejects(answer, {
+  await t.rejects(response, {
     code: 'ERR_SKEIN_UNREACHABLE',
     message:
       /^join: none of the addresses would accept the request: refused \(1\.1\.1\.1:1, 2\.2\.2\.2:1\); .*ENOTFOUND gone \(gone:1\)$/,
@@ -149,7 +149,7 @@ t.test('joining fails at once if all addresses are in another cluster or any man
   const other = ask(async () => {
     throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', 'another one', { ours: 'x', theirs: 'y' })
   }, ['a:1', 'b:1'])
-  await t.rejects(other.answer, { code: 'ERR_SKEIN_OTHER_CLUSTER' })
+  await t.rejects(other.response, { code: 'ERR_SKEIN_OTHER_CLUSTER' })
   t.equal(other.dialled.length, 2)
   const result = ask(
     async () =>
@@ -158,13 +158,13 @@ t.test('joining fails at once if all addresses are in another cluster or any man
       }),
     ['a:1', 'b:1'],
   )
-  await t.rejects(result.answer, { code: 'ERR_SKEIN_BAD_JOIN_SECRET' })
+  await t.rejects(result.response, { code: 'ERR_SKEIN_BAD_JOIN_SECRET' })
   t.equal(result.dialled.length, 1)
 })
 
 t.test('two managers that name each other as the leader are not followed for ever', async (t) => {
   let calls = 0
-  const { answer } = ask(
+  const { response } = ask(
     async (address) =>
       link(async () => {
         calls++
@@ -173,7 +173,7 @@ t.test('two managers that name each other as the leader are not followed for eve
       }),
     ['a:1', 'b:1'],
   )
-  await t.rejects(answer, { code: 'ERR_SKEIN_NOT_LEADER' })
+  await t.rejects(response, { code: 'ERR_SKEIN_NOT_LEADER' })
   t.ok(calls < 200, `${calls} calls`)
 })
 
@@ -187,11 +187,11 @@ t.test('an abort ends the wait for unresolved names, for DNS and for an answer',
   ]
   for (const [what, addresses, dial] of waits) {
     const stop = new AbortController()
-    const { answer } = ask(dial, addresses, 60_000, stop.signal)
+    const { response } = ask(dial, addresses, 60_000, stop.signal)
     setImmediate(() => stop.abort())
-    await t.rejects(answer, { code: 'ERR_SKEIN_ABORTED' }, what)
+    await t.rejects(response, { code: 'ERR_SKEIN_ABORTED' }, what)
     const late = ask(dial, addresses, 60_000, stop.signal)
-    await t.rejects(late.answer, { code: 'ERR_SKEIN_ABORTED' }, `${what}, stopped before it began`)
+    await t.rejects(late.response, { code: 'ERR_SKEIN_ABORTED' }, `${what}, stopped before it began`)
     t.same(late.dialled, [])
   }
 })

@@ -50,13 +50,13 @@ t.test('an accepted dial is tried three times in all; a silent dial is not repea
 })
 
 t.test('a dial result is ignored if the node has made contact meanwhile', async (t) => {
-  const answer = deferred<DialFinding>()
-  const { confirmations, dialled, refused, pass } = setUp(answer)
+  const response = deferred<DialFinding>()
+  const { confirmations, dialled, refused, pass } = setUp(response)
   confirmations.ask('a', 500)
   await pass(500)
   confirmations.drop('a')
   confirmations.ask('b', 500)
-  answer.resolve('refused')
+  response.resolve('refused')
   await pass(0)
   t.same(refused, [])
   confirmations.end()
@@ -65,12 +65,12 @@ t.test('a dial result is ignored if the node has made contact meanwhile', async 
 })
 
 t.test('when a thousand links end together, 64 nodes are dialled at a time', async (t) => {
-  const answer = deferred<DialFinding>()
-  const { confirmations, dialled, refused, pass } = setUp(answer)
+  const response = deferred<DialFinding>()
+  const { confirmations, dialled, refused, pass } = setUp(response)
   for (let node = 0; node < 1_000; node++) confirmations.ask(`n${node}`, 500)
   await pass(500)
   t.equal(dialled.length, 64)
-  answer.resolve('refused')
+  response.resolve('refused')
   await pass(0)
   for (let turn = 0; refused.length < 1_000 && turn < 1_000; turn++) await pass(0)
   t.equal(refused.length, 1_000)

@@ -389,13 +389,13 @@ t.test('reports are recorded before they are acknowledged, rise only, and unknow
   await submit({ op: 'tasks.assign', tasks: [1, 2, 3], nodes: [a, a, b] })
   await pass(100)
   const id = 'service00001.1.1'
-  const answer = await report(a, session, [
+  const response = await report(a, session, [
     { id, state: 'running', message: 'up' },
     { id: 'service00001.2.1', state: 'failed', message: 'x'.repeat(4000), exitCode: 3 },
     { id: 'service00009.1.1', state: 'running', message: '' },
     { id: 'nonsense', state: 'running', message: '' },
   ])
-  t.same(answer, { forget: ['service00009.1.1', 'nonsense'] })
+  t.same(response, { forget: ['service00009.1.1', 'nonsense'] })
   t.match(view.taskById(id), { observed: 'running', message: 'up' })
   t.match(view.taskById('service00001.2.1'), { observed: 'failed', exitCode: 3, message: /^x{300}$/ })
   const before = log.length

@@ -71,7 +71,7 @@ t.test('silence counts from the last reply to a node, or else from the start of 
   const contacts = new Contacts(clock)
   clock.advance(2_000)
   t.equal(contacts.silentMs('a'), 2_000)
-  contacts.answer('a')
+  contacts.recordResponse('a')
   clock.advance(500)
   t.same([contacts.silentMs('a'), contacts.silentMs('b')], [500, 2_500])
 })

@@ -80,9 +80,9 @@ t.test(
         return
       }
       dispatcher.open(id, { description, address: `${id}:1`, reports: [] }).then(
-        (answer) => {
+        (response) => {
           opened.push(clock.now() - beginMs)
-          due.push({ id, session: answer.session, atMs: clock.now() + answer.heartbeatMs })
+          due.push({ id, session: response.session, atMs: clock.now() + response.heartbeatMs })
         },
         (error: unknown) => {
           if (!isSkeinError(error, 'ERR_SKEIN_BUSY') || error.detail.retryAfterMs === undefined) throw error

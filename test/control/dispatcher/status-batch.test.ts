@@ -6,14 +6,14 @@ import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 /** Proposals stay open until answered. */
 function make(options: { readonly itemsMax?: number; readonly waitingMax?: number } = {}) {
   const clock = new ManualClock()
-  const proposed: { readonly values: readonly number[]; readonly answer: Deferred<void> }[] = []
+  const proposed: { readonly values: readonly number[]; readonly response: Deferred<void> }[] = []
   const batch = new StatusBatch<string, number>({
     clock,
     merge: Math.max,
     propose: (values) => {
-      const answer = deferred()
-      proposed.push({ values, answer })
-      return answer.promise
+      const response = deferred()
+      proposed.push({ values, response })
+      return response.promise
     },
     ...options,
   })
@@ -28,7 +28,7 @@ t.test('the first status after an idle period is proposed at once, and later sta
   const { clock, batch, proposed, values } = make()
   const first = batch.add([['a', 1]])
   t.same(values(), [[1]])
-  proposed[0]?.answer.resolve()
+  proposed[0]?.response.resolve()
   await first
   await turns()
   clock.advance(10)
@@ -37,12 +37,12 @@ t.test('the first status after an idle period is proposed at once, and later sta
   t.equal(proposed.length, 1)
   clock.advance(1)
   t.same(values()[1], [2, 3])
-  proposed[1]?.answer.resolve()
+  proposed[1]?.response.resolve()
   await later
   clock.advance(1000)
   const quiet = batch.add([['d', 4]])
   t.same(values()[2], [4], 'quiet again: at once again')
-  proposed[2]?.answer.resolve()
+  proposed[2]?.response.resolve()
   await quiet
   t.equal(clock.pending, 0)
 })
@@ -53,11 +53,11 @@ t.test('statuses with the same key are merged, and each reporter waits for the m
   const two = [batch.add([['a', 5]]), batch.add([['a', 3]])]
   clock.advance(60)
   t.equal(proposed.length, 1, 'one proposal at a time')
-  proposed[0]?.answer.resolve()
+  proposed[0]?.response.resolve()
   await under
   await turns()
   t.same(values()[1], [5])
-  proposed[1]?.answer.resolve()
+  proposed[1]?.response.resolve()
   await Promise.all(two)
 })
 
@@ -69,14 +69,14 @@ t.test('a full batch is proposed at once, split at itemsMax', async (t) => {
     ['c', 3],
     ['d', 4],
   ])
-  proposed[0]?.answer.resolve()
+  proposed[0]?.response.resolve()
   await first
   await turns()
   t.same(values(), [[1], [2, 3]])
-  proposed[1]?.answer.resolve()
+  proposed[1]?.response.resolve()
   await turns()
   t.same(values()[2], [4])
-  proposed[2]?.answer.resolve()
+  proposed[2]?.response.resolve()
   await rest
 })
 
@@ -88,11 +88,11 @@ t.test('a full queue refuses statuses, and a failed proposal rejects all its rep
     ['c', 1],
   ])
   await t.rejects(batch.add([['d', 1]]), { code: 'ERR_SKEIN_BUSY' })
-  proposed[0]?.answer.reject(new Error('no quorum'))
+  proposed[0]?.response.reject(new Error('no quorum'))
   await t.rejects(first, { message: 'no quorum' })
   await turns()
   clock.advance(50)
-  proposed[1]?.answer.resolve()
+  proposed[1]?.response.resolve()
   await waiting
 })
 
@@ -109,7 +109,7 @@ t.test('closing rejects waiting and new statuses, and waits for the proposal in 
   await t.rejects(batch.add([['c', 1]]), reason)
   await turns()
   t.equal(closed, false)
-  proposed[0]?.answer.resolve()
+  proposed[0]?.response.resolve()
   await Promise.all([first, closing])
   t.equal(clock.pending, 0)
   t.equal(proposed.length, 1)

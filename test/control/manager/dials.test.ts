@@ -57,7 +57,7 @@ function surveyOf(size: number) {
     forward: async () => ({ quorum: { reachable: counts.linksOfOlder } }),
     leaderNode: () => 'n0',
     voters: () => ids.slice(0, 3),
-    answering: () => ids.slice(0, 3),
+    responsive: () => ids.slice(0, 3),
     load: () => undefined,
   } as unknown as SurveyDeps)
   survey.start()

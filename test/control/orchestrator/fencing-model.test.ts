@@ -124,7 +124,7 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
     const leader = led.at(-1 - before)
     if (leader === undefined) return
     if (act === 'beat' && !leader.sessions.has('worker')) return
-    leader.contacts.answer('worker')
+    leader.contacts.recordResponse('worker')
     // Opening a session needs a quorum, which a deposed leader lacks.
     if (act === 'open' && before > 0) return
     leader.sessions.add('worker')

@@ -166,19 +166,19 @@ t.test('one command is under way at a time', async (t) => {
   let open: Deferred<unknown> | undefined
   bench.onSubmit = (ops) => {
     t.equal(open, undefined, 'the one before was answered')
-    const answer = deferred<unknown>()
-    open = answer
+    const response = deferred<unknown>()
+    open = response
     t.ok(ops.length > 0)
-    return answer.promise
+    return response.promise
   }
   await bench.start()
   for (let commands = 1; commands <= 3; commands++) {
     await bench.clock.advance(1_000)
     t.equal(bench.submitted.length, commands)
-    const answer = open as unknown as Deferred<unknown>
+    const response = open as unknown as Deferred<unknown>
     bench.cluster.apply(...(bench.submitted.at(-1) ?? []))
     open = undefined
-    answer.resolve({ ok: true })
+    response.resolve({ ok: true })
     await bench.clock.advance(0)
   }
   await bench.reconciler.stop()

@@ -91,9 +91,9 @@ export class Client {
     ledger.acknowledge(id)
     const old = ledger.sample()
     if (old === undefined) return
-    const answer = await ask(this.door, 'GET', `/api/${errand}s/${old}`, this.#agent)
+    const response = await ask(this.door, 'GET', `/api/${errand}s/${old}`, this.#agent)
     // The proxy also answers 404, for a host without a route, but not in JSON.
-    if (answer.status !== 404 || !answer.body.startsWith('{')) expect(200, answer)
+    if (response.status !== 404 || !response.body.startsWith('{')) expect(200, response)
     else if (ledger.owes(old))
       throw new BrokenPromise('data', `the ${errand} ${old} was acknowledged, and the shop no longer has it`)
   }
@@ -126,7 +126,7 @@ export class Client {
   }
 }
 
-export interface Answer {
+export interface ClientResponse {
   readonly status: number
   readonly body: string
 }
@@ -137,7 +137,7 @@ export async function ask(
   path: string,
   agent: Agent | false = false,
   host = shopHost,
-): Promise<Answer> {
+): Promise<ClientResponse> {
   const headers = { host, 'content-type': 'application/json' }
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request({ host: address, method, path, headers, agent, signal: AbortSignal.timeout(patienceMs) }, resolve)
@@ -147,7 +147,7 @@ export async function ask(
   return { status: response.statusCode ?? 0, body: await readText(response) }
 }
 
-function expect(status: number, answer: Answer): void {
-  const text = answer.body.replace(/<[^>]*>|\s+/g, ' ').replace(/ +/g, ' ')
-  if (answer.status !== status) throw new Error(`${answer.status} ${text.trim().slice(0, 120)}`)
+function expect(status: number, response: ClientResponse): void {
+  const text = response.body.replace(/<[^>]*>|\s+/g, ' ').replace(/ +/g, ' ')
+  if (response.status !== status) throw new Error(`${response.status} ${text.trim().slice(0, 120)}`)
 }

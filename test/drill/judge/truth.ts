@@ -29,8 +29,8 @@ export async function findStranger(shop: Shop, running: readonly Placed[]): Prom
     if (labels['shop.label'] !== shop.app.label) return `${nameOf(container)} has the label ${labels['shop.label']}`
     const note = shop.app.note && (await exec(container, 'cat', '/notes/note'))
     if (note !== undefined && note.trim() !== shop.app.note) return `${nameOf(container)} has the file ${note}`
-    const answer = await exec(container, 'wget', '-qO-', 'http://127.0.0.1:3000/api/version')
-    if (answer !== undefined && !isFrom(shop, answer)) return `${nameOf(container)} answers ${answer}`
+    const response = await exec(container, 'wget', '-qO-', 'http://127.0.0.1:3000/api/version')
+    if (response !== undefined && !isFrom(shop, response)) return `${nameOf(container)} answers ${response}`
   }
   return undefined
 }
@@ -47,7 +47,7 @@ export function replicasOf({ names, replicas }: Shop): Readonly<Record<string, n
   return { db: 1, cache: 1, [names.app]: replicas, [names.web]: 2 }
 }
 
-function isFrom({ app }: Shop, answer: string): boolean {
-  const { version, key } = JSON.parse(answer) as { version: string; key: string }
+function isFrom({ app }: Shop, response: string): boolean {
+  const { version, key } = JSON.parse(response) as { version: string; key: string }
   return version === app.release && createHash('sha256').update(app.key).digest('hex').startsWith(key)
 }

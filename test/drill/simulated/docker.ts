@@ -12,14 +12,14 @@ export async function relabelWithDocker({ sim, terminal }: Operator, service: st
   const find = routerOf(serviceRoutes(dockerApiDeps({ cluster, node: undefined, clock, logger: silentLogger, stopping: signal })))
   const ask = async (method: string, url: string, sent?: unknown) => {
     const { route, ...parts } = find(method, url)
-    const answer = await route.handle({
+    const response = await route.handle({
       ...parts,
       signal,
       call: { signal },
       header: () => undefined,
       body: async (read) => read(sent, ''),
     })
-    return JSON.parse(JSON.stringify(answer)).json
+    return JSON.parse(JSON.stringify(response)).json
   }
   sim.tell(`$ docker service update --container-label-add ${noteLabel}=${label} ${service}`)
   const updated = await terminal.call('service update', async () => {

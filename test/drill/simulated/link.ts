@@ -3,7 +3,7 @@ import { whenAborted } from '../../../lib/base/async/abort.js'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../lib/base/clock.js'
 import { SkeinError } from '../../../lib/base/errors.js'
-import { noAnswer } from '../../../lib/overlay/transport/lateness.js'
+import { noResponseError } from '../../../lib/overlay/transport/lateness.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'
 
 export interface SimLinkDeps<Far> {
@@ -52,23 +52,23 @@ export class Link<Far> {
   /** Runs `serve` at the other end. */
   async call<T>(serve: (far: Far) => Promise<T>, { deadlineMs, signal }: CallOptions = {}): Promise<T> {
     if (!this.isUp) throw this.#lost()
-    const answer = deferred<T>()
-    const aborted = (): void => answer.reject(new SkeinError('ERR_SKEIN_ABORTED', 'the call was aborted', { what: 'call' }))
+    const response = deferred<T>()
+    const aborted = (): void => response.reject(new SkeinError('ERR_SKEIN_ABORTED', 'the call was aborted', { what: 'call' }))
     const unlisten = signal && whenAborted(signal, aborted)
-    const cancel = deadlineMs && this.#deps.clock.after(deadlineMs, () => answer.reject(noAnswer('call', deadlineMs)))
-    this.#asked.add(answer)
+    const cancel = deadlineMs && this.#deps.clock.after(deadlineMs, () => response.reject(noResponseError('call', deadlineMs)))
+    this.#asked.add(response)
     this.send(async (far) => {
       try {
         const value = await serve(far)
-        this.#other.send(() => answer.resolve(value))
+        this.#other.send(() => response.resolve(value))
       } catch (error) {
-        this.#other.send(() => answer.reject(error))
+        this.#other.send(() => response.reject(error))
       }
     })
     try {
-      return await answer.promise
+      return await response.promise
     } finally {
-      this.#asked.delete(answer)
+      this.#asked.delete(response)
       unlisten?.()
       if (cancel) cancel()
     }

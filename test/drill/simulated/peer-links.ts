@@ -8,7 +8,7 @@ import type { ManagerOptions } from '../../../lib/control/manager/index.js'
 import type { ManagerSupplies } from '../../../lib/features/manager-list.js'
 import type { LinkEvent, LinkPool } from '../../../lib/overlay/transport/index.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'
-import { type DialAnswer, type DialRequest, dialMs } from '../../../lib/protocol/contract/peers/dials.js'
+import { type DialRequest, type DialResponse, dialMs } from '../../../lib/protocol/contract/peers/dials.js'
 import type { SessionApi } from '../../../lib/protocol/contract/peers/session.js'
 import type { Identity } from '../../../lib/protocol/security/index.js'
 import type { AgentLink } from '../../../lib/runtime/agent/agent.js'
@@ -78,7 +78,7 @@ export class PeerLinks implements Socket<Far> {
         await pause(this.clock, finding === 'silent' ? 1_000 : 2)
         return finding
       },
-      askDial: (request) => this.#answerDial(request),
+      askDial: (request) => this.#handleDial(request),
       bulk: uploadBulk,
       // Gossip, logs, blobs and state machines take no part.
       askPeerReport: () => Promise.reject(unreachable('report')),
@@ -88,8 +88,8 @@ export class PeerLinks implements Socket<Far> {
       async *localLogs() {},
       async *remoteLogs() {},
       askProxy: async (to, request, signal) => {
-        const answer = async (peer: Peer) => peer.proxy.answer(request) ?? Promise.reject(unreachable('proxy'))
-        return await (to === this.node ? answer(self) : this.#to(to).call(answer, { deadlineMs: 4_000, signal }))
+        const respond = async (peer: Peer) => peer.proxy.handle(request) ?? Promise.reject(unreachable('proxy'))
+        return await (to === this.node ? respond(self) : this.#to(to).call(respond, { deadlineMs: 4_000, signal }))
       },
       acme: undefined,
       machines: { get: nothing, named: async () => undefined },
@@ -111,9 +111,9 @@ export class PeerLinks implements Socket<Far> {
     return { api, closed: link.closed }
   }
 
-  async #answerDial(request: DialRequest): Promise<DialAnswer> {
+  async #handleDial(request: DialRequest): Promise<DialResponse> {
     const { node, targets, dials } = request
-    if (node !== this.node) return await this.#linked(node).#answerDial(request)
+    if (node !== this.node) return await this.#linked(node).#handleDial(request)
     if (dials !== undefined) this.owner?.manager.survey.adopt(dials)
     const findings = targets.map(({ address }) => this.#network.dial(this.host, address.replace(/:.*/, '')))
     if (findings.includes('silent')) await pause(this.clock, dialMs)
@@ -149,7 +149,7 @@ export class PeerLinks implements Socket<Far> {
       },
       call: async (node: string, method: string, request: DialRequest) => {
         const far = this.#linked(node)
-        return method === 'agent.dial' ? await far.#answerDial(request) : []
+        return method === 'agent.dial' ? await far.#handleDial(request) : []
       },
       callBulk: async (node: string, _method: string, { from, piece }: { from: number; piece: Uint8Array }, o: object) =>
         await this.#to(node).call(({ manager }) => manager.raft.receiveSnapshotPiece(from, piece), o),

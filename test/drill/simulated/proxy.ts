@@ -1,7 +1,7 @@
 /** Stands in for a node's proxy, as far as canaries and the kiosk need one. Visitors send it twenty requests between two questions of the leader. */
 
 import { type CanaryReport, openCanaryOf, periodOf } from '../../../lib/model/tasks/canary.js'
-import type { ProxyAnswer, ProxyRequest } from '../../../lib/protocol/contract/peers/proxy.js'
+import type { ProxyRequest, ProxyResponse } from '../../../lib/protocol/contract/peers/proxy.js'
 import type { View } from '../../../lib/protocol/store/view.js'
 import type { DrillSimulation } from './simulation.js'
 
@@ -18,7 +18,7 @@ export class PretendedProxy {
     this.#counter = String(sim.time.nowMs)
   }
 
-  answer(request: ProxyRequest): ProxyAnswer | undefined {
+  handle(request: ProxyRequest): ProxyResponse | undefined {
     if (request.type === 'canaries' || request.type === 'idle') return this.#figures(this.#view())
     if (request.type === 'routes') return {}
     if (request.type !== 'probe') return undefined
@@ -27,7 +27,7 @@ export class PretendedProxy {
   }
 
   /** A faulty version fails a third of its requests. */
-  #figures(view: View): ProxyAnswer {
+  #figures(view: View): ProxyResponse {
     const serves = this.#sim.containers().some(({ program, state }) => state === 'healthy' && program.version.endsWith('faulty'))
     const canaries = [...view.services()].filter(openCanaryOf).map((service): CanaryReport => {
       const period = periodOf(service)

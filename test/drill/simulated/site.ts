@@ -3,7 +3,7 @@
 import type { Logger } from '../../../lib/base/logger.js'
 import { reportLossEveryMs } from '../../../lib/control/manager/members/quorum-loss.js'
 import type { UsageSources } from '../../../lib/features/usage/usage-watch.js'
-import type { ProxyAnswer, ProxyRequest } from '../../../lib/protocol/contract/peers/proxy.js'
+import type { ProxyRequest, ProxyResponse } from '../../../lib/protocol/contract/peers/proxy.js'
 import type { TaskTraffic } from '../../../lib/runtime/agent/task-traffic.js'
 import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
 import { type HostName, hostNames } from '../steps.js'
@@ -28,7 +28,7 @@ export interface Witness {
 export interface SiteProxy {
   readonly traffic?: TaskTraffic
   /** Undefined for a request that this proxy does not pretend. */
-  answer(request: ProxyRequest): ProxyAnswer | undefined
+  handle(request: ProxyRequest): ProxyResponse | undefined
 }
 
 export interface Pace {

@@ -24,7 +24,7 @@ export class Engine {
     this.#socket = socket
   }
 
-  async answers(): Promise<boolean> {
+  async isResponsive(): Promise<boolean> {
     return (await this.call('GET', '/_ping')) !== undefined
   }
 
@@ -66,8 +66,8 @@ export class Engine {
           .on('error', reject)
           .end(JSON.stringify(body))
       })
-      const answer = await buffer(response)
-      return (response.statusCode ?? 500) < 300 ? answer : undefined
+      const responseText = await buffer(response)
+      return (response.statusCode ?? 500) < 300 ? responseText : undefined
     } catch {
       // The drill stops engines at any moment.
       return undefined

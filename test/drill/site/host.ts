@@ -89,7 +89,7 @@ export class Host {
     this.#dockerd.start()
     await eventually(
       `the engine of ${this.name} starts`,
-      async () => this.#dockerd.lastOutput !== '' || (await this.engine.answers()),
+      async () => this.#dockerd.lastOutput !== '' || (await this.engine.isResponsive()),
     )
   }
 

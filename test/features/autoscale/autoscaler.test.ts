@@ -15,7 +15,7 @@ const cases = [
   ['a proxy that does not confirm the hold keeps the service awake', [9_000], 'ask hold ask'],
 ] as const
 
-for (const [name, answers, expected] of cases)
+for (const [name, responses, expected] of cases)
   t.test(name, async (t) => {
     const [cluster, clock] = [new ScalingCluster({ min: 0, max: 1, downAfterMs: 5_000 }), new VirtualClock()]
     const steps: string[] = []
@@ -29,7 +29,7 @@ for (const [name, answers, expected] of cases)
       },
     }
     const askAll = async (request: ProxyRequest) => {
-      const idleMs = answers.slice(steps.length, steps.length + 1)
+      const idleMs = responses.slice(steps.length, steps.length + 1)
       steps.push(request.type === 'idle' && request.holdMs ? 'hold' : 'ask')
       return [...cluster.tables.nodes()].map((node) => ({ node, idleMs }))
     }

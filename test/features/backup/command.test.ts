@@ -5,7 +5,7 @@ import t from 'tap'
 import { type Directory, restoredArchive, storedArchive, storedFile } from '../../../lib/features/backup/command-archive.js'
 import { atMost, commandOutput } from '../../../lib/features/backup/leader/command-output.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import type { TaskAnswer } from '../../../lib/protocol/contract/peers/task-access.js'
+import type { TaskResponse } from '../../../lib/protocol/contract/peers/task-access.js'
 import { archiveEnd, headerOf, paddingOf } from '../../../lib/runtime/files/tar.js'
 import { readTar } from '../../../lib/runtime/files/tar-reader.js'
 
@@ -15,8 +15,8 @@ const file = (path: string) => [headerOf({ ...plain, path, type: 'file', sizeByt
 const ownTop = headerOf({ ...plain, path: './', type: 'directory' })
 const stored = (parts: readonly Buffer[], directories = [top]) =>
   buffer(storedArchive(Readable.from(parts), directories, 0, { onWarning() {}, onMarker() {} }))
-const output = (stream: 'stdout' | 'stderr', text: string): TaskAnswer => ({ type: 'output', stream, data: Buffer.from(text) })
-const exit = (code: number): TaskAnswer => ({ type: 'exit', code })
+const output = (stream: 'stdout' | 'stderr', text: string): TaskResponse => ({ type: 'output', stream, data: Buffer.from(text) })
+const exit = (code: number): TaskResponse => ({ type: 'exit', code })
 
 async function restored(bytes: Buffer): Promise<readonly string[]> {
   const [lines, chunks] = [[] as string[], Readable.from([bytes.subarray(0, 3), bytes.subarray(3, 20), bytes.subarray(20)])]
@@ -57,12 +57,12 @@ t.test('an archive that a restore would refuse fails the backup', async (t) => {
 })
 
 t.test('a command must print something, stay within its size, and exit with 0', async (t) => {
-  const run = (...answers: TaskAnswer[]) =>
+  const run = (...responses: TaskResponse[]) =>
     text(
       atMost(
         5,
         'five bytes',
-        commandOutput(new ManualClock(), 1_000, () => Readable.from(answers)),
+        commandOutput(new ManualClock(), 1_000, () => Readable.from(responses)),
       ),
     )
   t.equal(await run(output('stderr', 'note'), output('stdout', 'rows'), exit(0)), 'rows')
@@ -74,7 +74,7 @@ t.test('a command must print something, stay within its size, and exit with 0', 
 
 t.test('a failed dump that is piped through gzip is no backup', async (t) => {
   const run = (dump: string) => {
-    const bytes = [...gzipSync(dump)].map((byte): TaskAnswer => ({ type: 'output', stream: 'stdout', data: Buffer.of(byte) }))
+    const bytes = [...gzipSync(dump)].map((byte): TaskResponse => ({ type: 'output', stream: 'stdout', data: Buffer.of(byte) }))
     return buffer(
       commandOutput(new ManualClock(), 1_000, () => Readable.from([output('stderr', 'no access'), ...bytes, exit(0)])),
     )
@@ -107,10 +107,10 @@ t.test("an archive's topmost database marker is reported with its place in the v
 
 t.test('a silent command is stopped before its timeout, and output on stderr keeps it going', async (t) => {
   const clock = new ManualClock()
-  async function* answers(): AsyncGenerator<TaskAnswer> {
+  async function* responses(): AsyncGenerator<TaskResponse> {
     for (let count = 0; count < 5; count++, clock.advance(900)) yield output('stderr', `step ${count};`)
     clock.advance(101)
     await new Promise(() => {})
   }
-  await t.rejects(text(commandOutput(clock, 60_000, answers, 1_000)), /printed nothing for 1 s, so it was stopped: .*step 4/)
+  await t.rejects(text(commandOutput(clock, 60_000, responses, 1_000)), /printed nothing for 1 s, so it was stopped: .*step 4/)
 })

@@ -10,14 +10,14 @@ import { cacheOver } from '../../../lib/features/cache/cache.js'
 import { type CacheDeps, cacheHandlers } from '../../../lib/features/cache/handlers.js'
 import type { Cache } from '../../../lib/features/cache/index.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import type { CacheAnswer, CacheBatch } from '../../../lib/model/apps/cache.js'
+import type { CacheBatch, CacheResponse } from '../../../lib/model/apps/cache.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
 import { readParams } from '../../../lib/protocol/contract/read-params.js'
 
 /** Each removes one safeguard. */
 export const bugs = ['no confirmation', 'sets need no pass', 'a lost set is repeated', 'tickets never change'] as const
 type Bug = (typeof bugs)[number]
-type Leader = (batch: CacheBatch) => Promise<CacheAnswer>
+type Leader = (batch: CacheBatch) => Promise<CacheResponse>
 
 interface Span {
   readonly key: string
@@ -100,9 +100,9 @@ export class Simulation {
       }
     if (this.#bug !== 'tickets never change') return handle
     return async (batch) => {
-      const answer = await handle(batch)
-      const results = answer.results.map((each, at) => (typeof each === 'string' ? JSON.stringify(batch.ops[at]) : each))
-      return { ...answer, results }
+      const response = await handle(batch)
+      const results = response.results.map((each, at) => (typeof each === 'string' ? JSON.stringify(batch.ops[at]) : each))
+      return { ...response, results }
     }
   }
 
@@ -119,19 +119,19 @@ export class Simulation {
       ;[stuckWith, isCut] = [undefined, false]
     }, 8_000)
     const delay = () => pause(clock, random() < 0.04 ? random() * 1_500 : random() * stepMs)
-    const send = (batch: CacheBatch): Promise<CacheAnswer> => {
-      const answer = deferred<CacheAnswer>()
-      clock.after(300, () => answer.reject(linkLost))
+    const send = (batch: CacheBatch): Promise<CacheResponse> => {
+      const response = deferred<CacheResponse>()
+      clock.after(300, () => response.reject(linkLost))
       const travel = async (): Promise<void> => {
         await (this.#bug === 'a lost set is repeated' ? undefined : delay())
         const handled = (stuckWith ?? this.#leader)(batch)
         await Promise.allSettled([handled])
         await delay()
-        if (!isCut) await handled.then(answer.resolve, answer.reject)
+        if (!isCut) await handled.then(response.resolve, response.reject)
       }
       // A cut process still delivers some requests, and hears no answer.
       if (!isCut || random() < 0.3) void travel()
-      return this.#bug === 'a lost set is repeated' ? answer.promise.catch(() => send(batch)) : answer.promise
+      return this.#bug === 'a lost set is repeated' ? response.promise.catch(() => send(batch)) : response.promise
     }
     const caller = { call: (_method: string, batch: CacheBatch) => send(batch) } as unknown as ControlCaller
     return cacheOver({ caller, clock, logger: silentLogger }, 'sim', {})

@@ -28,7 +28,7 @@ export class App<Commands extends Callable> {
   async start(): Promise<void> {
     this.#child = this.#fork()
     this.#closed = once(this.#child, 'close')
-    this.id = await this.#answer()
+    this.id = await this.#nextResponse()
   }
 
   /** One call at a time. */
@@ -37,7 +37,7 @@ export class App<Commands extends Callable> {
     argument?: Parameters<Commands[Name]>[0],
   ): Promise<Awaited<ReturnType<Commands[Name]>>> {
     this.#child.send([name, argument])
-    return this.#answer()
+    return this.#nextResponse()
   }
 
   signal(name: NodeJS.Signals): void {
@@ -49,10 +49,10 @@ export class App<Commands extends Callable> {
     await this.#closed
   }
 
-  async #answer<T>(): Promise<T> {
+  async #nextResponse<T>(): Promise<T> {
     const died = this.#closed.then(() => Promise.reject(new Error('the app process ended')))
-    const [[answer]] = await Promise.race([once(this.#child, 'message'), died])
-    return answer
+    const [[response]] = await Promise.race([once(this.#child, 'message'), died])
+    return response
   }
 }
 

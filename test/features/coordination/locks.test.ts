@@ -229,7 +229,7 @@ t.test('time behind a burst does not count as silence of the cluster, and real s
   const slowly: (typeof handlers)['claims.ask'] = (request, head) =>
     pause(b.clock, 3_000).then(() => handlers['claims.ask'](request, head))
   b.stuckWith = { ...cluster.leader, handlers: { ...handlers, 'claims.ask': slowly } }
-  b.answerMs = 5_000
+  b.responseTimeoutMs = 5_000
   t.ok((await cluster.settle(burst('slow'))).every(({ status }) => status === 'fulfilled'))
   b.network = 'cut'
   t.ok((await cluster.settle(burst('cut'))).every(({ status }) => status === 'rejected'))

@@ -85,6 +85,6 @@ async function tally(): Promise<Tally | null> {
 export type Commands = typeof commands
 
 process.on('message', ([name, argument]: [keyof Commands, never]) => {
-  void Promise.resolve(commands[name](argument)).then((answer) => process.send?.([answer]))
+  void Promise.resolve(commands[name](argument)).then((response) => process.send?.([response]))
 })
 process.send?.([peer.id])

@@ -231,7 +231,7 @@ t.test('a request outlives the holder that could not serve it', async (t) => {
 
 t.test('times that pass while the leader is slow are not blamed on the previous run', async (t) => {
   const cluster = await SimCluster.open()
-  const { app, warnings } = Object.assign(cluster.start('a'), { answerMs: 5_000 })
+  const { app, warnings } = Object.assign(cluster.start('a'), { responseTimeoutMs: 5_000 })
   app.cron('tick', '* * * * * *', () => undefined)
   await cluster.run(2_500)
   cluster.commitMs = 1_500

@@ -159,7 +159,7 @@ export class SimProcess {
   /** The error of a call that gets no answer. */
   silence: SkeinError = linkLost
   /** How long a call waits for its answer. */
-  answerMs = 1_000
+  responseTimeoutMs = 1_000
   stuckWith: Leader | undefined
   wallShiftMs = 0
   readonly #cluster: SimCluster
@@ -245,18 +245,18 @@ export class SimProcess {
   #call(method: Exclude<keyof Leader['handlers'], StreamMethod>, params: unknown, head: CallHead): Promise<unknown> {
     const { random, lossRate, harness } = this.#cluster
     const result = deferred<unknown>()
-    const cancel = this.clock.after(this.answerMs, () => result.reject(this.silence))
+    const cancel = this.clock.after(this.responseTimeoutMs, () => result.reject(this.silence))
     const arrive = async (): Promise<void> => {
-      const answer = (this.stuckWith ?? this.#cluster.leader).handlers[method](readParams(method, params) as never, {
+      const response = (this.stuckWith ?? this.#cluster.leader).handlers[method](readParams(method, params) as never, {
         ...head,
         namespace: 'default',
         principal: { role: 'worker', node: head.by },
       })
-      await Promise.allSettled([answer])
+      await Promise.allSettled([response])
       if (!this.#isConnected || random() < lossRate) return
       await pause(this.clock, stepMs + random() * lossRate * 2_000)
       cancel()
-      result.resolve(answer)
+      result.resolve(response)
     }
     if (this.#isConnected) void arrive()
     if (this.#isConnected && random() < lossRate) harness.clock.after(random() * 5_000, () => void arrive())

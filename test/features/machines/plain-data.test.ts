@@ -2,7 +2,7 @@ import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { Digests } from '../../../lib/features/machines/digests.js'
 import { copyPlain, decodePlain, encodePlain } from '../../../lib/features/machines/plain-data.js'
-import { answerOf, Results, resultOf } from '../../../lib/features/machines/results.js'
+import { machineResponseOf, Results, resultOf } from '../../../lib/features/machines/results.js'
 
 t.test('plain data travels unchanged, within its estimated size', async (t) => {
   const values = [
@@ -64,7 +64,7 @@ t.test('a promise or any thrown value becomes a failure', async (t) => {
     const fail = () => {
       throw thrown
     }
-    t.match(answerOf(resultOf('apply', fail)), { type: 'threw', words: /^apply threw: / })
+    t.match(machineResponseOf(resultOf('apply', fail)), { type: 'threw', words: /^apply threw: / })
   }
 })
 
@@ -78,7 +78,7 @@ t.test('only the newest results are kept, and fewer are saved', async (t) => {
   const loaded = Results.load(results.save())
   t.match([results.get(232), results.get(233)], [undefined, { value: 233 }])
   t.match([loaded.get(233), loaded.get(33_000)], [undefined, { value: 33_000 }])
-  t.match(answerOf(loaded.get(233)), { type: 'missing', words: /applied once/ })
+  t.match(machineResponseOf(loaded.get(233)), { type: 'missing', words: /applied once/ })
 })
 
 t.test('a long text keeps its byte order mark in queries, answers and checkpoints', async (t) => {

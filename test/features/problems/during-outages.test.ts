@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { problemsForHealth } from '../../../lib/features/problems/doctor/outages.js'
-import { answerMs, post } from '../../../lib/features/problems/webhook/post.js'
+import { post, webhookTimeoutMs } from '../../../lib/features/problems/webhook/post.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 
 t.test("an alert is delivered while the system's lookup hangs", async (t) => {
@@ -16,7 +16,7 @@ t.test("an alert is delivered while the system's lookup hangs", async (t) => {
   const { lookup, resolve4 } = dns
   t.teardown(() => void Object.assign(dns, { lookup, resolve4 }))
   Object.assign(dns, {
-    lookup: () => setImmediate(() => clock.advance(answerMs - 1)),
+    lookup: () => setImmediate(() => clock.advance(webhookTimeoutMs - 1)),
     resolve4: (_: string, callback: (error: null, addresses: string[]) => void) => callback(null, ['127.0.0.1']),
   })
   t.equal(await post({ url: `http://chat.test:${(server.address() as AddressInfo).port}/` }, '{}', clock), undefined)

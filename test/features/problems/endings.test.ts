@@ -75,7 +75,7 @@ t.test('a full disk is unknown while its node is down, and a drain closes both',
 t.test('a quiet site is judged by its last requests', async (t) => {
   const sim = web('v1', site)
   // A word is what ends within one second: x fails, and o succeeds. h arrives and hangs, a is abandoned, and w opens a WebSocket.
-  for (const [text, agoMs, answer] of [
+  for (const [text, agoMs, outcome] of [
     ['', 0, /^unknown: this manager has seen too few/],
     ['x x x', 30_000, /^bad/],
     ['ooooooooooooooo x x x', 30_000, /^bad/],
@@ -106,7 +106,7 @@ t.test('a quiet site is judged by its last requests', async (t) => {
         if (traffic) last = withTraffic(last, traffic, 1, sim.nowMs - agoMs)
       }
     }
-    t.match(follow(sim, `route/${sim.id}`)({ lastRequestsOf: () => last }), answer, `${text}, ${agoMs} ms ago`)
+    t.match(follow(sim, `route/${sim.id}`)({ lastRequestsOf: () => last }), outcome, `${text}, ${agoMs} ms ago`)
   }
 })
 
@@ -115,16 +115,16 @@ t.test('the first success after a silent night does not close the problem before
   const check = follow(sim, `route/${sim.id}`)
   const served = { ...noTraffic, requestsPerSecond: 1 }
   let last = withTraffic(undefined, { ...served, errorsPerSecond: 1 }, 5, sim.nowMs - dayMs / 2)
-  for (const answer of [/^unknown/, /^unknown/, /^recovered/]) {
+  for (const outcome of [/^unknown/, /^unknown/, /^recovered/]) {
     last = withTraffic(last, served, 1, sim.nowMs)
-    t.match(check({ lastRequestsOf: () => last }), answer)
+    t.match(check({ lastRequestsOf: () => last }), outcome)
   }
 })
 
 /** The leader's probes of `web`. Each node gives `state.answer`. */
 function probed(shape: object) {
   const sim = web('v1', shape).run(10_000)
-  const state = { answer: {}, probes: 0, last: undefined as LastRequests | undefined }
+  const state = { response: {}, probes: 0, last: undefined as LastRequests | undefined }
   const watch = new ListenerWatch({
     clock: { wallMs: () => sim.nowMs },
     store: { view: () => sim.tables },
@@ -132,13 +132,13 @@ function probed(shape: object) {
     proxies: {
       async ask(node) {
         state.probes++
-        return { node, ...state.answer }
+        return { node, ...state.response }
       },
     },
   })
   const check = follow(sim, `listener/${sim.id}`)
-  async function after(seconds: number, answer: object): Promise<string> {
-    state.answer = answer
+  async function after(seconds: number, response: object): Promise<string> {
+    state.response = response
     for (let second = 0; second < seconds; second++) {
       sim.run(1_000)
       await watch.step(new Set())
@@ -197,8 +197,8 @@ t.test('a service without ports that exits with 0 at every start never counts as
   const sim = web('exits').run(20_000)
   while (sim.running(sim.id).length > 0) sim.run(100)
   const check = follow(sim, `tasks/${sim.id}`)
-  const answers = new Set(Array.from({ length: 200 }, () => sim.run(100) && check().split(':')[0]))
-  t.same([...answers].sort(), ['bad', 'unknown'])
+  const results = new Set(Array.from({ length: 200 }, () => sim.run(100) && check().split(':')[0]))
+  t.same([...results].sort(), ['bad', 'unknown'])
 })
 
 t.test('a site is listed when no task serves, or no node listens', async (t) => {
@@ -219,9 +219,9 @@ t.test('a site is listed when no task serves, or no node listens', async (t) => 
   t.same(titles(sim, nodes(taken, off), false), ['critical: No node accepts traffic for web'])
   t.same(titles(sim, nodes(off, off)), ['critical: No node accepts traffic for web'])
   t.same(titles(sim, nodes([], off)), [])
-  const answers = (problem: string) => [{}, nodes(off), nodes([])].map((facts) => follow(sim, problem)(facts).split(':')[0])
-  t.same(answers(`ports/${id}/http`), ['unknown', 'closed', 'recovered'])
-  t.same(answers(`reach/${sim.id}`), ['unknown', 'unknown', 'recovered'])
+  const results = (problem: string) => [{}, nodes(off), nodes([])].map((facts) => follow(sim, problem)(facts).split(':')[0])
+  t.same(results(`ports/${id}/http`), ['unknown', 'closed', 'recovered'])
+  t.same(results(`reach/${sim.id}`), ['unknown', 'unknown', 'recovered'])
 })
 
 t.test('a failed update has recovered only when a later one is complete', async (t) => {
@@ -237,14 +237,14 @@ t.test('a failed update has recovered only when a later one is complete', async 
 
 t.test('work has recovered only when a run succeeds', async (t) => {
   const cluster = new JobCluster(1, 5)
-  for (const [outcomes, answer] of [
+  for (const [outcomes, response] of [
     [['failed'], 'closed: no process offers it any more'],
     [['lost', 'failed', 'ok'], 'closed: no process offers it any more'],
     [['ok', 'failed'], 'recovered'],
   ] as const) {
     const runs = outcomes.map((outcome): Run => ({ ticket: 't', node: 'c', fence: 1, startedMs: 0, outcome }))
     cluster.tables.write({ kind: 'duty', key: 'a/b', record: { name: 'a/b', kind: 'schedule', sinceMs: 0, runs, started: [] } })
-    t.equal(follow(cluster, 'duty/default/a/b')(), answer)
+    t.equal(follow(cluster, 'duty/default/a/b')(), response)
   }
   const id = cluster.service('report', { mode: { job: {} } })
   cluster.after(1_000)
@@ -256,12 +256,15 @@ t.test('work has recovered only when a run succeeds', async (t) => {
 
 t.test('a new leader does not take an order, or a certificate that is due, for a renewal', async (t) => {
   const sim = web()
-  for (const [source, state, answer] of [
+  for (const [source, state, response] of [
     ['acme', 'ordered', /^unknown/],
     ['acme', 'valid', /^unknown/],
     ['secret', 'valid', /^recovered/],
   ] as const)
-    t.match(follow(sim, 'certificate/acme/a.test')({ certificates: [{ host: 'a.test', service: 'web', source, state }] }), answer)
+    t.match(
+      follow(sim, 'certificate/acme/a.test')({ certificates: [{ host: 'a.test', service: 'web', source, state }] }),
+      response,
+    )
 })
 
 t.test('a move or a copy has recovered only when one is done', async (t) => {
@@ -270,7 +273,7 @@ t.test('a move or a copy has recovered only when one is done', async (t) => {
   const spec = { name: 'db', mode: { replicas: 0 }, task: mounting(0, ['data']).task, backup: { cron: '0 0 1 1 *' } }
   sim.apply({ op: 'service.create', id: 'db0000000000', spec }, { op: 'volume.bind', name: 'data', node: at.node, hasData: true })
   const counts = { pass: 0, interruptions: 0, copiedBytes: 0, totalBytes: 0, startedAtMs: 1, phaseAtMs: sim.nowMs }
-  for (const [id, kind, phase, answer] of [
+  for (const [id, kind, phase, response] of [
     ['volume/data/move', 'move', 'failed', 'closed: the move was not repeated'],
     ['volume/data/move', 'move', 'cancelled', 'closed: the move was cancelled'],
     ['volume/data/move', 'move', 'copying', 'unknown: a move is under way'],
@@ -293,7 +296,7 @@ t.test('a move or a copy has recovered only when one is done', async (t) => {
       ...counts,
     }
     sim.tables.write({ kind: 'transfer', key: 'c', record })
-    t.equal(follow(sim, id)({ nowMs: sim.nowMs + 600_000 }), answer, `${id} ${phase}`)
+    t.equal(follow(sim, id)({ nowMs: sim.nowMs + 600_000 }), response, `${id} ${phase}`)
   }
 })
 

@@ -11,7 +11,7 @@ import { Announcer } from '../../../lib/features/problems/webhook/announcer.js'
 import { noticeOf } from '../../../lib/features/problems/webhook/episodes.js'
 import { LocalNotices } from '../../../lib/features/problems/webhook/local-notices.js'
 import { messageOfChanges } from '../../../lib/features/problems/webhook/message.js'
-import { answerMs, post } from '../../../lib/features/problems/webhook/post.js'
+import { post, webhookTimeoutMs } from '../../../lib/features/problems/webhook/post.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { Notice } from '../../../lib/model/problem.js'
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
@@ -219,7 +219,7 @@ t.test('a message is signed, and a failure has a reason without the URL', async 
   t.equal(await send(`${host}/reset`), 'the receiver cannot be reached: ECONNRESET')
   const slow = send(`${host}/hang`)
   await hung.promise
-  clock.advance(answerMs)
+  clock.advance(webhookTimeoutMs)
   t.equal(await slow, 'the receiver did not respond within 5 s')
   t.equal(clock.pending, 0)
 })

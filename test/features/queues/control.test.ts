@@ -181,7 +181,7 @@ t.test('a stack is bounded, and keeps the first frame of each cause', async (t) 
 
 t.test('below level 6 each new call is refused by name, and its neighbours are added', async (t) => {
   const { cluster, queue } = await open(5)
-  cluster.processes.get('z')!.answerMs = 20_000
+  cluster.processes.get('z')!.responseTimeoutMs = 20_000
   const calls = [queue.add(1), queue.add(1, { id: 'a', replace: true }), queue.cancel('a'), queue.configure({ rateMax: 1 })]
   const rejections = ['replace', 'queue.cancel', 'rateMax'].map((what) => ({ reason: { message: `${what}: this needs every` } }))
   t.match(await cluster.settle(Promise.allSettled(calls)), [{ status: 'fulfilled' }, ...rejections])

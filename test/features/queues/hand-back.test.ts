@@ -272,7 +272,7 @@ t.test('promote ends a delay, and respects groups and a pause', async (t) => {
   t.same(starts, ['alone', 'head', 'tail'])
   await t.rejects(queue.promote(7 as never), { message: /promote: id: expected text/ })
   const old = await open(7)
-  old.a.answerMs = 10_000
+  old.a.responseTimeoutMs = 10_000
   await t.rejects(old.cluster.settle(old.ofA.promote('a')), { code: 'ERR_SKEIN_PRECONDITION', message: /promote.*level 8/ })
 })
 

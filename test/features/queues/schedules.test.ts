@@ -185,7 +185,7 @@ t.test('pages end at their limit, or at a mebibyte of data', async (t) => {
 
 t.test('below level 8, a schedule is refused by name', async (t) => {
   const { cluster, queue } = await open(7)
-  cluster.processes.get('z')!.answerMs = 10_000
+  cluster.processes.get('z')!.responseTimeoutMs = 10_000
   await t.rejects(cluster.settle(queue.schedule('s', null, { everyMs: 1_000 })), {
     code: 'ERR_SKEIN_PRECONDITION',
     message: /queue\.schedule: .* level 8/,

@@ -7,12 +7,12 @@ const down = { node: { id: 'b', state: 'down' }, problem: 'it is down' } as cons
 const restarted = { ...down, node: { id: 'leader', state: 'down' } } as const
 
 t.test('a challenge counts as published only once a node has confirmed it', async (t) => {
-  for (const [answers, first, late] of [
+  for (const [responses, first, late] of [
     [[confirms, down], 'published', 'published'],
     [[confirms, deaf], 'again', 'published'],
     [[deaf, down], 'again', 'failed'],
     [[confirms, restarted], 'again', 'published'],
     [[restarted], 'again', 'again'],
   ] as const)
-    t.same([judgeChallenge(answers, 'leader', 1), judgeChallenge(answers, 'leader', 9)], [first, late])
+    t.same([judgeChallenge(responses, 'leader', 1), judgeChallenge(responses, 'leader', 9)], [first, late])
 })

@@ -11,8 +11,8 @@ async function verdictOf(outcomes: readonly Attempt['outcome'][], name: PathStep
     { step: 'healthy task', state: 'ok', text: `service web ${task}` },
   ]
   const attempt = async (address: string) => ({ address, outcome: address }) as Attempt
-  const answer = await withConnection({ url: '', steps }, outcomes, 80, attempt)
-  return answer.broken?.step ?? (answer.steps[1]?.unknown ? 'unknown' : answer.steps[1]?.state)
+  const response = await withConnection({ url: '', steps }, outcomes, 80, attempt)
+  return response.broken?.step ?? (response.steps[1]?.unknown ? 'unknown' : response.steps[1]?.state)
 }
 
 t.test("the caller's connection is good, bad or unknown", async (t) => {

@@ -36,12 +36,12 @@ t.test('a VOLUME is found before the first task and without the image, and outla
   const { cluster } = clusterOfThree(6)
   const mounts = [{ type: 'volume', source: 'rows', target: '/db' } as const]
   const service = cluster.service('db', { replicas: 0, task: { image: 'db', mounts } })
-  const depsOf = (answers: Record<string, unknown>) => {
-    const ask = async (_node: string, method: string) => answers[method] ?? Promise.reject(new Error(`${method} fails`))
+  const depsOf = (responses: Record<string, unknown>) => {
+    const ask = async (_node: string, method: string) => responses[method] ?? Promise.reject(new Error(`${method} fails`))
     return { store: { view: () => cluster.tables }, engines: { ask } } as unknown as TransferDeps
   }
-  const written = (answers: Record<string, unknown>) =>
-    visibleLocations(depsOf(answers), { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
+  const written = (responses: Record<string, unknown>) =>
+    visibleLocations(depsOf(responses), { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
   const found = await written({ fetchImage: ['/db/data'] })
   t.equal(found.places[0]?.inner?.[0]?.below, 'data')
   cluster.apply({ op: 'service.imageVolumes', id: service, specVersion: 1 })

@@ -87,10 +87,10 @@ const planned = (name: string, sources: readonly string[], constraints: readonly
 
 t.test('a deploy takes one of several copies only if a constraint chooses it, or the engine is the same', async (t) => {
   const { cluster, nodes } = clusterOfThree(5)
-  const answers = (identity?: string) =>
+  const responses = (identity?: string) =>
     [...cluster.tables.nodes()].slice(0, 2).map((node) => ({
       node,
-      answer: [
+      response: [
         {
           name: 'data',
           driver: 'local',
@@ -103,12 +103,12 @@ t.test('a deploy takes one of several copies only if a constraint chooses it, or
       ],
     }))
   t.throws(
-    () => chooseCopies(cluster.tables, [planned('db', ['data'])], answers()),
+    () => chooseCopies(cluster.tables, [planned('db', ['data'])], responses()),
     /data exists on n0, n1; .*volume bind data NODE/,
   )
-  t.match(chooseCopies(cluster.tables, [planned('db', ['data'], [`node.id == ${nodes[1]}`])], answers()), [{ node: nodes[1] }])
-  t.match(chooseCopies(cluster.tables, [planned('db', ['data'])], answers('one engine')), [{ node: nodes[0] }])
-  t.same(chooseCopies(cluster.tables, [planned('db', ['other'])], answers()), [])
+  t.match(chooseCopies(cluster.tables, [planned('db', ['data'], [`node.id == ${nodes[1]}`])], responses()), [{ node: nodes[1] }])
+  t.match(chooseCopies(cluster.tables, [planned('db', ['data'])], responses('one engine')), [{ node: nodes[0] }])
+  t.same(chooseCopies(cluster.tables, [planned('db', ['other'])], responses()), [])
 })
 
 t.test('a stack reserves one node for data that a chain of services ties together', async (t) => {
@@ -168,7 +168,7 @@ t.test('an image volume goes with its slot, but not while a restored service has
 })
 
 t.test('a VOLUME is named before any task exists, unless it is covered or bound data holds the task', async (t) => {
-  const askAll = async () => [{ answer: {} }, { answer: { volumes: ['/data/'] } }]
+  const askAll = async () => [{ response: {} }, { response: { volumes: ['/data/'] } }]
   const engines = { nodes: () => [], askAll } as unknown as Engines
   const warningFor = (...targets: readonly string[]) =>
     imageVolumeWarning(engines, {

@@ -6,7 +6,7 @@ import { logRows } from '../../../lib/features/web/dashboard/log-rows.js'
 import { entriesOf, lastLinesOf, trimmed, withNewRows } from '../../../lib/features/web/dashboard/log-view.js'
 import type { LogBatch, LogRow } from '../../../lib/features/web/dashboard/protocol.js'
 import { jsonLine, plainText } from '../../../lib/model/tasks/log-text.js'
-import { LineMatcher, searchAnswer } from '../../../lib/protocol/contract/insight/log-search.js'
+import { LineMatcher, searchResultBuffer } from '../../../lib/protocol/contract/insight/log-search.js'
 import {
   fromAnyRelease,
   type LogLine,
@@ -22,10 +22,10 @@ const textsOf = (rows: readonly { text: string }[]) => rows.map(({ text }) => te
 /** Reads the services a and b. Each has one task of its own name. */
 async function batchesOf(present: readonly LogLine[], query: string, followed = present): Promise<LogBatch[]> {
   async function* logs(ref: string, { since, until, head, tail, follow }: LogSearchOptions) {
-    const answer = searchAnswer<LogLine>({ head, tail } as LogRequest)
+    const response = searchResultBuffer<LogLine>({ head, tail } as LogRequest)
     for (const line of follow ? followed : present)
-      if (line.task === ref && line.at >= (since ?? line.at) && line.at <= (until ?? line.at)) answer.add(line)
-    yield* answer.result().lines
+      if (line.task === ref && line.at >= (since ?? line.at) && line.at <= (until ?? line.at)) response.add(line)
+    yield* response.result().lines
   }
   const [batches, { signal }] = [[] as LogBatch[], new AbortController()]
   for await (const batch of logRows({ services: { logs } } as never, 'a,b', new URLSearchParams(query), signal))
@@ -148,8 +148,8 @@ t.test('a release that knows neither traces nor coverage is asked without them',
     if (request.traces) throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'unknown key', { option: 'traces' })
     yield request
   }
-  const answer = fromAnyRelease({ follow: false, traces: true, coverage: true }, older)
-  t.strictSame((await answer[Symbol.asyncIterator]().next()).value, { follow: false })
+  const response = fromAnyRelease({ follow: false, traces: true, coverage: true }, older)
+  t.strictSame((await response[Symbol.asyncIterator]().next()).value, { follow: false })
 })
 
 t.test('a spec shows fields that the page has never heard of, and no value that a viewer may not see', async (t) => {

@@ -249,9 +249,9 @@ t.test('doctor exits 1 when no manager may stop, and 0 for the one that is away 
   const nodes = [m1, m2, { ...m3, ...down }]
   const deps = depsOf(nodes, 2)
   t.equal(await run(deps, 'doctor --format json'), 1)
-  const answer = JSON.parse(deps.out()) as { safe: boolean; findings: Finding[] }
-  t.equal(answer.safe, false)
-  t.match(answer.findings[0], { check: 'quorum', state: 'stop', remedy: 'bring back m3' })
+  const response = JSON.parse(deps.out()) as { safe: boolean; findings: Finding[] }
+  t.equal(response.safe, false)
+  t.match(response.findings[0], { check: 'quorum', state: 'stop', remedy: 'bring back m3' })
   t.equal(await run(depsOf(nodes, 2), 'doctor m3'), 0)
   t.equal(await run(depsOf(nodes, 2), 'doctor m2 -q'), 1)
   t.equal(await run(depsOf(nodes, 2), 'doctor nobody'), 1)

@@ -190,6 +190,9 @@ t.test('a viewer’s answer has no value of a variable, however deep', async (t)
 })
 
 t.test('a viewer’s answer has no login of a driver', async (t) => {
-  const answerWith = (token: string, o: string) => [{ Options: { token, tag: 'a' }, DriverOpts: { o } }, { Options: ['ndots:1'] }]
-  t.strictSame(JSON.parse(JSON.stringify(answerWith('a', 'password=b'), withoutValues)), answerWith('(hidden)', '(hidden)'))
+  const responseWith = (token: string, o: string) => [
+    { Options: { token, tag: 'a' }, DriverOpts: { o } },
+    { Options: ['ndots:1'] },
+  ]
+  t.strictSame(JSON.parse(JSON.stringify(responseWith('a', 'password=b'), withoutValues)), responseWith('(hidden)', '(hidden)'))
 })

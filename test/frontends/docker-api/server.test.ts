@@ -12,7 +12,7 @@ import t, { type Test } from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { bodyBytesMax } from '../../../lib/frontends/docker-api/http/body.js'
-import { answerRequests } from '../../../lib/frontends/docker-api/http/exchange.js'
+import { serveRequests } from '../../../lib/frontends/docker-api/http/exchange.js'
 import { listenOnPort, listenOnSocket } from '../../../lib/frontends/docker-api/http/listen.js'
 import { type DockerApiDeps, hijack, json, type Route, route, stream } from '../../../lib/frontends/docker-api/route.js'
 import { SharedReads } from '../../../lib/frontends/docker-api/shared-reads.js'
@@ -28,7 +28,7 @@ const echo = route('POST /echo', async ({ body }) => json(await body((value) => 
 const serving =
   (...routes: Route[]) =>
   (server: Server) =>
-    answerRequests(server, deps, [echo, ...routes])
+    serveRequests(server, deps, [echo, ...routes])
 
 async function start(t: Test, ...routes: Route[]) {
   const path = join(freshDir(t), 'docker.sock')
@@ -129,7 +129,7 @@ t.test('an upgraded connection has its body read, and stays open for output afte
   const upgraded = async (path: string, [first, ...later]: readonly string[]): Promise<string> => {
     const headers = 'Host: docker\r\nConnection: Upgrade\r\nUpgrade: tcp\r\nContent-Type: application/json\r\nContent-Length: 3'
     const socket = connect({ path: api.path, allowHalfOpen: true })
-    const answer = text(socket.iterator({ destroyOnReturn: false }))
+    const response = text(socket.iterator({ destroyOnReturn: false }))
     socket.write(`POST ${path} HTTP/1.1\r\n${headers}\r\n\r\n${first}`)
     for (const part of later) {
       // By the end of another request, the server has read what came before.
@@ -137,7 +137,7 @@ t.test('an upgraded connection has its body read, and stays open for output afte
       socket.write(part)
     }
     socket.end()
-    return await answer
+    return await response
   }
   for (const parts of [['"a"bc'], ['', '"a"bc'], ['"', 'a"', 'bc']]) {
     t.match(await upgraded('/shout', parts), /^HTTP\/1.1 101 UPGRADED\r\n.*\r\n\r\nABC$/s)
@@ -151,7 +151,7 @@ t.test('requests share a read, but never one that began before them', async (t) 
   const reads = new SharedReads(clock, new AbortController().signal)
   let calls = 0
   const ask = () => reads.get('key', async () => ++calls)
-  const answers = Promise.all([ask(), ask(), ask()])
+  const responses = Promise.all([ask(), ask(), ask()])
   clock.advance(1_000)
-  t.strictSame(await answers, [1, 2, 2])
+  t.strictSame(await responses, [1, 2, 2])
 })

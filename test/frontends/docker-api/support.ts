@@ -53,9 +53,9 @@ export function apiAt(t: Test, socketPath: string): TestApi {
   const ask: TestApi['ask'] = async (line, sent, given) => {
     const response = await open(line, sent, given)
     const { statusCode: status = 0, headers } = response
-    const answer = await text(response)
-    const isJson = headers['content-type'] === 'application/json' && answer !== ''
-    const body: unknown = isJson ? JSON.parse(answer) : answer
+    const responseText = await text(response)
+    const isJson = headers['content-type'] === 'application/json' && responseText !== ''
+    const body: unknown = isJson ? JSON.parse(responseText) : responseText
     const [method = '', url = ''] = line.split(' ')
     const found = needsDefinition.skip ? [] : departures(method, url, status, isJson ? body : undefined)
     if (found.length > 0) throw new Error(`${line} departs from Docker's definition: ${[...new Set(found)].join('; ')}`)

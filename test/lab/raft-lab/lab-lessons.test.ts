@@ -75,7 +75,7 @@ t.test('6: only the leader with a majority answers the read', async (t) => {
   t.same(play(6).leaders, ['S1 in 1', 'S2 in 2'])
   t.same(play(6, { atMs: 990 }).applied, ['', 'x=1', 'x=1'])
   t.same(
-    play(6).views.map((view) => view.readsAnswered),
+    play(6).views.map((view) => view.readsServed),
     [0, 1, 0],
   )
   t.same(play(6).requests, ['x=1 at S2: done', 'read at S1: waiting', 'read at S2: x=1'])

@@ -51,7 +51,7 @@ t.test('with rules off, random faults do not stop the lab, and each red lamp has
 })
 
 t.test('the client sees each request answered, refused or abandoned', async (t) => {
-  for (const [script, answers] of [
+  for (const [script, responses] of [
     ['500:read:2,700:propose:2,1000:read:3', ['x is unset', 'done', 'x=1']],
     ['0:propose:2,0:read:2', ['refused', 'refused']],
     ['500:propose:1,500:read:1,510:crash:1', ['outcome unknown', 'no answer']],
@@ -62,7 +62,7 @@ t.test('the client sees each request answered, refused or abandoned', async (t) 
     const { requests } = open(`at=4000&${elected},${script}`).cluster.client
     t.same(
       requests.map(({ answer }) => answer),
-      answers,
+      responses,
       script,
     )
   }

@@ -96,16 +96,16 @@ class AppliesBeforeTheWrite extends RawNode {
   }
 }
 
-class AnswersReadsAlone extends RawNode {
-  readonly #answers: ReadState[] = []
+class ServesReadsAlone extends RawNode {
+  readonly #responses: ReadState[] = []
   override readIndex(requestCtx: Uint8Array): void {
-    this.#answers.push({ index: this.raft.log.committed, requestCtx })
+    this.#responses.push({ index: this.raft.log.committed, requestCtx })
   }
   override hasReady(): boolean {
-    return this.#answers.length > 0 || super.hasReady()
+    return this.#responses.length > 0 || super.hasReady()
   }
   override ready(): Ready {
-    return { ...super.ready(), readStates: this.#answers.splice(0) }
+    return { ...super.ready(), readStates: this.#responses.splice(0) }
   }
 }
 
@@ -286,7 +286,7 @@ const mutants: readonly Mutant[] = [
     name: 'a node that answers reads without asking a quorum',
     breaks: 'reads',
     within: 50,
-    hooks: nodes((config) => new AnswersReadsAlone(config)),
+    hooks: nodes((config) => new ServesReadsAlone(config)),
   },
   {
     name: 'a leader that counts a promise from its last heartbeat, not from the one that was answered,',

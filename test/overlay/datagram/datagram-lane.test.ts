@@ -356,10 +356,10 @@ t.test('over UDP: sealed packets go to and fro, the port is refused when taken, 
     new DatagramLane(await UdpSocket.bind('127.0.0.1:0'), { node, cluster, epoch: 1, keyring: () => firstRing })
   const [a, b] = [await open('aaaaaaaaaaaa'), await open('bbbbbbbbbbbb')]
   t.teardown(() => Promise.all([a.close(), b.close()]))
-  const answered = new Promise<Packet>((resolve) => a.onPacket(resolve))
+  const response = new Promise<Packet>((resolve) => a.onPacket(resolve))
   b.onPacket(({ from, payload }) => b.send(from, Buffer.concat([payload, Buffer.from('!')])))
   a.send(b.address, Buffer.from('ping'))
-  const packet = await answered
+  const packet = await response
   t.equal(text(packet.payload), 'ping!')
   t.equal(packet.sender, 'bbbbbbbbbbbb')
   await t.rejects(UdpSocket.bind(a.address), { code: 'ERR_SKEIN_PORT_IN_USE' })
@@ -404,8 +404,8 @@ t.test('over UDP: whatever a stranger sends to the port, nothing comes back', as
     keyring: () => firstRing,
   })
   t.teardown(() => member.close())
-  const answered = new Promise<Packet>((resolve) => member.onPacket(resolve))
+  const response = new Promise<Packet>((resolve) => member.onPacket(resolve))
   lane.onPacket(({ from, payload }) => lane.send(from, payload))
   member.send(lane.address, Buffer.from('ping'))
-  t.equal(text((await answered).payload), 'ping')
+  t.equal(text((await response).payload), 'ping')
 })

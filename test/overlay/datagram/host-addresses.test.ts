@@ -4,47 +4,47 @@ import { HostAddresses } from '../../../lib/overlay/datagram/host-addresses.js'
 
 function setUp() {
   const asked: string[] = []
-  const answers = new Map<string, Deferred<readonly string[]>>()
+  const responses = new Map<string, Deferred<readonly string[]>>()
   const time = { nowMs: 0 }
   const hosts = new HostAddresses(
     (host) => {
       asked.push(host)
-      const answer = deferred<readonly string[]>()
-      answers.set(host, answer)
-      return answer.promise
+      const response = deferred<readonly string[]>()
+      responses.set(host, response)
+      return response.promise
     },
     () => time.nowMs,
   )
   const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
-  return { asked, hosts, time, turn, answer: (host: string) => answers.get(host) as Deferred<readonly string[]> }
+  return { asked, hosts, time, turn, response: (host: string) => responses.get(host) as Deferred<readonly string[]> }
 }
 
 t.test('a name lookup never blocks, runs once and is cached', async (t) => {
-  const { asked, hosts, time, turn, answer } = setUp()
+  const { asked, hosts, time, turn, response } = setUp()
   for (let packet = 0; packet < 100; packet++) t.equal(hosts.find('a'), undefined)
   t.same(asked, ['a'])
-  answer('a').resolve(['10.0.0.1'])
+  response('a').resolve(['10.0.0.1'])
   await turn()
   t.equal(hosts.find('a'), '10.0.0.1')
   time.nowMs = 15_001
   t.equal(hosts.find('a'), '10.0.0.1', 'the old answer counts until the new one is there')
   t.same(asked, ['a', 'a'])
-  answer('a').resolve(['10.0.0.2'])
+  response('a').resolve(['10.0.0.2'])
   await turn()
   t.equal(hosts.find('a'), '10.0.0.2')
 })
 
 t.test('a hanging resolver gets at most two concurrent lookups, and cached names stay', async (t) => {
-  const { asked, hosts, time, turn, answer } = setUp()
+  const { asked, hosts, time, turn, response } = setUp()
   hosts.find('known')
-  answer('known').resolve(['10.0.0.1'])
+  response('known').resolve(['10.0.0.1'])
   await turn()
   time.nowMs = 20_000
   for (let at = 0; at < 1_000; at++) hosts.find(`dead${at}`)
   t.equal(asked.length, 3)
   t.equal(hosts.find('known'), '10.0.0.1')
-  answer('dead0').reject(new Error('ENOTFOUND'))
-  answer('dead1').resolve(['10.0.0.9'])
+  response('dead0').reject(new Error('ENOTFOUND'))
+  response('dead1').resolve(['10.0.0.9'])
   await turn()
   t.equal(hosts.find('dead0'), undefined)
   t.equal(hosts.find('dead1'), '10.0.0.9')
@@ -54,13 +54,13 @@ t.test('a hanging resolver gets at most two concurrent lookups, and cached names
 })
 
 t.test('a failed lookup is retried later and keeps the cached addresses', async (t) => {
-  const { asked, hosts, time, turn, answer } = setUp()
+  const { asked, hosts, time, turn, response } = setUp()
   hosts.find('a')
-  answer('a').resolve(['10.0.0.1'])
+  response('a').resolve(['10.0.0.1'])
   await turn()
   time.nowMs = 16_000
   hosts.find('a')
-  answer('a').reject(new Error('EAI_AGAIN'))
+  response('a').reject(new Error('EAI_AGAIN'))
   await turn()
   t.equal(hosts.find('a'), '10.0.0.1')
   time.nowMs = 40_000
@@ -69,10 +69,10 @@ t.test('a failed lookup is retried later and keeps the cached addresses', async 
 })
 
 t.test('a name’s addresses are tried in turn, and an address is kept while it answers', async (t) => {
-  const { hosts, time, turn, answer } = setUp()
+  const { hosts, time, turn, response } = setUp()
   const addresses = ['2001:db8::1', '10.0.0.1', '10.0.0.2']
   hosts.find('a')
-  answer('a').resolve(addresses)
+  response('a').resolve(addresses)
   await turn()
   const next = (): (string | undefined)[] => addresses.map(() => hosts.find('a'))
   t.same(next(), addresses)
@@ -92,9 +92,9 @@ t.test('a name’s addresses are tried in turn, and an address is kept while it 
 })
 
 t.test('a flood of forged senders is not remembered without end', async (t) => {
-  const { hosts, turn, answer } = setUp()
+  const { hosts, turn, response } = setUp()
   hosts.find('a')
-  answer('a').resolve(['10.0.0.1', '10.0.0.2'])
+  response('a').resolve(['10.0.0.1', '10.0.0.2'])
   await turn()
   for (let at = 0; at < 20_000; at++) hosts.heard(`10.1.${at >> 8}.${at & 255}`)
   hosts.heard('10.0.0.2')
@@ -102,9 +102,9 @@ t.test('a flood of forged senders is not remembered without end', async (t) => {
 })
 
 t.test('where nothing arrives any more every address is tried again', async (t) => {
-  const { hosts, time, turn, answer } = setUp()
+  const { hosts, time, turn, response } = setUp()
   hosts.find('a')
-  answer('a').resolve(['2001:db8::1', '10.0.0.1'])
+  response('a').resolve(['2001:db8::1', '10.0.0.1'])
   await turn()
   hosts.heard('2001:db8::1')
   t.equal(hosts.find('a'), hosts.find('a'))

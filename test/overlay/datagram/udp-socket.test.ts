@@ -53,8 +53,8 @@ t.test('a dual-stack socket reports IPv4 senders as IPv4 and can reply to them',
   const four = await bind(t, '127.0.0.1:0')
   const asked = await exchange(four, `127.0.0.1:${portOf(all)}`, all)
   t.equal(asked.from, four.address)
-  const answered = await exchange(all, asked.from, four)
-  t.equal(answered.from, `127.0.0.1:${portOf(all)}`)
+  const response = await exchange(all, asked.from, four)
+  t.equal(response.from, `127.0.0.1:${portOf(all)}`)
 })
 
 t.test('a socket reports an address of the other family as unreachable', { skip }, async (t) => {

@@ -3,11 +3,11 @@ import t from 'tap'
 import { below, pick, type Random, seededRandom } from '../../../lib/base/random.js'
 import { natural } from '../../../lib/base/wire/decode.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { answersMaxBytes } from '../../../lib/overlay/gossip/answer-budget.js'
 import { never } from '../../../lib/overlay/gossip/holdings.js'
 import { Gossip } from '../../../lib/overlay/gossip/index.js'
 import type { Delta, Row } from '../../../lib/overlay/gossip/keyspace.js'
 import { decodeGossip, encodeGossip, type GossipMessage, gossipMessageMaxBytes } from '../../../lib/overlay/gossip/messages.js'
+import { responsesMaxBytes } from '../../../lib/overlay/gossip/response-budget.js'
 import { claimedEpochMax } from '../../../lib/overlay/gossip/rights.js'
 import { defaultSpaceTiming, ownerMaxBytes, ownerMaxRows, Space } from '../../../lib/overlay/gossip/space.js'
 
@@ -180,8 +180,8 @@ t.test('a worker cannot read, write, delete, hide or reset another owner’s row
     },
   ]
   for (const message of forged) {
-    const answers = heard(space, 'w1', message)
-    const told = answers.flatMap((answer) => (answer.type === 'deltas' ? answer.deltas : []))
+    const responses = heard(space, 'w1', message)
+    const told = responses.flatMap((response) => (response.type === 'deltas' ? response.deltas : []))
     t.notOk(
       told.some(({ owner }) => owner !== 'w1'),
       'no row of others',
@@ -247,7 +247,7 @@ t.test('a reader that lies about an owner’s epoch cannot silence that owner', 
     for (let nowMs = 0; nowMs < 5_000; nowMs += 100) {
       const toManager = other.tick(nowMs).map(({ message }) => message)
       for (let next = toManager.shift(); next !== undefined; next = toManager.shift())
-        for (const answer of heard(space, 'w2', next)) toManager.push(...heard(other, 'm1', answer))
+        for (const response of heard(space, 'w2', next)) toManager.push(...heard(other, 'm1', response))
     }
     t.same(space.get('w2', 'load', 'cpu'), Uint8Array.of(1), `${epoch}`)
   }
@@ -262,9 +262,9 @@ t.test('a digest that names an owner twice is refused unread', async (t) => {
 t.test('a node that is ahead on an owner is asked for the rows once, however often it reports that', async (t) => {
   const space = manager()
   heard(space, 'w1', deltas('w1', 2 ** 40, 2 ** 40, []))
-  const answers = space.receive('w1', repeated('w1', { epoch: 2 ** 41, gc: 0, max: 0 })).map(({ message }) => message)
-  t.match(answers, [{ type: 'digest', owners: [{ owner: 'w1' }] }])
-  t.equal((answers[0] as GossipMessage & { type: 'digest' }).owners.length, 1)
+  const responses = space.receive('w1', repeated('w1', { epoch: 2 ** 41, gc: 0, max: 0 })).map(({ message }) => message)
+  t.match(responses, [{ type: 'digest', owners: [{ owner: 'w1' }] }])
+  t.equal((responses[0] as GossipMessage & { type: 'digest' }).owners.length, 1)
 })
 
 t.test('a request for missing rows fits the message limit, however many are missing', async (t) => {
@@ -280,8 +280,8 @@ t.test('a request for missing rows fits the message limit, however many are miss
   const digest = { type: 'digest', scope: 's', range: { of: 'listed' }, answer: 'wants-answer', owners } as const
   const asked = new Set<string>()
   for (let round = 0; round < 20; round++)
-    for (const answer of heard(space, 'm2', digest))
-      if (answer.type === 'digest') for (const { owner } of answer.owners) asked.add(owner)
+    for (const response of heard(space, 'm2', digest))
+      if (response.type === 'digest') for (const { owner } of response.owners) asked.add(owner)
   t.equal(asked.size, owners.length, 'and all of it in the end')
 })
 
@@ -294,8 +294,8 @@ t.test('a node cannot learn a holder’s versions of other owners by naming them
   }
   for (const push of [true, false]) {
     const message = { type: 'deltas', scope: 's', push, more: { of: 'listed' } } as const
-    const answers = heard(space, 'w1', { ...message, deltas: [...forged, ...own.deltas] })
-    const named = answers.flatMap((answer) => (answer.type === 'digest' ? answer.owners : [])).map(({ owner }) => owner)
+    const responses = heard(space, 'w1', { ...message, deltas: [...forged, ...own.deltas] })
+    const named = responses.flatMap((response) => (response.type === 'digest' ? response.owners : [])).map(({ owner }) => owner)
     t.notOk(named.includes('w2'))
   }
 })
@@ -317,9 +317,9 @@ function afterRemovals(count: number, self = 'm1'): Space {
 t.test('comparisons fit the message limit after thousands of nodes were removed', async (t) => {
   const space = afterRemovals(5_000)
   for (const hash of [new Uint8Array(8), new Uint8Array(8).fill(7)]) heard(space, 'm2', { type: 'fingerprint', scope: 's', hash })
-  const answers = heard(space, 'm2', { type: 'buckets', scope: 's', hashes: new Uint8Array(2_048).fill(1) })
-  t.equal(answers.length, 1)
-  const [digest] = answers as [GossipMessage & { type: 'digest' }]
+  const responses = heard(space, 'm2', { type: 'buckets', scope: 's', hashes: new Uint8Array(2_048).fill(1) })
+  t.equal(responses.length, 1)
+  const [digest] = responses as [GossipMessage & { type: 'digest' }]
   t.notOk(
     digest.owners.some(({ epoch }) => epoch === never),
     'and does not list them: raft tells everybody',
@@ -339,9 +339,9 @@ function converse(m1: Space, m2: Space): void {
     for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
       const { to, from, message } = next
       if (++messages > 1_000) throw new Error('they ask each other without end')
-      for (const answer of heard(to, from, message)) {
+      for (const response of heard(to, from, message)) {
         const other = to === m1 ? ({ to: m2, from: 'm1' } as const) : ({ to: m1, from: 'm2' } as const)
-        queue.push({ ...other, message: answer })
+        queue.push({ ...other, message: response })
       }
     }
   }
@@ -388,8 +388,8 @@ t.test('temporarily refused owners are listed, in as many messages as needed', a
   space.tick(defaultSpaceTiming.hideMs)
   const listed = new Set<string>()
   for (let round = 0; round < 40; round++)
-    for (const answer of heard(space, 'm2', { type: 'buckets', scope: 's', hashes: new Uint8Array(2_048).fill(1) }))
-      if (answer.type === 'digest') for (const { owner } of answer.owners) listed.add(owner)
+    for (const response of heard(space, 'm2', { type: 'buckets', scope: 's', hashes: new Uint8Array(2_048).fill(1) }))
+      if (response.type === 'digest') for (const { owner } of response.owners) listed.add(owner)
   t.equal(listed.size, count + 1)
 })
 
@@ -400,11 +400,11 @@ t.test('names as long as they may be do not make a message too long', async (t) 
     heard(space, 'm2', deltas(owner, 2 ** 40, 0, [{ table: 't', key: '', version: 2 ** 40, value: undefined }]))
   const listed = new Set<string>()
   for (let round = 0; round < 30; round++) {
-    for (const answer of heard(space, 'm2', { type: 'fingerprint', scope: 's', hash: new Uint8Array(8) }))
-      if (answer.type === 'digest') for (const { owner } of answer.owners) listed.add(owner)
+    for (const response of heard(space, 'm2', { type: 'fingerprint', scope: 's', hash: new Uint8Array(8) }))
+      if (response.type === 'digest') for (const { owner } of response.owners) listed.add(owner)
     const nothing = { type: 'digest', scope: 's', range: { of: 'all' }, answer: 'is-answer', owners: [] } as const
     const told = heard(space, 'm2', nothing)
-    t.equal(told.flatMap((answer) => (answer.type === 'deltas' ? answer.deltas : [])).length, names.length + 1)
+    t.equal(told.flatMap((response) => (response.type === 'deltas' ? response.deltas : [])).length, names.length + 1)
   }
   t.equal(listed.size, names.length + 1, 'what does not fit into one comparison is listed in another')
 })
@@ -435,8 +435,8 @@ t.test('a peer that is ahead but has purged less is sent no invalid delta', asyn
   }
   heard(space, 'w1', { type: 'deltas', scope: 's', deltas: [delta], push: true })
   const owners = [{ owner: 'w1', epoch: 1, gc: 1, max: 9 }]
-  const answers = heard(space, 'm2', { type: 'digest', scope: 's', range: { of: 'listed' }, answer: 'wants-answer', owners })
-  t.match(answers, [{ type: 'digest', owners: [{ owner: 'w1', max: 3 }] }], 'it asks for what it lacks')
+  const responses = heard(space, 'm2', { type: 'digest', scope: 's', range: { of: 'listed' }, answer: 'wants-answer', owners })
+  t.match(responses, [{ type: 'digest', owners: [{ owner: 'w1', max: 3 }] }], 'it asks for what it lacks')
 })
 
 /** A well-formed message of any type, with boundary values for its numbers. */
@@ -491,8 +491,8 @@ t.test('a holder survives 20,000 well-formed random messages and sends only vali
     } catch {
       continue // the decoder rejects inconsistent messages
     }
-    for (const { message: answer } of space.receive(pick(random, ['w1', 'm2']) as string, readable))
-      decodeGossip(encodeGossip(answer))
+    for (const { message: response } of space.receive(pick(random, ['w1', 'm2']) as string, readable))
+      decodeGossip(encodeGossip(response))
     nowMs += below(random, 60)
     for (const { message } of space.tick(nowMs)) decodeGossip(encodeGossip(message))
     space.takeChanges()
@@ -555,7 +555,7 @@ function huge(random: Random, from: string): GossipMessage {
 
 t.test('messages with lists of maximum size do not crash a manager', async (t) => {
   const random = seededRandom(Number(process.env.SKEIN_FUZZ_SEED ?? 12))
-  let [read, answered, largestBytes] = [0, 0, 0]
+  let [read, responded, largestBytes] = [0, 0, 0]
   for (let life = 0; life < 6; life++) {
     const clock = new ManualClock()
     await using gossip = new Gossip({
@@ -566,7 +566,7 @@ t.test('messages with lists of maximum size do not crash a manager', async (t) =
       accepts: (_scope, from, owner) => from === owner || from.startsWith('m'),
       send: (_to, bytes) => {
         decodeGossip(bytes)
-        answered++
+        responded++
         largestBytes = Math.max(largestBytes, bytes.length)
         return random() < 0.9
       },
@@ -592,7 +592,7 @@ t.test('messages with lists of maximum size do not crash a manager', async (t) =
     read += gossip.counters.received
   }
   t.ok(read > 500, `${read} were read`)
-  t.ok(answered > 500, `${answered} answers and pushes`)
+  t.ok(responded > 500, `${responded} answers and pushes`)
   t.ok(largestBytes > 30_000, `up to ${largestBytes} bytes`)
 })
 
@@ -625,8 +625,8 @@ t.test('a node that keeps requesting everything is rate limited without affectin
   const one = bytesTo('w2')
   t.ok(one > 200_000, `${one} bytes for ${everything.length}`)
   ask('w1', everything, 200)
-  t.ok(bytesTo('w1') > answersMaxBytes / 2, `${bytesTo('w1')} bytes`)
-  t.ok(bytesTo('w1') <= answersMaxBytes + one, `${bytesTo('w1')} bytes`)
+  t.ok(bytesTo('w1') > responsesMaxBytes / 2, `${bytesTo('w1')} bytes`)
+  t.ok(bytesTo('w1') <= responsesMaxBytes + one, `${bytesTo('w1')} bytes`)
   t.equal(gossip.counters.overasked > 100, true)
   ask('w2', everything, 1)
   t.equal(bytesTo('w2'), 2 * one, 'another is answered')

@@ -39,14 +39,14 @@ function compare(a: Side, b: Side): readonly GossipMessage['type'][] {
   let toB: readonly GossipMessage[] = [a.comparison.opening(b.id)]
   while (toB.length > 0) {
     messages.push(...toB.map(({ type }) => type))
-    const toA = toB.flatMap((message) => answer(b, a.id, message))
+    const toA = toB.flatMap((message) => respond(b, a.id, message))
     messages.push(...toA.map(({ type }) => type))
-    toB = toA.flatMap((message) => answer(a, b.id, message))
+    toB = toA.flatMap((message) => respond(a, b.id, message))
   }
   return messages
 }
 
-function answer({ comparison }: Side, from: string, message: GossipMessage): readonly GossipMessage[] {
+function respond({ comparison }: Side, from: string, message: GossipMessage): readonly GossipMessage[] {
   switch (message.type) {
     case 'fingerprint':
       return comparison.onFingerprint(from, message.hash)

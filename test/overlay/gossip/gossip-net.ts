@@ -117,7 +117,7 @@ export class GossipNet {
       this.bytes += data.length
       const target = this.nodes.get(to)
       if (target === undefined || this.#side.get(sender) !== this.#side.get(to) || this.loses(sender, to, message)) continue
-      for (const answer of target.space.receive(sender, decodeGossip(data))) queue.push({ from: to, ...answer })
+      for (const response of target.space.receive(sender, decodeGossip(data))) queue.push({ from: to, ...response })
       this.#watch(target)
     }
   }

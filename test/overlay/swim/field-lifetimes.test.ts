@@ -133,7 +133,7 @@ t.test('a member that was removed for good is refused, whatever it and others sa
       [6, 7],
     ]
     const rest = [...told, ...untold]
-    const answers = new Set<string>()
+    const responses = new Set<string>()
     const ghosts = new Set<number>()
     const runWatched = (durationMs: number, refusing: readonly number[]): void => {
       sim.runUntil(() => {
@@ -160,7 +160,7 @@ t.test('a member that was removed for good is refused, whatever it and others sa
       const core = sim.core(3)
       const { receive } = core
       core.receive = (nowMs, packet, lane) => {
-        answers.add(packet.message.type)
+        responses.add(packet.message.type)
         return receive.call(core, nowMs, packet, lane)
       }
       runWatched(60_000, rest)
@@ -176,8 +176,8 @@ t.test('a member that was removed for good is refused, whatever it and others sa
       `seed ${seed}: the rest know the same`,
     )
     // SWIM syncs with any peer that links. Refusing the link is the transport's job.
-    answers.delete('sync')
-    t.strictSame([...answers], [], `seed ${seed}: and none of them answers it`)
+    responses.delete('sync')
+    t.strictSame([...responses], [], `seed ${seed}: and none of them answers it`)
   }
 })
 

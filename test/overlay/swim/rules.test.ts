@@ -175,10 +175,10 @@ t.test('anti-entropy: every bucket is sent complete and within the packet limit,
   const size = 3_000
   for (const asked of [1, 16, 256]) {
     const one = new Lonely(size)
-    const answer = of(one.receive(2, { type: 'sync', buckets: new Uint32Array(asked) }), 'briefs')
-    t.ok(Math.max(...answer.map(packetBytes)) <= 1_200, 'no packet is too long')
+    const response = of(one.receive(2, { type: 'sync', buckets: new Uint32Array(asked) }), 'briefs')
+    t.ok(Math.max(...response.map(packetBytes)) <= 1_200, 'no packet is too long')
     const told = new Set<NodeId>()
-    for (const { message } of answer) {
+    for (const { message } of response) {
       const { count, buckets, briefs } = message
       t.ok(briefs.every(({ id }) => buckets.includes(bucketOf(id, count))))
       for (const { id } of briefs) told.add(id)
@@ -191,7 +191,7 @@ t.test('anti-entropy: every bucket is sent complete and within the packet limit,
     newcomer.receive(2, { type: 'gossip' }, [alive(2)])
     newcomer.receive(2, { type: 'gossip' }, [alive(size + 1)])
     newcomer.ask(2)
-    for (const { message } of answer)
+    for (const { message } of response)
       for (const packet of newcomer.receive(2, message)) {
         if (packet.message.type === 'pull') for (const id of packet.message.ids) wanted.add(id)
         if (packet.message.type === 'share') for (const { id } of packet.records) given.add(id)

@@ -113,9 +113,9 @@ t.test(
     for (; open.size > 0 && second < 120; second++) {
       let bytes = 0
       for (const at of open) {
-        const answer = ask(second * 1_000, at)
-        bytes += answer
-        if (answer >= whole / 2) open.delete(at)
+        const response = ask(second * 1_000, at)
+        bytes += response
+        if (response >= whole / 2) open.delete(at)
       }
       most.bytes = Math.max(most.bytes, bytes)
     }

@@ -11,7 +11,7 @@ function idOf(number: number): NodeId {
 
 /** Makes a request and charges the reply if it is allowed. Returns whether it was allowed. */
 function ask(budget: SyncBudget, asker: NodeId, nowMs: number, sizeBytes: number): boolean {
-  const may = budget.mayAnswer(asker, nowMs)
+  const may = budget.mayRespond(asker, nowMs)
   if (may) budget.spend(asker, sizeBytes)
   return may
 }

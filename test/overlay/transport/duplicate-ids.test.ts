@@ -5,7 +5,7 @@ import { DuplicateIds } from '../../../lib/overlay/transport/duplicate-ids.js'
 function link(instance: string) {
   return {
     instance,
-    answeredProbe: 0,
+    ackedProbe: 0,
     probes: 0,
     probe() {
       return ++this.probes
@@ -25,11 +25,11 @@ t.test('a process that answers probes keeps its link, however often a duplicate 
   t.match(duplicates.judge('n', 'b', older, 100), { code: 'ERR_SKEIN_BUSY' })
   t.equal(older.probes, 1)
   for (const nowMs of [200, 5_000, 30_000]) {
-    older.answeredProbe = older.probes
+    older.ackedProbe = older.probes
     t.match(duplicates.judge('n', 'b', older, nowMs), { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'n' } })
   }
   t.equal(older.probes, 4, 'each attempt sends a new probe')
-  older.answeredProbe = older.probes
+  older.ackedProbe = older.probes
   t.match(duplicates.judge('n', 'b', older, 100_000), { code: 'ERR_SKEIN_BUSY' }, 'an old answer does not count')
   t.equal(duplicates.judge('n', 'b', older, 101_000), undefined)
 })
@@ -38,7 +38,7 @@ t.test('a link whose process died without a word gives way after a second', asyn
   const duplicates = new DuplicateIds()
   const older = link('a')
   older.probe()
-  older.answeredProbe = 1
+  older.ackedProbe = 1
   t.match(
     duplicates.judge('n', 'b', older, 100),
     { code: 'ERR_SKEIN_BUSY' },

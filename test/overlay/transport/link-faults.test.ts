@@ -173,8 +173,8 @@ t.test('a test connection to a faulty peer times out or is refused at once', asy
   t.equal(await trying('there:1', 500), 'refused')
   faults.set('there:1', 'silent')
   let saw: string | undefined
-  const tried = trying('there:1', 500).then((answer) => {
-    saw = answer
+  const tried = trying('there:1', 500).then((response) => {
+    saw = response
   })
   clock.advance(499)
   await turn()

@@ -232,13 +232,13 @@ for (const network of networks()) {
       client.release(larger, 'session')
       client.release(larger, 'session')
       const lasting = server.call(clientHost.node, 'control.news', null).catch(() => undefined)
-      const answer = server.call(clientHost.node, 'control.wait', null)
+      const response = server.call(clientHost.node, 'control.wait', null)
       const down = eventOf(client, 'down')
       client.release(larger, 'swim')
       await setTimeout(100)
       t.ok(client.link(larger), 'the other end has a call on it')
       held.resolve()
-      await answer
+      await response
       t.match(await down, { reason: 'not in use' }, 'a lasting stream does not count as use of the link')
       await lasting
     })

@@ -106,7 +106,7 @@ t.test('a full queue refuses bounded messages with ERR_SKEIN_BUSY and still take
 
 t.test('a peer that floods control messages and never reads gets only a few replies', async (t) => {
   const { outbox, sent, drain } = stuck()
-  const ask = (): boolean => outbox.sendAnswer(channels.control, Uint8Array.of(2))
+  const ask = (): boolean => outbox.sendResponse(channels.control, Uint8Array.of(2))
   outbox.sendLossy(channels.raft, new Uint8Array(100))
   for (let count = 0; count < 10_000; count++) ask()
   t.equal(sent.length, 33)

@@ -6,24 +6,24 @@ const frameBytes = 16 * 1024
 /** Sends `frames` over a line of limited bandwidth, whose socket could buffer all of them at once. */
 function transfer(bytesPerSecond: number, frames: number, latencyMs = 1, aheadBytes = 0) {
   const pace = new Pace()
-  const answers: { readonly mark: number; readonly atMs: number }[] = []
+  const responses: { readonly mark: number; readonly atMs: number }[] = []
   let [nowMs, lineFreeMs] = [0, (1000 * aheadBytes) / bytesPerSecond]
   const waits: number[] = []
   const probe = pace.begins(0)
-  if (probe !== undefined) answers.push({ mark: probe, atMs: lineFreeMs + 2 * latencyMs })
+  if (probe !== undefined) responses.push({ mark: probe, atMs: lineFreeMs + 2 * latencyMs })
   for (let left = frames; left > 0; ) {
     if (pace.hasCapacity) {
       const mark = pace.sent(frameBytes, nowMs)
       lineFreeMs = Math.max(lineFreeMs, nowMs) + (1000 * frameBytes) / bytesPerSecond
-      if (mark !== undefined) answers.push({ mark, atMs: lineFreeMs + 2 * latencyMs })
+      if (mark !== undefined) responses.push({ mark, atMs: lineFreeMs + 2 * latencyMs })
       left--
       waits.push(lineFreeMs - nowMs)
       continue
     }
-    const answer = answers.shift()
-    if (answer === undefined) throw new Error('it stands still: nothing is to come that would let it go on')
-    nowMs = answer.atMs
-    pace.read(answer.mark, nowMs)
+    const response = responses.shift()
+    if (response === undefined) throw new Error('it stands still: nothing is to come that would let it go on')
+    nowMs = response.atMs
+    pace.read(response.mark, nowMs)
   }
   return { tookMs: lineFreeMs, worstMs: Math.max(...waits), overTwoSeconds: waits.filter((waitMs) => waitMs > 2_000).length }
 }

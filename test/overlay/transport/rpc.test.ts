@@ -55,17 +55,17 @@ for (const network of networks()) {
 
     t.test('many calls at once each get their own answer', async (t) => {
       const { link } = await connect(t, network, { 'control.double': async (params) => (params as number) * 2 })
-      const answers = await Promise.all(Array.from({ length: 500 }, (_, index) => link.call('control.double', index)))
+      const responses = await Promise.all(Array.from({ length: 500 }, (_, index) => link.call('control.double', index)))
       t.strictSame(
-        answers,
+        responses,
         Array.from({ length: 500 }, (_, index) => index * 2),
       )
     })
 
     t.test('an answer of many frames arrives whole', async (t) => {
       const { link } = await connect(t, network, { 'control.large': async (size) => new Uint8Array(size as number).fill(5) })
-      const answer = (await link.call('control.large', 5_000_000)) as Uint8Array
-      t.ok(answer.length === 5_000_000 && answer.every((byte) => byte === 5))
+      const response = (await link.call('control.large', 5_000_000)) as Uint8Array
+      t.ok(response.length === 5_000_000 && response.every((byte) => byte === 5))
     })
 
     t.test('an answer over the bound is ERR_SKEIN_TOO_LARGE, and the link lives on', async (t) => {
@@ -343,14 +343,14 @@ for (const network of networks()) {
         'control.copy': async (params) => params,
         'session.beat': async (params) => params,
       })
-      let answered = 0
+      let responded = 0
       const large = new Uint8Array(1024 * 1024)
       const copies = Array.from({ length: 30 }, async () => {
         await link.call('control.copy', large)
-        answered++
+        responded++
       })
       t.equal(await link.call('session.beat', 'alive', { channel: 'session' }), 'alive')
-      t.ok(answered < 10, `it was answered after ${answered} of ${copies.length} large calls`)
+      t.ok(responded < 10, `it was answered after ${responded} of ${copies.length} large calls`)
       await Promise.all(copies)
     })
 

@@ -102,9 +102,9 @@ t.test('an address that no URL could hold is unreachable, and nothing worse', as
     dns.lookup = lookup
   })
   const asked: string[] = []
-  const unknown = (name: string, _options: object, answer: (error: Error) => void): void => {
+  const unknown = (name: string, _options: object, respond: (error: Error) => void): void => {
     asked.push(name)
-    answer(new Error(`nobody knows ${name}`))
+    respond(new Error(`nobody knows ${name}`))
   }
   dns.lookup = unknown as unknown as typeof lookup
   const transport = new WsTransport({ clock: systemClock })
@@ -152,8 +152,8 @@ t.test('a name with several addresses is dialled at each, as the same cluster', 
     dns.lookup = lookup
   })
   const addresses = ['127.0.0.9', '127.0.0.1'].map((address) => ({ address, family: 4 }))
-  const fake = (_name: string, _options: object, answer: (error: null, found: typeof addresses) => void): void =>
-    answer(null, addresses)
+  const fake = (_name: string, _options: object, respond: (error: null, found: typeof addresses) => void): void =>
+    respond(null, addresses)
   const transport = new WsTransport({ clock: systemClock })
   const listener = await transport.listen('127.0.0.1:0', server, (connection) => connection.destroy())
   dns.lookup = fake as unknown as typeof lookup
@@ -245,9 +245,9 @@ t.test('TLS sessions are not resumed, so every connection presents its certifica
   const first = await dial(undefined)
   const tickets: Buffer[] = []
   first.on('session', (session: Buffer) => tickets.push(session))
-  const answered = once(first, 'data') // what comes after the tickets
+  const responded = once(first, 'data') // what comes after the tickets
   first.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n')
-  await answered
+  await responded
   t.notOk(first.isSessionReused())
   t.ok(tickets.length > 0, 'TLS itself hands out tickets')
   for (const ticket of tickets) {

@@ -1,7 +1,7 @@
 /** Lasting failures of visitors are listed, and every alert clears after its cause. No fault excuses either. */
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
-import type { Answer } from '../simulation/proxy.js'
+import type { VisitResponse } from '../simulation/proxy.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 
 const lastingMs = 10_000
@@ -23,7 +23,7 @@ export class CandourJudge {
     this.#sim = sim
   }
 
-  answered({ status }: Answer): void {
+  onResponse({ status }: VisitResponse): void {
     const { nowMs } = this.#sim.time
     this.#served = status === 200 ? this.#served + 1 : 0
     const { failingMs, lastMs } = this.#outage ?? { failingMs: 0, lastMs: nowMs }

@@ -3,7 +3,7 @@ import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Container, Data, Engine } from '../../drill/simulated/engine.js'
 import type { Witness } from '../../drill/simulated/site.js'
 import { exceptions, type Rule } from '../exceptions.js'
-import type { Answer } from '../simulation/proxy.js'
+import type { VisitResponse } from '../simulation/proxy.js'
 import { names } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import { followStalls } from '../simulation/stalls.js'
@@ -93,10 +93,10 @@ export class Judges implements Witness {
     followStalls(this.#sim)
   }
 
-  answered(answer: Answer, visitor: Visitor): void {
-    this.serving.answered(answer, visitor)
-    this.share.answered(answer, visitor)
-    this.candour.answered(answer)
+  onResponse(response: VisitResponse, visitor: Visitor): void {
+    this.serving.onResponse(response, visitor)
+    this.share.onResponse(response, visitor)
+    this.candour.onResponse(response)
   }
 
   /** Never resolves. */

@@ -4,13 +4,13 @@ import { names, password } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 
 export async function judgePrivacy({ cluster, judge }: PairSimulation): Promise<void> {
-  const answers = {
+  const responses = {
     service: await cluster.services.get(names.service),
     versions: await cluster.services.versions(names.service),
     tasks: await cluster.tasks.list(),
     problems: await cluster.problems(),
   }
-  for (const [what, answer] of Object.entries(answers))
-    if (JSON.stringify(withoutValues(answer)).includes(password))
+  for (const [what, response] of Object.entries(responses))
+    if (JSON.stringify(withoutValues(response)).includes(password))
       judge.finds({ promise: 'privacy', text: `a viewer reads the password in the ${what}` })
 }

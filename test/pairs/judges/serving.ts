@@ -1,6 +1,6 @@
 /** A service that has a good version, and capacity for it, keeps serving: its visitors, and the jobs that it has begun. */
 import type { Container } from '../../drill/simulated/engine.js'
-import type { Answer } from '../simulation/proxy.js'
+import type { VisitResponse } from '../simulation/proxy.js'
 import { names } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import type { Visitor } from '../simulation/visitors.js'
@@ -15,7 +15,7 @@ export class ServingJudge {
     this.#sim = sim
   }
 
-  answered({ status, version }: Answer, { host, sinceMs }: Visitor): void {
+  onResponse({ status, version }: VisitResponse, { host, sinceMs }: Visitor): void {
     if (status === 200) return
     const { judge } = this.#sim
     if (version === undefined)

@@ -1,5 +1,5 @@
 import { isUnplanned } from '../simulation/outages.js'
-import type { Answer } from '../simulation/proxy.js'
+import type { VisitResponse } from '../simulation/proxy.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import type { Visitor } from '../simulation/visitors.js'
 
@@ -16,15 +16,15 @@ export class ShareJudge {
     this.#sim = sim
   }
 
-  answered(answer: Answer, { host, sinceMs }: Visitor): void {
+  onResponse(response: VisitResponse, { host, sinceMs }: Visitor): void {
     // A proxy whose host was away may know only the canary. Its answers must not be charged to the other proxies.
-    if (answer.version === undefined || this.#sim.outages.of([host], sinceMs).some(isUnplanned)) return
+    if (response.version === undefined || this.#sim.outages.of([host], sinceMs).some(isUnplanned)) return
     // What a canary has answered without a promoted task beside it is judged by itself.
     const isAlone = this.#sim.outages.hadNoTask(this.#sim.time.nowMs)
     if (this.#wasAlone && !isAlone) this.#excess.clear()
     this.#wasAlone = isAlone
     for (const [version, percent] of this.#sim.ledger.unpromoted) {
-      const excess = Math.max(0, (this.#excess.get(version) ?? 0) + Number(answer.version === version) - percent / 100)
+      const excess = Math.max(0, (this.#excess.get(version) ?? 0) + Number(response.version === version) - percent / 100)
       this.#excess.set(version, excess > excessMax ? 0 : excess)
       if (excess > excessMax)
         this.#sim.judge.finds({

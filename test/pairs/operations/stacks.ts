@@ -41,10 +41,10 @@ export const stacks = {
       const [begun, built, { caller }] = [deferred(), deferred<boolean>(), sim.terminal]
       // A delay after the deploy has taken its place stands in for a slow build.
       const call: ControlCaller['call'] = async (method, params, head) => {
-        const answer = await caller.call(method, params, head)
+        const response = await caller.call(method, params, head)
         begun.resolve()
         if (!(await built.promise)) throw new SkeinError('ERR_SKEIN_ABORTED', 'the later deploy was refused', { what: method })
-        return answer
+        return response
       }
       sim.tell(`$ stack deploy ${older}, which is slow`)
       const attempt = { label: `stack deploy ${older}`, sinceMs: sim.time.nowMs }

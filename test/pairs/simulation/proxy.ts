@@ -2,7 +2,7 @@
 
 import type { CatalogService } from '../../../lib/model/traffic/catalog.js'
 import { routesDigest } from '../../../lib/model/traffic/routes-digest.js'
-import type { ProxyAnswer, ProxyRequest } from '../../../lib/protocol/contract/peers/proxy.js'
+import type { ProxyRequest, ProxyResponse } from '../../../lib/protocol/contract/peers/proxy.js'
 import type { TaskTraffic } from '../../../lib/runtime/agent/task-traffic.js'
 import { Balancer, CanaryCounter, Catalog } from '../../../lib/runtime/discovery/index.js'
 import type { Container } from '../../drill/simulated/engine.js'
@@ -11,7 +11,7 @@ import type { Peer } from '../../drill/simulated/peer.js'
 import type { Site, SiteProxy } from '../../drill/simulated/site.js'
 import { names } from './shapes.js'
 
-export interface Answer {
+export interface VisitResponse {
   readonly status: 200 | 404 | 500 | 503
   /** The version that answered. */
   readonly version?: string
@@ -71,7 +71,7 @@ export class VisitedProxy implements SiteProxy {
     return this.#catalog.named(name)
   }
 
-  answer(request: ProxyRequest): ProxyAnswer | undefined {
+  handle(request: ProxyRequest): ProxyResponse | undefined {
     if (request.type === 'canaries') return { canaries: this.#canaries.reports() }
     if (request.type === 'idle') return { idleMs: request.services.map(() => this.#site.time.nowMs - this.#usedAtMs) }
     if (request.type === 'routes')
@@ -84,7 +84,7 @@ export class VisitedProxy implements SiteProxy {
   }
 
   /** Tries each ready task once. Undefined if the visitor has to wait. */
-  pass(request: Request): Answer | undefined {
+  pass(request: Request): VisitResponse | undefined {
     const [{ service }, { time, hosts, network }] = [this, this.#site]
     if (!service?.routes?.length) return { status: 404 }
     this.#usedAtMs = time.nowMs
@@ -111,9 +111,9 @@ export class VisitedProxy implements SiteProxy {
     return container?.state === 'healthy' && !container.program.version.endsWith('deaf') ? container : 'refused'
   }
 
-  #serve({ task, program: { version } }: Container): Answer {
+  #serve({ task, program: { version } }: Container): VisitResponse {
     const status = version.endsWith('faulty') ? 500 : 200
-    this.#canaries.answered(task, { status })
+    this.#canaries.countResponse(task, { status })
     return { status, version }
   }
 

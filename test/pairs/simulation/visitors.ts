@@ -82,12 +82,12 @@ export class Visitors {
   #attempt(visitor: Visitor): void {
     const { time, judge, figures, ledger } = this.#sim
     const passed = visitor.proxy.pass(visitor)
-    const answer = ledger.isAppFailing && passed?.status === 200 ? ({ ...passed, status: 500 } as const) : passed
-    if (answer === undefined && time.nowMs < visitor.sinceMs + visitorWaitMs) this.#waiting.add(visitor)
+    const response = ledger.isAppFailing && passed?.status === 200 ? ({ ...passed, status: 500 } as const) : passed
+    if (response === undefined && time.nowMs < visitor.sinceMs + visitorWaitMs) this.#waiting.add(visitor)
     else {
       this.#waiting.delete(visitor)
-      figures.count(visitor.proxy.service?.id ?? '', answer?.status ?? 503)
-      judge.answered(answer ?? { status: 503 }, visitor)
+      figures.count(visitor.proxy.service?.id ?? '', response?.status ?? 503)
+      judge.onResponse(response ?? { status: 503 }, visitor)
     }
   }
 }

@@ -8,8 +8,8 @@ import {
   packMemory,
   readBeginning,
   readDecided,
-  readMeetAnswer,
   readMeetRequest,
+  readMeetResponse,
   readMemory,
 } from '../../../lib/peer/founding/founding-messages.js'
 
@@ -59,12 +59,12 @@ const request = {
   known: ['a:1'],
   question: { type: 'accept', ballot, value },
 }
-const answer = { from: undefined, known: [], answer: { type: 'promised', ballot, accepted: { ballot, value } } }
+const response = { from: undefined, known: [], answer: { type: 'promised', ballot, accepted: { ballot, value } } }
 
 t.test('corrupted founding messages either parse or fail as bad messages', async (t) => {
   const readers: readonly (readonly [Uint8Array, (bytes: Uint8Array) => unknown])[] = [
     [encode(request), (bytes) => readMeetRequest(decode(bytes, 1e6))],
-    [encode(answer), (bytes) => readMeetAnswer(decode(bytes, 1e6))],
+    [encode(response), (bytes) => readMeetResponse(decode(bytes, 1e6))],
     [value, readBeginning],
   ]
   let rejected = 0

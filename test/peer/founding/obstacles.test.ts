@@ -36,7 +36,7 @@ t.test('a peer with a different expect stops counting once it is corrected or go
   const obstacles = new FoundingObstacles('me', 3)
   obstacles.otherNumber('b:1', 5, 0)
   obstacles.hopeless([me], 0)
-  obstacles.answered('b:1')
+  obstacles.onResponse('b:1')
   t.equal(obstacles.hopeless([me], 6_000), undefined)
   obstacles.otherNumber('c:1', 5, 6_000)
   obstacles.hopeless([me], 6_000)
@@ -46,20 +46,20 @@ t.test('a peer with a different expect stops counting once it is corrected or go
 t.test('one bounded line lists present and missing founders, with reasons', async (t) => {
   const obstacles = new FoundingObstacles('me', 3)
   t.equal(obstacles.describe([me]), '1 of 3 here: me (this peer); the others have not responded')
-  obstacles.unanswered('ally:1', 'connection refused')
-  obstacles.unanswered('c:1', new SkeinError('ERR_SKEIN_UNREACHABLE', 'c:1: no answer', { address: 'c:1' }))
+  obstacles.onFailure('ally:1', 'connection refused')
+  obstacles.onFailure('c:1', new SkeinError('ERR_SKEIN_UNREACHABLE', 'c:1: no answer', { address: 'c:1' }))
   obstacles.unresolved([{ said: 'nowhere:1', why: 'ENOTFOUND' }])
   t.equal(obstacles.describe([me, ally]), '2 of 3 here: me (this peer), ally; missing: nowhere:1: ENOTFOUND; c:1: no answer')
   obstacles.unresolved([])
-  obstacles.answered('c:1')
+  obstacles.onResponse('c:1')
   t.equal(obstacles.describe([me, ally, attendee('c')]), '3 of 3 here: me (this peer), ally, c')
-  for (let at = 0; at < 20; at++) obstacles.unanswered(`d:${at + 1}`, 'no answer')
+  for (let at = 0; at < 20; at++) obstacles.onFailure(`d:${at + 1}`, 'no answer')
   t.match(obstacles.describe([me]), /; and 13 more$/)
 })
 
 t.test('a founder that is alone, at an address that nobody dials, is told to set listen', async (t) => {
   const obstacles = new FoundingObstacles('me', 3)
-  obstacles.unanswered('a:1', 'connection refused')
+  obstacles.onFailure('a:1', 'connection refused')
   obstacles.named(['a:1'], 'a:5')
   t.match(obstacles.describe([me]), /This peer is at a:5; .* set listen$/)
   t.notMatch(obstacles.describe([me, ally]), /listen/)
@@ -69,25 +69,25 @@ t.test('a founder that is alone, at an address that nobody dials, is told to set
 
 t.test('a founder names the peers that respond, but not at the address that they advertise', async (t) => {
   const obstacles = new FoundingObstacles('me', 2)
-  obstacles.answered('proxy:1', 'ally')
+  obstacles.onResponse('proxy:1', 'ally')
   t.equal(obstacles.describe([me, ally]), '2 of 2 here: me (this peer), ally')
   t.match(
     obstacles.describe([me, { ...ally, address: me.address }]),
     /here: .*; but ally advertises me:1, the same address as this peer\. Set advertise .*--routed/,
   )
-  obstacles.unanswered(ally.address, new Error('refused'))
+  obstacles.onFailure(ally.address, new Error('refused'))
   t.match(obstacles.wrongAddresses([me, ally]), 'ally advertises ally:1, which this peer cannot reach')
-  obstacles.answered(ally.address, 'third')
+  obstacles.onResponse(ally.address, 'third')
   t.match(obstacles.wrongAddresses([me, ally]), 'ally advertises ally:1, where another peer responds')
-  obstacles.answered(ally.address, 'ally')
+  obstacles.onResponse(ally.address, 'ally')
   t.equal(obstacles.wrongAddresses([me, ally]), undefined)
 })
 
 t.test('a peer that has stopped or was replaced has no wrong address', async (t) => {
   const obstacles = new FoundingObstacles('me', 3)
-  obstacles.answered(ally.address, 'ally')
-  obstacles.unanswered(ally.address, new Error('refused'))
+  obstacles.onResponse(ally.address, 'ally')
+  obstacles.onFailure(ally.address, new Error('refused'))
   t.equal(obstacles.wrongAddresses([me, ally]), undefined)
-  obstacles.answered(ally.address, 'heir')
+  obstacles.onResponse(ally.address, 'heir')
   t.equal(obstacles.wrongAddresses([me, ally, { ...attendee('heir'), address: ally.address }]), undefined)
 })

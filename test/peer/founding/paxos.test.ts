@@ -68,12 +68,12 @@ t.test('founders whose answers are slower than a first ballot still found a clus
   const person = (id: string) => ({ id, name: id, address: id })
   const cores = ['a', 'b'].map((id) => new FoundingCore<string>(person(id), 2, seededRandom(1), undefined))
   const [proposer, other] = cores as [FoundingCore<string>, FoundingCore<string>]
-  const answerMs = 5_000
+  const responseMs = 5_000
   const due: { readonly atMs: number; readonly from: FoundingCore<string>; readonly question: Question<string> }[] = []
   for (let nowMs = 0; nowMs < 60_000 && proposer.outcome === undefined; nowMs += 500) {
     const carryOut = ({ ask, make }: Effects<string>): void => {
       for (const from of cores)
-        if (ask?.to.includes(from.self)) due.push({ atMs: nowMs + answerMs, from, question: ask.question })
+        if (ask?.to.includes(from.self)) due.push({ atMs: nowMs + responseMs, from, question: ask.question })
       if (make !== undefined) carryOut(proposer.made(make.ballot, 'cluster'))
     }
     proposer.heard(other.self, { type: 'present' }, nowMs)

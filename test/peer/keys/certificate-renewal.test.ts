@@ -1,7 +1,7 @@
 import t from 'tap'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import { CertificateRenewer } from '../../../lib/peer/keys/certificate-renewal.js'
-import type { RenewAnswer } from '../../../lib/protocol/contract/peers/join.js'
+import type { RenewResponse } from '../../../lib/protocol/contract/peers/join.js'
 import { issueFrom, type KeyPair, lifetimes } from '../../../lib/protocol/security/index.js'
 import { SetClock } from '../../base/set-clock.js'
 
@@ -13,7 +13,7 @@ const startMs = Date.now()
 function setUp(t: { teardown(act: () => unknown): void }, ageMs: number) {
   const clock = new SetClock({ wallStartMs: startMs })
   const warnings: string[] = []
-  const adopted: RenewAnswer[] = []
+  const adopted: RenewResponse[] = []
   const state = { leaderAheadMs: 0, asked: 0 }
   const credentials = authority.credentials('worker', 'member000001', { issuedMs: startMs - ageMs, wallMs: () => clock.wallMs() })
   const none = (): void => undefined
@@ -38,9 +38,9 @@ function setUp(t: { teardown(act: () => unknown): void }, ageMs: number) {
         version: 1,
       }
     },
-    adopt: async (keys: KeyPair, answer) => {
-      adopted.push(answer)
-      credentials.replace({ own: { certificate: answer.certificate, keys } })
+    adopt: async (keys: KeyPair, response) => {
+      adopted.push(response)
+      credentials.replace({ own: { certificate: response.certificate, keys } })
     },
   })
   t.teardown(() => renewer.stop())

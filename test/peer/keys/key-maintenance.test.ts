@@ -7,7 +7,7 @@ import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
 import { KeyWork } from '../../../lib/peer/keys/key-maintenance.js'
 import { OwnKeys } from '../../../lib/peer/keys/own-keys.js'
-import type { KeyRequest, RenewAnswer } from '../../../lib/protocol/contract/peers/join.js'
+import type { KeyRequest, RenewResponse } from '../../../lib/protocol/contract/peers/join.js'
 import {
   checkTime,
   issueFrom,
@@ -57,10 +57,10 @@ async function setUp(t: { teardown(act: () => unknown): void }, ageMs: number, s
         issue(publicKey, clock.wallMs(), Math.max(lifetimes.stopgapMs, untilMs - clock.wallMs())),
     },
     joining: () => ({
-      renew: async (_who: unknown, { publicKey }: KeyRequest): Promise<RenewAnswer> => {
+      renew: async (_who: unknown, { publicKey }: KeyRequest): Promise<RenewResponse> => {
         state.issued++
-        const answer = { trust, role: 'manager', raftId: 1, dataKey: authority.dataKey, was: 'manager', version: 1 } as const
-        return { ...answer, certificate: issue(publicKey, clock.wallMs()) }
+        const response = { trust, role: 'manager', raftId: 1, dataKey: authority.dataKey, was: 'manager', version: 1 } as const
+        return { ...response, certificate: issue(publicKey, clock.wallMs()) }
       },
     }),
     waitForChange: async (_ms: number, signal?: AbortSignal) => {
@@ -110,9 +110,9 @@ async function setUp(t: { teardown(act: () => unknown): void }, ageMs: number, s
       throw new Error('not asked for')
     },
     removed: none,
-    renewed: async (next: KeyPair, answer: RenewAnswer) => {
+    renewed: async (next: KeyPair, response: RenewResponse) => {
       state.adopted++
-      await own.certified(next, answer)
+      await own.certified(next, response)
     },
   })
   t.teardown(async () => {

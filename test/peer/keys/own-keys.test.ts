@@ -3,13 +3,13 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import { OwnKeys } from '../../../lib/peer/keys/own-keys.js'
-import type { RenewAnswer } from '../../../lib/protocol/contract/peers/join.js'
+import type { RenewResponse } from '../../../lib/protocol/contract/peers/join.js'
 import { KeyStore, makeKeyPair, type OwnCertificate } from '../../../lib/protocol/security/index.js'
 import { SetClock } from '../../base/set-clock.js'
 
 const authority = await TestAuthority.make()
 
-function answerOf(certificate: Uint8Array, version: number): RenewAnswer {
+function responseOf(certificate: Uint8Array, version: number): RenewResponse {
   const { trust } = authority
   return { certificate, trust, role: 'worker', raftId: undefined, dataKey: undefined, was: 'worker', version }
 }
@@ -26,12 +26,12 @@ async function blocked(t: Test) {
   const { certificate, keys } = authority.credentials('worker', 'worker000001').state.own as OwnCertificate
   const inTheWay = join(dir, 'keys.json.tmp')
   mkdirSync(inTheWay)
-  const answer = answerOf(certificate, 1)
+  const response = responseOf(certificate, 1)
   let shown = 0
   const onShown = (): void => {
     shown++
   }
-  await t.rejects(own.certified(keys, answer, onShown), { code: 'ERR_SKEIN_DIR_UNUSABLE' })
+  await t.rejects(own.certified(keys, response, onShown), { code: 'ERR_SKEIN_DIR_UNUSABLE' })
   const onDisk = async (): Promise<boolean> => {
     const found = (await new KeyStore(dir).read(undefined))?.certificate
     return found !== undefined && Buffer.compare(found, certificate) === 0
@@ -85,11 +85,11 @@ t.test('a delayed renewal answer does not undo a newer root update', async (t) =
   const later = { ...trust, crosses: [new Uint8Array(3)] }
   t.ok(own.learn({ trust: later, removed: [], demoted: [], called: [], keyring: undefined, version: 11 }))
   const { certificate, keys } = authority.credentials('worker', 'worker000001').state.own as OwnCertificate
-  const answer = answerOf(certificate, 10)
-  await own.certified(keys, answer)
+  const response = responseOf(certificate, 10)
+  await own.certified(keys, response)
   t.same(own.credentials.state.trust, later)
   t.same(own.certificate, certificate)
-  await own.certified(keys, { ...answer, version: 12 })
+  await own.certified(keys, { ...response, version: 12 })
   t.same(own.credentials.state.trust, trust)
 })
 

@@ -97,7 +97,7 @@ function worker(node: string, known = managers, clock = new ManualClock(), manag
     hang: () => {
       silent = true
     },
-    answer: () => {
+    respond: () => {
       silent = false
     },
     /** The held links and their users. */
@@ -166,7 +166,7 @@ t.test('a new leader moves no session: only the second link follows it', async (
 })
 
 t.test('an unresponsive manager is skipped, and the link to the next one is checked', async (t) => {
-  const { open, hang, answer, finder, clock, doubted } = worker('worker2')
+  const { open, hang, respond, finder, clock, doubted } = worker('worker2')
   const { found, manager } = await open()
   t.same(doubted, [])
   hang()
@@ -174,7 +174,7 @@ t.test('an unresponsive manager is skipped, and the link to the next one is chec
   const finding = finder.connect(new AbortController().signal)
   clock.advance(100)
   await finding
-  answer()
+  respond()
   t.equal(doubted.length, 1)
   t.not(doubted[0], manager)
   const next = await open()
@@ -182,14 +182,14 @@ t.test('an unresponsive manager is skipped, and the link to the next one is chec
 })
 
 t.test('a manager whose stuck link was replaced meanwhile is asked again, over the new one', async (t) => {
-  const { open, hang, answer, finder, clock, doubted, replace } = worker('worker2')
+  const { open, hang, respond, finder, clock, doubted, replace } = worker('worker2')
   const { found } = await open()
   hang()
   void found.api.beat('worker2', 's').catch(() => undefined)
   const finding = finder.connect(new AbortController().signal)
   clock.advance(100)
   const { api } = await finding
-  answer()
+  respond()
   const [next = ''] = doubted
   replace(next)
   await t.rejects(api.open('worker2', hello), { code: 'ERR_SKEIN_LINK_LOST' })
@@ -419,14 +419,14 @@ t.test('a manager has no session if no reachable manager knows a leader', async 
 })
 
 t.test('a manager that learns of a leader while asking another manager switches at once', async (t) => {
-  const { finder, knows, hang, open, answer } = follower()
+  const { finder, knows, hang, open, respond } = follower()
   knows(undefined)
   const found = await finder.connect(new AbortController().signal)
   hang()
   void found.api.open('mc', hello).catch(() => undefined)
   knows('ma')
   t.equal(found.closed.aborted, true)
-  answer()
+  respond()
   t.equal((await open()).manager, 'ma')
 })
 

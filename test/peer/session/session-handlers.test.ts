@@ -100,10 +100,10 @@ function managers() {
     send,
     /** Advances the clock past the batching delay of forwarded heartbeats. */
     tell: async (to: string, method: string, params: unknown) => {
-      const answer = send(to, method, params) as Promise<unknown>
-      answer.catch(() => undefined) // it is awaited a moment later
+      const response = send(to, method, params) as Promise<unknown>
+      response.catch(() => undefined) // it is awaited a moment later
       clock.advance(100)
-      return await answer
+      return await response
     },
     /** The age of each heartbeat, as reported to the leader's dispatcher. */
     agesMs,
@@ -167,9 +167,9 @@ t.test('an unreachable leader is reported as gone, and other errors pass unchang
 t.test('heartbeats within 100 ms are forwarded in one batch, each with its own age and answer', async (t) => {
   const { asked, ahead, agesMs, clock, send } = managers()
   const beat = (worker: string, session = 's1'): Promise<unknown> => {
-    const answer = send('mb', 'session.beat', { session }, worker) as Promise<unknown>
-    answer.catch(() => undefined) // awaited below
-    return answer
+    const response = send('mb', 'session.beat', { session }, worker) as Promise<unknown>
+    response.catch(() => undefined) // awaited below
+    return response
   }
   const first = beat('worker000001')
   clock.advance(60)

@@ -63,12 +63,12 @@ t.test('what waits for a blocked app is bounded, and the newest event arrives', 
 
 t.test('an app hangs once a ping is unanswered for hangMs, and runs again with the answer', async (t) => {
   const states: string[] = []
-  let [tick, answer, turns] = [(): void => undefined, deferred(), 0]
+  let [tick, response, turns] = [(): void => undefined, deferred(), 0]
   const clock = { ...systemClock, every: (_: number, act: () => void) => (tick = act) }
   watchHangs({
     clock,
     hangMs: 60_000,
-    ping: () => answer.promise,
+    ping: () => response.promise,
     turns: () => turns,
     changed: (state) => void states.push(state),
   })
@@ -78,10 +78,10 @@ t.test('an app hangs once a ping is unanswered for hangMs, and runs again with t
     [61, ['hangs', 'runs']],
     [150, ['hangs', 'hangs', 'runs']],
   ] as const) {
-    answer = deferred()
+    response = deferred()
     for (let count = 0; count < seconds; count++) tick()
-    answer.resolve()
-    await answer.promise
+    response.resolve()
+    await response.promise
     t.same(states.splice(0), expected)
   }
   for (let second = 1; second <= 100; second++) {

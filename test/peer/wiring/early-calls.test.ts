@@ -7,13 +7,13 @@ import { repeatEarlyCalls } from '../../../lib/peer/wiring/early-calls.js'
 
 t.test("a starting manager relays a client's calls, holds those of a manager, and issues no certificate", async (t) => {
   const opened = new AbortController()
-  const answer = async (): Promise<string> => (opened.signal.aborted ? 'answered' : 'relayed')
+  const respond = async (): Promise<string> => (opened.signal.aborted ? 'answered' : 'relayed')
   const handlers = new Map<string, RpcHandler>([
-    ['control.kv.get', answer],
-    ['join.credential', answer],
+    ['control.kv.get', respond],
+    ['join.credential', respond],
   ])
   handlers.set('control.watch', async function* () {
-    yield await answer()
+    yield await respond()
   })
   repeatEarlyCalls(handlers, opened.signal)
   const call = (method: string, role: string) =>

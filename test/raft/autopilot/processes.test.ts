@@ -12,7 +12,7 @@ const program = fileURLToPath(new URL('member-process.js', import.meta.url))
 class Processes {
   readonly #children = new Map<number, ChildProcess>()
   readonly #checks = new Set<() => void>()
-  #answer = deferred<number>()
+  #response = deferred<number>()
   leader = 0
   #term = 0
   voters: readonly number[] = []
@@ -30,16 +30,16 @@ class Processes {
   }
 
   #hear(from: number, message: Exclude<Tell, { type: 'frame' }>): void {
-    if (message.type === 'answer') this.#answer.resolve(message.value)
+    if (message.type === 'answer') this.#response.resolve(message.value)
     if (message.type === 'leads' && message.term > this.#term) [this.leader, this.#term] = [from, message.term]
     if (message.type === 'members' && from === this.leader) ({ voters: this.voters, learners: this.learners } = message)
   }
 
   /** What the leader answers. */
   ask(ask: Exclude<Ask, { type: 'frame' }>): Promise<number> {
-    this.#answer = deferred()
+    this.#response = deferred()
     this.#send(this.leader, ask)
-    return this.#answer.promise
+    return this.#response.promise
   }
 
   async kill(id: number): Promise<void> {

@@ -37,7 +37,7 @@ t.test('§6.4.1: a lease lasts nine tenths of what a quorum promised, counted fr
 })
 
 /** A leader to whom a majority has acknowledged its first entry, and the contexts of heartbeats that left at those times. */
-function beaten(leftAtMs: readonly number[]): { leader: Peer; answer: (at: number) => void } {
+function beaten(leftAtMs: readonly number[]): { leader: Peer; respond: (at: number) => void } {
   const leader = new Peer(1, bound)
   leader.tick(10)
   leader.becomeLeader().settle()
@@ -47,29 +47,29 @@ function beaten(leftAtMs: readonly number[]): { leader: Peer; answer: (at: numbe
     leader.node.heartbeatsLeave(at(leftAt))
     return leader.take().find((m) => m.type === 'MsgHeartbeat' && m.to === 2)?.context ?? null
   })
-  const answer = (beat: number) =>
+  const respond = (beat: number) =>
     leader.step('MsgHeartbeatResp', 2, leader.term, { context: contexts[beat] as Uint8Array, index: promise })
-  return { leader, answer }
+  return { leader, respond }
 }
 
 t.test('a late response does not extend a lease, and a reordered response does not shorten it', (t) => {
-  const { leader, answer } = beaten([100, 200])
-  answer(1)
-  answer(0)
+  const { leader, respond } = beaten([100, 200])
+  respond(1)
+  respond(0)
   t.ok(leader.node.leaseIndex(at(919)))
   t.equal(leader.node.leaseIndex(at(920)), undefined, 'whenever the answers came')
   t.end()
 })
 
 t.test('a lease counts from the heartbeat that was answered, however many have left since', (t) => {
-  const { leader, answer } = beaten([100, 200, 300])
-  answer(0)
+  const { leader, respond } = beaten([100, 200, 300])
+  respond(0)
   t.ok(leader.node.leaseIndex(at(819)))
   t.equal(leader.node.leaseIndex(at(820)), undefined)
-  answer(1)
+  respond(1)
   t.ok(leader.node.leaseIndex(at(919)))
   t.equal(leader.node.leaseIndex(at(920)), undefined)
-  answer(0)
+  respond(0)
   t.equal(leader.node.leaseIndex(at(920)), undefined, 'an answer that comes twice')
   t.end()
 })

@@ -56,13 +56,13 @@ t.test('a candidate that learns of a committed change of voters stands back, and
 
 t.test('a refusal names the last committed entry, and in elections as in etcd it does not', (t) => {
   for (const electionsAsInEtcd of [false, true]) {
-    for (const [request, answer] of [
+    for (const [request, responseType] of [
       ['MsgVote', 'MsgVoteResp'],
       ['MsgPreVote', 'MsgPreVoteResp'],
     ] as const) {
       const voter = node(3, { electionsAsInEtcd })
       voter.step(makeMessage(request, 2, 1, 3, { index: 1, logTerm: 1 }))
-      const rejection = voter.ready().messages.find(({ type }) => type === answer)
+      const rejection = voter.ready().messages.find(({ type }) => type === responseType)
       t.match(rejection, { reject: true, commit: electionsAsInEtcd ? 0 : 3, logTerm: electionsAsInEtcd ? 0 : 1 })
     }
   }

@@ -327,9 +327,9 @@ export class Cluster {
         await new Promise(setImmediate)
         const peer = reach(to)
         if (peer === undefined || !this.#live.has(from)) throw new Error(`no link from ${from} to ${to}`)
-        const answer = await peer.runner.receiveSnapshotPiece(from, carry(Buffer.from(piece), to))
+        const response = await peer.runner.receiveSnapshotPiece(from, carry(Buffer.from(piece), to))
         this.piecesCarried++
-        return answer
+        return response
       },
     }
   }

@@ -149,24 +149,24 @@ t.test('round trips belong to the heartbeat that was answered, in the term of th
   }
   const beat = (number: number, nowMs: number, term = 1) =>
     trips.leaves(makeMessage('MsgHeartbeat', 1, 2, term, { context: context(number) }), nowMs)
-  const answer = (fields: MessageFields, nowMs: number, term = 1) =>
+  const respond = (fields: MessageFields, nowMs: number, term = 1) =>
     trips.arrived(2, [makeMessage('MsgHeartbeatResp', 2, 1, term, fields)], nowMs)
 
   beat(1, 0)
   beat(2, 100)
   beat(3, 200)
-  answer({ context: null }, 201)
-  answer({ context: context(9) }, 201)
+  respond({ context: null }, 201)
+  respond({ context: context(9) }, 201)
   t.equal(trips.ofMs(2), undefined, 'answers to what nobody sent')
-  answer({ context: context(1) }, 240)
+  respond({ context: context(1) }, 240)
   t.equal(trips.ofMs(2), 240, 'not 40: two more had left')
-  answer({ context: context(2) }, 260)
+  respond({ context: context(2) }, 260)
   t.equal(trips.ofMs(2), 240 - (240 - 160) / 8)
   beat(1, 1_000, 2)
-  answer({ context: context(1) }, 1_001, 1)
+  respond({ context: context(1) }, 1_001, 1)
   t.equal(trips.ofMs(2), undefined, 'an answer to the leader of an earlier term')
   for (let number = 2; number <= 66; number++) beat(number, 1_000 + number, 2)
-  answer({ context: context(1) }, 5_000, 2)
+  respond({ context: context(1) }, 5_000, 2)
   t.equal(trips.ofMs(2), undefined, 'one that is too old to be remembered')
   t.end()
 })

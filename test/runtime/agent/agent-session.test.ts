@@ -188,9 +188,9 @@ t.test('a failed report is resent in the next session, without earlier states', 
 t.test('an open, a beat or a report without an answer ends the session in bounded time', async (t) => {
   for (const method of ['open', 'beat', 'report'] as const) {
     const { agent, manager, clock, links } = bench(t)
-    const answer = manager[method].bind(manager) as (...args: never[]) => Promise<never>
+    const respond = manager[method].bind(manager) as (...args: never[]) => Promise<never>
     let calls = 0
-    Object.assign(manager, { [method]: (...args: never[]) => (++calls === 1 ? new Promise(() => {}) : answer(...args)) })
+    Object.assign(manager, { [method]: (...args: never[]) => (++calls === 1 ? new Promise(() => {}) : respond(...args)) })
     manager.first = complete([aTask('web.1.1')])
     await agent.start()
     for (let i = 0; i < 200 && links.length < 2; i++) {

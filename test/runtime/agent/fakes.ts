@@ -7,7 +7,7 @@ import type { DesiredState, TaskState } from '../../../lib/model/tasks/task.js'
 import type {
   AssignedTask,
   Assignments,
-  BeatAnswer,
+  BeatResponse,
   SessionApi,
   SessionHello,
   SessionOpened,
@@ -160,7 +160,7 @@ export class FakeManager implements SessionApi {
     return { session: `s${this.hellos.length}`, heartbeatMs: this.heartbeatMs, managers: [{ node: 'm', address: '127.0.0.1:1' }] }
   }
 
-  async beat(_node: string, session: string): Promise<BeatAnswer> {
+  async beat(_node: string, session: string): Promise<BeatResponse> {
     this.beats.push(session)
     this.#changed()
     if (this.beatError !== undefined) throw this.beatError

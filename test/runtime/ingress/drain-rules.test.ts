@@ -58,13 +58,13 @@ t.test('a node serves unless an HTTP port or every port has failed', async (t) =
 
 t.test('the watchdog accuses a proxy that stays silent, but not after a stall of the peer', async (t) => {
   const [clock, ended] = [new ManualClock(), deferred<string>()]
-  let [answer, accusations] = [deferred<void>(), 0]
-  const proxy = { call: (() => answer.promise) as StartedProxy['call'], ended: ended.promise }
+  let [response, accusations] = [deferred<void>(), 0]
+  const proxy = { call: (() => response.promise) as StartedProxy['call'], ended: ended.promise }
   watchProxy(proxy, clock, () => accusations++)
   clock.advance(14_000)
-  answer.resolve()
-  await answer.promise
-  answer = deferred()
+  response.resolve()
+  await response.promise
+  response = deferred()
   clock.stall(600_000)
   clock.advance(10_000)
   t.equal(accusations, 0)
@@ -78,14 +78,14 @@ t.test('the watchdog accuses a proxy that stays silent, but not after a stall of
 
 t.test('a new proxy may start slowly, and then has the usual limit', async (t) => {
   const clock = new ManualClock()
-  let [answer, accusations] = [deferred<void>(), 0]
-  const proxy = { call: (() => answer.promise) as StartedProxy['call'], ended: deferred<string>().promise }
+  let [response, accusations] = [deferred<void>(), 0]
+  const proxy = { call: (() => response.promise) as StartedProxy['call'], ended: deferred<string>().promise }
   watchProxy(proxy, clock, () => accusations++, undefined, { isStarting: true })
   clock.advance(100_000)
   t.equal(accusations, 0)
-  answer.resolve()
-  await answer.promise
-  answer = deferred()
+  response.resolve()
+  await response.promise
+  response = deferred()
   clock.advance(17_000)
   t.equal(accusations, 1)
 })

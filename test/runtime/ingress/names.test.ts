@@ -5,7 +5,7 @@ import type { AssignedTask } from '../../../lib/protocol/contract/peers/session.
 import { Catalog, namesOn, portByNumber, variablesFor } from '../../../lib/runtime/discovery/index.js'
 import { LocalAddresses } from '../../../lib/runtime/ingress/peer/local-addresses.js'
 import { AddressBook } from '../../../lib/runtime/ingress/proxy/names/address-book.js'
-import { answerName, type NetworkView } from '../../../lib/runtime/ingress/proxy/names/answer-name.js'
+import { type NetworkView, resolveDnsName } from '../../../lib/runtime/ingress/proxy/names/resolve-name.js'
 import {
   devicesIn,
   installScript,
@@ -60,7 +60,7 @@ await t.test('a name means a service of the networks of the container that asks'
   for (const [asker, name, addresses] of cases) {
     const networks = catalog.service(asker)?.networks.map(({ id }) => view(id)) ?? []
     t.strictSame(
-      answerName(name, { task: { id: 't', service: asker }, networks }, catalog)?.addresses,
+      resolveDnsName(name, { task: { id: 't', service: asker }, networks }, catalog)?.addresses,
       addresses,
       `${asker}: ${name}`,
     )
@@ -78,7 +78,7 @@ await t.test('a hostname with a slot means the task in that slot', async (t) => 
   })
   const networks = [{ names: namesOn('back', [db]), virtualAddressOf: String, containerAddressOf: () => undefined }]
   t.strictSame(
-    ['s3-2', 's3-1', 's4-2'].map((name) => answerName(name, { networks }, catalog)?.addresses),
+    ['s3-2', 's3-1', 's4-2'].map((name) => resolveDnsName(name, { networks }, catalog)?.addresses),
     [[id], [], undefined],
   )
 })

@@ -49,10 +49,10 @@ export async function startTwins(lab: Lab) {
     },
   } satisfies Record<string, Outage>
   const push = async (name: string): Promise<void> => {
-    const answer = await text(
+    const response = await text(
       await publisher.docker.getImage(name).push({ authconfig: { username: '', password: '', serveraddress: '' } }),
     )
-    if (answer.includes('"error"')) throw new Error(answer)
+    if (response.includes('"error"')) throw new Error(response)
   }
   /** Moves the tag in the registry to a new image, whose file /edition has this text. */
   const publish = async (name: string, edition: string): Promise<void> => {

@@ -9,8 +9,8 @@ const [near, far] = await Promise.all([lab.startEngine({ flags: ['--log-opt=max-
 await near.importBusybox()
 await near.importBusybox('store:1', { changes: ['VOLUME /data'] })
 for (const image of ['busybox', 'store:1']) {
-  const answer = await far.docker.loadImage(await near.docker.getImage(image).get())
-  for await (const _ of answer);
+  const response = await far.docker.loadImage(await near.docker.getImage(image).get())
+  for await (const _ of response);
 }
 const manager = await createPeer({
   name: 'm',

@@ -8,7 +8,7 @@ import { upInLab } from '../../support/lab-peer.js'
 const lab = await enterLab()
 const [spare, engine] = await Promise.all([lab.startEngine(), lab.addMachine().startEngine({ diskBytes: 64 * 2 ** 20 })])
 await engine.importBusybox()
-await spare.docker.loadImage(await engine.docker.getImage('busybox').get()).then((answer) => answer.resume())
+await spare.docker.loadImage(await engine.docker.getImage('busybox').get()).then((response) => response.resume())
 const manager = await createPeer({
   name: 'm',
   dir: lab.dir(),

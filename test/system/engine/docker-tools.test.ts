@@ -86,15 +86,15 @@ async function reported(): Promise<readonly string[]> {
 
 await t.test('addresses work as soon as they are reported, and outlast the socket and the proxy', async (t) => {
   const addresses = await reported()
-  const answers = () => Promise.all(addresses.map((address) => fetchOnEdge(`http://${address}/metrics`)))
-  t.same(await answers(), everybody)
+  const responses = () => Promise.all(addresses.map((address) => fetchOnEdge(`http://${address}/metrics`)))
+  t.same(await responses(), everybody)
   const [{ Addr }] = (await api.ask('GET /services/box')).body.Endpoint.VirtualIPs
   t.equal(await fetchOnEdge(`http://${Addr.replace('/32', '')}/metrics`), 'box1 1')
   socket.kill('SIGKILL')
   const proxy = Number(spawnSync('pgrep', ['-P', String(edgePeer.pid), '-f', 'proxy'], { encoding: 'utf8' }).stdout)
   process.kill(proxy || Number.NaN, 'SIGKILL')
   await eventually('a new proxy serves', async () => (await fetchOnEdge(`http://${addresses[0]}/metrics`)) === everybody[0])
-  t.same(await answers(), everybody)
+  t.same(await responses(), everybody)
   // With a join string, the command has to find its node by itself.
   await skein(edge, 'docker-socket', host, '--connect', await peer.invite('manager'))
   t.same(await reported(), addresses)
@@ -124,8 +124,8 @@ await t.test('Traefik balances over the tasks of all nodes', needs(traefik), asy
   const child = start(edge, traefik, [...quiet, '--entrypoints.web.address=:80', `--providers.swarm.endpoint=${host}`])
   const seen = new Set<string>()
   await eventually('every task has answered', async () => {
-    const answer = (await fetchText(`http://${edge.address}/metrics`))?.trim() ?? ''
-    return everybody.includes(answer) && seen.add(answer).size === everybody.length
+    const response = (await fetchText(`http://${edge.address}/metrics`))?.trim() ?? ''
+    return everybody.includes(response) && seen.add(response).size === everybody.length
   })
   t.same([...seen].sort(), everybody)
   child.kill('SIGKILL')
@@ -136,8 +136,10 @@ await t.test('Prometheus discovers nodes, services and tasks, and scrapes them',
   writeFileSync(`${dir}/prometheus.yml`, JSON.stringify({ global: { scrape_interval: '1s' }, scrape_configs: jobs }))
   const child = start(edge, prometheus, [`--config.file=${dir}/prometheus.yml`, `--storage.tsdb.path=${dir}/data`])
   const counts = await eventually('all targets are scraped', async () => {
-    const answer = await fetchText(`http://${edge.address}:9090/api/v1/targets`)
-    const targets: { scrapePool: string; health: string }[] = answer?.startsWith('{') ? JSON.parse(answer).data.activeTargets : []
+    const response = await fetchText(`http://${edge.address}:9090/api/v1/targets`)
+    const targets: { scrapePool: string; health: string }[] = response?.startsWith('{')
+      ? JSON.parse(response).data.activeTargets
+      : []
     const found = targets.map(({ scrapePool, health }) => (scrapePool === 'nodes' ? 'node' : `${scrapePool} ${health}`))
     return found.length >= 12 && !found.some((each) => each.endsWith('unknown')) && found.sort()
   })

@@ -38,7 +38,7 @@ const front = createServer({ key: readFileSync(`${dir}/key`), cert: readFileSync
   const outgoing = request(
     `http://${address}${url}`,
     { method, headers: { ...headers, 'x-forwarded-proto': 'https' } },
-    (answer) => answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers)),
+    (reply) => reply.pipe(response.writeHead(reply.statusCode ?? 502, reply.headers)),
   )
   incoming.pipe(outgoing.on('error', () => response.destroy()))
 })

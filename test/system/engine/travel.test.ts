@@ -17,10 +17,10 @@ t.setTimeout(400_000)
 const login = { username: 'robot', password: 'expires soon' }
 const registry = await lab.startRegistry({ user: login.username, password: login.password })
 const dir = lab.dir()
-const answer = JSON.stringify({ Username: login.username, Secret: login.password })
+const response = JSON.stringify({ Username: login.username, Secret: login.password })
 writeFileSync(
   join(dir, 'docker-credential-cloud'),
-  `#!/bin/sh\n[ "$1 $(cat)" = 'get ${registry.address}' ] && echo '${answer}'\n`,
+  `#!/bin/sh\n[ "$1 $(cat)" = 'get ${registry.address}' ] && echo '${response}'\n`,
   { mode: 0o755 },
 )
 process.env.PATH += `:${dir}`

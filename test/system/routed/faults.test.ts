@@ -41,8 +41,8 @@ await Promise.all([
 ])
 
 async function reaches(from: Host, to: Host, service = 'web', target = service): Promise<boolean> {
-  const answer = await from.run(service, who(await addressOf(to, target)))
-  return !answer.endsWith('unreachable')
+  const response = await from.run(service, who(await addressOf(to, target)))
+  return !response.endsWith('unreachable')
 }
 const untilReached = (from = h1, to = h2) =>
   eventually(`${from.name} reaches ${to.name}`, () => reaches(from, to).catch(() => false))

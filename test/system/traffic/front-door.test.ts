@@ -48,12 +48,12 @@ await Promise.all([
     ports: [{ published, proxyProtocol: 'v1' }],
   }),
 ])
-const answers = (address: string, url: string) =>
+const responds = (address: string, url: string) =>
   get(address, url, { ca }).then(
     ({ status }) => status === 200,
     () => false,
   )
-await eventually('the route answers', () => answers(node, `https://safe.test:${httpsPort}/`))
+await eventually('the route answers', () => responds(node, `https://safe.test:${httpsPort}/`))
 
 t.test('Chromium holds twenty event streams, a WebSocket and a further request', { skip: noBrowser }, async (t) => {
   const browser = await launchBrowser()
@@ -98,7 +98,7 @@ t.test('behind HAProxy, a task sees the client and its scheme', { skip: noHaprox
 
   for (const [index, { name, scheme }] of ways.entries()) {
     const url = `${scheme}://${scheme === 'https' ? 'safe' : 'web'}.test:${portOf(index)}/`
-    await eventually(`${name} answers`, () => answers(balancer, url))
+    await eventually(`${name} answers`, () => responds(balancer, url))
     const { seen } = await get(balancer, url, { ca, localAddress: client, headers: { 'x-forwarded-for': '192.0.2.66' } })
     t.has(seen, { 'x-real-ip': client, 'x-forwarded-proto': scheme }, name)
     t.notMatch(seen['x-forwarded-for'], '192.0.2.66')

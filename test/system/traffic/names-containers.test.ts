@@ -10,7 +10,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { createPeer, dockerDriver } from '../../../lib/index.js'
-import { answer, readQuery } from '../../../lib/runtime/ingress/proxy/names/dns-messages.js'
+import { encodeDnsAnswer, readQuery } from '../../../lib/runtime/ingress/proxy/names/dns-messages.js'
 import { enterLab, eventually, nodeVolumes, type TestEngine } from '../../support/engine.js'
 
 const lab = await enterLab()
@@ -45,7 +45,7 @@ async function serveDns(host: string, address: string): Promise<void> {
   const socket = createSocket('udp4', (bytes, from) => {
     const query = readQuery(bytes)
     const addresses = query?.name === 'outside.test' ? [address] : []
-    if (query !== undefined) socket.send(answer(query, { addresses, ttlSeconds: 0 }, 'udp'), from.port, from.address)
+    if (query !== undefined) socket.send(encodeDnsAnswer(query, { addresses, ttlSeconds: 0 }, 'udp'), from.port, from.address)
   })
   await once(socket.bind(53, host).unref(), 'listening')
 }
@@ -177,12 +177,12 @@ t.test('an address that a container holds outlasts the proxy, the peer and a rel
   await t.resolves(eventually('the new peer serves it', async () => (await inside(b, 'shop_web', wget(held))) === 'api1'))
 
   const address = await inside(a, 'shop_client', lookUp('api'))
-  const answers = () => eventually('api answers', async () => (await inside(a, 'shop_client', wget(address))) === 'api1')
+  const responds = () => eventually('api answers', async () => (await inside(a, 'shop_client', wget(address))) === 'api1')
   process.kill(manager.metrics().skein_ingress_pid as number, 'SIGKILL')
-  await t.resolves(answers())
+  await t.resolves(responds())
   execFileSync('sh', ['-c', 'iptables-save | grep -v SKEIN | iptables-restore'])
   t.match(await inside(a, 'shop_client', wget(address)), /^api1$|^wget: /, 'web, which publishes port 80, does not answer')
-  await t.resolves(answers())
+  await t.resolves(responds())
 })
 
 for (const seconds of (process.env.NAMES_CUTS ?? '0').split(',').map(Number))

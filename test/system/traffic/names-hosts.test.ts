@@ -7,7 +7,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { createPeer, dockerDriver } from '../../../lib/index.js'
-import { answer, readQuery } from '../../../lib/runtime/ingress/proxy/names/dns-messages.js'
+import { encodeDnsAnswer, readQuery } from '../../../lib/runtime/ingress/proxy/names/dns-messages.js'
 import { enterLab, eventually } from '../../support/engine.js'
 import { cliOf, runIn } from '../../support/engine-cli.js'
 
@@ -18,7 +18,7 @@ for (const host of ['127.0.0.53', lab.here.address]) {
   const socket = createSocket('udp4', (bytes, from) => {
     const query = readQuery(bytes)
     const addresses = query?.name === 'outside.test' ? ['192.0.2.7'] : []
-    if (query !== undefined) socket.send(answer(query, { addresses, ttlSeconds: 0 }, 'udp'), from.port, from.address)
+    if (query !== undefined) socket.send(encodeDnsAnswer(query, { addresses, ttlSeconds: 0 }, 'udp'), from.port, from.address)
   })
   await once(socket.bind(53, host).unref(), 'listening')
 }

@@ -24,7 +24,7 @@ const worker = far.spawn(process.execPath, ['-e', app], { stdio: ['ignore', 'pip
 t.teardown(() => void worker.kill('SIGKILL'))
 await once(worker.stdout as NodeJS.EventEmitter, 'data')
 
-const answers = (host: string, port: number) => eventually(`${host}:${port} answers`, () => ask(host, port).catch(() => ''))
+const responds = (host: string, port: number) => eventually(`${host}:${port} answers`, () => ask(host, port).catch(() => ''))
 
 await t.test('two containers share a port that the cluster chose, also through a node without an engine', async (t) => {
   const command = ['nc', '-ll', '-p', '80', '-e', 'sh', '-c', 'hostname; cat']
@@ -37,7 +37,7 @@ await t.test('two containers share a port that the cluster chose, also through a
   t.equal((await peer.services.get('box')).ports?.[0]?.published, 30_000)
   for (const { address } of [near, far]) {
     const seen = new Set<string>()
-    await eventually('both have answered', async () => seen.add(await answers(address, 30_000)).size === 2)
+    await eventually('both have answered', async () => seen.add(await responds(address, 30_000)).size === 2)
   }
 })
 
@@ -55,7 +55,7 @@ await t.test('a cut fails only the connections across it, and the node catches u
   await lost
   await deploy(peer, { name: 'later', placement: { constraints: [`node.id == ${peer.id}`] }, ports: [{ published: 8081 }] })
   far.reconnect()
-  t.equal(await answers(far.address, 8081), await answers(near.address, 8081))
+  t.equal(await responds(far.address, 8081), await responds(near.address, 8081))
   await eventually('its task serves again', async () => (await ask(near.address, 8080)) === farTask)
 })
 

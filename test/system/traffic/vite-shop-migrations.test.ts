@@ -67,10 +67,10 @@ t.test(
     const first = await deploy(await build(1))
     if (!t.match(first, { code: 0, output: /release 1 of shop succeeded/ })) return
 
-    const [answers, left] = [[] as string[], new AbortController()]
+    const [responses, left] = [[] as string[], new AbortController()]
     const visitors = [ports.m2, ports.m3].map(async (port) => {
       for (; !left.signal.aborted; await pause(systemClock, 50, left.signal))
-        answers.push(await get('127.0.0.1', `http://localhost:${port}/api/items`).then(({ status }) => String(status), String))
+        responses.push(await get('127.0.0.1', `http://localhost:${port}/api/items`).then(({ status }) => String(status), String))
     })
     t.teardown(() => left.abort())
 
@@ -96,6 +96,6 @@ t.test(
 
     left.abort()
     await Promise.all(visitors)
-    t.strictSame(new Set(answers), new Set(['200']), `${answers.length} requests`)
+    t.strictSame(new Set(responses), new Set(['200']), `${responses.length} requests`)
   },
 )

@@ -52,7 +52,7 @@ export function mayPass(error: unknown): boolean {
   return retryClassOf(error) !== undefined || isSkeinError(error, 'ERR_SKEIN_PRECONDITION')
 }
 
-/** Dial errors that rule out one address only. The address may have been reassigned, and its answer cannot be trusted. */
+/** Dial errors that rule out one address only. The address may have been reassigned, and its response cannot be trusted. */
 const somebodyElse = [
   'ERR_SKEIN_BAD_CERTIFICATE',
   'ERR_SKEIN_OTHER_CLUSTER',

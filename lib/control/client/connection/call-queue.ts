@@ -35,7 +35,7 @@ export class CallQueue implements ControlCaller {
     if (caller.stopping !== undefined) this.stopping = caller.stopping
   }
 
-  /** False while a call on keys, jobs or machines awaits its answer. */
+  /** False while a call on keys, jobs or machines awaits its response. */
   get isIdle(): boolean {
     return this.#semaphore.isIdle
   }

@@ -191,9 +191,9 @@ export class ClientLinks implements ManagersInReach {
     this.#known = [...addresses.slice(first), ...addresses.slice(0, first)]
     const signal = this.stopping
     let last: unknown = this.#unreachable(this.#seeds.unknown.map(({ said, why }) => `(${said}: ${why})`).join(' '))
-    // A worker relays only the calls that its own key permits. Use a worker only if no manager answers.
+    // A worker relays only the calls that its own key permits. Use a worker only if no manager responds.
     const workers: Link[] = []
-    let mayAnswerYet = addresses.length === 0
+    let mayRespondYet = addresses.length === 0
     let absent: unknown
     // The loop also visits addresses that are appended while it runs.
     for (const address of this.#known) {
@@ -215,14 +215,14 @@ export class ClientLinks implements ManagersInReach {
         if (!isSkeinError(last, 'ERR_SKEIN_BAD_ACCESS_KEY')) last = error
         if (isDisconnect(error)) absent = error
         // The peer was too slow, or it changed its role and certificate during the request.
-        mayAnswerYet ||= evidenceOf(error) === 'silent' || isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
+        mayRespondYet ||= evidenceOf(error) === 'silent' || isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
       }
     }
     if (this.#target.credentials.role === 'key' && deadlineMs < patientMs && isOneOf(last, ofLaggingManager)) {
       await pause(this.#clock, catchUpMs, signal)
-      mayAnswerYet = true
+      mayRespondYet = true
     }
-    if (mayAnswerYet && deadlineMs < patientMs && !signal.aborted && (workers.length === 0 || this.#needsManager)) {
+    if (mayRespondYet && deadlineMs < patientMs && !signal.aborted && (workers.length === 0 || this.#needsManager)) {
       closeAll(workers)
       return await this.#dialNext(patientMs)
     }

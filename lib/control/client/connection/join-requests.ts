@@ -5,12 +5,12 @@ import { retry } from '../../../base/retry.js'
 import { heldName } from '../../../model/nodes/node.js'
 import type { Link } from '../../../overlay/transport/index.js'
 import {
-  type CredentialAnswer,
-  type JoinAnswer,
+  type CredentialResponse,
   type JoinRequest,
-  readCredentialAnswer,
-  readJoinAnswer,
-  readManagersAnswer,
+  type JoinResponse,
+  readCredentialResponse,
+  readJoinResponse,
+  readManagersResponse,
   type TokenClaim,
 } from '../../../protocol/contract/peers/join.js'
 import {
@@ -48,35 +48,35 @@ const [heldNameMs, silentNameMs] = [10_000, 45_000]
  * ERR_SKEIN_REMOVED and ERR_SKEIN_ALREADY_EXISTS at once. If the name's holder may have died, ERR_SKEIN_ALREADY_EXISTS comes
  * after 10 s, or 45 s for a silent holder. ERR_SKEIN_UNREACHABLE or ERR_SKEIN_NO_QUORUM after 30 s.
  */
-export async function joinCluster(attempt: JoinAttempt): Promise<JoinAnswer> {
+export async function joinCluster(attempt: JoinAttempt): Promise<JoinResponse> {
   const { clock, root } = attempt
-  const answer = await askUntilFree(attempt)
-  const { roots, retired } = answer.trust
+  const response = await askUntilFree(attempt)
+  const { roots, retired } = response.trust
   if (![...roots, ...retired].some((each) => digestOf(each) === root)) {
     throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'the answer to join.join: the pinned root is not among its roots', {
       path: 'trust',
     })
   }
-  checkNew(readCertificate(answer.certificate), clock.wallMs())
-  return answer
+  checkNew(readCertificate(response.certificate), clock.wallMs())
+  return response
 }
 
-async function askUntilFree({ keys, root: _, request, ...options }: JoinAttempt): Promise<JoinAnswer> {
+async function askUntilFree({ keys, root: _, request, ...options }: JoinAttempt): Promise<JoinResponse> {
   const { publicKey } = keys
   const { clock } = options
   const beganMs = clock.now()
-  /** The leader's latest answer, if that answer was that the name's holder is silent but not yet down. */
+  /** The leader's latest response, if that response was that the name's holder is silent but not yet down. */
   let silence: SkeinError | undefined
   /** Rotates through the managers that a worker suggests, because some may be down. */
   let turn = 0
-  const ask = async (link: Link): Promise<JoinAnswer> => {
+  const ask = async (link: Link): Promise<JoinResponse> => {
     if (link.identity.role !== 'manager') {
       const named = await managersAsOf(link)
       throw noManager(link, named[turn++ % named.length])
     }
     const proof = provePossession(keys, { purpose: 'join', id: request.id, publicKey, binding: link.binding })
     try {
-      return readJoinAnswer(await link.call('join.join', { ...request, publicKey, proof }, { deadlineMs: callMs }))
+      return readJoinResponse(await link.call('join.join', { ...request, publicKey, proof }, { deadlineMs: callMs }))
     } catch (error) {
       if (isHeld(error, 'silent')) silence = error
       else if (!isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) silence = undefined
@@ -84,7 +84,7 @@ async function askUntilFree({ keys, root: _, request, ...options }: JoinAttempt)
     }
   }
   let endMs = beganMs
-  const attempt = (): Promise<JoinAnswer> => {
+  const attempt = (): Promise<JoinResponse> => {
     const timeoutMs = silence === undefined ? joinTimeoutMs : Math.min(joinTimeoutMs, beganMs + silentNameMs - clock.now())
     endMs = clock.now() + timeoutMs
     return askManagers({ ...options, what: 'join', timeoutMs }, ask)
@@ -119,7 +119,7 @@ function noManager({ identity, remote }: Link, address?: string): SkeinError {
 /** Asks the peer for the managers' addresses. Returns an empty list on any failure. */
 export async function managersAsOf(link: Link): Promise<readonly string[]> {
   try {
-    return readManagersAnswer(await link.call('join.managers', null, { deadlineMs: callMs })).slice(0, namedMax)
+    return readManagersResponse(await link.call('join.managers', null, { deadlineMs: callMs })).slice(0, namedMax)
   } catch {
     return []
   }
@@ -134,12 +134,12 @@ export async function askCredential(
   keys: KeyPair,
   token: TokenClaim | undefined,
   random: Random,
-): Promise<CredentialAnswer & { readonly own: OwnCertificate }> {
+): Promise<CredentialResponse & { readonly own: OwnCertificate }> {
   if (token !== undefined && link.identity.role !== 'manager') throw noManager(link)
   const { publicKey } = keys
   const id = makeId(random)
   const proof = provePossession(keys, { purpose: 'credential', id, publicKey, binding: link.binding })
   const request = { id, publicKey, proof, ...(token && { token }) }
-  const answer = readCredentialAnswer(await link.call('join.credential', request, { deadlineMs: callMs }))
-  return { ...answer, own: { certificate: answer.certificate, keys } }
+  const response = readCredentialResponse(await link.call('join.credential', request, { deadlineMs: callMs }))
+  return { ...response, own: { certificate: response.certificate, keys } }
 }

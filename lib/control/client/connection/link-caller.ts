@@ -24,7 +24,7 @@ import type { Cursor } from '../../../protocol/contract/define.js'
 import { callEnvelope, channelOf, isFoundInEveryRelease, streamEnvelope } from '../../../protocol/contract/envelope.js'
 import { WriteOrder } from './write-order.js'
 
-/** New calls no longer use a link: because its manager has failed, or because the leader answers faster. */
+/** New calls no longer use a link: because its manager has failed, or because the leader responds faster. */
 export interface Move {
   readonly from: Link
   readonly reason: 'failure' | 'speed'
@@ -40,7 +40,7 @@ export interface LinkChoice {
   /** If the manager at `than` knows no leader, switches to a manager that does. True if it switched. Never rejects. */
   better(than: Link): Promise<boolean>
   /** Reports how long a successful call took. */
-  answered?(link: Link, tookMs: number): void
+  onResponse?(link: Link, tookMs: number): void
   /** Returns an unsubscribe function. */
   onMove?(observer: (move: Move) => void): () => void
 }
@@ -112,7 +112,7 @@ export class LinkCaller implements ControlCaller {
       if (!mayRetry) {
         if (isSkeinError(error, 'ERR_SKEIN_BUSY')) await pause(clock, busyPauseMs)
         if (!writes) throw error
-        // A manager that did not answer may still have applied the write.
+        // A manager that did not respond may still have applied the write.
         if (link !== undefined && isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw unknownOutcome(method, head.requestId, error)
         // An earlier attempt whose link was lost may have been applied too, whatever stopped this attempt.
         throw lost !== undefined && ((link === undefined && !head.signal?.aborted) || isInconclusive(error))
@@ -152,9 +152,9 @@ export class LinkCaller implements ControlCaller {
     try {
       const options = { deadlineMs: o.deadlineMs, signal: elsewhere.signal, channel: channelOf(method) }
       const sentMs = clock.now()
-      const answer = await link.call(wireNameOf(method), envelope, options)
-      choice.answered?.(link, clock.now() - sentMs)
-      return answer
+      const response = await link.call(wireNameOf(method), envelope, options)
+      choice.onResponse?.(link, clock.now() - sentMs)
+      return response
     } catch (error) {
       if (!elsewhere.signal.aborted || o.signal?.aborted) throw error
       const { node } = link.identity
@@ -270,7 +270,7 @@ function isTooEarly(error: unknown): boolean {
   return isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && ['returning', 'demoted'].includes(error.detail.role)
 }
 
-/** True if this error leaves open whether an earlier attempt, whose answer was lost, was applied. */
+/** True if this error leaves open whether an earlier attempt, whose response was lost, was applied. */
 export function isInconclusive(error: unknown): boolean {
   return isDisconnect(error) || isTooEarly(error) || retryClassOf(error) === 'refused'
 }

@@ -68,7 +68,7 @@ export class ManagerChoice {
     return () => this.#observers.delete(observer)
   }
 
-  answered(link: Link, tookMs: number): void {
+  onResponse(link: Link, tookMs: number): void {
     if ((this.chosen ?? link) === link && this.#shortcut?.isDueAfter(tookMs)) void this.#shorten(link, this.#shortcut)
   }
 

@@ -5,13 +5,13 @@ import { callEnvelope } from '../../../protocol/contract/envelope.js'
 import type { Status } from '../../../protocol/contract/status.js'
 
 /** A manager that does not report its status within this time is treated as having no leader. */
-const answerMs = 2_000
+const responseTimeoutMs = 2_000
 
-/** Undefined if the manager does not answer. */
+/** Undefined if the manager does not respond. */
 export async function statusOf(link: Link): Promise<Status | undefined> {
-  const envelope = callEnvelope({}, { requestId: 'status', deadlineMs: answerMs }, 'direct')
+  const envelope = callEnvelope({}, { requestId: 'status', deadlineMs: responseTimeoutMs }, 'direct')
   // The session channel overtakes ordinary calls. A large call that takes seconds to send must not make this probe fail.
-  const o = { deadlineMs: answerMs, channel: 'session' } as const
+  const o = { deadlineMs: responseTimeoutMs, channel: 'session' } as const
   try {
     return (await link.call(wireNameOf('status'), envelope, o)) as Status
   } catch {

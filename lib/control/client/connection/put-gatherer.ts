@@ -102,7 +102,7 @@ export class PutGatherer implements ControlCaller {
     return version.promise
   }
 
-  /** While earlier puts await their answers, the group stays open for the other timers and requests of this event loop turn. */
+  /** While earlier puts await their responses, the group stays open for the other timers and requests of this event loop turn. */
   #flushSoon(): void {
     if (this.#underWay + this.#alone > 0) real.setImmediate(() => this.#flush())
     else queueMicrotask(() => this.#flush())
@@ -122,11 +122,11 @@ export class PutGatherer implements ControlCaller {
     this.#underWay += puts.length
     try {
       const head = { ...shared, requestId: (puts[0] as Waiting).put[0] }
-      const answers = await this.#caller.call('kv.puts', { puts: puts.map(({ put }) => put) }, head)
+      const responses = await this.#caller.call('kv.puts', { puts: puts.map(({ put }) => put) }, head)
       puts.forEach(({ version }, at) => {
-        const answer = answers[at]
-        if (typeof answer === 'object') version.reject(new SkeinError(answer.code, answer.message, answer.detail))
-        else version.resolve(answer)
+        const response = responses[at]
+        if (typeof response === 'object') version.reject(new SkeinError(response.code, response.message, response.detail))
+        else version.resolve(response)
       })
     } catch (error) {
       const rest = { ...shared, deadlineMs: Math.max(1, endMs - this.#clock.now()) }

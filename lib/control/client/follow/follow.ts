@@ -56,7 +56,7 @@ const concurrentPollsMax = 8
 /** The result of polling a goal once. */
 interface PollResult {
   readonly checked: ProgressCheck
-  /** The answer came from a manager without quorum and may be out of date. */
+  /** The response came from a manager without quorum and may be out of date. */
   readonly isStale: boolean
   /** The leader's wall clock, if it is known. */
   readonly leaderMs: number | undefined
@@ -446,7 +446,7 @@ class ChangeFeed {
     this.#rest.abort()
   }
 
-  /** Not awaited: a link that hangs must not hold up an answer. */
+  /** Not awaited: a link that hangs must not hold up a response. */
   end(): void {
     this.#changes.return?.().catch(() => undefined)
   }

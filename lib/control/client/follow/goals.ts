@@ -26,7 +26,7 @@ export function goalUnlessStopped(kind: ChangeKind, service: Service): ServiceGo
   return kind === 'scale' && service.stopped !== undefined ? undefined : goalAfter(kind, service)
 }
 
-/** Tells from the answer to a write what it has changed. */
+/** Tells from the response to a write what it has changed. */
 export function kindOfWrite({ previous, spec }: Service): ChangeKind {
   return previous !== undefined && isScaledOrRelabelled(previous, spec) ? 'scale' : 'deploy'
 }

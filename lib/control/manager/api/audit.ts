@@ -8,7 +8,7 @@ import type { View } from '../../../protocol/store/view.js'
 import type { Handlers } from './handlers.js'
 import type { Writer } from './writer.js'
 
-/** Entries in one answer: a few hundred KiB. */
+/** Entries in one response: a few hundred KiB. */
 const pageEntries = 1_000
 
 export function auditHandlers(view: () => View, { submit }: Writer): Handlers<keyof typeof auditMethods> {

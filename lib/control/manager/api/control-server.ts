@@ -130,7 +130,7 @@ export class ControlServer implements ControlCaller {
   }
 
   /**
-   * Forwards a call, and abandons it if the leader changes. The old leader may never answer, and the new leader can be asked
+   * Forwards a call, and abandons it if the leader changes. The old leader may never respond, and the new leader can be asked
    * with the same request id.
    * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the leader's errors
    */
@@ -194,9 +194,9 @@ export class ControlServer implements ControlCaller {
 
   /**
    * Checks an access key again where the handler runs, because a follower may not know of a revocation yet.
-   * @returns What the key's answers must pass through. @throws {SkeinError} ERR_SKEIN_BAD_ACCESS_KEY
+   * @returns What the key's responses must pass through. @throws {SkeinError} ERR_SKEIN_BAD_ACCESS_KEY
    */
-  #admit<M extends AnyMethod>(method: M, principal: Principal): ((answer: Result<M>) => Result<M>) | undefined {
+  #admit<M extends AnyMethod>(method: M, principal: Principal): ((response: Result<M>) => Result<M>) | undefined {
     if (principal.key === undefined) return undefined
     const { store, clock } = this.#deps
     const rejection = rejectionOfKey(store.view(), principal.key.id, clock.wallMs())
@@ -289,11 +289,11 @@ export class ControlServer implements ControlCaller {
     )
   }
 
-  /** Answers from this manager's own tables and marks the answer as stale. */
+  /** Responds from this manager's own tables and marks the response as stale. */
   async #stale<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
     // The wait for a leader may have used up the caller's deadline.
-    const answer = await this.#handle(method, params, { ...head, deadlineMs: this.#deps.leaderWaitMs })
-    return { ...(answer as object), stale: true } as Result<M>
+    const response = await this.#handle(method, params, { ...head, deadlineMs: this.#deps.leaderWaitMs })
+    return { ...(response as object), stale: true } as Result<M>
   }
 }
 

@@ -23,7 +23,7 @@ type NodeMethod = keyof typeof nodeMethods
 
 export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<NodeMethod> {
   const { clock, store, survey } = deps
-  /** Asked once for each answer. */
+  /** Asked once for each response. */
   const facts = (): LiveFacts => ({ ...deps, isSilent: deps.features().offers.unrecordedSilence() })
   const view = () => store.view()
   const shown = (ref: string, { principal }: CallContext): Node =>

@@ -1,4 +1,4 @@
-/** Takes out of an answer what the caller's access key may not see. Handlers have already cut it to the namespace. Pure. */
+/** Takes out of a response what the caller's access key may not see. Handlers have already cut it to the namespace. Pure. */
 
 import { withoutValues } from '../../../model/tenants/hidden.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
@@ -10,8 +10,8 @@ import { reservationsOf } from './present/present.js'
 
 type Cut = (node: Node) => Node
 
-/** The RPC methods that answer with nodes, which all namespaces share. */
-const withNodes: { readonly [M in AnyMethod]?: (answer: Result<M>, cut: Cut) => Result<M> } = {
+/** The RPC methods that respond with nodes, which all namespaces share. */
+const withNodes: { readonly [M in AnyMethod]?: (response: Result<M>, cut: Cut) => Result<M> } = {
   'nodes.get': (node, cut) => cut(node),
   'nodes.list': (list, cut) => ({ ...list, items: list.items.map(cut) }),
   watch(change, cut) {
@@ -21,18 +21,18 @@ const withNodes: { readonly [M in AnyMethod]?: (answer: Result<M>, cut: Cut) => 
   },
 }
 
-/** Returns undefined if the caller sees the method's answers whole. */
+/** Returns undefined if the caller sees the method's responses whole. */
 export function redactionOf<M extends AnyMethod>(
   method: M,
   principal: Principal,
   view: () => View,
-): ((answer: Result<M>) => Result<M>) | undefined {
+): ((response: Result<M>) => Result<M>) | undefined {
   const namespace = principal.key?.namespace
   if (namespace === undefined) return undefined
-  const nodes = withNodes[method] as ((answer: Result<M>, cut: Cut) => Result<M>) | undefined
-  const ofNodes = nodes && ((answer: Result<M>) => nodes(answer, (node) => nodeFor(view(), namespace, node)))
+  const nodes = withNodes[method] as ((response: Result<M>, cut: Cut) => Result<M>) | undefined
+  const ofNodes = nodes && ((response: Result<M>) => nodes(response, (node) => nodeFor(view(), namespace, node)))
   const isViewer = hasRole(principal, 'viewer') && !hasRole(principal, 'deployer')
-  return isViewer ? (answer) => withoutValues(ofNodes ? ofNodes(answer) : answer) as Result<M> : ofNodes
+  return isViewer ? (response) => withoutValues(ofNodes ? ofNodes(response) : response) as Result<M> : ofNodes
 }
 
 /** Counts only the namespace's own tasks. A host's load would tell of the others. */

@@ -63,9 +63,9 @@ export async function surveyFor(
       (view) => !rangesOfRemovedNetworks(view).some(({ subnet }) => overlaps(subnetOf(subnet), wanted)),
     )
   }
-  const answers = await engines.askAll(engines.nodes().filter(takesRoutedPlan), 'surveyNetworks', {}, lookUpMs, context.signal)
-  const ofHosts = answers.flatMap(({ node, answer }) =>
-    answer.ranges.map(({ subnet, user }) => ({ subnet, user: `${user} on ${node.name}` })),
+  const responses = await engines.askAll(engines.nodes().filter(takesRoutedPlan), 'surveyNetworks', {}, lookUpMs, context.signal)
+  const ofHosts = responses.flatMap(({ node, response }) =>
+    response.ranges.map(({ subnet, user }) => ({ subnet, user: `${user} on ${node.name}` })),
   )
   const ofNodes = [...store.view().nodes()].flatMap(({ name, address }) => {
     const host = parseHostPort(address)?.host ?? ''

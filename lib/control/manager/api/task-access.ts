@@ -4,7 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { levelOf, nodeLevelOf } from '../../../model/level.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
-import type { TaskAnswer, TaskRequest } from '../../../protocol/contract/peers/task-access.js'
+import type { TaskRequest, TaskResponse } from '../../../protocol/contract/peers/task-access.js'
 import { findTask } from '../../../protocol/store/index.js'
 import type { View } from '../../../protocol/store/view.js'
 import { within } from '../../../protocol/store/within.js'
@@ -15,7 +15,7 @@ export async function* accessTask(
   { store, askTask }: ControlDeps,
   { ref, request = { type: 'stats' } }: { readonly ref: string; readonly request?: TaskRequest },
   { signal = new AbortController().signal, ...visibility }: StreamContext,
-): AsyncGenerator<TaskAnswer> {
+): AsyncGenerator<TaskResponse> {
   const view = store.view()
   const isNewer = !['exec', 'input', 'stats'].includes(request.type)
   if (isNewer && levelOf(view.cluster) < 8) {

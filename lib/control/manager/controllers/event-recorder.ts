@@ -130,7 +130,7 @@ export class EventRecorder {
     return [...events, ...rest]
   }
 
-  /** Never rejects: if the node fails to answer, the lines read so far are returned. */
+  /** Never rejects: if the node fails to respond, the lines read so far are returned. */
   async #lastLines(task: Task): Promise<readonly string[]> {
     const { clock, agentLogs } = this.#deps
     const over = new AbortController()

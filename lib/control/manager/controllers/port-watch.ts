@@ -113,7 +113,7 @@ export class PortWatch {
   async #problemOf(task: Task, ports: readonly TaskPort[]): Promise<string | undefined> {
     const { store, proxies } = this.#deps
     const node = store.view().node(task.node ?? '') as Node
-    const answers = await Promise.all(ports.map((port) => proxies.ask(node, { type: 'probe', task: taskId(task), port })))
-    return answers.find(({ problem }) => problem !== undefined)?.problem
+    const responses = await Promise.all(ports.map((port) => proxies.ask(node, { type: 'probe', task: taskId(task), port })))
+    return responses.find(({ problem }) => problem !== undefined)?.problem
   }
 }

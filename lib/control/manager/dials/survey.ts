@@ -22,10 +22,10 @@ import type { Params, Result, UnaryMethod } from '../../../protocol/contract/con
 import type { NodeLoad } from '../../../protocol/contract/nodes.js'
 import {
   type AskDial,
-  type DialAnswer,
   type DialRequest,
-  dialAnswerMs,
-  dialAnswerSchema,
+  type DialResponse,
+  dialResponseMs,
+  dialResponseSchema,
 } from '../../../protocol/contract/peers/dials.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import type { Store } from '../../../protocol/store/index.js'
@@ -42,7 +42,7 @@ export interface SurveyDeps {
   leaderNode(): string | undefined
   /** Node ids. */
   voters(): readonly string[]
-  answering(): readonly string[]
+  responsive(): readonly string[]
   load(node: string): NodeLoad | undefined
 }
 
@@ -104,17 +104,17 @@ export class Survey {
   }
 
   quorum(): Status['quorum'] {
-    const [voters, answering] = [this.#deps.voters(), this.#deps.answering()]
+    const [voters, responsive] = [this.#deps.voters(), this.#deps.responsive()]
     // Every status asks, so this does not wait for the book to follow the records.
     const { cut, unknown } = judgePairs(voters, this.#book.notable)
     const working = this.#working()
     const mayLose = Math.max(0, spareVoters(voters.length, working, cut))
     const nameOf = (id: string): string => this.#deps.store.view().node(id)?.name ?? id
-    const stalled = answering.filter((id) => !working.includes(id)).map(nameOf)
+    const stalled = responsive.filter((id) => !working.includes(id)).map(nameOf)
     const why = joined(stalled.length > 0 && describeStall(stalled), cut.length > 0 && describeCut(cut, nameOf))
     return {
       voters: voters.length,
-      reachable: answering.length,
+      reachable: responsive.length,
       mayLose,
       ...(why !== '' && { why }),
       ...(mayLose > 0 && spareVoters(voters.length, working, [...cut, ...unknown]) < mayLose && { unknown: true }),
@@ -123,13 +123,13 @@ export class Survey {
 
   /** The voters that can commit. One with a stalled disk still answers heartbeats. */
   #working(): readonly string[] {
-    return this.#deps.answering().filter((id) => !isStalled(this.#deps.load(id)))
+    return this.#deps.responsive().filter((id) => !isStalled(this.#deps.load(id)))
   }
 
   /** The cut pairs, if they would cost the quorum once this node has lost its vote. */
   fatalCuts(node: string): readonly Pair[] {
-    const { voters, answering } = this.#deps
-    if (!answering().includes(node)) return []
+    const { voters, responsive } = this.#deps
+    if (!responsive().includes(node)) return []
     const staying = this.#working().filter((id) => id !== node)
     const { cut } = judgePairs(staying, this.book.notable)
     return spareVoters(voters().length - 1, staying, cut) < 0 ? cut : []
@@ -142,13 +142,13 @@ export class Survey {
 
   /** Dials now. Beside a leader of an older release this manager does so itself, because that is when upgrades ask. */
   async report(head: CallHead): Promise<DialReport> {
-    const { node: self, store, clock, leaderNode, forward, answering } = this.#deps
+    const { node: self, store, clock, leaderNode, forward, responsive } = this.#deps
     const leader = leaderNode()
     if (leader !== undefined && leader !== self && !this.#isOlder(leader)) return await forward(leader, 'nodes.dials', {}, head)
     const { book } = this
     const untried = new Set(book.untried())
     const rank = ({ id }: Node): number => (book.isHub(id) ? 0 : book.failures(id) > 0 ? 1 : untried.has(id) ? 2 : 3)
-    const up = [...store.view().nodes()].filter(({ id, state }) => state === 'ready' || answering().includes(id))
+    const up = [...store.view().nodes()].filter(({ id, state }) => state === 'ready' || responsive().includes(id))
     const chosen = up.sort((a, b) => rank(a) - rank(b)).slice(0, this.#hubs.length + freshMax)
     const late = new Set(chosen.map(({ id }) => id))
     await settlesWithin(
@@ -199,10 +199,10 @@ export class Survey {
   async #try(from: string, targets: readonly Node[]): Promise<boolean> {
     const processOf = (id: string): string | undefined => this.#deps.pool.link(id)?.instance
     const before = targets.map(({ id }) => processOf(id))
-    const answer = await this.#ask(from, targets)
+    const response = await this.#ask(from, targets)
     const results = targets.map(async ({ id: to, address }, at) => {
-      const result = answer?.[at] ?? undefined
-      const isKnown = result !== undefined && (!result.fault || ((await this.#answers(to)) && processOf(to) === before[at]))
+      const result = response?.[at] ?? undefined
+      const isKnown = result !== undefined && (!result.fault || ((await this.#isResponsive(to)) && processOf(to) === before[at]))
       if (isKnown) this.#book.record({ from, to, address, ...result })
       else this.#book.doubt(from, to)
       // The first link to a new node may have come up meanwhile.
@@ -214,36 +214,36 @@ export class Survey {
 
   /** A voter of an older release dials nobody on request, but its status counts the voters to which it has a link. */
   async #inferLinks(from: string, hubs: readonly Node[]): Promise<boolean> {
-    const { node: self, forward, voters, answering } = this.#deps
+    const { node: self, forward, voters, responsive } = this.#deps
     if (!voters().includes(from)) return true
     const head = { requestId: 'survey', deadlineMs: pingMs }
     const status = await forward(from, 'status', {}, head).catch(() => undefined)
     for (const { id: to, address } of hubs) {
-      const isLinked = to === self || (status?.quorum.reachable ?? 0) >= answering().length
-      if (status === undefined || !answering().includes(to)) this.#book.doubt(from, to)
+      const isLinked = to === self || (status?.quorum.reachable ?? 0) >= responsive().length
+      if (status === undefined || !responsive().includes(to)) this.#book.doubt(from, to)
       else this.#book.record({ from, to, address, isInferred: true, ...(!isLinked && { fault: 'a link is missing' }) })
     }
     return status !== undefined
   }
 
-  async #answers(node: string): Promise<boolean> {
+  async #isResponsive(node: string): Promise<boolean> {
     const { pool } = this.#deps
     if (pool.link(node) === undefined) return (await this.#ask(node, [])) !== undefined
     // Every release answers this method.
     return await pool.call(node, 'join.managers', {}, { deadlineMs: pingMs }).then(Boolean, () => false)
   }
 
-  /** Undefined without an answer. A node that has no link to this manager is asked through the others. */
-  async #ask(node: string, sites: readonly Node[]): Promise<DialAnswer | undefined> {
+  /** Undefined without a response. A node that has no link to this manager is asked through the others. */
+  async #ask(node: string, sites: readonly Node[]): Promise<DialResponse | undefined> {
     const { node: self, pool, askDial } = this.#deps
     if (this.#isOlder(node) || this.#undo.length === 0) return undefined
     const request = { node, targets: sites.map(({ id, address }) => ({ id, address })), ...this.#resultsFor(node) }
     const relays = this.#hubs.filter(({ id }) => pool.link(id) !== undefined && !this.#isOlder(id))
-    const answer =
+    const response =
       node === self || pool.link(node) !== undefined
         ? askDial(request)
-        : Promise.any(relays.map(({ id }) => pool.call(id, 'agent.dial', request, { deadlineMs: dialAnswerMs })))
-    return await answer.then((value) => v.parse(dialAnswerSchema, value)).catch(() => undefined)
+        : Promise.any(relays.map(({ id }) => pool.call(id, 'agent.dial', request, { deadlineMs: dialResponseMs })))
+    return await response.then((value) => v.parse(dialResponseSchema, value)).catch(() => undefined)
   }
 
   #resultsFor(node: string): Pick<DialRequest, 'own' | 'dials'> {

@@ -12,7 +12,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { findNode } from '../../../protocol/store/queries.js'
 import type { ControlDeps } from '../api/deps.js'
 
-/** The rest of a call's deadline is left for the answer. */
+/** The rest of a call's deadline is left for the response. */
 const shareOfDeadline = 0.8
 const recordMs = 1_000
 

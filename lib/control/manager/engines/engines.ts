@@ -24,9 +24,9 @@ export interface EngineRequest {
 
 export type SendToEngine = (node: string, request: EngineRequest, deadlineMs: number, signal: AbortSignal) => Promise<unknown>
 
-export interface Answered<M extends EngineMethod> {
+export interface EngineResponse<M extends EngineMethod> {
   readonly node: Node
-  readonly answer: EngineCalls[M][1]
+  readonly response: EngineCalls[M][1]
 }
 
 const digest = v.pipe(v.string(), v.regex(digestForm))
@@ -40,8 +40,8 @@ const sentence = v.pipe(
 )
 const diskSpace = v.object({ sizeBytes: v.number(), freeBytes: v.number() })
 
-/** Workers are not trusted, and parts of their answers end up in specs. */
-const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCalls[M][1]> } = {
+/** Workers are not trusted, and parts of their responses end up in specs. */
+const responseSchemas: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCalls[M][1]> } = {
   findImage: v.object({
     id: v.exactOptional(digest),
     digest: v.exactOptional(digest),
@@ -202,7 +202,7 @@ export class Engines {
   /**
    * The ready nodes that may use an engine and meet the constraints, managers first.
    * @param driver Leaves out the engines of other drivers.
-   * @param owner For a namespace, leaves out the releases that would answer as if `default` had asked.
+   * @param owner For a namespace, leaves out the releases that would respond as if `default` had asked.
    */
   nodes(constraints: readonly string[] = [], driver?: string, owner: InNamespace = {}): readonly Node[] {
     const hasEngine = (node: Node): boolean => {
@@ -228,7 +228,7 @@ export class Engines {
       const signal = stop === undefined ? overdue : anySignal([overdue, stop])
       try {
         return v.parse(
-          answers[method],
+          responseSchemas[method],
           await abortable(this.#send(node, { method, params }, Math.ceil(withinMs), signal), signal, method),
         )
       } catch (cause) {
@@ -251,8 +251,8 @@ export class Engines {
     params: EngineCalls[M][0],
     withinMs: number,
     stop?: AbortSignal,
-  ): Promise<readonly Answered<M>[]> {
-    const asked = nodes.map(async (node) => ({ node, answer: await this.ask(node.id, method, params, withinMs, stop) }))
+  ): Promise<readonly EngineResponse<M>[]> {
+    const asked = nodes.map(async (node) => ({ node, response: await this.ask(node.id, method, params, withinMs, stop) }))
     return (await Promise.allSettled(asked)).flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []))
   }
 

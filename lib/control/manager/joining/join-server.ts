@@ -9,13 +9,13 @@ import type { Node, NodeRole } from '../../../model/nodes/node.js'
 import { isRestoredNode, withRestored } from '../../../model/nodes/restored-node.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type {
-  CredentialAnswer,
   CredentialRequest,
-  JoinAnswer,
+  CredentialResponse,
   JoinApi,
   JoinRequest,
+  JoinResponse,
   KeyRequest,
-  RenewAnswer,
+  RenewResponse,
   TrustUpdate,
 } from '../../../protocol/contract/peers/join.js'
 import type { ManagerAddress } from '../../../protocol/contract/peers/session.js'
@@ -79,7 +79,7 @@ export class JoinServer implements JoinApi {
     this.#deps = deps
   }
 
-  async join(request: JoinRequest, binding: Uint8Array): Promise<JoinAnswer> {
+  async join(request: JoinRequest, binding: Uint8Array): Promise<JoinResponse> {
     const { id, role } = request
     await this.#rejectSecret(role, request.secret)
     checkProof('join', id, request, binding)
@@ -107,7 +107,7 @@ export class JoinServer implements JoinApi {
   }
 
   /** Certifies a node whose certificate has expired, or whose key is superseded. The caller has checked the token and the proof. */
-  async #takeBack(request: JoinRequest): Promise<JoinAnswer> {
+  async #takeBack(request: JoinRequest): Promise<JoinResponse> {
     const { id, publicKey } = request
     // A rejection stops the peer, so it must not rest on stale tables.
     await this.#deps.confirm()
@@ -123,7 +123,7 @@ export class JoinServer implements JoinApi {
     return this.#admitted(id, await this.#certify(known, { publicKey, keyBefore: undefined }, known.address))
   }
 
-  #admitted(id: string, certificate: Uint8Array): JoinAnswer {
+  #admitted(id: string, certificate: Uint8Array): JoinResponse {
     const record = this.#node(id)
     return {
       certificate,
@@ -140,14 +140,14 @@ export class JoinServer implements JoinApi {
     { node, role: was, key: keyBefore }: Pick<Identity, 'node' | 'role' | 'key'>,
     request: KeyRequest,
     binding: Uint8Array,
-  ): Promise<RenewAnswer> {
+  ): Promise<RenewResponse> {
     checkProof('renew', node, request, binding)
     this.#rejectRemoved(node)
     const known = this.#node(node)
     rejectOldKey(known, keyBefore)
     // Managers must be dialable. A promoted node that restarted without an address stays a worker until it has one.
     const raftId = known.becoming === 'manager' && known.address !== '' ? this.#newRaftId() : undefined
-    // Commit the Raft id together with the certificate. If the answer is lost, a retry finds the same id in the record.
+    // Commit the Raft id together with the certificate. If the response is lost, a retry finds the same id in the record.
     const record: Node = raftId === undefined ? known : { ...known, role: 'manager', raftId }
     const become = raftId === undefined ? [] : [{ op: 'node.become', id: node, role: 'manager', raftId } as const]
     const certificate = await this.#certify(record, { publicKey: request.publicKey, keyBefore }, record.address, become)
@@ -180,7 +180,7 @@ export class JoinServer implements JoinApi {
   }
 
   /** Issues a client certificate for the token's role, or else the calling peer's role. A known token needs no quorum. */
-  async credential(caller: Pick<Identity, 'role'>, request: CredentialRequest, binding: Uint8Array): Promise<CredentialAnswer> {
+  async credential(caller: Pick<Identity, 'role'>, request: CredentialRequest, binding: Uint8Array): Promise<CredentialResponse> {
     const { token } = request
     if (token === undefined && caller.role === 'newcomer')
       throw new SkeinError('ERR_SKEIN_FORBIDDEN', 'a newcomer needs a join token', { role: caller.role, verb: 'join.credential' })
@@ -295,7 +295,7 @@ export class JoinServer implements JoinApi {
     })
   }
 
-  /** Lists nodes being promoted and current managers. A node that crashed before the answer may not know it is a manager. */
+  /** Lists nodes being promoted and current managers. A node that crashed before the response may not know it is a manager. */
   #calledNodes(): readonly string[] {
     const view = this.#deps.store.view()
     if (this.#called?.at !== view.version) {
@@ -325,8 +325,8 @@ export class JoinServer implements JoinApi {
     return { op: 'node.create', id, role, raftId, name, address, availability, labels, ...its }
   }
 
-  /** Includes the version, so that a delayed answer cannot overwrite newer trust data. */
-  #trustNow(): Pick<JoinAnswer, 'trust' | 'version'> {
+  /** Includes the version, so that a delayed response cannot overwrite newer trust data. */
+  #trustNow(): Pick<JoinResponse, 'trust' | 'version'> {
     const { id, access, version } = this.#cluster()
     return { trust: trustOf(id, access), version }
   }
@@ -399,7 +399,7 @@ export class JoinServer implements JoinApi {
   }
 }
 
-/** Handles a node that exited before it received its join answer and was restarted under another name. */
+/** Handles a node that exited before it received its join response and was restarted under another name. */
 function renamed({ id, name, labels: were }: Node, { name: requested, labels }: JoinRequest): Op[] {
   if (name === requested) return []
   rejectManyLabels(were, labels)

@@ -104,7 +104,7 @@ export async function leaveForGood(deps: DepartureDeps): Promise<void> {
   const requestId = makeId(random)
   let rejection: unknown
   let isRemoved = false
-  // The removal usually closes the link before the answer arrives. A refused reconnect then confirms the removal.
+  // The removal usually closes the link before the response arrives. A refused reconnect then confirms the removal.
   const undo = pool.observe((event) => {
     if (event.type === 'missed' && isSkeinError(event.error, 'ERR_SKEIN_REMOVED')) isRemoved = true
   })
@@ -164,7 +164,7 @@ async function recordStopped({ store, node: id, clock }: DepartureDeps, endMs: n
 function viewOf(deps: DepartureDeps): SuccessionView | undefined {
   const { id: self, role, conf, commitIndex, progress, quorum } = deps.raft.status()
   if (role !== 'leader') return undefined
-  return { self, conf, commitIndex, progress, answering: new Set(quorum.answering), staying: stayingManagers(deps) }
+  return { self, conf, commitIndex, progress, responsive: new Set(quorum.answering), staying: stayingManagers(deps) }
 }
 
 /**

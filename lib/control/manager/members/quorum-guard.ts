@@ -9,7 +9,7 @@ export interface QuorumView {
   /** The node id of the leader, which runs these checks. */
   readonly leader: string
   readonly conf: ConfState
-  /** Voters that answer now, the leader among them. */
+  /** Voters that respond now, the leader among them. */
   readonly reachable: ReadonlySet<number>
   /** The `managers` option: how many managers vote. The others are spares. Undefined means that all vote. */
   readonly votersWanted: number | undefined
@@ -41,12 +41,12 @@ const moreVoters =
 export function checkDemotable({ name, raftId }: Node, { conf, reachable, votersWanted }: QuorumView): void {
   if (raftId === undefined || !conf.voters.includes(raftId) || mayRemoveVoter(conf, reachable, raftId)) return
   const left = conf.voters.filter((id) => id !== raftId)
-  const answering = left.filter((id) => reachable.has(id)).length
+  const responsive = left.filter((id) => reachable.has(id)).length
   const [counts, remedy] =
     left.length === 0
       ? ['it is the only voter', votersWanted === 1 ? moreVoters : 'promote another node first, and wait until it votes']
       : [
-          `of the ${left.length} voters that stay only ${answering} respond, and ${Math.floor(left.length / 2) + 1} are needed`,
+          `of the ${left.length} voters that stay only ${responsive} respond, and ${Math.floor(left.length / 2) + 1} are needed`,
           'bring a manager back, or promote another node first',
         ]
   const message = `demoting manager ${name} would lose the quorum: ${counts}; ${remedy}`

@@ -14,7 +14,7 @@ export interface ReplaceDeps extends RetireDeps, Pick<ControlDeps, 'checkRemovab
 
 type Newcomer = Pick<JoinRequest, 'id' | 'role' | 'name' | 'address' | 'isEphemeral'>
 
-/** Below the 5 s that a newcomer waits for its answer. */
+/** Below the 5 s that a newcomer waits for its response. */
 const retireWithinMs = 4_000
 
 /**

@@ -11,7 +11,7 @@ export interface RetireDeps extends Pick<ControlDeps, 'clock' | 'term'> {
 
 /**
  * Demotes a manager, and resolves once it has left Raft and is recorded as a worker. Does nothing for a worker. This must
- * precede removal: a configuration change needs a majority of the old voters, and a removed node cannot answer.
+ * precede removal: a configuration change needs a majority of the old voters, and a removed node cannot respond.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION after `deadlineMs`, ERR_SKEIN_NOT_LEADER if leadership is lost or the signal
  * aborts, and the errors of `submit`
  */

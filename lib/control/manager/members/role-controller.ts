@@ -45,10 +45,10 @@ export function planMembers(
   const managers = records.map(({ id, raftId, becoming }) => ({ node: id, raftId, becoming }))
   const wanted = managers.filter(({ becoming }) => becoming !== 'worker')
   const leaving = managers.filter(({ becoming }) => becoming === 'worker')
-  const answering = new Set(quorum.answering)
+  const responsive = new Set(quorum.answering)
   const finding = voters?.check(records)
   const absent = finding?.absent
-  const step = planRoles({ self, conf, commitIndex, wanted, leaving, votes, absent, progress, answering }) ?? finding?.step
+  const step = planRoles({ self, conf, commitIndex, wanted, leaving, votes, absent, progress, responsive }) ?? finding?.step
   if (step !== undefined) return { step, againMs: 0 }
   return { againMs: leaving.length === 0 && equal(wanted, conf, votes, absent) ? finding?.againMs : recheckMs }
 }

@@ -25,8 +25,8 @@ export interface RolesView {
   /** Learners that must not get a vote now. */
   readonly absent?: ReadonlySet<number> | undefined
   readonly progress: ReadonlyMap<number, MemberProgress>
-  /** Voters that answer now, the leader among them. */
-  readonly answering: ReadonlySet<number>
+  /** Voters that respond now, the leader among them. */
+  readonly responsive: ReadonlySet<number>
 }
 
 export type RolesStep =
@@ -44,16 +44,16 @@ const caughtUpWithin = 64
  * or the next step must wait.
  * - A new manager is a learner until it has caught up, so an unreachable node never costs the quorum (thesis §4.2.1).
  * - Removals come before additions, but no member is removed while that would cost the quorum.
- * - A demoted manager leaves Raft before it loses its certificate. Otherwise it would be a voter that cannot answer.
+ * - A demoted manager leaves Raft before it loses its certificate. Otherwise it would be a voter that cannot respond.
  */
 export function planRoles(view: RolesView): RolesStep | undefined {
-  const { self, conf, wanted, leaving, votes, answering } = view
+  const { self, conf, wanted, leaving, votes, responsive } = view
   if (conf.votersOutgoing.length > 0 || conf.learnersNext.length > 0) return undefined // a joint change is under way
   const members = new Set([...conf.voters, ...conf.learners])
   const released = leaving.find(({ raftId }) => !members.has(raftId))
   if (released !== undefined) return { type: 'release', member: released }
   const wantedIds = new Set(wanted.map(({ raftId }) => raftId))
-  const mayGo = (id: number): boolean => conf.learners.includes(id) || mayRemoveVoter(conf, answering, id)
+  const mayGo = (id: number): boolean => conf.learners.includes(id) || mayRemoveVoter(conf, responsive, id)
   const gone = [...conf.learners, ...conf.voters].find((id) => !wantedIds.has(id) && id !== self && mayGo(id))
   if (gone !== undefined) return { type: 'change', change: { type: 'r', nodeId: gone } }
   const candidates = votes === 'all' ? conf.learners.filter((id) => wantedIds.has(id) && view.absent?.has(id) !== true) : []
@@ -65,9 +65,9 @@ export function planRoles(view: RolesView): RolesStep | undefined {
 }
 
 /** Transfers leadership to the remaining voter with the longest log, once the quorum no longer needs this leader. */
-function planHandOver({ self, conf, answering, progress }: RolesView, staying: ReadonlySet<number>): RolesStep | undefined {
-  if (!mayRemoveVoter(conf, answering, self)) return undefined
-  const heirs = conf.voters.filter((id) => id !== self && staying.has(id) && answering.has(id))
+function planHandOver({ self, conf, responsive, progress }: RolesView, staying: ReadonlySet<number>): RolesStep | undefined {
+  if (!mayRemoveVoter(conf, responsive, self)) return undefined
+  const heirs = conf.voters.filter((id) => id !== self && staying.has(id) && responsive.has(id))
   const matchOf = (id: number): number => progress.get(id)?.match ?? 0
   const [to] = heirs.sort((a, b) => matchOf(b) - matchOf(a))
   return to === undefined ? undefined : { type: 'hand-over', to }
@@ -78,9 +78,9 @@ export function isCaughtUp({ progress, commitIndex }: Pick<RolesView, 'progress'
   return match > 0 && match + caughtUpWithin >= commitIndex
 }
 
-/** May this voter go without risking the quorum? `reachable` are voters that answer now, the leader among them. */
+/** May this voter go without risking the quorum? `reachable` are voters that respond now, the leader among them. */
 export function mayRemoveVoter(conf: ConfState, reachable: ReadonlySet<number>, raftId: number): boolean {
   const left = conf.voters.filter((id) => id !== raftId)
-  const answering = left.filter((id) => reachable.has(id)).length
-  return left.length > 0 && answering > left.length / 2
+  const responsive = left.filter((id) => reachable.has(id)).length
+  return left.length > 0 && responsive > left.length / 2
 }

@@ -8,8 +8,8 @@ export interface SuccessionView {
   readonly conf: ConfState
   readonly commitIndex: number
   readonly progress: ReadonlyMap<number, MemberProgress>
-  /** Voters that answer now, the leader among them. */
-  readonly answering: ReadonlySet<number>
+  /** Voters that respond now, the leader among them. */
+  readonly responsive: ReadonlySet<number>
   /** The other managers that still run. Those with `isStopping` are finishing their jobs. */
   readonly staying: readonly (WantedMember & { readonly isStopping?: true | undefined })[]
 }
@@ -20,10 +20,10 @@ export type SuccessionStep =
   | { readonly type: 'change'; readonly change: ConfChangeSingle }
 
 /** The reachable voter with the longest log, among those that still run. One that is finishing its jobs comes last. */
-export function successorOf({ self, conf, progress, answering, staying }: SuccessionView): number | undefined {
+export function successorOf({ self, conf, progress, responsive, staying }: SuccessionView): number | undefined {
   const matchOf = (id: number): number => progress.get(id)?.match ?? 0
   const stays = new Set(staying.map(({ raftId }) => raftId))
-  const heirs = conf.voters.filter((id) => id !== self && stays.has(id) && answering.has(id))
+  const heirs = conf.voters.filter((id) => id !== self && stays.has(id) && responsive.has(id))
   const rankOf = (id: number): number => Number(staying.some(({ raftId, isStopping }) => raftId === id && isStopping))
   return heirs.sort((a, b) => rankOf(a) - rankOf(b) || matchOf(b) - matchOf(a))[0]
 }

@@ -77,7 +77,7 @@ export class VoterController {
     this.#notePromotion(records, status)
     const isSingle = store.view().cluster?.expect === 1
     const managers = this.#attendees(records, health, status)
-    const absent = new Set(managers.filter((each) => each.isStopping || !each.isAnswering).map(({ raftId }) => raftId))
+    const absent = new Set(managers.filter((each) => each.isStopping || !each.isResponsive).map(({ raftId }) => raftId))
     const step =
       planVotes({ self: status.id, isSingle, conf: status.conf, managers, floor, hasSpares: votersWanted !== undefined }) ??
       this.#planSpares(health, absent)
@@ -138,7 +138,8 @@ export class VoterController {
         node,
         raftId,
         isEphemeral: record.isEphemeral === true,
-        isAnswering: isSelf || (!record.isStalled && (nowMs - heardMs <= electionMs || status.quorum.answering.includes(raftId))),
+        isResponsive:
+          isSelf || (!record.isStalled && (nowMs - heardMs <= electionMs || status.quorum.answering.includes(raftId))),
         isCaughtUp: isSelf || isCaughtUp(status, raftId),
         // A leader hands over only once its own flag is committed. Otherwise stopping managers would keep electing each other.
         isStopping: isSelf ? record.isStopping === true && this.#deps.isStopping() : hasStopped || record.isStopping === true,
@@ -153,7 +154,7 @@ export class VoterController {
         heardAgoMs: Math.max(downMs, nowMs - Math.max(heardMs, this.#knownSinceMs.get(raftId) ?? nowMs)),
       }
     })
-    const live = seen.filter((each) => each.isAnswering && each.isCaughtUp && !each.isStopping)
+    const live = seen.filter((each) => each.isResponsive && each.isCaughtUp && !each.isStopping)
     return seen.map(({ absentMs, heardAgoMs, isOverdue, joinedAgoMs: _, ...manager }) => {
       const isFree = (id: number): boolean => (this.#replaced.get(id) ?? manager.raftId) === manager.raftId
       const successors = live.filter(({ raftId, joinedAgoMs }) => isOverdue && joinedAgoMs < heardAgoMs && isFree(raftId))

@@ -9,7 +9,7 @@ const votersMin = 3
 export interface Attendee extends WantedMember {
   readonly isEphemeral: boolean
   /** It sent a message within an election timeout. */
-  readonly isAnswering: boolean
+  readonly isResponsive: boolean
   readonly isCaughtUp: boolean
   /** It announced an orderly stop, and has not started again. */
   readonly isStopping: boolean
@@ -64,16 +64,16 @@ export function isVoteSettled(self: number, voters: readonly number[], floor: nu
 }
 
 /**
- * Plans one step. Every change adds or removes a single voter (thesis §4.1), and leaves a majority that answers.
+ * Plans one step. Every change adds or removes a single voter (thesis §4.1), and leaves a majority that responds.
  * A manager is removed only after it has lost its vote, because a demotion can be undone and a removal cannot.
  */
 export function planVotes(view: VotesView): VotesStep | undefined {
   const { conf, managers } = view
   if (conf.votersOutgoing.length > 0 || conf.learnersNext.length > 0) return undefined
   const voters = managers.filter(({ raftId }) => conf.voters.includes(raftId))
-  const answering = new Set(voters.filter(({ isAnswering }) => isAnswering).map(({ raftId }) => raftId))
-  const mayGo = ({ raftId }: Attendee): boolean => mayRemoveVoter(conf, answering, raftId)
-  const heir = voters.find((each) => each.isAnswering && each.isCaughtUp && !each.isStopping)
+  const responsive = new Set(voters.filter(({ isResponsive }) => isResponsive).map(({ raftId }) => raftId))
+  const mayGo = ({ raftId }: Attendee): boolean => mayRemoveVoter(conf, responsive, raftId)
+  const heir = voters.find((each) => each.isResponsive && each.isCaughtUp && !each.isStopping)
   const going = [...dispensable(view, voters, mayGo), ...(heir === undefined ? [] : resigning(view, voters))].filter(mayGo)
   const demoted = going.find(({ raftId }) => raftId !== view.self)
   if (demoted !== undefined) return { type: 'change', change: { type: 'l', nodeId: demoted.raftId } }
@@ -81,7 +81,7 @@ export function planVotes(view: VotesView): VotesStep | undefined {
   if (going.length > 0 && heir !== undefined) return { type: 'hand-over', to: heir.raftId }
   const spare = standIn(view, voters)
   if (spare !== undefined) return { type: 'change', change: { type: 'v', nodeId: spare.raftId } }
-  const isFull = answering.size >= (view.floor ?? conf.voters.length)
+  const isFull = responsive.size >= (view.floor ?? conf.voters.length)
   const forgotten = managers.find((each) => !voters.includes(each) && isForgotten(each, isFull))
   return forgotten && { type: 'remove', member: forgotten, successor: forgotten.successors[0] }
 }
@@ -92,10 +92,10 @@ function dispensable(
   voters: readonly Attendee[],
   mayGo: (voter: Attendee) => boolean,
 ): readonly Attendee[] {
-  const stuck = voters.filter((each) => each.isStopping && each.isAnswering && !mayGo(each))
+  const stuck = voters.filter((each) => each.isStopping && each.isResponsive && !mayGo(each))
   if (floor !== undefined && conf.voters.length > floor) {
     // If the quorum needs a voter that is about to stop, a silent voter goes first, however short its silence.
-    const silent = stuck.length > 0 ? voters.filter(({ isAnswering }) => !isAnswering) : []
+    const silent = stuck.length > 0 ? voters.filter(({ isResponsive }) => !isResponsive) : []
     return [
       ...voters.filter((each) => isGone(each) || each.missedPromotion),
       ...voters.filter(({ isStopping }) => isStopping),
@@ -112,18 +112,18 @@ function dispensable(
 /** The stopping voters that give up their vote even below the floor. */
 function resigning({ conf, isSingle }: VotesView, voters: readonly Attendee[]): readonly Attendee[] {
   const isHandOver = isSingleHandOver(isSingle, conf.voters.length)
-  return voters.filter(({ isStopping, isAnswering, isEphemeral }) => isStopping && isAnswering && (isEphemeral || isHandOver))
+  return voters.filter(({ isStopping, isResponsive, isEphemeral }) => isStopping && isResponsive && (isEphemeral || isHandOver))
 }
 
 /** A spare that takes the vote of an absent voter, which can then be demoted. */
 function standIn({ conf, managers, floor, hasSpares }: VotesView, voters: readonly Attendee[]): Attendee | undefined {
   if (!hasSpares || floor !== conf.voters.length || !voters.some((each) => each.isStopping || isGone(each))) return undefined
-  return managers.find((each) => conf.learners.includes(each.raftId) && each.isAnswering && each.isCaughtUp && !each.isStopping)
+  return managers.find((each) => conf.learners.includes(each.raftId) && each.isResponsive && each.isCaughtUp && !each.isStopping)
 }
 
 /** A crashed manager with a directory gets the full time, because its supervisor is likely to restart it. */
-function isGone({ isAnswering, isStopping, isEphemeral, hasDied, silence }: Attendee): boolean {
-  return !isAnswering && (silence !== 'short' || isStopping || (isEphemeral && hasDied))
+function isGone({ isResponsive, isStopping, isEphemeral, hasDied, silence }: Attendee): boolean {
+  return !isResponsive && (silence !== 'short' || isStopping || (isEphemeral && hasDied))
 }
 
 /** A silent manager that nobody replaced may only be paused or cut off, so it can still return. */

@@ -46,7 +46,7 @@ export class RaftLinks implements RaftTransport {
     const node = this.#nodeOf.get(to)
     if (node === undefined)
       throw new SkeinError('ERR_SKEIN_UNREACHABLE', `raft member ${to} has no known node`, { address: String(to) })
-    const answer = await this.#pool.callBulk(node, 'raft.snapshot', { from: this.#self, piece }, { signal })
-    return bytes(answer, 'raft.snapshot')
+    const response = await this.#pool.callBulk(node, 'raft.snapshot', { from: this.#self, piece }, { signal })
+    return bytes(response, 'raft.snapshot')
   }
 }

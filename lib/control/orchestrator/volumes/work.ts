@@ -1,4 +1,4 @@
-/** What the nodes have to do for a transfer now, and what follows from their answers. The leader's controller carries it out. Pure. */
+/** What the nodes have to do for a transfer now, and what follows from their responses. The leader's controller carries it out. Pure. */
 
 import { canRevert, isMidway, noUndoWarning } from '../../../model/data/restore.js'
 import { isActive, type Transfer } from '../../../model/data/transfer.js'

@@ -2,7 +2,7 @@
 import { abortable } from '../../../base/async/abort.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
-import type { TaskAnswer } from '../../../protocol/contract/peers/task-access.js'
+import type { TaskResponse } from '../../../protocol/contract/peers/task-access.js'
 import { transferError } from '../../volumes/transfers/begin.js'
 
 /** The end of stderr goes into the manifest and the list of problems. */
@@ -26,21 +26,21 @@ export function again(why: string): SkeinError {
 export async function* commandOutput(
   clock: Clock,
   timeoutMs: number,
-  start: (over: AbortSignal) => AsyncIterable<TaskAnswer>,
+  start: (over: AbortSignal) => AsyncIterable<TaskResponse>,
   silenceMs = timeoutMs,
 ): AsyncGenerator<Uint8Array> {
   const over = new AbortController()
-  const answers = start(over.signal)[Symbol.asyncIterator]()
+  const responses = start(over.signal)[Symbol.asyncIterator]()
   let [leftMs, stderr, firstBytes] = [timeoutMs, '', Buffer.alloc(0)]
   const failure = (how: string): SkeinError => {
     const output = stderr.replace(/[\s\p{Cc}]+/gu, ' ').trim()
     return transferError(`its backup command ${how}${output && `: ${output}`}`)
   }
-  const next = async (): Promise<TaskAnswer> => {
+  const next = async (): Promise<TaskResponse> => {
     const [sinceMs, cancel] = [clock.now(), clock.after(Math.max(0, Math.min(leftMs, silenceMs)), () => over.abort())]
     if (leftMs <= 0) over.abort()
     try {
-      const result = await abortable(answers.next(), over.signal, 'backup')
+      const result = await abortable(responses.next(), over.signal, 'backup')
       if (result.done) throw new Error('it has no exit code')
       return result.value
     } catch (error) {
@@ -53,20 +53,20 @@ export async function* commandOutput(
     }
   }
   try {
-    let answer = await next()
-    for (; answer.type !== 'exit'; answer = await next()) {
-      if (answer.type !== 'output' || answer.data.length === 0) continue
-      if (answer.stream === 'stdout') {
-        firstBytes = Buffer.concat([firstBytes, answer.data.subarray(0, startBytes - firstBytes.length)])
-        yield answer.data
-      } else stderr = (stderr + Buffer.from(answer.data).toString()).slice(-stderrCharsMax)
+    let response = await next()
+    for (; response.type !== 'exit'; response = await next()) {
+      if (response.type !== 'output' || response.data.length === 0) continue
+      if (response.stream === 'stdout') {
+        firstBytes = Buffer.concat([firstBytes, response.data.subarray(0, startBytes - firstBytes.length)])
+        yield response.data
+      } else stderr = (stderr + Buffer.from(response.data).toString()).slice(-stderrCharsMax)
     }
-    if (answer.code !== 0) throw failure(`exited with code ${answer.code}`)
+    if (response.code !== 0) throw failure(`exited with code ${response.code}`)
     if (firstBytes.length === 0) throw failure('printed nothing')
     if (emptyGzip.test(firstBytes.toString('hex'))) throw failure('printed an empty gzip file')
   } finally {
     over.abort()
-    answers.return?.().catch(() => undefined) // it reports the abort
+    responses.return?.().catch(() => undefined) // it reports the abort
   }
 }
 

@@ -23,8 +23,8 @@ export async function deletedBindings(deps: Deps): Promise<readonly string[]> {
   const saved = savedBindings(view)
   const unused = saved.filter((name) => !mounted.has(sourceOf(name)) && view.volume(name)?.awaits !== 'restore')
   // Data on a node that does not respond may still exist, so the backup must fail for it.
-  const answers = await Promise.all(unused.map((name) => isMissing(deps, name).catch(() => false)))
-  const missing = unused.filter((_, at) => answers[at])
+  const results = await Promise.all(unused.map((name) => isMissing(deps, name).catch(() => false)))
+  const missing = unused.filter((_, at) => results[at])
   // A directory inside another bound directory is saved as a part of that one.
   return missing.filter((name) =>
     closureOf(view, [name], homeOf(view, name)?.node ?? '').every((each) => missing.includes(each) || !saved.includes(each)),

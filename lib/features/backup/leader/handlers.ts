@@ -86,13 +86,15 @@ export function offSiteHandlers(
 async function planRun({ store, engines, clock, cluster }: FeatureDeps): Promise<RunPlan> {
   const hasSome = ({ imageVolumesVersion }: Service): boolean => imageVolumesVersion !== undefined
   const asked = [...store.view().services()].some(hasSome) ? engines.nodes() : []
-  const answers = await engines.askAll(asked, 'listSlotVolumes', {}, listWithinMs)
+  const responses = await engines.askAll(asked, 'listSlotVolumes', {}, listWithinMs)
   const deleted = await deletedBindings({ store, engines })
   const view = store.view()
   const imagePaths = (service: Service): readonly string[] | 'unknown' => {
     if (hasImagePaths(service)) return declaredPathsOf(service)
-    const paths = answers.flatMap(({ answer }) => answer.flatMap((each) => (each.service === service.id && each.path) || []))
-    const isUnasked = ({ node }: Task) => node !== undefined && !answers.some((each) => each.node.id === node)
+    const paths = responses.flatMap(({ response }) =>
+      response.flatMap((each) => (each.service === service.id && each.path) || []),
+    )
+    const isUnasked = ({ node }: Task) => node !== undefined && !responses.some((each) => each.node.id === node)
     return paths.length === 0 && hasSome(service) && [...view.tasksOfService(service.id)].some(isUnasked) ? 'unknown' : paths
   }
   const names = savedBindings(view).filter((name) => !deleted.includes(name))

@@ -1,7 +1,7 @@
 /** Finds the mounts that off-site backups miss, the volumes whose tasks they pause for long, and unsafe backup scripts. Pure. */
 
-import { type Answer, closed, recovered } from '../../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../../control/manager/problem-facts.js'
+import { closed, type ProblemOutcome, recovered } from '../../../control/manager/problem-outcome.js'
 import { backupModesOf } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { knownBackups } from '../../../model/data/known-backups.js'
 import { longPauseMs, modesAdvice, pauseText } from '../../../model/data/restore-point.js'
@@ -46,7 +46,7 @@ export function* findMissedMounts(facts: Facts): Generator<Found> {
     }
 }
 
-export function endOfMissedMounts(facts: Facts, service: string): Answer {
+export function endOfMissedMounts(facts: Facts, service: string): ProblemOutcome {
   if (facts.view.service(service) === undefined) return closed('the service was removed')
   return takesBackups(facts) ? recovered : notInUse
 }
@@ -73,7 +73,7 @@ export function* findBackupPauses(facts: Facts): Generator<Found> {
   }
 }
 
-export function endOfBackupPause(facts: Facts, name: string): Answer {
+export function endOfBackupPause(facts: Facts, name: string): ProblemOutcome {
   if (!takesBackups(facts)) return notInUse
   const backup = newestBackupOf(facts.view, name)
   if (backup === undefined) return closed('the backup is gone')

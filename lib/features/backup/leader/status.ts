@@ -1,7 +1,7 @@
 /** What the tables say of off-site backups: their status and their problems. Pure. */
 
-import { type Answer, closed, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../../control/manager/problem-facts.js'
+import { closed, type ProblemOutcome, recovered, unknown } from '../../../control/manager/problem-outcome.js'
 import { isOverdue, nextRunMs } from '../../../model/data/off-site.js'
 import { ageText } from '../../../model/data/transfer.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
@@ -91,7 +91,7 @@ function* findProblems({ view, wallMs }: Facts): Generator<Found> {
 }
 
 /** A new schedule hides an overdue run, but only a complete run is evidence. */
-function endOfProblem({ view, nowMs, wallMs }: Facts, subject: string, sinceMs: number): Answer {
+function endOfProblem({ view, nowMs, wallMs }: Facts, subject: string, sinceMs: number): ProblemOutcome {
   if (view.backupSchedule() === undefined) return closed('the schedule was removed')
   const { atMs = 0 } = view.backupHistory().succeeded ?? {}
   return subject !== 'run' || wallMs - atMs <= nowMs - sinceMs ? recovered : unknown('no backup has succeeded since')

@@ -182,8 +182,8 @@ export class UnpausedData {
     const { engines, askTask } = this.#deps
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false } as const
     return await engines.within(inspectTimeoutMs, async (overdue) => {
-      for await (const answer of askTask?.(node.id, task, request, anySignal([signal, overdue])) ?? [])
-        if (answer.type === 'exit') return answer.code
+      for await (const response of askTask?.(node.id, task, request, anySignal([signal, overdue])) ?? [])
+        if (response.type === 'exit') return response.code
       return undefined
     })
   }

@@ -11,7 +11,7 @@ import { systemRandom } from '../../../base/system.js'
 import { providerMessage } from '../../../base/text/provider-message.js'
 import type { S3Access } from '../../../model/data/off-site.js'
 import { targetOutage } from './outages.js'
-import { type Answer, describeS3Error, isPassing, pageIn, textIn } from './s3-answers.js'
+import { describeS3Error, isPassing, pageIn, type S3Response, textIn } from './s3-responses.js'
 import { objectBytesMax, type StoredObject, type Target, targetFault, throwIfAborted } from './target.js'
 
 export interface Bucket extends S3Access {
@@ -33,7 +33,7 @@ interface Request {
 
 /** The pauses between the attempts add up to about 40 s, which outlasts a server's restart. A stall is a time without any byte. */
 const usualLimits = { attempts: 10, firstMs: 200, maxMs: 15_000, stallMs: 30_000 }
-/** An endpoint that has never answered is probably mistyped. */
+/** An endpoint that has never responded is probably mistyped. */
 const firstAttempts = 3
 /** The regional endpoints of Alibaba OSS and Tencent COS reject a bucket in the path. */
 const virtualHostsOnly = /^https?:\/\/(?:(?:s3\.)?oss-[-\w]+\.aliyuncs|cos\.[-\w]+\.myqcloud)\.com\/*$/
@@ -43,10 +43,10 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
   // Viewers and webhooks see the errors of a schedule, and must not learn where the backups are.
   const location = [url, bucket, prefix.slice(0, -1), encodeURI(prefix.slice(0, -1)), endpoint && new URL(endpoint).hostname]
   const secrets = [accessKeyId, secretAccessKey, sessionToken, ...location]
-  /** What the server's answers have taught. */
-  const known = { region: bucketLocation.region ?? 'us-east-1', skewMs: 0, hasAnswered: false }
+  /** What the server's responses have taught. */
+  const known = { region: bucketLocation.region ?? 'us-east-1', skewMs: 0, hasResponded: false }
 
-  async function send({ method, path, parts = [], digest, into, signal }: Request): Promise<Answer> {
+  async function send({ method, path, parts = [], digest, into, signal }: Request): Promise<S3Response> {
     const { region, skewMs } = known
     const signed = await new AwsV4Signer({
       ...{ method, service: 's3', region, accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) },
@@ -58,16 +58,16 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
     const headers = { ...Object.fromEntries(signed.headers), ...length }
     const { request } = await (signed.url.protocol === 'https:' ? import('node:https') : import('node:http'))
     const sent = request(signed.url, { method, headers, agent: false, timeout: limits.stallMs, ...(signal && { signal }) })
-    return await new Promise<Answer>((resolve, reject) => {
+    return await new Promise<S3Response>((resolve, reject) => {
       sent.on('timeout', () => reject(Object.assign(new Error('the connection has stalled'), { code: 'ETIMEDOUT' })))
-      sent.on('error', reject).on('response', (response) => void answerOf(response, into).then(resolve, reject))
+      sent.on('error', reject).on('response', (response) => void readResponse(response, into).then(resolve, reject))
       for (const part of parts) sent.write(part)
       sent.end()
     }).finally(() => sent.destroy())
   }
 
   /** True if the rejection says how to mend the request. Requests that were sent together all learn the same. */
-  function learnFrom({ headers, body }: Answer, code: string, attempt: number): boolean {
+  function learnFrom({ headers, body }: S3Response, code: string, attempt: number): boolean {
     const region = String(headers['x-amz-bucket-region'] ?? textIn(body, 'Region'))
     const serverMs = Date.parse(textIn(body, 'ServerTime') || (headers.date ?? ''))
     if (code === 'RequestTimeTooSkewed' && serverMs > 0) known.skewMs = serverMs - clock.wallMs()
@@ -79,22 +79,22 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
   /** Resolves with undefined for a missing key. `read` returns undefined for a body that is cut off. */
   async function ask<T>(request: Request, read: (body: Buffer) => T | undefined): Promise<T | undefined> {
     for (let attempt = 1; ; attempt++) {
-      const answer = await send(request).catch((cause: unknown) => ({ cause }))
+      const response = await send(request).catch((cause: unknown) => ({ cause }))
       throwIfAborted(request.signal)
       let why = 'the server has sent an incomplete list; check that AWS_ENDPOINT_URL names an S3 server'
-      if ('cause' in answer) {
-        why = `the connection to the server has failed (${String(codeOf(answer.cause))}); check the network and AWS_ENDPOINT_URL`
-        if (!known.hasAnswered && attempt >= firstAttempts) throw targetFault(url, why, answer.cause)
+      if ('cause' in response) {
+        why = `the connection to the server has failed (${String(codeOf(response.cause))}); check the network and AWS_ENDPOINT_URL`
+        if (!known.hasResponded && attempt >= firstAttempts) throw targetFault(url, why, response.cause)
       } else {
-        known.hasAnswered = true
-        const value = answer.status < 300 ? read(answer.body) : undefined
+        known.hasResponded = true
+        const value = response.status < 300 ? read(response.body) : undefined
         if (value !== undefined) return value
-        const code = /^\w{1,64}$/.exec(textIn(answer.body, 'Code'))?.[0] ?? ''
-        if (answer.status === 404 && code === 'NoSuchKey' && request.method !== 'PUT') return undefined
-        if (answer.status >= 300)
-          why = describeS3Error(answer.status, code, providerMessage(textIn(answer.body, 'Message'), secrets))
-        if (answer.status >= 300 && !isPassing(answer.status, code)) {
-          if (learnFrom(answer, code, attempt)) continue
+        const code = /^\w{1,64}$/.exec(textIn(response.body, 'Code'))?.[0] ?? ''
+        if (response.status === 404 && code === 'NoSuchKey' && request.method !== 'PUT') return undefined
+        if (response.status >= 300)
+          why = describeS3Error(response.status, code, providerMessage(textIn(response.body, 'Message'), secrets))
+        if (response.status >= 300 && !isPassing(response.status, code)) {
+          if (learnFrom(response, code, attempt)) continue
           throw targetFault(url, why)
         }
       }
@@ -166,7 +166,7 @@ function escaped(text: string): string {
 }
 
 /** A body that is too large reads as empty, and so fails its check. */
-async function answerOf(response: IncomingMessage, into: Buffer | undefined): Promise<Answer> {
+async function readResponse(response: IncomingMessage, into: Buffer | undefined): Promise<S3Response> {
   const [chunks, { statusCode: status = 0, headers }] = [[] as Buffer[], response]
   let sizeBytes = 0
   for await (const chunk of response as AsyncIterable<Buffer>) {

@@ -71,8 +71,8 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handler
       deps.blobController().uploads.write(namespace, digest, offset, data),
     'blobs.await': async ({ digests }, { namespace }) => {
       for (const endMs = clock.now() + awaitMs; ; ) {
-        const answer = copiesOf(deps, digests, namespace)
-        if (answer.state === 'safe' || answer.state === 'lost' || clock.now() >= endMs) return answer
+        const response = copiesOf(deps, digests, namespace)
+        if (response.state === 'safe' || response.state === 'lost' || clock.now() >= endMs) return response
         await settlesWithin(deps.blobController().changed, clock, endMs - clock.now())
       }
     },

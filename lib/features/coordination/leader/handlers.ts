@@ -5,7 +5,7 @@ import type { CallContext, Handlers } from '../../../control/manager/api/handler
 import type { Writer } from '../../../control/manager/api/writer.js'
 import { keyIn, leaseId, nameKey, type Run, reserveMs } from '../../../model/apps/lease.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
-import type { LeaseAnswer, leaseMethods } from '../../../protocol/contract/apps/leases.js'
+import type { LeaseResponse, leaseMethods } from '../../../protocol/contract/apps/leases.js'
 import type { LeaseChange } from '../../../protocol/store/resources/lease/ops.js'
 import { leaseEnded } from '../../../protocol/store/resources/lease/ops.js'
 import { hasHandBack } from '../../../protocol/store/resources/lease/queries.js'
@@ -35,7 +35,7 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<Writer, 'submit'
     const claim = leases.claim(keyIn(namespace, ticket))
     return (claim && leases.duty(nameKey(claim))?.runs) ?? []
   }
-  const answer = (): LeaseAnswer => ({ wallMs: clock.wallMs(), ...(hasHandBack(store.view()) && { hasHandBack: true }) })
+  const response = (): LeaseResponse => ({ wallMs: clock.wallMs(), ...(hasHandBack(store.view()) && { hasHandBack: true }) })
   return {
     'leases.open': async ({ nonce, node, epoch, ttlMs: askedMs, mayExtend }, context) => {
       const ttlMs = mayExtend ? Math.max(askedMs, defaultElections * electionMs) : askedMs
@@ -45,12 +45,12 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<Writer, 'submit'
       const version = await write({ op: 'lease.open', nonce, node, epoch: epoch ?? 0, address, ttlMs }, context)
       const lease = store.view().leases.lease(leaseId(nonce, version))
       if (lease === undefined) throw leaseEnded()
-      return { lease: lease.id, ttlMs: lease.ttlMs, ...answer() }
+      return { lease: lease.id, ttlMs: lease.ttlMs, ...response() }
     },
     'leases.renew': async ({ lease }, { namespace }) => {
       const sent = await deps.leaseController().renew(lease, namespace)
       const isKeyless = namespace !== defaultNamespace && store.view().keyLifetimes.countOf(lease) === 0
-      return { sent, ...answer(), ...(isKeyless && { isKeyless }) }
+      return { sent, ...response(), ...(isKeyless && { isKeyless }) }
     },
     'leases.setTask': async ({ lease, task }, context) => {
       await submit([{ op: 'lease.task', lease, task, ...inNamespace(context.namespace) }], context)
@@ -101,7 +101,7 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<Writer, 'submit'
     'duties.list': async ({ only }, context) => {
       const view = store.view()
       const items = namespacesSeen(view, context).flatMap((namespace) => presentDuties(view, namespace, only))
-      // The whole history of all namespaces would not fit in one answer.
+      // The whole history of all namespaces would not fit in one response.
       const shown = context.seesAll ? items.map((duty) => ({ ...duty, runs: duty.runs.slice(0, 1) })) : items
       return { items: shown, version: view.version, stale: false }
     },

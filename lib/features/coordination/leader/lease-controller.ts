@@ -163,7 +163,7 @@ export class LeaseController implements Controller {
     if (claim?.fence === undefined) return
     const { feed, lease } = this.#tracked.get(claim.lease) ?? {}
     feed?.unsent.add(ticket)
-    // The answer to the request already carries the grant of a free lock. The stream repeats that grant at the next renewal.
+    // The response to the request already carries the grant of a free lock. The stream repeats that grant at the next renewal.
     const wasFree = claim.kind === 'lock' && claim.fence - claim.version === lease?.fenceBase
     if (!wasFree) feed?.wake?.()
   }

@@ -1,7 +1,7 @@
 /** Finds the singletons, schedules and leader work of apps that throw, and scheduled runs that were cut short. Pure. */
 
-import { type Answer, closed, headOf, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../../control/manager/problem-facts.js'
+import { closed, headOf, type ProblemOutcome, recovered, unknown } from '../../../control/manager/problem-outcome.js'
 import { failedRuns } from '../../../model/apps/failed-runs.js'
 import { type DutyRecord, nameKey } from '../../../model/apps/lease.js'
 import { span } from '../../../model/nodes/host-measures.js'
@@ -82,7 +82,7 @@ function ofHungRun({ view, wallMs }: Facts, duty: DutyRecord): Found | undefined
   }
 }
 
-function endOfDuty({ view, wallMs }: Facts, subject: string): Answer {
+function endOfDuty({ view, wallMs }: Facts, subject: string): ProblemOutcome {
   const [namespace, name] = headOf(subject)
   const key = nameKey({ ...inNamespace(namespace), name })
   const duty = view.leases.duty(key)

@@ -3,7 +3,7 @@
 import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { plainName, tenantOf } from '../../../model/apps/machine.js'
-import type { MachineAnswer } from '../../../protocol/contract/apps/machines.js'
+import type { MachineResponse } from '../../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import { countdown, invalidOption } from '../../../protocol/contract/call-options.js'
 import { unknownOutcome } from '../../../protocol/contract/control.js'
@@ -11,12 +11,12 @@ import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import { type Accepted, rejectionOf } from '../../../protocol/store/index.js'
 import { checkCapacityForCommand, fullTailRejection } from '../../../protocol/store/resources/machine/ops.js'
 import {
-  answerOf,
   briefRestoreMs,
   type Copy,
   type CopyReport,
   decodePlain,
   machineFailed,
+  machineResponseOf,
   type OwnMachines,
   resultOf,
   thrownMessage,
@@ -103,7 +103,7 @@ export class CopyServer {
     }
   }
 
-  async query({ name, message, isLastResort }: MachineCalls['query'][0], head: CallHead): Promise<MachineAnswer | null> {
+  async query({ name, message, isLastResort }: MachineCalls['query'][0], head: CallHead): Promise<MachineResponse | null> {
     const deps = this.#deps
     const isUnfit = (): boolean => !isLastResort && deps.machines.get(name)?.state !== 'working'
     if (isUnfit()) return null
@@ -116,7 +116,7 @@ export class CopyServer {
     }
     const decoded = decodePlain(message)
     try {
-      return await copy.at(copy.lastIndex, () => answerOf(resultOf('query', () => machine.query?.(decoded))), left())
+      return await copy.at(copy.lastIndex, () => machineResponseOf(resultOf('query', () => machine.query?.(decoded))), left())
     } catch (error) {
       if (isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) return { type: 'missing', words: onManager(deps, error).message }
       if (isUnfit()) return null
@@ -295,19 +295,19 @@ function notOpen(name: string, why: string | undefined): SkeinError {
   return new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'machine checkpoint' })
 }
 
-/** The answer to a command that is committed. */
+/** The response to a command that is committed. */
 async function resultAt(
   deps: MachineDeps,
   checkpoints: Checkpoints,
   name: string,
   index: number,
   head: CallHead,
-): Promise<MachineAnswer> {
+): Promise<MachineResponse> {
   try {
     const copy = await copyOf(deps, name, head)
-    const answer = await copy.at(index, () => answerOf(copy.resultAt(index)), head)
+    const response = await copy.at(index, () => machineResponseOf(copy.resultAt(index)), head)
     void checkpoints.check(copy)
-    return answer
+    return response
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
     // The caller retries, and the next leader has the result.

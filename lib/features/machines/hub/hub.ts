@@ -40,7 +40,7 @@ export class MachineHub {
   constructor(deps: HubDeps) {
     this.#deps = deps
     const { node, store, raft } = deps
-    const others = () => deps.managers().filter((each) => each !== node && this.#answers(each))
+    const others = () => deps.managers().filter((each) => each !== node && this.#isResponsive(each))
     this.router = new Router({ ...deps, ask: this.#ask, others })
     this.#server = new CopyServer({
       ...deps,
@@ -52,7 +52,7 @@ export class MachineHub {
   }
 
   /** Handles `machine.call` from another manager. */
-  async answer(value: unknown, signal: AbortSignal): Promise<unknown> {
+  async handleCall(value: unknown, signal: AbortSignal): Promise<unknown> {
     const request = readMachineRequest(value)
     const isForLeader = request.type === 'write' || request.type === 'refresh'
     // The request rests on the leader's tables.
@@ -130,7 +130,7 @@ export class MachineHub {
     const over = new AbortController()
     const undo = [
       whenAborted(signal, () => over.abort()),
-      clock.every(checkIntervalMs, () => this.#answers(node) || over.abort()),
+      clock.every(checkIntervalMs, () => this.#isResponsive(node) || over.abort()),
     ]
     try {
       return await pool.call(node, 'machine.call', request, { deadlineMs: Math.max(1, request.deadlineMs), signal: over.signal })
@@ -142,7 +142,7 @@ export class MachineHub {
     }
   }
 
-  #answers(node: string): boolean {
+  #isResponsive(node: string): boolean {
     const { store, raft, pool } = this.#deps
     const raftId = store.view().node(node)?.raftId
     return raftId !== undefined && raft.hears(raftId) && pool.link(node) !== undefined

@@ -1,7 +1,7 @@
 /** What managers ask each other about a machine, with the method `machine.call`. */
 
 import { array, boolean, bytes, natural, number, object, optional, read, string, tagged } from '../../../base/wire/decode.js'
-import type { MachineAnswer } from '../../../protocol/contract/apps/machines.js'
+import type { MachineResponse } from '../../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import type { Params, Result } from '../../../protocol/contract/control.js'
 import { readerOf } from '../../../protocol/store/operation.js'
@@ -9,7 +9,7 @@ import { type MachineOp, machineOps } from '../../../protocol/store/resources/ma
 import type { Accepted } from '../../../protocol/store/store.js'
 import type { CopyReport } from '../index.js'
 
-/** With `isLastResort`, a copy that cannot serve waits or explains itself. Otherwise the answer is null. */
+/** With `isLastResort`, a copy that cannot serve waits or explains itself. Otherwise the response is null. */
 interface Serve {
   readonly name: string
   readonly isLastResort: boolean
@@ -21,7 +21,7 @@ export interface MachineCalls {
   /** Tries the copy's codec on a command, and writes nothing. Null if the copy cannot serve. */
   decode: [Params<'machines.propose'>, 'decodes' | 'rejects' | null]
   propose: [Serve & Params<'machines.propose'>, Result<'machines.propose'> | null]
-  query: [Serve & Params<'machines.query'>, MachineAnswer | null]
+  query: [Serve & Params<'machines.query'>, MachineResponse | null]
   /** Writes a checkpoint that includes every command so far. */
   checkpoint: [{ readonly name: string }, null]
   /** To the leader. */

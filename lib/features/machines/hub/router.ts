@@ -5,7 +5,7 @@ import { makeId } from '../../../base/ids.js'
 import { settlesWithin } from '../../../base/pause.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { plainName } from '../../../model/apps/machine.js'
-import type { CopyFault, MachineAnswer } from '../../../protocol/contract/apps/machines.js'
+import type { CopyFault, MachineResponse } from '../../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import { countdown } from '../../../protocol/contract/call-options.js'
 import type { Params, Result } from '../../../protocol/contract/control.js'
@@ -25,7 +25,7 @@ import type { Ask, MachineCalls } from './requests.js'
 export interface RouterDeps extends Pick<FeatureDeps, 'clock' | 'node' | 'random'> {
   readonly store: Pick<Store, 'view' | 'submit' | 'barrier'>
   readonly ask: Ask
-  /** The other managers that answer now. */
+  /** The other managers that respond now. */
   others(): readonly string[]
 }
 
@@ -78,7 +78,7 @@ export class Router {
     )
   }
 
-  async query(params: Params<'machines.query'>, head: CallHead): Promise<MachineAnswer> {
+  async query(params: Params<'machines.query'>, head: CallHead): Promise<MachineResponse> {
     const left = countdown(this.#deps.clock, head)
     return await this.#route(params.name, chooseForQuery, left, (node, isLastResort) =>
       this.#deps.ask(node, 'query', { ...params, isLastResort }, left()),
@@ -124,10 +124,10 @@ export class Router {
         throw error
       })
     const known = this.#servers.get(name)
-    let answer = await attempt(first)
-    if (answer === null && known !== undefined && others().includes(known)) answer = await attempt(known)
+    let response = await attempt(first)
+    if (response === null && known !== undefined && others().includes(known)) response = await attempt(known)
     let lastResort = self
-    for (let choices = 0; answer === null && choices < choicesMax; choices++) {
+    for (let choices = 0; response === null && choices < choicesMax; choices++) {
       const choice = choose(await this.#poll(name))
       if (choice.type === 'last resort') {
         lastResort = choice.node ?? self
@@ -136,10 +136,10 @@ export class Router {
       if (choice.type === 'switch') await this.#awaitSwitch(name, this.#switch(name, choice), left())
       else {
         if (choice.node !== self) this.#servers.set(name, choice.node)
-        answer = await attempt(choice.node)
+        response = await attempt(choice.node)
       }
     }
-    return answer ?? ((await serve(lastResort, true)) as T)
+    return response ?? ((await serve(lastResort, true)) as T)
   }
 
   async #delegate(node: string, params: MachineCalls['propose'][0], head: CallHead): Promise<MachineCalls['propose'][1]> {

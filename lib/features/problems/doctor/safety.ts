@@ -35,7 +35,7 @@ export function findSafety(given: Facts): readonly Finding[] {
   ]
 }
 
-/** More than half of the voters must answer while the peer is away. */
+/** More than half of the voters must respond while the peer is away. */
 function findQuorum(facts: Facts): Finding {
   const { status, nodes, isStale, next } = facts
   const { voters } = status.quorum

@@ -7,11 +7,11 @@ import type { WebhookSpec } from '../../../protocol/contract/insight/problems.js
 import { lookupWithFallback } from './lookup.js'
 
 /** Slack allows its own receivers 3 s. A test must end within the default deadline of its call. */
-export const answerMs = 5_000
+export const webhookTimeoutMs = 5_000
 
 /**
  * Resolves with the reason of a failure, which holds no part of the URL. Never rejects.
- * Redirects are not followed, and the answer's body is not read.
+ * Redirects are not followed, and the response's body is not read.
  */
 export async function post(
   { url, secret }: WebhookSpec,
@@ -39,7 +39,7 @@ export async function post(
       sent.destroy()
       resolve(failure)
     }
-    const cancel = clock.after(answerMs, () => end(`the receiver did not respond within ${answerMs / 1_000} s`))
+    const cancel = clock.after(webhookTimeoutMs, () => end(`the receiver did not respond within ${webhookTimeoutMs / 1_000} s`))
     sent.on('response', ({ statusCode = 0 }) =>
       end(statusCode >= 200 && statusCode < 300 ? undefined : `the receiver responded with ${statusCode}`),
     )

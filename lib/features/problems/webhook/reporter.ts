@@ -27,7 +27,7 @@ export interface ReporterDeps {
   term(): AbortSignal | undefined
   sender(): Sender
   spec(): WebhookSpec | undefined
-  /** The answers of the other managers that can be reached, by node id. Never rejects. */
+  /** The responses of the other managers that can be reached, by node id. Never rejects. */
   alarmsOfOthers(): Promise<ReadonlyMap<string, AlarmState>>
   /** Receives the outcome of each message. */
   sent(failure: string | undefined): void
@@ -40,7 +40,7 @@ export class Reporter {
   readonly #deps: ReporterDeps
   readonly #localNotices: LocalNotices
   readonly #alarm: Announcer
-  /** The end of an outage whose sender is not among the managers that answer. */
+  /** The end of an outage whose sender is not among the managers that respond. */
   #unclaimedAtMs: number | undefined
   #leading: { readonly term: AbortSignal; readonly announcer: Announcer } | undefined
 

@@ -40,7 +40,7 @@ interface Take {
 }
 
 /** If a woken worker has not asked within this time, the next one is woken. A shorter time wakes several for one job. */
-export const answerMs = 100
+export const wakeTimeoutMs = 100
 /** A worker that is as far away as the other managers asks at the moment of the commit. It gets this share of that time on top. */
 const slack = 0.25
 /** A worker with less of its lease left has missed a renewal. Its jobs would count as lost if the lease ended before they are back. */
@@ -76,7 +76,7 @@ export class EarlyTakes {
       if (this.#uncollected.get(keyOf(next)) !== own) return
       listener.committed()
       const commitMs = clock.now() - beganMs
-      own.cancelTimer = clock.after(Math.max(answerMs - commitMs, slack * commitMs), () => void this.withdraw(next))
+      own.cancelTimer = clock.after(Math.max(wakeTimeoutMs - commitMs, slack * commitMs), () => void this.withdraw(next))
     })
     return true
   }

@@ -7,7 +7,7 @@ import type { Params } from '../../../protocol/contract/control.js'
 import { nextFor, startable } from '../../../protocol/store/resources/queue/queries.js'
 import type { QueueView } from '../../../protocol/store/resources/queue/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
-import { answerMs, type EarlyTakeDeps, EarlyTakes, type NextTurn } from './early-takes.js'
+import { type EarlyTakeDeps, EarlyTakes, type NextTurn, wakeTimeoutMs } from './early-takes.js'
 import { Feed } from './feed.js'
 import { revocationsFor } from './present.js'
 
@@ -149,8 +149,8 @@ export class Followers {
       const { free, lease } = follower
       const job = free === 0 ? undefined : nextFor(this.#queues, queue, lease)
       if (job === undefined) continue
-      if (jobs <= 0) return nowMs + answerMs
-      // Taking a lost job rules out its late success, so that is left to a worker that answers.
+      if (jobs <= 0) return nowMs + wakeTimeoutMs
+      // Taking a lost job rules out its late success, so that is left to a worker that responds.
       if (job.tries.lostTurn === undefined) this.#takeEarly(queue, follower, nowMs)
       this.#wakeUp(follower, Math.min(jobs, free), nowMs)
       jobs -= free
@@ -180,7 +180,7 @@ export class Followers {
   }
 
   #wakeUp(follower: Follower, jobs: number, nowMs: number): void {
-    follower.woken = { jobs, untilMs: nowMs + answerMs }
+    follower.woken = { jobs, untilMs: nowMs + wakeTimeoutMs }
     follower.free = 0
     follower.feed.poke()
   }

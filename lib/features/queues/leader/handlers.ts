@@ -16,7 +16,7 @@ import { levelReached } from '../../../protocol/store/level-reached.js'
 import { namespacesSeen } from '../../../protocol/store/resources/namespace/queries.js'
 import { emptyQueue } from '../../../protocol/store/resources/queue/moves.js'
 import { hasJobControl, jobAsOf } from '../../../protocol/store/resources/queue/queries.js'
-import { answersOf, transactionOps } from '../../kv/handlers.js'
+import { responsesOf, transactionOps } from '../../kv/handlers.js'
 import type { Handover } from '../../topics/handover.js'
 import type { JobActivity } from '../activity/job-activity.js'
 import { pageOfJobs, presentQueue, takenJob, takenJobOfLevel5, wholeJob } from './present.js'
@@ -99,7 +99,7 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
       const added = Promise.allSettled(entries.map((entry) => add(queue, entry, context)))
       if (entries.some(({ jobs }) => jobs.some(([, , delayMs, , group]) => delayMs === 0 && group === '')))
         controller()?.followers.proposed(keyIn(context.namespace, queue))
-      return answersOf('queues.add', await added, context)
+      return responsesOf('queues.add', await added, context)
     },
     'queues.exchange': async ({ worker, notes, nextTurn, ...exchange }, context) => {
       const [{ namespace }, { queue, lease, turn, ends, take, mayBlock }] = [context, exchange]

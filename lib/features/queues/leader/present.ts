@@ -116,7 +116,7 @@ export function pageOfJobs(
   }
 }
 
-/** A revoked job is sent too: only its worker knows whether an earlier answer arrived, and so only the worker can end the hold. */
+/** A revoked job is sent too: only its worker knows whether an earlier response arrived, and so only the worker can end the hold. */
 export function takenJob(job: JobRecord): TakenJob {
   const { id, data, tries, group, policy } = job
   return [id, asBytes(data), Math.max(1, tries.attempt), group, policy[3], isRevoked(job) ? 0 : policy[0] - tries.failures]

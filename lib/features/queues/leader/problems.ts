@@ -1,7 +1,7 @@
 /** Finds the queues that have dead jobs, hung or blocking handlers, schedules that add no jobs, or jobs that no worker takes. Pure. */
 
-import { type Answer, closed, headOf, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import { counted, type Facts, type Found } from '../../../control/manager/problem-facts.js'
+import { closed, headOf, type ProblemOutcome, recovered, unknown } from '../../../control/manager/problem-outcome.js'
 import { nameKey } from '../../../model/apps/lease.js'
 import { isFinished, type QueueRecord } from '../../../model/apps/queue.js'
 import { autoscaleDefaults } from '../../../model/spec/autoscale.js'
@@ -108,7 +108,7 @@ function ofNoWorker({ view, workersOf }: Facts, queue: QueueRecord): Found | und
   }
 }
 
-function endOfQueue({ view, workersOf }: Facts, subject: string): Answer {
+function endOfQueue({ view, workersOf }: Facts, subject: string): ProblemOutcome {
   const [what, path] = headOf(subject)
   const [namespace, name] = headOf(path)
   const key = nameKey({ ...inNamespace(namespace), name })

@@ -40,7 +40,7 @@ export interface Chosen extends Choice {
   readonly outline: StackOutline
   /** Undefined unless the project reads them. */
   readonly payloads: Payloads | undefined
-  /** The cluster's answer may have lacked the specs of removed services. */
+  /** The cluster's response may have lacked the specs of removed services. */
   readonly isTentative: boolean
   /** The deployed stack has Compose's reading already. */
   readonly isRemembered: boolean
@@ -233,10 +233,10 @@ function withAdvice(error: SkeinError | undefined): SkeinError | undefined {
 function remembering<Args extends readonly (string | number)[], Result>(
   ask: (...args: Args) => Promise<Result>,
 ): (...args: Args) => Promise<Result> {
-  const answers = new Map<string, Promise<Result>>()
+  const results = new Map<string, Promise<Result>>()
   return (...args) => {
-    const answer = answers.get(args.join()) ?? ask(...args)
-    answers.set(args.join(), answer)
-    return answer
+    const result = results.get(args.join()) ?? ask(...args)
+    results.set(args.join(), result)
+    return result
   }
 }

@@ -185,8 +185,8 @@ export class ReleaseFollower {
     const endMs = Number.isFinite(this.#endMs) ? this.#endMs : clock.now() + patienceMs
     for (; clock.now() < endMs; await pause(clock, retryMs, call.signal)) {
       flow.throwIfAborted()
-      const answer = this.#readOnce({ ...signalOf(call), deadlineMs: Math.min(10_000, Math.max(retryMs, endMs - clock.now())) })
-      const reading = await (call.signal ? abortable(answer, call.signal, flow.name) : answer).catch((error: unknown) => {
+      const response = this.#readOnce({ ...signalOf(call), deadlineMs: Math.min(10_000, Math.max(retryMs, endMs - clock.now())) })
+      const reading = await (call.signal ? abortable(response, call.signal, flow.name) : response).catch((error: unknown) => {
         const isOutage = isDisconnect(error) || isOneOf(error, ['ERR_SKEIN_NO_QUORUM', 'ERR_SKEIN_TIMEOUT'])
         if (!isOutage || isOneOf(error, ['ERR_SKEIN_STOPPED']) || clock.now() + retryMs >= endMs) throw error
       })

@@ -22,7 +22,7 @@ export async function readSite(flow: Workflow, stack: Stack, running: readonly S
   return { hosts, running, volumes: volumes.items.filter(({ name }) => !isSlotVolumeShown(name)) }
 }
 
-/** Without an answer from a node's engine, its host name decides whether the caller runs there. */
+/** Without a response from a node's engine, its host name decides whether the caller runs there. */
 export async function readHosts(
   flow: Workflow,
   { name, services, networks: own, paths }: Pick<Stack, 'name' | 'services' | 'networks' | 'paths'>,

@@ -27,14 +27,14 @@ export async function pullStack(deps: ClientDeps, source: StackSource, o: StackP
   const unnamed = whole.builds.flatMap(({ service, hasImage }) => (hasImage ? [] : service))
   const wanted = selected.services.filter(({ name, task }) => task.image !== undefined && !unnamed.includes(name))
   const inTurn = limited(pinsAtOnceMax)
-  const answers = await Promise.all(wanted.map((spec) => inTurn(() => resolved(flow, spec))))
-  const failures = answers.flatMap(({ spec, why }) => (why === undefined || builtImages.has(spec.task.image) ? [] : why))
+  const results = await Promise.all(wanted.map((spec) => inTurn(() => resolved(flow, spec))))
+  const failures = results.flatMap(({ spec, why }) => (why === undefined || builtImages.has(spec.task.image) ? [] : why))
   if (failures.length > 0) {
     const message = ['not all images could be pulled; nothing was changed', ...failures].join('\n  ')
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'image', reason: 'image-unavailable' })
   }
   const pulled = new Map<string | undefined, string>()
-  for (const { spec, image } of answers)
+  for (const { spec, image } of results)
     if (image === undefined) flow.note('image', `${spec.name}: ${spec.task.image} is built or local, so it is not pulled`)
     else pulled.set(spec.task.image, image)
   // As in one engine, the tag moves for all services that name it.

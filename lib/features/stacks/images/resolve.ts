@@ -66,7 +66,7 @@ export async function withHeldImage({ calls, call, name: caller }: Workflow, spe
   return { ...spec, task: { ...spec.task, image: task.image ?? image } }
 }
 
-/** A registry that does not answer delays each look-up by seconds. More at once would run into its rate limit. */
+/** A registry that does not respond delays each look-up by seconds. More at once would run into its rate limit. */
 export const pinsAtOnceMax = 8
 
 /**

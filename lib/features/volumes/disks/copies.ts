@@ -19,7 +19,7 @@ import type { View } from '../../../protocol/store/view.js'
 import type { EngineVolume } from '../../../runtime/drivers/engine-store.js'
 import { snapshotLocationsOf } from '../transfers/locations.js'
 
-/** An engine's answer. It says nothing about records that were written or deleted since the question. */
+/** An engine's response. It says nothing about records that were written or deleted since the question. */
 export interface Inventory {
   readonly node: string
   readonly volumes: readonly Pick<EngineVolume, 'name' | 'labels'>[]

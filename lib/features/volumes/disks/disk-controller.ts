@@ -38,7 +38,7 @@ const gatherMs = 50
 /** The rest follows in the next round. */
 const foundAtOnceMax = 100
 
-/** Keeps the recorded sizes and the list of copies in step with the engines. A node that does not answer changes nothing. */
+/** Keeps the recorded sizes and the list of copies in step with the engines. A node that does not respond changes nothing. */
 export class DiskController {
   readonly loop: ControllerLoop
   readonly #deps: DiskDeps

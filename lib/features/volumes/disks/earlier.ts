@@ -1,7 +1,7 @@
 /** Finds the data of earlier namespaces of one name, and gives it back. Pure. */
 
 import { SkeinError } from '../../../base/errors.js'
-import type { Answered } from '../../../control/manager/engines/engines.js'
+import type { EngineResponse } from '../../../control/manager/engines/engines.js'
 import { isFilesVolume } from '../../../model/data/files.js'
 import { ownerOfData, unscopedData } from '../../../model/data/volume.js'
 import type { EarlierData } from '../../../protocol/contract/namespaces.js'
@@ -30,9 +30,9 @@ function recordedTraces(view: View): readonly Trace[] {
 /** By the namespace's name, the data that no present namespace owns. */
 export function earlierData(
   view: View,
-  answers: readonly Answered<'listVolumes'>[] = [],
+  responses: readonly EngineResponse<'listVolumes'>[] = [],
 ): ReadonlyMap<string, readonly EarlierData[]> {
-  const listed = answers.flatMap(({ node, answer }) => answer.map(({ name }) => ({ name, nodeName: node.name })))
+  const listed = responses.flatMap(({ node, response }) => response.map(({ name }) => ({ name, nodeName: node.name })))
   const found = new Map<string, readonly EarlierData[]>()
   for (const { name, nodeName } of [...listed, ...recordedTraces(view)]) {
     const { namespace, namespaceId: id } = ownerOfData(name)
@@ -53,14 +53,19 @@ function including(items: readonly string[], item: string): readonly string[] {
  * Binds each volume of the earlier namespace that only one engine has. A deploy asks about the others.
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION
  */
-export function adoptOps(view: View, answers: readonly Answered<'listVolumes'>[], namespace: string, id: string): readonly Op[] {
+export function adoptOps(
+  view: View,
+  responses: readonly EngineResponse<'listVolumes'>[],
+  namespace: string,
+  id: string,
+): readonly Op[] {
   if (!knowsDisks(view))
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'adopt needs feature level 6; upgrade all managers first', {
       what: 'level',
       reason: 'upgrade-required',
     })
   const ids =
-    earlierData(view, answers)
+    earlierData(view, responses)
       .get(namespace)
       ?.map((each) => each.id) ?? []
   if (!ids.includes(id)) {
@@ -68,8 +73,8 @@ export function adoptOps(view: View, answers: readonly Answered<'listVolumes'>[]
     const message = `namespace ${namespace}: no node that responds has data of an earlier one with the id ${id}; ${remedy}`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'namespace', ref: id })
   }
-  const own = answers.flatMap(({ node, answer }) =>
-    answer.flatMap(({ name, isOnNodeDisk }) =>
+  const own = responses.flatMap(({ node, response }) =>
+    response.flatMap(({ name, isOnNodeDisk }) =>
       ownerOfData(name).namespaceId === id && isOnNodeDisk && !isFilesVolume(name) ? { name, node: node.id } : [],
     ),
   )

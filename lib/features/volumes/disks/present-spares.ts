@@ -4,7 +4,7 @@ import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.
 import { goneSpares } from './copies.js'
 
 /** The copies of a slower engine count as present. */
-const answerWithinMs = 1_000
+const responseTimeoutMs = 1_000
 
 /** Leaves out the copies that were deleted from their engines since the controller's last round. */
 export async function presentSpares(
@@ -12,14 +12,14 @@ export async function presentSpares(
   before: readonly Spare[],
 ): Promise<Spare[]> {
   const holders = new Set(before.map((spare) => nodeOfSpare(store.view(), spare)?.id))
-  const answers = await engines.askAll(
+  const responses = await engines.askAll(
     engines.nodes().filter(({ id }) => holders.has(id)),
     'listVolumes',
     {},
-    answerWithinMs,
+    responseTimeoutMs,
   )
   const gone = new Set(
-    answers.flatMap(({ node, answer }) => goneSpares(store.view(), { node: node.id, volumes: answer, before })),
+    responses.flatMap(({ node, response }) => goneSpares(store.view(), { node: node.id, volumes: response, before })),
   )
   return before.filter((spare) => !gone.has(spare))
 }

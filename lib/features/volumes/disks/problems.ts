@@ -1,7 +1,15 @@
 /** Finds namespaces over their quota, writers that filled a disk, and the data of earlier namespaces. Pure. */
 
-import { type Answer, askNode, askService, closed, headOf, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined, type ProblemId } from '../../../control/manager/problem-facts.js'
+import {
+  askNode,
+  askService,
+  closed,
+  headOf,
+  type ProblemOutcome,
+  recovered,
+  unknown,
+} from '../../../control/manager/problem-outcome.js'
 import { describeData } from '../../../model/data/volume.js'
 import { limits, listOf } from '../../../model/nodes/host-measures.js'
 import type { Task } from '../../../model/tasks/task.js'
@@ -48,21 +56,21 @@ export function* findDisks({ view }: Facts): Generator<Found> {
   }
 }
 
-export function endOfFiller(facts: Facts, subject: string): Answer {
+export function endOfFiller(facts: Facts, subject: string): ProblemOutcome {
   const [node, service] = headOf(subject)
   const freeBytes = facts.load(node)?.diskFreeBytes ?? 0
-  const answer =
+  const result =
     freeBytes > limits.diskFreeBytes.stop
       ? recovered
       : closed('its tasks may start again, but the disk is not known to have free space')
-  return askService(facts, service, () => askNode(facts, node, () => answer))
+  return askService(facts, service, () => askNode(facts, node, () => result))
 }
 
-export function endOfQuota({ view }: Facts, namespace: string): Answer {
+export function endOfQuota({ view }: Facts, namespace: string): ProblemOutcome {
   return quotaOf(view, namespace, 'volumeBytes') === undefined ? closed('the quota or its namespace was removed') : recovered
 }
 
-export function endOfUnmeasured(facts: Facts, name: string): Answer {
+export function endOfUnmeasured(facts: Facts, name: string): ProblemOutcome {
   const { view } = facts
   const node = homeOf(view, name)?.node
   if (node === undefined) return closed('the data was removed')

@@ -77,13 +77,13 @@ export async function admitSlotVolumes(
 /** The routine inspections are seconds apart, and a database may have appeared since the last. */
 async function databaseOps({ store, engines }: Deps, binding: VolumeBinding): Promise<readonly Op[]> {
   const home = engines.nodes().filter(({ id }) => id === homeOf(store.view(), binding.name)?.node)
-  const [answered] = await engines.askAll(
+  const [response] = await engines.askAll(
     home,
     'lookAtVolumes',
     { names: [sourceOf(binding.name)], depth: 'fresh' },
     inspectTimeoutMs,
   )
-  const [inspection] = answered?.answer ?? []
+  const [inspection] = response?.response ?? []
   return inspection === undefined
     ? []
     : inspectionOps(store.view(), binding, inspection).filter(({ op }) => op === 'slotVolume.hold')

@@ -46,7 +46,7 @@ const inspectIntervalMs = { first: 1_000, candidate: 5_000, empty: 60_000 }
 const surveyMs = { awaited: 2_000, withRetired: 30_000, other: 600_000 }
 const gatherMs = 200
 /** A full inspection walks all files. */
-const answerWithinMs = 600_000
+const responseTimeoutMs = 600_000
 
 /** Keeps the records of the slots' own volumes in step with the tasks and the engines. */
 export class SlotVolumeController {
@@ -135,7 +135,7 @@ export class SlotVolumeController {
     const due = isReceiving(store.view(), node.id) ? [] : unmeasured.filter(isFree)
     const names = due.map(({ sources: [name = ''] }) => name)
     const inspections =
-      due.length === 0 ? [] : await engines.ask(node.id, 'lookAtVolumes', { names, depth: 'full' }, answerWithinMs, signal)
+      due.length === 0 ? [] : await engines.ask(node.id, 'lookAtVolumes', { names, depth: 'full' }, responseTimeoutMs, signal)
     const ops = due.flatMap((spare, index) => {
       const inspection = inspections[index]
       return inspection && store.view().spare(spare.id) === spare && !isReceiving(store.view(), node.id)
@@ -154,7 +154,7 @@ export class SlotVolumeController {
     for (const volume of volumes) {
       const isKept = recorded.has(volume.name) || occupantOf(store.view(), node, volume.name) !== undefined
       if (!isKept && hasLostItsSlot(store.view(), volume))
-        await engines.ask(node, 'removeVolume', { name: volume.name }, answerWithinMs, this.loop.signal)
+        await engines.ask(node, 'removeVolume', { name: volume.name }, responseTimeoutMs, this.loop.signal)
     }
     return true
   }
@@ -185,9 +185,9 @@ export class SlotVolumeController {
             usedAtMs: automatic?.usedAtMs,
           })
         const question = { names: due.map(({ name }) => sourceOf(name)), depth: 'routine' } as const
-        const [answered] = await engines.askAll([node], 'lookAtVolumes', question, answerWithinMs, this.loop.signal)
+        const [response] = await engines.askAll([node], 'lookAtVolumes', question, responseTimeoutMs, this.loop.signal)
         const ops = due.flatMap(({ name }, index) => {
-          const [binding, inspection] = [store.view().volume(name), answered?.answer[index]]
+          const [binding, inspection] = [store.view().volume(name), response?.response[index]]
           return binding && inspection && homeOf(store.view(), name)?.node === node.id
             ? inspectionOps(store.view(), binding, inspection)
             : []

@@ -47,11 +47,11 @@ export async function rejectHiddenDatabase(deps: Deps, service: Service | undefi
   }
 }
 
-/** The database's directory, relative to the volume. If the node does not answer, the record decides. */
+/** The database's directory, relative to the volume. If the node does not respond, the record decides. */
 export async function databaseIn({ store, engines }: Deps, { name, automatic }: VolumeBinding): Promise<string | undefined> {
   const home = engines.nodes().filter(({ id }) => id === homeOf(store.view(), name)?.node)
-  const [answered] = await engines.askAll(home, 'lookAtVolumes', { names: [sourceOf(name)], depth: 'fresh' }, inspectTimeoutMs)
-  return answered === undefined && automatic?.hold === 'database' ? '' : answered?.answer[0]?.database
+  const [response] = await engines.askAll(home, 'lookAtVolumes', { names: [sourceOf(name)], depth: 'fresh' }, inspectTimeoutMs)
+  return response === undefined && automatic?.hold === 'database' ? '' : response?.response[0]?.database
 }
 
 /** The engine's name of the volume, or the path. Undefined if the location cannot be examined. */
@@ -68,13 +68,13 @@ async function stateOf({ store, engines }: Deps, source: string, { name }: Volum
   const nodes = engines.nodes().filter(({ id }) => (home?.node ?? id) === id)
   if (isPath(source)) {
     const [finding] = (await engines.askAll(nodes, 'inspectData', { sources: [source] }, lookUpMs)).flatMap(
-      ({ answer }) => answer,
+      ({ response }) => response,
     )
     return finding?.state === 'missing' || (finding?.state === 'present' && finding.isEmpty) ? 'missing' : 'data'
   }
-  const answers = await engines.askAll(nodes, 'lookAtVolumes', { names: [source], depth: 'fresh' }, inspectTimeoutMs)
-  const states = answers.map(({ answer }) => answer[0]?.state)
-  if (states.includes('data') || (answers.length === 0 && view.volume(source)?.hasData)) return 'data'
+  const responses = await engines.askAll(nodes, 'lookAtVolumes', { names: [source], depth: 'fresh' }, inspectTimeoutMs)
+  const states = responses.map(({ response }) => response[0]?.state)
+  if (states.includes('data') || (responses.length === 0 && view.volume(source)?.hasData)) return 'data'
   return states.includes('empty') ? 'empty' : 'missing'
 }
 

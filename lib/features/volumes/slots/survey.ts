@@ -17,7 +17,7 @@ import { evictedEvent, retiredEvent } from './events.js'
 import { hasStarted, mayHoldDatabase, rivalsOf, slotOf, tasksAt, usersOf } from './facts.js'
 import { dropOp } from './plan.js'
 
-/** An engine's answer. It says nothing about records that were written since the question. */
+/** An engine's response. It says nothing about records that were written since the question. */
 export interface Survey {
   readonly node: string
   readonly found: readonly FoundVolume[]

@@ -60,7 +60,7 @@ export async function admitTask(
   const mounted = mountedBy(view, task)
   const sources = mounted.map(({ binding }) => sourceOf(binding.name))
   const isFirstUse = hasMarks(view) && mounted.some(({ binding }) => isSought(binding, task))
-  const [findings, answers] = await Promise.all([
+  const [findings, responses] = await Promise.all([
     sources.length === 0 ? [] : engines.ask(ref, 'inspectData', { sources }, 2 * lookUpMs),
     engines.askAll(isFirstUse ? engines.nodes().filter((each) => each.id !== ref) : [], 'inspectData', { sources }, lookUpMs),
   ])
@@ -71,8 +71,8 @@ export async function admitTask(
     const finding = findings[index]
     // The findings may be older than a change of the binding.
     if (finding === undefined || !isUnchanged(store.view().volume(name), binding)) return waiting()
-    const others = answers.flatMap(({ node: other, answer }): Copy[] => {
-      const there = isSought(binding, task) && isCandidate(view, task, name, other) ? answer[index] : undefined
+    const others = responses.flatMap(({ node: other, response }): Copy[] => {
+      const there = isSought(binding, task) && isCandidate(view, task, name, other) ? response[index] : undefined
       return there === undefined ? [] : [{ node: other.id, nodeName: other.name, finding: there }]
     })
     const mayMove = mounted.every((each) => !each.binding.hasData)

@@ -1,7 +1,7 @@
 /** Finds the volumes of a spec that an engine has already. */
 
 import { SkeinError } from '../../../base/errors.js'
-import { type Answered, type Engines, lookUpMs } from '../../../control/manager/engines/engines.js'
+import { type EngineResponse, type Engines, lookUpMs } from '../../../control/manager/engines/engines.js'
 import { boundVolumesOf, volumesOf } from '../../../model/data/volume.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
@@ -52,11 +52,11 @@ export async function adoptVolumes(view: View, engines: Engines, planned: readon
 export function chooseCopies(
   view: View,
   planned: readonly Planned[],
-  answers: readonly Answered<'listVolumes'>[],
+  responses: readonly EngineResponse<'listVolumes'>[],
 ): readonly AdoptOp[] {
   const copies = new Map<string, { readonly node: Node; readonly isOnNodeDisk: boolean; readonly identity: string }[]>()
-  for (const { node, answer } of answers) {
-    for (const { name, isOnNodeDisk, identity = node.id } of answer)
+  for (const { node, response } of responses) {
+    for (const { name, isOnNodeDisk, identity = node.id } of response)
       if (view.volume(name) === undefined) copies.set(name, [...(copies.get(name) ?? []), { node, isOnNodeDisk, identity }])
   }
   return [...copies].flatMap(([name, all]): AdoptOp[] => {

@@ -28,7 +28,7 @@ export async function imageVolumeWarning(
   if (isHeld && mounts === undefined) return undefined
   const asked = engines.nodes(spec.placement?.constraints, driverOf(spec.task), owner).slice(0, enginesAskedMax)
   const found = await engines.askAll(asked, 'findImage', { image, ...owner }, withinMs)
-  const declared = found.flatMap(({ answer }) => answer.volumes ?? [])
+  const declared = found.flatMap(({ response }) => response.volumes ?? [])
   // A backup mode binds the volume, or says that its data does not matter.
   const locations = storageLocationsOf(resolved, declared).filter(({ target }) => mountBackupAt(spec, target) === undefined)
   const warning = imageWarning(locations, { isHeld })

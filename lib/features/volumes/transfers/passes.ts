@@ -76,9 +76,10 @@ export async function runBefore(
   await engines.within(timeoutMs, async (overdue) => {
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false } as const
     try {
-      for await (const answer of askTask(from.node, task, request, anySignal([signal, overdue]))) {
-        if (answer.type === 'exit') code = answer.code
-        if (answer.type === 'output' && answer.stream === 'stderr') last = Buffer.from(answer.data).toString().trim().slice(-150)
+      for await (const response of askTask(from.node, task, request, anySignal([signal, overdue]))) {
+        if (response.type === 'exit') code = response.code
+        if (response.type === 'output' && response.stream === 'stderr')
+          last = Buffer.from(response.data).toString().trim().slice(-150)
       }
     } catch (error) {
       if (!overdue.aborted) throw error

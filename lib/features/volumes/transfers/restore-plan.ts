@@ -105,7 +105,7 @@ async function examine(deps: TransferDeps, bindings: readonly string[], source: 
     const state = inspection?.state ?? 'data'
     return { ...part, state, isLost: state === 'missing' || (await faultOfData(deps, names, home.id, false)) !== undefined }
   } catch {
-    // The data of an engine that does not answer counts as intact. With --force it can still be restored on another node.
+    // The data of an engine that does not respond counts as intact. With --force it can still be restored on another node.
     return { ...part, state: 'data', isLost: false }
   }
 }

@@ -189,6 +189,6 @@ export async function destinationOf({ store, engines }: Deps, name: string): Pro
   const places = [{ source: sourceOf(name), folder: isSent ? rootName : '' }]
   // The data may be imported elsewhere because its engine is broken.
   const [inspection] = await engines.askAll(home === undefined ? [] : [home], 'lookAtData', { places }, inspectTimeoutMs)
-  const top = inspection?.answer[0]?.top
+  const top = inspection?.response[0]?.top
   return { isSent, top, ...(isPath(sourceOf(name)) && top?.holds !== 'files' && { mayBeFile: true }) }
 }

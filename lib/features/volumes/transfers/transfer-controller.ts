@@ -78,7 +78,7 @@ export class TransferController {
         this.#steps.delete(step)
       }
     }
-    // A node that does not answer ends an idle session by itself.
+    // A node that does not respond ends an idle session by itself.
     const end = (id: string) => [from, to].map(({ node }) => engines.ask(node, 'endData', { id }, askWithinMs, stopping))
     await Promise.allSettled(legIdsOf(first).flatMap(end))
   }

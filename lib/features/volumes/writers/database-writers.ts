@@ -2,8 +2,8 @@
 
 import { controllerLoop, type Next, type Round } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
-import { type Answer, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../../control/manager/problem-facts.js'
+import { type ProblemOutcome, recovered, unknown } from '../../../control/manager/problem-outcome.js'
 import { describeData } from '../../../model/data/volume.js'
 import { listOf } from '../../../model/nodes/host-measures.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
@@ -57,7 +57,7 @@ export class DatabaseWriters {
     }
   }
 
-  end({ view }: Facts, key: string): Answer {
+  end({ view }: Facts, key: string): ProblemOutcome {
     const isShared = sharedData(view).some((data) => data.key === key)
     return isShared ? unknown('it still has several writers, but its node has not reported a database') : recovered
   }

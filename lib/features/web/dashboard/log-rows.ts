@@ -15,7 +15,7 @@ import type { LogBatch, LogRow } from './protocol.js'
 
 type Source = (options: LogSearchOptions) => AsyncIterable<LogLine>
 
-/** Each search asks every node, and its answer is held in memory. */
+/** Each search asks every node, and its response is held in memory. */
 const searchesAtOnce = 8
 const pageLines = 1_000
 const servicesMax = 500
@@ -58,36 +58,36 @@ export async function* logRows(
 /** @param sign 1 reads the oldest lines, and -1 the newest. */
 async function pageOf(sources: readonly Source[], grep: string, count: number, sign: 1 | -1) {
   const inTurn = limited(searchesAtOnce)
-  const answers = await Promise.all(sources.map((source) => inTurn(() => wholeMilliseconds(source, grep, count, sign))))
-  const all = answers.flatMap(({ lines }) => lines).sort((a, b) => msOf(a) - msOf(b))
-  // The page ends where the first answer ends, or where it has enough.
-  const ends = answers.flatMap(({ nextMs }) => nextMs ?? [])
+  const responses = await Promise.all(sources.map((source) => inTurn(() => wholeMilliseconds(source, grep, count, sign))))
+  const all = responses.flatMap(({ lines }) => lines).sort((a, b) => msOf(a) - msOf(b))
+  // The page ends where the first response ends, or where it has enough.
+  const ends = responses.flatMap(({ nextMs }) => nextMs ?? [])
   const last = all.at(sign === 1 ? count - 1 : -count)
   if (last !== undefined && all.some((line) => sign * msOf(line) > sign * msOf(last))) ends.push(msOf(last) + sign)
   const [nextMs] = ends.sort((a, b) => sign * (a - b))
   const lines = nextMs === undefined ? all : all.filter((line) => sign * msOf(line) < sign * nextMs)
-  return { lines, nextMs, notices: [...new Set(answers.flatMap(({ notices }) => notices.map(noticeText)))] }
+  return { lines, nextMs, notices: [...new Set(responses.flatMap(({ notices }) => notices.map(noticeText)))] }
 }
 
 /** About `count` lines of one source. `nextMs` is the nearest time that they do not cover. */
 async function wholeMilliseconds(source: Source, grep: string, count: number, sign: 1 | -1) {
   const number = sign === 1 ? { head: count } : { tail: count }
   // An empty `grep` makes the number count over all tasks.
-  const answer = await collect(source({ grep, ...number })).catch((error: unknown) => {
+  const response = await collect(source({ grep, ...number })).catch((error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) throw error
   })
-  if (answer === undefined) {
+  if (response === undefined) {
     const { lines, notices } = await collect(source(number))
     const text = `below feature level 5, only the newest ${count} lines of each task can be read`
     return { lines, notices: [...notices, { text }], nextMs: undefined }
   }
   // The next page has what the size limit has cut off.
-  const notices = answer.notices.filter(({ notice, node }) => notice !== 'cut' || node !== '')
-  const edge = answer.lines.at(sign === 1 ? -1 : 0)
-  const isFull = answer.lines.length >= count || notices.length < answer.notices.length
-  if (edge === undefined || !isFull) return { ...answer, nextMs: undefined }
-  const inner = answer.lines.filter((line) => msOf(line) !== msOf(edge))
-  if (inner.length > answer.lines.length / 2) return { lines: inner, notices, nextMs: msOf(edge) }
+  const notices = response.notices.filter(({ notice, node }) => notice !== 'cut' || node !== '')
+  const edge = response.lines.at(sign === 1 ? -1 : 0)
+  const isFull = response.lines.length >= count || notices.length < response.notices.length
+  if (edge === undefined || !isFull) return { ...response, nextMs: undefined }
+  const inner = response.lines.filter((line) => msOf(line) !== msOf(edge))
+  if (inner.length > response.lines.length / 2) return { lines: inner, notices, nextMs: msOf(edge) }
   const rest = await collect(source({ since: edge.at, until: edge.at }))
   return { lines: [...inner, ...rest.lines], notices: [...notices, ...rest.notices], nextMs: msOf(edge) + sign }
 }
@@ -143,9 +143,9 @@ function rowOf(pieces: readonly LogLine[]): LogRow {
   return { atMs: at.getTime(), task, node, stream, text: plainText(pieces.map(({ text }) => text).join('')) }
 }
 
-async function collect(answer: AsyncIterable<LogLine>) {
+async function collect(response: AsyncIterable<LogLine>) {
   const found = { lines: [] as LogLine[], notices: [] as LogLine[] }
-  for await (const line of answer) found[line.notice ? 'notices' : 'lines'].push(line)
+  for await (const line of response) found[line.notice ? 'notices' : 'lines'].push(line)
   return found
 }
 

@@ -14,7 +14,7 @@ export interface Identity {
   readonly seesOnlyQueues: boolean
 }
 
-/** The answer to `GET /api/session`. `identity` is absent without a session. */
+/** The response to `GET /api/session`. `identity` is absent without a session. */
 export interface Greeting {
   /** The request came over TLS or loopback. Otherwise the page must not ask for an access key. */
   readonly acceptsKeys: boolean
@@ -285,7 +285,7 @@ export interface Line {
 
 export type Point = Figures & { readonly atMs: number }
 
-/** The answers to `GET /api/NAME/REF`. */
+/** The responses to `GET /api/NAME/REF`. */
 export interface Reads {
   readonly service: {
     readonly urls: readonly string[]

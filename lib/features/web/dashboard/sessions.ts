@@ -76,7 +76,7 @@ export class Sessions {
     return { token, access: isReader ? 'read' : 'operate', viewer: signedIn.viewer, signedIn }
   }
 
-  /** The answer only decides about buttons: the cluster authorizes each change. */
+  /** The response only decides about buttons: the cluster authorizes each change. */
   async identityOf({ access, signedIn }: Session, isPrivate: boolean): Promise<Identity> {
     const mayOperate = access === 'operate'
     const key = signedIn?.key ?? (mayOperate ? await this.#ownKey() : undefined)
@@ -122,7 +122,7 @@ export class Sessions {
     return this.#keys.stop()
   }
 
-  /** The server itself may run with an access key. A manager that cannot answer is older than access keys, or out of reach. */
+  /** The server itself may run with an access key. A manager that cannot respond is older than access keys, or out of reach. */
   #ownKey(): Promise<AccessKey | undefined> {
     return this.#deps.cluster.access.self({ deadlineMs: 1_000 }).catch(() => undefined)
   }

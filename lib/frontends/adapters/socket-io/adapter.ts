@@ -19,11 +19,11 @@ import { real } from '../../../base/timers.js'
 import type { Listener, TopicChannel } from './channel.js'
 import { encodeMessage } from './codec.js'
 
-type Acknowledge = (error: unknown, answers: readonly unknown[]) => void
+type Acknowledge = (error: unknown, responses: readonly unknown[]) => void
 
 /** 1 MiB of data, and room for the names of the event, the namespace and the rooms. */
 const messageBytesMax = (1024 + 16) * 1024
-/** One server's answer to `fetchSockets`: about 10,000 sockets. It stays well within the leader's backlog. */
+/** One server's response to `fetchSockets`: about 10,000 sockets. It stays well within the leader's backlog. */
 const socketListBytesMax = 8 * 1024 * 1024
 /** The time that the other servers get to answer a new adapter. A question that is asked earlier would leave them out. */
 const greetingMs = 250
@@ -35,7 +35,7 @@ const heartbeats = [MessageType.INITIAL_HEARTBEAT, MessageType.HEARTBEAT, Messag
 const ignore = (): void => undefined
 
 export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listener {
-  /** Begins with the channel's id, which tells other servers where to answer. */
+  /** Begins with the channel's id, which tells other servers where to respond. */
   protected override readonly uid: string
   readonly #channel: TopicChannel
   /** Set while the other servers are still being counted. */
@@ -78,7 +78,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
     this.onMessage(message as ClusterMessage)
   }
 
-  receiveAnswer(message: object): void {
+  receiveResponse(message: object): void {
     this.onResponse(message as ClusterResponse)
   }
 
@@ -119,7 +119,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
     const trial = { ...this.#message(MessageType.BROADCAST, opts, { packet }), requestId: this.uid }
     if (this.#encode(trial) === undefined) return
     // The base class counts the local clients synchronously. That count waits for the leader, so that socket.io reports a
-    // timeout without a quorum, instead of success with only the local answers.
+    // timeout without a quorum, instead of success with only the local responses.
     let report = (count: number): void => void this.#channel.probe().then(() => onCount(count), ignore)
     super.broadcastWithAck(packet, opts, (count) => report(count), ack)
     report = onCount
@@ -137,8 +137,8 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
   override async fetchSockets(opts: BroadcastOptions): Promise<unknown[]> {
     if (opts.flags?.local) return await Adapter.prototype.fetchSockets.call(this, opts)
     this.#greetIfCutOff()
-    const answered = super.fetchSockets(opts)
-    const [sockets] = await Promise.all([answered, this.#confirm(answered)])
+    const response = super.fetchSockets(opts)
+    const [sockets] = await Promise.all([response, this.#confirm(response)])
     return sockets
   }
 
@@ -152,11 +152,11 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
       return ack(error, [])
     }
     this.#greetIfCutOff()
-    const answered = deferred()
-    const failure = this.#confirm(answered.promise).catch((error: unknown) => error)
-    const finish: Acknowledge = (error, answers) => {
-      answered.resolve()
-      void failure.then((cause) => real.nextTick(ack, cause ?? error, answers))
+    const responded = deferred()
+    const failure = this.#confirm(responded.promise).catch((error: unknown) => error)
+    const finish: Acknowledge = (error, responses) => {
+      responded.resolve()
+      void failure.then((cause) => real.nextTick(ack, cause ?? error, responses))
     }
     await this.#emitAfterGreeting([...event, finish])
   }
@@ -176,9 +176,9 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
   }
 
   /** Without a leader the other servers seem to have left, and the base class ends a question without them. This rejects then. */
-  async #confirm(answered: Promise<unknown>): Promise<void> {
+  async #confirm(responded: Promise<unknown>): Promise<void> {
     const reached = this.#channel.probe()
-    const isPartial = await Promise.race([reached.then(() => false), answered.then(() => this.#isCutOff)])
+    const isPartial = await Promise.race([reached.then(() => false), responded.then(() => this.#isCutOff)])
     await reached
     if (!isPartial) return
     const message = `the other servers of ${this.nsp.name} were out of reach for too long to answer; try again`

@@ -1,4 +1,4 @@
-/** Connects one socket.io server with the others. All its namespaces share two topics: one for all servers, one for answers. */
+/** Connects one socket.io server with the others. All its namespaces share two topics: one for all servers, one for responses. */
 
 import { nanoid } from 'nanoid'
 import { systemClock } from '../../../base/system.js'
@@ -14,7 +14,7 @@ import { isPart, Joiner, type Part } from './parts.js'
 /** The adapter of one namespace. */
 export interface Listener {
   receive(message: object): void
-  receiveAnswer(message: object): void
+  receiveResponse(message: object): void
   /** Messages may have been lost. */
   noticeGap(): void
   /** The peer or client has stopped. */
@@ -52,7 +52,7 @@ export class TopicChannel {
     this.#listening = new AbortController()
     const [{ signal }, report] = [this.#listening, (error: unknown) => this.report(error)]
     this.#listen(this.#topicOf('all'), 'receive', signal).catch(report)
-    this.#listen(this.#topicOf(this.id), 'receiveAnswer', signal).catch(report)
+    this.#listen(this.#topicOf(this.id), 'receiveResponse', signal).catch(report)
   }
 
   leave(namespace: string, listener: Listener): void {
@@ -88,7 +88,7 @@ export class TopicChannel {
     return `${this.#settings.prefix}${to}`
   }
 
-  async #listen(topic: string, method: 'receive' | 'receiveAnswer', signal: AbortSignal): Promise<void> {
+  async #listen(topic: string, method: 'receive' | 'receiveResponse', signal: AbortSignal): Promise<void> {
     const joiner = new Joiner()
     const onGap = (): void => {
       if (method === 'receive') for (const listener of this.#listeners.values()) listener.noticeGap()

@@ -22,13 +22,13 @@ export function addClusterCommands(program: Command, act: Act): void {
 }
 
 async function status(session: Session): Promise<ExitCode> {
-  const answer = await (await session.cluster()).clusterStatus(session.call)
-  if (answer.stale) session.output.printStale()
+  const response = await (await session.cluster()).clusterStatus(session.call)
+  if (response.stale) session.output.printStale()
   const isForPeople = session.output.options.format === 'table' && !session.output.options.quiet
   const [services, list, backups] = await Promise.all([
-    isForPeople && !answer.stale && (answer.level ?? 1) >= 5 ? serviceLines(session) : [],
-    isForPeople || session.output.options.format !== 'table' ? problemsOf(session, answer) : 'not asked',
-    (answer.level ?? 1) >= 6 ? backupsOf(session) : undefined,
+    isForPeople && !response.stale && (response.level ?? 1) >= 5 ? serviceLines(session) : [],
+    isForPeople || session.output.options.format !== 'table' ? problemsOf(session, response) : 'not asked',
+    (response.level ?? 1) >= 6 ? backupsOf(session) : undefined,
   ])
   const isKnown = typeof list !== 'string'
   const lines = isKnown ? problemLines(list, session.deps.clock.wallMs()) : [`problems not known: ${list}`]
@@ -39,8 +39,8 @@ async function status(session: Session): Promise<ExitCode> {
     ...(list.limitedTo !== undefined && { problemsLimitedTo: list.limitedTo }),
   }
   const backup = backups === undefined ? [] : backupLines(backups, session.deps.clock.wallMs())
-  const whole = { ...answer, ...problems, ...(backup.length > 0 && { backups }) }
-  session.output.value(whole, [...statusText(answer), ...backup, ...services, ...lines], answer.cluster)
+  const whole = { ...response, ...problems, ...(backup.length > 0 && { backups }) }
+  session.output.value(whole, [...statusText(response), ...backup, ...services, ...lines], response.cluster)
   return exitCodes.done
 }
 
@@ -58,7 +58,7 @@ async function problemsOf(session: Session, { quorum }: Status): Promise<Problem
   }
 }
 
-/** The status is asked for when things go wrong, so a slow or refused list must not cost its answer. */
+/** The status is asked for when things go wrong, so a slow or refused list must not cost its response. */
 const servicesWithinMs = 1_000
 
 async function backupsOf(session: Session) {

@@ -78,7 +78,7 @@ async function readTls(cwd: string, { tlsCert, tlsKey = tlsCert }: Flags): Promi
   return { cert: await read('tls-cert', tlsCert), key: await read('tls-key', tlsKey) }
 }
 
-/** Tries a read that only operators may make. The answer only decides about buttons: the cluster authorizes each change. */
+/** Tries a read that only operators may make. The response only decides about buttons: the cluster authorizes each change. */
 async function mayOperate(cluster: Cluster, call: Call): Promise<boolean> {
   try {
     await cluster.secrets.list({ name: 'dashboard' }, call)

@@ -24,9 +24,9 @@ export function addHoldCommands(service: Command, act: Act): void {
 }
 
 async function why(session: Session, url: string, { address }: { readonly address?: string }): Promise<ExitCode> {
-  const answer = await (await session.cluster()).why(url, { ...session.call, ...(address !== undefined && { address }) })
-  const { steps, broken } = answer
-  if (answer.stale === true) session.output.printStale()
+  const response = await (await session.cluster()).why(url, { ...session.call, ...(address !== undefined && { address }) })
+  const { steps, broken } = response
+  if (response.stale === true) session.output.printStale()
   const lines = steps.map(
     ({ step, state, text, unknown }) => `${(unknown ? 'unknown' : state).padEnd(9)}${step.padEnd(16)}${text}`,
   )
@@ -35,7 +35,7 @@ async function why(session: Session, url: string, { address }: { readonly addres
   const unbroken = unchecked === '' ? end : `no step is known to be broken; not checked: ${unchecked}`
   const errors = steps.at(-1)?.step === 'answer' ? ', but recent requests have failed' : ''
   const verdict = broken === undefined ? unbroken + errors : `first broken step: ${broken.step}`
-  session.output.value(answer, [...lines, verdict], broken?.step ?? 'ok')
+  session.output.value(response, [...lines, verdict], broken?.step ?? 'ok')
   return broken === undefined ? exitCodes.done : exitCodes.failed
 }
 

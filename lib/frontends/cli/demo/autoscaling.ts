@@ -24,8 +24,8 @@ export async function playAutoscaling({ fleet, cluster, ms, check }: Stage, traf
   })
   await check('the next request wakes it, and is answered', async () => {
     const fromMs = performance.now()
-    const answer = JSON.parse(await fetchText(traffic.url)) as { service: string }
+    const response = JSON.parse(await fetchText(traffic.url)) as { service: string }
     ms.woken = since(fromMs)
-    return answer.service === (await cluster.services.get(service)).id ? undefined : `${answer.service} answered`
+    return response.service === (await cluster.services.get(service)).id ? undefined : `${response.service} answered`
   })
 }

@@ -47,17 +47,17 @@ export async function running(cluster: Cluster, fleet: Fleet, count: number): Pr
 }
 
 /** Asks every running replica for its task id over HTTP. Returns the first mismatch, or undefined. */
-export async function allAnswer(cluster: Cluster): Promise<string | undefined> {
+export async function checkAllRespond(cluster: Cluster): Promise<string | undefined> {
   const { items } = await cluster.tasks.list({ service: 'demo_web' })
   const tasks = items.filter((task) => task.observed === 'running' && task.desired === 'running' && !task.away)
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     tasks.map(async (task) => {
       const url = await until(`${task.name} says where it listens`, () => addressOf(cluster, task))
       const { task: taskId } = JSON.parse(await fetchText(url)) as { task: string }
       return taskId === task.id ? undefined : `${task.id} answered as ${taskId}`
     }),
   )
-  return answers.find((answer) => answer !== undefined)
+  return responses.find((response) => response !== undefined)
 }
 
 export async function addressOf(cluster: Cluster, task: Task): Promise<string | undefined> {
@@ -81,14 +81,14 @@ export function fetchText(url: string): Promise<string> {
   })
 }
 
-/** Asks again until the answer is truthy. @throws when it stays falsy for 30 s, with the last error if there was one */
+/** Asks again until the response is truthy. @throws when it stays falsy for 30 s, with the last error if there was one */
 export async function until<T>(what: string, ask: () => Promise<T>): Promise<NonNullable<T>> {
   const endMs = performance.now() + waitMs
   for (;;) {
     let last: unknown
     try {
-      const answer = await ask()
-      if (answer) return answer
+      const result = await ask()
+      if (result) return result
     } catch (error) {
       last = error
     }

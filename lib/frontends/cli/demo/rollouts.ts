@@ -2,7 +2,7 @@
 
 import { isSkeinError } from '../../../base/errors.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import { allAnswer, running, since } from './observe.js'
+import { checkAllRespond, running, since } from './observe.js'
 import type { Stage } from './stage.js'
 
 const service = 'demo_web'
@@ -49,13 +49,13 @@ export async function playRollouts({ fleet, cluster, ms, check }: Stage, replica
     await rollOutGood(cluster)
     ms.updated = since(fromMs)
     const left = (await runningIds()).find((id) => before.includes(id))
-    return left === undefined ? await allAnswer(cluster) : `${left} was not replaced`
+    return left === undefined ? await checkAllRespond(cluster) : `${left} was not replaced`
   })
   await check('a bad update rolls back and stops no task', async () => {
     const [before, fromMs] = [await runningIds(), performance.now()]
     const { lines } = await rollOutBad(cluster)
     ms.rolledBack = since(fromMs)
     if (!lines.includes(crashMessage)) return 'the last lines of the failed task are missing'
-    return (await runningIds()).join() === before.join() ? await allAnswer(cluster) : 'a good task was replaced'
+    return (await runningIds()).join() === before.join() ? await checkAllRespond(cluster) : 'a good task was replaced'
   })
 }

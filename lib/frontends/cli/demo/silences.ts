@@ -22,12 +22,12 @@ export async function playSilences({ fleet, cluster, ms, check }: Stage): Promis
         const fromMs = performance.now()
         await fleet.silence(leader)
         try {
-          const answering = before.answerUntil(fromMs + silenceMs)
-          answering.catch(() => undefined) // awaited below, unless an earlier step throws
+          const polling = before.pollUntil(fromMs + silenceMs)
+          polling.catch(() => undefined) // awaited below, unless an earlier step throws
           await others.kv.put('behind-its-back', 'written')
           ms.newLeaderAfterSilence = since(fromMs)
           const next = await leaderOf(others, fleet)
-          const why = await answering
+          const why = await polling
           return next === leader ? `${leader.name} is cut off and still said to lead` : why
         } finally {
           await fleet.heal(leader)
@@ -55,7 +55,7 @@ async function silenceWorker({ fleet, cluster, ms, check }: Stage): Promise<void
     const fromMs = performance.now()
     await fleet.silence(worker)
     try {
-      return await before.answerUntil(fromMs + silenceMs)
+      return await before.pollUntil(fromMs + silenceMs)
     } finally {
       await fleet.heal(worker)
     }
@@ -89,8 +89,8 @@ class Replicas {
     return new Replicas(attemptsOf(items), urls, new Set(live.map(({ nodeName }) => nodeName ?? '')))
   }
 
-  /** Polls every replica until `endMs`. Returns the first wrong answer, or undefined. */
-  async answerUntil(endMs: number): Promise<string | undefined> {
+  /** Polls every replica until `endMs`. Returns the first wrong response, or undefined. */
+  async pollUntil(endMs: number): Promise<string | undefined> {
     while (performance.now() < endMs) {
       for (const [id, url] of this.#urls) {
         const { task } = JSON.parse(await fetchText(url)) as { readonly task: string }
@@ -103,7 +103,7 @@ class Replicas {
 
   /** Waits `calmMs`, then describes the tasks restarted, moved or stopped since the snapshot. Undefined if there are none. */
   async untouched(cluster: DemoCluster, fleet: Fleet): Promise<string | undefined> {
-    const gone = await this.answerUntil(performance.now() + calmMs)
+    const gone = await this.pollUntil(performance.now() + calmMs)
     const tasks = await running(cluster, fleet, this.#urls.size)
     const moved = tasks.filter(({ id }) => !this.#urls.has(id)).map(({ name, nodeName }) => `${name} runs anew on ${nodeName}`)
     const attempts = attemptsOf((await cluster.tasks.list({ service: 'demo_web' })).items)

@@ -5,7 +5,7 @@ import type { Cluster } from '../../../protocol/contract/cluster.js'
 import { packageFile } from '../package-files.js'
 import { playAutoscaling } from './autoscaling.js'
 import { Fleet } from './fleet.js'
-import { allAnswer, clientUrl, clientUrlOf, leaderOf, running, since, until } from './observe.js'
+import { checkAllRespond, clientUrl, clientUrlOf, leaderOf, running, since, until } from './observe.js'
 import { playRollouts } from './rollouts.js'
 import { playSilences } from './silences.js'
 import type { DemoCluster, Stage, StoryTimes } from './stage.js'
@@ -122,7 +122,7 @@ async function playOn(
     await deployWeb(cluster, traffic)
     await running(cluster, fleet, 5)
     ms.allRunning = since(startedMs)
-    return await allAnswer(cluster)
+    return await checkAllRespond(cluster)
   })
   await check(`they share the published port ${traffic.url}`, () => traffic.start().then(() => undefined))
   const acknowledged = new Map<string, string>()
@@ -148,7 +148,7 @@ async function playOn(
   await check('5 of 5 run on live nodes again', async () => {
     await running(cluster, fleet, 5)
     ms.healedAfterLeaderKill = since(killedMs)
-    return await allAnswer(cluster)
+    return await checkAllRespond(cluster)
   })
   await check('the killed manager comes back from its directory and catches up', async () => {
     const backMs = performance.now()
@@ -179,7 +179,7 @@ async function playOn(
     const workerKilledMs = performance.now()
     await running(cluster, fleet, 5)
     ms.healedAfterWorkerKill = since(workerKilledMs)
-    return await allAnswer(cluster)
+    return await checkAllRespond(cluster)
   })
   await check('gossip has declared the killed worker dead', async () => {
     await until('a peer declares w1 dead', async () => fleet.sightings.of('w1') === 'dead')
@@ -190,14 +190,14 @@ async function playOn(
     await cluster.services.scale('demo_web', 8)
     await running(cluster, fleet, 8)
     ms.scaledUp = since(fromMs)
-    return await allAnswer(cluster)
+    return await checkAllRespond(cluster)
   })
   await check('scaled back to 3', async () => {
     const fromMs = performance.now()
     await cluster.services.scale('demo_web', 3)
     await running(cluster, fleet, 3)
     ms.scaledDown = since(fromMs)
-    return await allAnswer(cluster)
+    return await checkAllRespond(cluster)
   })
   await playRollouts({ fleet, cluster, ms, check }, 3)
   await playAutoscaling({ fleet, cluster, ms, check }, traffic)

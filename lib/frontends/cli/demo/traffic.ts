@@ -38,7 +38,7 @@ export class Traffic {
     return new Traffic(fleet, await freePort())
   }
 
-  /** Begins after the service has answered for the first time. */
+  /** Begins after the service has responded for the first time. */
   async start(): Promise<void> {
     await until(`${this.url} answers`, async () => this.#isStopped || (await fetchText(this.url)))
     if (this.#isStopped) return

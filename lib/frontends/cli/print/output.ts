@@ -70,7 +70,7 @@ export class Output {
       )
   }
 
-  /** One answer: `text` in the table format, `id` alone when quiet. */
+  /** One response: `text` in the table format, `id` alone when quiet. */
   value(value: object, text: Lines, id: Lines): void {
     if (this.options.format !== 'table') this.#json(value)
     else this.#text(this.#shown(this.options.quiet ? id : text))
@@ -93,7 +93,7 @@ export class Output {
     this.#text(`${visibleJson(JSON.stringify(value, jsonValue, this.options.format === 'jsonl' ? 0 : 2))}\n`)
   }
 
-  /** Prints one piece of a long answer. The caller is responsible for the format. */
+  /** Prints one piece of a long response. The caller is responsible for the format. */
   part(text: string): void {
     this.#text(visibleJson(text)) // the cells of a table are escaped already
   }

@@ -7,7 +7,7 @@ import { badRequest, DockerError, unsupported } from '../errors.js'
 import { type DockerApiDeps, type Route, route, stream } from '../route.js'
 import { type ContainerFinder, unlessGone } from './finder.js'
 
-/** A shorter time costs the leader more reads. A longer time delays the answer. */
+/** A shorter time costs the leader more reads. A longer time delays the response. */
 const pollMs = 250
 
 export function endRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonly Route[] {

@@ -111,7 +111,7 @@ function sizeOf([rows = 0, columns = 0]: readonly number[] = []): TerminalSize |
 }
 
 /**
- * Resolves when the task's node has accepted the command, so that a rejection becomes the status of the answer.
+ * Resolves when the task's node has accepted the command, so that a rejection becomes the status of the response.
  * @param client Resolves with undefined for a detached command.
  */
 async function start(

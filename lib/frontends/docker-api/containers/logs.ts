@@ -4,7 +4,7 @@ import { pause } from '../../../base/pause.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import type { LogLine } from '../../../protocol/contract/insight/logs.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import { type Answer, type ApiRequest, type DockerApiDeps, type Route, route, stream } from '../route.js'
+import { type ApiRequest, type ApiResponse, type DockerApiDeps, type Route, route, stream } from '../route.js'
 import { shownServicesOf } from '../services/shown-services.js'
 import { dockerTaskId } from '../services/task-id.js'
 import { findTask } from '../services/tasks.js'
@@ -33,7 +33,7 @@ export function logRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonl
       const ask = logAskOf(request.query)
       const { task, template } = await finder.find(request)
       const lines = linesOfTask(deps, task, ask, request.signal)
-      return answer(request, {
+      return logResponse(request, {
         ask,
         lines,
         isRaw: template.container?.tty ?? false,
@@ -46,7 +46,7 @@ export function logRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonl
       const shown = await shownServicesOf(deps).find(task.service)
       const isRaw = (containerOf(task, shown)?.template ?? shown?.service.spec.task)?.container?.tty ?? false
       const lines = linesOfTask(deps, task, ask, request.signal)
-      return answer(request, { ask, lines, isRaw, detailsOf: (line) => (isAbout(task, line) ? detailsOf(task) : undefined) })
+      return logResponse(request, { ask, lines, isRaw, detailsOf: (line) => (isAbout(task, line) ? detailsOf(task) : undefined) })
     }),
     route('GET /services/{id}/logs', async (request) => {
       const { query, ref, call, signal } = request
@@ -54,7 +54,7 @@ export function logRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonl
       const { id, spec } = await services.get(ref, call)
       const listed = (await tasks.list({ service: id }, call)).items.filter(({ node }) => node !== undefined)
       const known = new Map<string, string | undefined>(listed.map((task) => [task.id, detailsOf(task)]))
-      return answer(request, {
+      return logResponse(request, {
         ask,
         lines: services.logs(id, { ...ask.options, signal }),
         isRaw: spec.task.container?.tty ?? false,
@@ -73,7 +73,7 @@ export function logRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonl
   ]
 }
 
-/** skein asks every node for lines, and names each node that does not answer. Only the task's own node has its lines. */
+/** skein asks every node for lines, and names each node that does not respond. Only the task's own node has its lines. */
 export function isAbout({ nodeName }: Pick<Task, 'nodeName'>, { notice, node }: Pick<LogLine, 'notice' | 'node'>): boolean {
   return notice !== 'unanswered' || node === nodeName
 }
@@ -83,7 +83,7 @@ function detailsOf(task: Task): string {
   return `com.docker.swarm.node.id=${node},com.docker.swarm.service.id=${service},com.docker.swarm.task.id=${dockerTaskId(task)}`
 }
 
-function answer({ signal, minor }: ApiRequest, { ask, lines, isRaw, detailsOf }: Source): Answer {
+function logResponse({ signal, minor }: ApiRequest, { ask, lines, isRaw, detailsOf }: Source): ApiResponse {
   async function* chunks(): AsyncGenerator<Uint8Array> {
     try {
       for await (const line of lines) {

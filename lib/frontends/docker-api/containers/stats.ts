@@ -10,7 +10,7 @@ import type { Container } from './identity.js'
 
 /** `docker stats` opens a stream for every container. More measurements at once would exceed a link's limit on open streams. */
 const measurementsMax = 32
-/** `docker stats` blanks a row after two seconds without an answer, and one measurement can take that long. */
+/** `docker stats` blanks a row after two seconds without a response, and one measurement can take that long. */
 const everyMs = 1_000
 
 /** Docker's clients divide the differences of counters. skein measures a rate, so the counters begin with the request. */

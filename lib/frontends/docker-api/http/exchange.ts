@@ -1,4 +1,4 @@
-/** Carries a request to its route, and the route's answer to the client. */
+/** Carries a request to its route, and the route's response to the client. */
 import { once } from 'node:events'
 import { type IncomingMessage, type Server, ServerResponse } from 'node:http'
 import { type Duplex, Readable } from 'node:stream'
@@ -8,11 +8,11 @@ import { releaseVersion } from '../../../base/version.js'
 import { DockerError, dockerErrorOf } from '../errors.js'
 import { apiMinor } from '../meta.js'
 import { withoutValues } from '../rights.js'
-import type { Answer, DockerApiDeps, Route } from '../route.js'
+import type { ApiResponse, DockerApiDeps, Route } from '../route.js'
 import { Bodies } from './body.js'
 import { routerOf } from './router.js'
 
-/** A client that takes nothing of an answer for this long loses its connection. Streams hold no backlog, so they may wait. */
+/** A client that takes nothing of a response for this long loses its connection. Streams hold no backlog, so they may wait. */
 const stalledMs = 60_000
 
 const ownHeaders = new Map([
@@ -22,7 +22,7 @@ const ownHeaders = new Map([
   ['Server', `skein/${releaseVersion}`],
 ])
 
-export function answerRequests(server: Server, deps: DockerApiDeps, routes: readonly Route[]): void {
+export function serveRequests(server: Server, deps: DockerApiDeps, routes: readonly Route[]): void {
   const find = routerOf(routes)
   const bodies = new Bodies()
 
@@ -37,18 +37,18 @@ export function answerRequests(server: Server, deps: DockerApiDeps, routes: read
       if (forEngineOnly.header in request.headers)
         throw new DockerError(forEngineOnly.status, 'this is the socket of `skein docker-socket`, not of a Docker engine')
       const { route, ...parts } = find(request.method ?? '', request.url ?? '')
-      const answer = await route.handle({
+      const reply = await route.handle({
         ...parts,
         signal,
         call: { signal },
         header: (name) => request.headers[name]?.toString(),
         body: async (reader) => reader(await bodies.json(request, bodySource), ''),
       })
-      if (answer.type === 'whole') {
-        const hides = answer.json !== undefined && !(await deps.rights()).seesValues
-        sendWhole(response, answer, hides)
-      } else if (answer.type === 'hijack' && upgraded) await sendRaw(request, upgraded, answer)
-      else await sendStream(response, answer, signal)
+      if (reply.type === 'whole') {
+        const hides = reply.json !== undefined && !(await deps.rights()).seesValues
+        sendWhole(response, reply, hides)
+      } else if (reply.type === 'hijack' && upgraded) await sendRaw(request, upgraded, reply)
+      else await sendStream(response, reply, signal)
     } catch (error) {
       if (signal.aborted) return
       const { status, message } = dockerErrorOf(error)
@@ -64,7 +64,7 @@ export function answerRequests(server: Server, deps: DockerApiDeps, routes: read
   async function sendRaw(
     request: IncomingMessage,
     socket: Duplex,
-    { contentType, run }: Answer & { type: 'hijack' },
+    { contentType, run }: ApiResponse & { type: 'hijack' },
   ): Promise<void> {
     request.socket.setTimeout(0)
     socket.write(`HTTP/1.1 101 UPGRADED\r\nContent-Type: ${contentType}\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n`)
@@ -98,8 +98,8 @@ function finish(request: IncomingMessage, socket: Duplex): void {
   socket.end().resume()
 }
 
-function sendWhole(response: ServerResponse, answer: Answer & { type: 'whole' }, hidesValues: boolean): void {
-  const { status, json, text, headers } = answer
+function sendWhole(response: ServerResponse, reply: ApiResponse & { type: 'whole' }, hidesValues: boolean): void {
+  const { status, json, text, headers } = reply
   const body = json === undefined ? text : `${JSON.stringify(json, hidesValues ? withoutValues : undefined)}\n`
   const type = json === undefined ? 'text/plain; charset=utf-8' : 'application/json'
   response.statusCode = status
@@ -110,11 +110,11 @@ function sendWhole(response: ServerResponse, answer: Answer & { type: 'whole' },
 
 async function sendStream(
   response: ServerResponse,
-  answer: Exclude<Answer, { type: 'whole' }>,
+  reply: Exclude<ApiResponse, { type: 'whole' }>,
   signal: AbortSignal,
 ): Promise<void> {
-  response.setTimeout(0).writeHead(200, { 'Content-Type': answer.contentType }).flushHeaders()
-  if (answer.type === 'hijack') await answer.run(Readable.from([]), response)
-  else for await (const chunk of answer.chunks) if (!response.write(chunk)) await once(response, 'drain', { signal })
+  response.setTimeout(0).writeHead(200, { 'Content-Type': reply.contentType }).flushHeaders()
+  if (reply.type === 'hijack') await reply.run(Readable.from([]), response)
+  else for await (const chunk of reply.chunks) if (!response.write(chunk)) await once(response, 'drain', { signal })
   response.end()
 }

@@ -111,7 +111,7 @@ function prepare(server: Server, serve: Serve): () => Promise<void> {
     })
 }
 
-/** A killed server leaves its socket behind. Any other file, and a socket that answers, stays. */
+/** A killed server leaves its socket behind. Any other file, and a socket that responds, stays. */
 async function removeStale(path: string): Promise<void> {
   const found = await lstat(path).catch(() => undefined) // no such file
   if (found === undefined) return

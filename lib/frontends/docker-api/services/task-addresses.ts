@@ -8,7 +8,7 @@ import type { Clock } from '../../../base/clock.js'
 import { messageOf } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
 import { pause } from '../../../base/pause.js'
-import type { TaskAddresses as Answer, Task, Tasks } from '../../../protocol/contract/tasks.js'
+import type { TaskAddresses as AddressesResponse, Task, Tasks } from '../../../protocol/contract/tasks.js'
 
 export interface TaskAddressDeps {
   readonly cluster: { readonly tasks: Pick<Tasks, 'addresses'> }
@@ -71,7 +71,7 @@ export class TaskAddresses {
     this.#isRenewing = false
   }
 
-  /** Without an answer the addresses stay, because the node's proxy needs no manager to serve them. */
+  /** Without a response the addresses stay, because the node's proxy needs no manager to serve them. */
   async #renew(): Promise<void> {
     for (const [id, address] of this.#known) if (address === undefined) this.#known.delete(id)
     const held = [...this.#known.keys()].slice(0, idsPerCall)
@@ -84,7 +84,7 @@ export class TaskAddresses {
     }
   }
 
-  #ask(ids: readonly string[]): Promise<Answer> {
+  #ask(ids: readonly string[]): Promise<AddressesResponse> {
     const { cluster, stopping: signal, node = '' } = this.#deps
     return cluster.tasks
       .addresses(node, ids, { signal })

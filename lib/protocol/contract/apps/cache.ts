@@ -3,7 +3,7 @@
 import * as v from 'valibot'
 import {
   batchOpsMax,
-  type CacheAnswer,
+  type CacheResponse,
   cacheBytesRange,
   keyBytesMax,
   nameCharsMax,
@@ -77,7 +77,7 @@ export const cacheMethods = {
       ops: v.pipe(v.array(op), v.maxLength(batchOpsMax)),
       pass: v.optional(v.strictObject({ id, ageMsMax: v.number() })),
     }),
-    result: returns<CacheAnswer>(),
+    result: returns<CacheResponse>(),
     effect: 'write',
     target: [],
     access: 'everybody',

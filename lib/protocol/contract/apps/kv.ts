@@ -271,7 +271,7 @@ export const kvMethods = {
     isBrief: true,
     isQueued: true,
   }),
-  /** Answers with the version or the final rejection of each put. If the call fails, its error holds for every put. */
+  /** Responds with the version or the final rejection of each put. If the call fails, its error holds for every put. */
   'kv.puts': defineMethod({
     params: v.strictObject({ puts: v.pipe(v.array(v.strictTuple([requestId, key, bytes])), v.maxLength(gatheredPutsMax)) }),
     result: returns<readonly (Version | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),

@@ -236,7 +236,7 @@ export interface Grant {
 }
 
 /** What the leader adds when it opens or renews a lease. */
-export interface LeaseAnswer {
+export interface LeaseResponse {
   readonly wallMs: number
   /** The cluster is at `handBackLevel`, so every manager knows the fields of that level. */
   readonly hasHandBack?: true
@@ -268,7 +268,7 @@ export const leaseMethods = {
       ttlMs: whole(leaseMsMin, leaseMsMax),
       mayExtend: v.boolean(),
     }),
-    result: returns<LeaseAnswer & { readonly lease: string; readonly ttlMs: number }>(),
+    result: returns<LeaseResponse & { readonly lease: string; readonly ttlMs: number }>(),
     effect: 'write',
     target: ['nonce'],
     access: 'everybody',
@@ -282,7 +282,7 @@ export const leaseMethods = {
    */
   'leases.renew': defineMethod({
     params: byLease,
-    result: returns<LeaseAnswer & { readonly sent: number | null; readonly isKeyless?: true }>(),
+    result: returns<LeaseResponse & { readonly sent: number | null; readonly isKeyless?: true }>(),
     effect: 'write',
     target: ['lease'],
     access: 'everybody',

@@ -45,7 +45,7 @@ export type AnyMachine = StateMachine<unknown, unknown, unknown, unknown, AnySna
  */
 export type MachineMaker = (namespace: string) => AnyMachine | undefined
 
-/** How fresh the answer to a query of a state machine must be. */
+/** How fresh the response to a query of a state machine must be. */
 export interface ReadOptions extends Call {
   /**
    * `linearizable` (default) sees every command acknowledged before the call. `lease` currently does the same.
@@ -94,7 +94,7 @@ export interface MachineInfo {
   readonly digestIndex?: number
   /** The version of the code that applies commands now. */
   readonly version?: number
-  /** The copies that differ, have stopped or cannot take a snapshot, on the managers that answer. Absent if there are none. */
+  /** The copies that differ, have stopped or cannot take a snapshot, on the managers that respond. Absent if there are none. */
   readonly faults?: readonly CopyFault[]
 }
 
@@ -147,15 +147,15 @@ export interface Replication {
   readonly machines: Machines
 }
 
-/** What `apply` or `query` gave. A failure travels as an answer, because callers would retry some errors. */
-export type MachineAnswer =
+/** What `apply` or `query` gave. A failure travels as a response, because callers would retry some errors. */
+export type MachineResponse =
   /** Encoded plain data. */
   | { readonly type: 'value'; readonly data: Uint8Array }
   /** The method threw. `code` is that of the app's error. */
   | { readonly type: 'threw'; readonly words: string; readonly code?: string }
   /** The method returned a value that cannot travel. */
   | { readonly type: 'local'; readonly words: string }
-  /** The leader's copy has no answer in time, or no longer has it. */
+  /** The leader's copy has no response in time, or no longer has it. */
   | { readonly type: 'missing'; readonly words: string }
 
 const name = v.custom<string>(isMachineName, machineNameMessage)
@@ -170,7 +170,7 @@ export const machineMethods = {
       command: message,
       version: v.exactOptional(v.pipe(v.number(), v.safeInteger(), v.minValue(1))),
     }),
-    result: returns<{ readonly index: number; readonly answer: MachineAnswer }>(),
+    result: returns<{ readonly index: number; readonly answer: MachineResponse }>(),
     effect: 'write',
     target: ['name'],
     access: 'everybody',
@@ -181,7 +181,7 @@ export const machineMethods = {
   /** `message` is encoded plain data. */
   'machines.query': defineMethod({
     params: v.strictObject({ name, message }),
-    result: returns<MachineAnswer>(),
+    result: returns<MachineResponse>(),
     effect: 'read',
     stale: 'refused',
     access: 'everybody',

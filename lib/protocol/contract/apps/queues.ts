@@ -328,7 +328,7 @@ const ofApps = { access: 'everybody', keyRole: 'coordinator', level: 5 } as cons
 
 /** @internal */
 export const queueMethods = {
-  /** Each entry is one command, and gets its own answer: which of its jobs are new, or its final rejection. */
+  /** Each entry is one command, and gets its own response: which of its jobs are new, or its final rejection. */
   'queues.add': defineMethod({
     params: v.strictObject({
       queue: name,

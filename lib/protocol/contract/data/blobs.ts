@@ -100,7 +100,7 @@ export const blobMethods = {
     keyRole: 'deployer',
     level: 5,
   }),
-  /** Answers with the offset to go on from, or null once the blob is stored. Data at any other offset is ignored. */
+  /** Responds with the offset to go on from, or null once the blob is stored. Data at any other offset is ignored. */
   'blobs.write': defineMethod({
     params: v.strictObject({ digest: blobDigest, offset: count, data: v.pipe(bytes, v.maxLength(writeBytesMax)) }),
     result: returns<number | null>(),

@@ -217,7 +217,7 @@ export const transferMethods = {
     target: ['name'],
     params: v.strictObject({ name, copy: maybe, to: maybe, force: v.boolean(), all: v.optional(v.boolean()) }),
   }),
-  /** With `forExport`, the answer is null unless a task writes the data. */
+  /** With `forExport`, the response is null unless a task writes the data. */
   'volumes.copy': defineMethod({
     ...forDeployers,
     params: v.strictObject({ name, to: maybe, forExport: v.boolean(), pin: v.optional(v.boolean()) }),
@@ -225,7 +225,7 @@ export const transferMethods = {
     effect: 'write',
     target: ['name'],
   }),
-  /** Begins to move all data off the node, in every namespace. The answer has the moves that are under way. */
+  /** Begins to move all data off the node, in every namespace. The response has the moves that are under way. */
   'volumes.evacuate': defineMethod({
     ...forDeployers,
     keyRole: 'clusterAdmin',
@@ -276,7 +276,7 @@ export const transferMethods = {
     params: v.strictObject({ name, copy: maybe, live: v.boolean(), have: bytesUpTo(haveBytesMax) }),
     audit: 'always',
   }),
-  /** Answers with the id of an upload, which `volumes.restore` takes once it is complete. */
+  /** Responds with the id of an upload, which `volumes.restore` takes once it is complete. */
   'volumes.upload': defineMethod({
     ...forDeployers,
     params: v.strictObject({ name, to: maybe, force: v.boolean() }),

@@ -1,4 +1,4 @@
-/** Matches lines of logs, and bounds how many of them an answer holds. Nodes and the leader share it. Pure. */
+/** Matches lines of logs, and bounds how many of them a response holds. Nodes and the leader share it. Pure. */
 
 import { jsonLine, jsonText, mayShow, piecesMax, plainText, TraceFinder } from '../../../model/tasks/log-text.js'
 import type { UnitLogLine } from '../../../model/tasks/task-io.js'
@@ -9,7 +9,7 @@ export interface LogLimit {
   readonly chars: number
 }
 
-/** A search yields at most this much. The leader holds the answer in memory, to sort it. */
+/** A search yields at most this much. The leader holds the response in memory, to sort it. */
 export const searchLimit: LogLimit = { lines: 10_000, chars: 16 * 1024 * 1024 }
 
 /** Lines can pass from a driver to a reader without any I/O. After this many, the event loop gets a turn. */
@@ -19,8 +19,8 @@ export function isSearch({ grep, untilMs, head }: LogRequest): boolean {
   return grep !== undefined || untilMs !== undefined || head !== undefined
 }
 
-/** Holds the answer to a search. No narrower time could reach the rest of one millisecond, so only its size is bounded. */
-export function searchAnswer<Line extends UnitLogLine>({ sinceMs, untilMs, head, tail }: LogRequest): BoundedLines<Line> {
+/** Holds the response to a search. No narrower time could reach the rest of one millisecond, so only its size is bounded. */
+export function searchResultBuffer<Line extends UnitLogLine>({ sinceMs, untilMs, head, tail }: LogRequest): BoundedLines<Line> {
   const limit = sinceMs !== undefined && sinceMs === untilMs ? { ...searchLimit, lines: Infinity } : searchLimit
   return new BoundedLines(limit, head ?? tail, head === undefined ? 'newest' : 'oldest')
 }

@@ -27,9 +27,9 @@ export interface LogLine {
   /** The running process has not ended this line yet. Only a search without `follow` yields such a line. */
   readonly unfinished?: true
   /**
-   * The line is from skein, and says why the answer is incomplete. Its `task` is ''.
+   * The line is from skein, and says why the response is incomplete. Its `task` is ''.
    * - `unanswered`: `node` did not respond, or runs a release that cannot search. If `node` is '', no manager responded.
-   * - `cut`: lines were left out, because the answer reached its limit of size or time.
+   * - `cut`: lines were left out, because the response reached its limit of size or time.
    * - `deleted`: the asked time begins before the lines that `node` still keeps.
    * - `tailed`: there are more lines than `tail` or `head` asked for. Only with `coverage`.
    */
@@ -86,15 +86,15 @@ const logRequest = v.strictObject({
 })
 
 /**
- * A line as a node sends it. Only the answer to `kept` has `task`. That answer begins with the mark `begin`, whose `at` is the
- * node's time: a following reader gets the earlier lines in this answer, and must follow the tasks from then on.
+ * A line as a node sends it. Only the response to `kept` has `task`. That response begins with the mark `begin`, whose `at` is the
+ * node's time: a following reader gets the earlier lines in this response, and must follow the tasks from then on.
  * @internal
  */
 export interface NodeLine extends Omit<LogLine, 'task' | 'node' | 'notice'> {
   readonly task?: string
   readonly mark?: 'begin' | 'full' | 'late'
   /**
-   * Lines up to these times may be deleted, for their age and for room. They end the answer in a second mark `begin`, which a
+   * Lines up to these times may be deleted, for their age and for room. They end the response in a second mark `begin`, which a
    * leader of 0.5.0 ignores.
    */
   readonly agedMs?: number
@@ -118,7 +118,7 @@ export const logMethods = {
   }),
 }
 
-/** Release 0.5.0 refuses `traces` and `coverage`. They only add to an answer, so it is asked again without them. @internal */
+/** Release 0.5.0 refuses `traces` and `coverage`. They only add to a response, so it is asked again without them. @internal */
 export function fromAnyRelease<Line>(
   request: LogRequest,
   open: (request: LogRequest) => AsyncIterable<Line>,

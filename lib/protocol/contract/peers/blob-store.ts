@@ -26,7 +26,7 @@ export const blobRequestSchema = v.variant('type', [
 export type BlobStoreRequest = Checked<v.InferOutput<typeof blobRequestSchema>>
 
 /** The names for `list`, and none for the other requests. */
-export const blobAnswerSchema = v.array(name)
+export const blobResponseSchema = v.array(name)
 
 export type AskBlobStore = (node: string, request: BlobStoreRequest, signal: AbortSignal) => Promise<readonly string[]>
 

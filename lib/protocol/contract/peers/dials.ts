@@ -4,7 +4,7 @@ import * as v from 'valibot'
 /** Allows for two lost SYNs, which Linux repeats after 1 and 3 s. */
 export const dialMs = 4_000
 /** Covers a node's dials, and fits into the default deadline of a call. */
-export const dialAnswerMs = dialMs + 1_500
+export const dialResponseMs = dialMs + 1_500
 export const faultLengthMax = 300
 
 const text = v.string()
@@ -23,8 +23,8 @@ export const dialRequestSchema = v.object({
 })
 
 /** In the order of the targets. Null for an attempt that says nothing about the address. */
-export const dialAnswerSchema = v.array(v.nullable(v.object({ fault })))
+export const dialResponseSchema = v.array(v.nullable(v.object({ fault })))
 
 export type DialRequest = v.InferOutput<typeof dialRequestSchema>
-export type DialAnswer = v.InferOutput<typeof dialAnswerSchema>
+export type DialResponse = v.InferOutput<typeof dialResponseSchema>
 export type AskDial = (request: DialRequest) => Promise<unknown>

@@ -19,14 +19,14 @@ export interface JoinApi {
    * ERR_SKEIN_TOO_LARGE (the labels are too large, or the cluster has reached its node limit),
    * ERR_SKEIN_FORBIDDEN (no proof of the key), ERR_SKEIN_NO_QUORUM
    */
-  join(request: JoinRequest, binding: Uint8Array): Promise<JoinAnswer>
+  join(request: JoinRequest, binding: Uint8Array): Promise<JoinResponse>
   /**
-   * Issues a new certificate for the role in the node's record. This call completes a pending promotion: the answer carries the
+   * Issues a new certificate for the role in the node's record. This call completes a pending promotion: the response carries the
    * node's new role and Raft id.
    * @throws {SkeinError} ERR_SKEIN_REMOVED, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PRECONDITION (the desired role
    * changed meanwhile; retry)
    */
-  renew(caller: Pick<Identity, 'node' | 'role' | 'key'>, request: KeyRequest, binding: Uint8Array): Promise<RenewAnswer>
+  renew(caller: Pick<Identity, 'node' | 'role' | 'key'>, request: KeyRequest, binding: Uint8Array): Promise<RenewResponse>
 }
 
 /** A key to be certified. */
@@ -76,7 +76,7 @@ interface OfRecord {
   readonly version: number
 }
 
-export interface JoinAnswer extends Certified, OfRecord {
+export interface JoinResponse extends Certified, OfRecord {
   /** The node's name as recorded in the cluster. */
   readonly name: string
   readonly role: TokenRole
@@ -87,7 +87,7 @@ export interface JoinAnswer extends Certified, OfRecord {
   readonly managers: readonly ManagerAddress[]
 }
 
-export interface RenewAnswer extends Certified, OfRecord {
+export interface RenewResponse extends Certified, OfRecord {
   readonly role: TokenRole
   /** Only for managers. */
   readonly raftId: number | undefined
@@ -104,7 +104,7 @@ export interface CredentialRequest extends KeyRequest {
   readonly token: TokenClaim | undefined
 }
 
-export interface CredentialAnswer extends Certified {
+export interface CredentialResponse extends Certified {
   readonly role: CertifiedRole
 }
 
@@ -162,7 +162,7 @@ const dataKey = v.nullish(
   ),
 )
 const whole = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
-const joinAnswerSchema = v.object({
+const joinResponseSchema = v.object({
   ...certified,
   name: v.string(),
   version: whole,
@@ -171,7 +171,7 @@ const joinAnswerSchema = v.object({
   dataKey,
   managers: v.array(v.object({ node: v.string(), address: v.string() })),
 })
-const renewAnswerSchema = v.object({
+const renewResponseSchema = v.object({
   ...certified,
   version: whole,
   role: token.role,
@@ -179,7 +179,7 @@ const renewAnswerSchema = v.object({
   dataKey,
   was: v.picklist(['manager', 'worker', 'operator', 'app', 'newcomer', 'returning', 'demoted']),
 })
-const credentialAnswerSchema = v.object({ ...certified, role: v.picklist(['manager', 'worker', 'operator', 'app']) })
+const credentialResponseSchema = v.object({ ...certified, role: v.picklist(['manager', 'worker', 'operator', 'app']) })
 const clusterKey = v.object({ id: whole, secret: bytes(keyBytes), removals: whole })
 const keyringSchema = v.object({ previous: v.nullish(clusterKey), primary: clusterKey, next: clusterKey, rotatedAtMs: whole })
 const trustUpdateSchema = v.object({
@@ -208,24 +208,24 @@ export function readCredentialRequest(value: unknown): CredentialRequest {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readJoinAnswer(value: unknown): JoinAnswer {
-  const { raftId, dataKey: given, ...rest } = read('the answer to join.join', joinAnswerSchema, value)
+export function readJoinResponse(value: unknown): JoinResponse {
+  const { raftId, dataKey: given, ...rest } = read('the answer to join.join', joinResponseSchema, value)
   return { ...rest, raftId: raftId ?? undefined, dataKey: given ?? undefined }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readRenewAnswer(value: unknown): RenewAnswer {
-  const { raftId, dataKey: given, ...rest } = read('the answer to join.renew', renewAnswerSchema, value)
+export function readRenewResponse(value: unknown): RenewResponse {
+  const { raftId, dataKey: given, ...rest } = read('the answer to join.renew', renewResponseSchema, value)
   return { ...rest, raftId: raftId ?? undefined, dataKey: given ?? undefined }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readCredentialAnswer(value: unknown): CredentialAnswer {
-  return read('the answer to join.credential', credentialAnswerSchema, value)
+export function readCredentialResponse(value: unknown): CredentialResponse {
+  return read('the answer to join.credential', credentialResponseSchema, value)
 }
 
 /** Addresses of managers. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readManagersAnswer(value: unknown): readonly string[] {
+export function readManagersResponse(value: unknown): readonly string[] {
   return read('the answer to join.managers', v.pipe(v.array(v.pipe(v.string(), v.maxLength(255))), v.maxLength(256)), value)
 }
 

@@ -18,12 +18,12 @@ export type ProxyRequest =
   | { readonly type: 'idle'; readonly services: readonly string[]; readonly holdMs?: number }
   /** Asks for addresses on the node that lead to these tasks or services, by id. */
   | { readonly type: 'addresses'; readonly tasks: readonly string[] }
-  /** Asks whether a connection passes to a task on another node. Earlier releases give no answer. */
+  /** Asks whether a connection passes to a task on another node. Earlier releases give no response. */
   | { readonly type: 'tunnel'; readonly task: string; readonly port: TaskPort }
   /** Asks whether a local task accepts connections. */
   | { readonly type: 'probe'; readonly task: string; readonly port: TaskPort }
 
-export interface ProxyAnswer {
+export interface ProxyResponse {
   readonly canaries?: readonly CanaryReport[] | undefined
   /** In the order of the request's services. */
   readonly idleMs?: readonly number[] | undefined

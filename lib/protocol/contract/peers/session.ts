@@ -25,7 +25,7 @@ export interface SessionApi {
    * @param observation sent only to a leader that has asked for it
    * @throws ERR_SKEIN_SESSION_INVALID, ERR_SKEIN_NOT_LEADER
    */
-  beat(node: string, session: string, agoMs?: number, observation?: Observation): Promise<BeatAnswer>
+  beat(node: string, session: string, agoMs?: number, observation?: Observation): Promise<BeatResponse>
   /** First one `complete` message, then `incremental` ones. @throws ERR_SKEIN_SESSION_INVALID */
   assignments(node: string, session: string, signal: AbortSignal): AsyncIterable<Assignments>
   /**
@@ -37,7 +37,7 @@ export interface SessionApi {
   leave(node: string, session: string, tasks?: 'keep'): Promise<void>
 }
 
-export interface BeatAnswer {
+export interface BeatResponse {
   /** Milliseconds until the next heartbeat is due. */
   readonly heartbeatMs: number
   /** Milliseconds since a majority last confirmed the sender's leadership. Absent if unconfirmed or not reported. */

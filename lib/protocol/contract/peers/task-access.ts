@@ -54,7 +54,7 @@ export const taskRequestSchema = v.variant('type', [
   v.object({ type: v.literal('write'), id, into: path }),
 ])
 
-export const taskAnswerSchema = v.variant('type', [
+export const taskResponseSchema = v.variant('type', [
   v.object({ type: v.literal('started'), task: id }),
   v.object({ type: v.literal('output'), stream: v.picklist(['stdout', 'stderr']), data: piece }),
   v.object({ type: v.literal('exit'), code: amount }),
@@ -83,10 +83,10 @@ export const taskAnswerSchema = v.variant('type', [
 
 export type TaskRequest = Checked<v.InferOutput<typeof taskRequestSchema>>
 
-export type TaskAnswer = v.InferOutput<typeof taskAnswerSchema>
+export type TaskResponse = v.InferOutput<typeof taskResponseSchema>
 
 /** Sends a request to a task on a node. */
-export type AskTask = (node: string, task: string, request: TaskRequest, signal: AbortSignal) => AsyncIterable<TaskAnswer>
+export type AskTask = (node: string, task: string, request: TaskRequest, signal: AbortSignal) => AsyncIterable<TaskResponse>
 
 export function* piecesOf(data: Uint8Array): Generator<Uint8Array> {
   for (let at = 0; at < data.length; at += pieceBytesMax) yield data.subarray(at, at + pieceBytesMax)

@@ -7,7 +7,7 @@ import { applyTo, type StateMachine } from '../state-machine.js'
 import { type Summary, Tally } from '../summary.js'
 
 export interface ApplierHooks {
-  /** A command was applied, and the machine answered. */
+  /** A command was applied, and the machine responded. */
   command(entry: Entry, result: unknown): void
   /** An entry without data: the first of a term, or a conf change that was refused. */
   empty(entry: Entry): void

@@ -72,7 +72,7 @@ export class Reader {
     this.#ask(this.#reads.askAgain())
   }
 
-  answered(readStates: readonly ReadState[]): void {
+  onReadStates(readStates: readonly ReadState[]): void {
     for (const readState of readStates) this.#reads.confirmed(readState)
   }
 

@@ -3,8 +3,8 @@ import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { Message, RaftId, Snapshot } from '../../core/index.js'
 import type { PartialSnapshot, RaftDisk, SnapshotDigest } from '../../wal/index.js'
 import type { SnapshotTransfer } from './outgoing-snapshots.js'
-import { decodeRequest, encodeAnswer, type PieceRequest } from './piece-codec.js'
-import { type Answer, PieceReceiver } from './piece-protocol.js'
+import { decodeRequest, encodeResponse, type PieceRequest } from './piece-codec.js'
+import { PieceReceiver, type PieceResponse } from './piece-protocol.js'
 
 const debug = createDebug('skein:raft')
 /** Limit on queued pieces. A well-behaved sender has two in flight. */
@@ -52,7 +52,7 @@ export class IncomingSnapshots {
   }
 
   /**
-   * Takes one piece, in the order they come; resolves with the answer for its sender.
+   * Takes one piece, in the order they come; resolves with the response for its sender.
    * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_WIRE_VERSION, ERR_SKEIN_BUSY, ERR_SKEIN_STOPPED
    */
   async receive(from: RaftId, piece: Uint8Array): Promise<Uint8Array> {
@@ -60,11 +60,11 @@ export class IncomingSnapshots {
     if (this.#waiting >= waitingMax)
       throw new SkeinError('ERR_SKEIN_BUSY', 'too many pieces of snapshots wait', { limit: 'pieces' })
     this.#waiting++
-    const answer = this.#last.then(() => this.#answer(from, request))
+    const response = this.#last.then(() => this.#respond(from, request))
     // An error goes to this piece's sender and must not fail the next piece.
-    this.#last = answer.catch(() => undefined)
+    this.#last = response.catch(() => undefined)
     try {
-      return encodeAnswer(await answer)
+      return encodeResponse(await response)
     } finally {
       this.#waiting--
     }
@@ -76,7 +76,7 @@ export class IncomingSnapshots {
     await this.#last
   }
 
-  async #answer(from: RaftId, request: PieceRequest): Promise<Answer> {
+  async #respond(from: RaftId, request: PieceRequest): Promise<PieceResponse> {
     this.#rejectIfStopped()
     try {
       return request.type === 'offer' ? await this.#offer(from, request) : await this.#piece(request)
@@ -89,7 +89,7 @@ export class IncomingSnapshots {
     }
   }
 
-  async #offer(from: RaftId, { digest, isIntact, frame }: Offer): Promise<Answer> {
+  async #offer(from: RaftId, { digest, isIntact, frame }: Offer): Promise<PieceResponse> {
     const { open, position, disk } = this.#parts
     if (!isIntact)
       throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'snapshot: the offer was damaged on its way', { path: 'snapshot' })
@@ -110,7 +110,7 @@ export class IncomingSnapshots {
     return next === 'whole' ? await this.#finish() : next
   }
 
-  async #piece({ digest, offset, bytes, isIntact }: Piece): Promise<Answer> {
+  async #piece({ digest, offset, bytes, isIntact }: Piece): Promise<PieceResponse> {
     const verdict = this.#pieces.piece({ digest, offset, sizeBytes: bytes.length, isIntact })
     if (verdict !== 'write') return verdict
     await this.#partial?.append(bytes)
@@ -118,7 +118,7 @@ export class IncomingSnapshots {
     return next === 'whole' ? await this.#finish() : next
   }
 
-  async #finish(): Promise<Answer> {
+  async #finish(): Promise<PieceResponse> {
     const [partial, offered] = [this.#partial, this.#offered]
     if (partial === undefined || offered === undefined)
       throw new SkeinError('ERR_SKEIN_ABORTED', 'no snapshot is being received', { what: 'snapshot' })
@@ -128,13 +128,13 @@ export class IncomingSnapshots {
     return this.#tell(offered.message)
   }
 
-  #tell(message: SnapshotMessage): Answer {
+  #tell(message: SnapshotMessage): PieceResponse {
     this.#parts.stored(message)
     return { type: 'done' }
   }
 
   /** Discards the file and starts again when every piece arrived intact but the file fails verification. */
-  async #startOver(digest: SnapshotDigest, error: unknown): Promise<Answer> {
+  async #startOver(digest: SnapshotDigest, error: unknown): Promise<PieceResponse> {
     const offered = this.#offered
     await this.#drop(error)
     this.#offered = offered

@@ -9,7 +9,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { Random } from '../../../base/random.js'
 import type { ConfState, Message, RaftId, Snapshot } from '../../core/index.js'
 import type { RaftDisk, SnapshotDigest, SnapshotId, SnapshotReader } from '../../wal/index.js'
-import { allocatePiece, decodeAnswer, encodeOffer, pieceBytes, pieceOf, sealPiece } from './piece-codec.js'
+import { allocatePiece, decodeResponse, encodeOffer, pieceBytes, pieceOf, sealPiece } from './piece-codec.js'
 import { PieceSender, type SenderStep } from './piece-protocol.js'
 
 const debug = createDebug('skein:raft')
@@ -19,7 +19,7 @@ const window = 2
 const setbacksMax = 8
 const pauses = { firstMs: 100, maxMs: 5000 }
 /** A piece counts as lost if it is not answered within this time. */
-const answerMs = 30_000
+const responseTimeoutMs = 30_000
 
 export interface OutgoingParts {
   readonly disk: RaftDisk
@@ -28,7 +28,7 @@ export interface OutgoingParts {
   readonly bytesPerSecond: number
   /** The core's message as a frame. */
   frame(message: Message): Uint8Array
-  /** Carries one piece on a path of its own; resolves with the peer's answer. */
+  /** Carries one piece on a path of its own; resolves with the peer's response. */
   carry(to: RaftId, piece: Uint8Array, signal: AbortSignal): Promise<Uint8Array>
   /** The peer's match index; undefined if the peer is not a member or has been silent too long. */
   matchOf(to: RaftId): number | undefined
@@ -152,13 +152,15 @@ export class OutgoingSnapshots {
     /** Reuse the buffers of answered pieces to avoid garbage collection pauses. */
     const free: Buffer[] = []
     const ask = async (step: SenderStep, request: Buffer): Promise<void> => {
-      const cancel = this.#parts.clock.after(answerMs, () => broken.abort(new Error(`no response within ${answerMs} ms`)))
+      const cancel = this.#parts.clock.after(responseTimeoutMs, () =>
+        broken.abort(new Error(`no response within ${responseTimeoutMs} ms`)),
+      )
       try {
-        const answer = decodeAnswer(await abortable(this.#parts.carry(to, request, signal), signal, 'snapshot'))
-        if (answer.type === 'refused') debug('%d refused a piece: %s', to, answer.message)
-        pieces.answered(step.round, answer)
+        const response = decodeResponse(await abortable(this.#parts.carry(to, request, signal), signal, 'snapshot'))
+        if (response.type === 'refused') debug('%d refused a piece: %s', to, response.message)
+        pieces.onResponse(step.round, response)
         if (step.type === 'piece') free.push(request)
-        isOver ||= answer.type === 'refused'
+        isOver ||= response.type === 'refused'
       } catch (error) {
         debug('a piece to %d was lost: %s', to, messageOf(error))
         pieces.broken(step.round)

@@ -8,18 +8,18 @@ import { crc32 } from 'node:zlib'
 import { SkeinError } from '../../../base/errors.js'
 import { badMessage } from '../../../base/wire/index.js'
 import type { SnapshotDigest } from '../../wal/index.js'
-import type { Answer } from './piece-protocol.js'
+import type { PieceResponse } from './piece-protocol.js'
 
 /** Bytes of the file that travel together: few enough to be sent, checked and written within a millisecond or two. */
 export const pieceBytes = 512 * 1024
 /** Larger requests are refused without being decoded. */
 const requestLimitBytes = 4 * pieceBytes
-const answerLimitBytes = 4096
+const responseLimitBytes = 4096
 const messageMaxChars = 500
 const version = 1
 const checksumAt = 38
 const headBytes = checksumAt + 4
-const answerHeadBytes = 10
+const responseHeadBytes = 10
 
 export type PieceRequest = {
   readonly digest: SnapshotDigest
@@ -30,7 +30,7 @@ export type PieceRequest = {
   | { readonly type: 'piece'; readonly offset: number; readonly bytes: Uint8Array }
 )
 
-const answers = ['want', 'again', 'done', 'refused'] as const
+const responseKinds = ['want', 'again', 'done', 'refused'] as const
 
 export function encodeOffer(digest: SnapshotDigest, frame: Uint8Array): Buffer {
   return encodeRequest(0, digest, 0, frame)
@@ -77,22 +77,22 @@ export function decodeRequest(request: Uint8Array): PieceRequest {
   throw badMessage(path, 'an offer or a piece', kind)
 }
 
-export function encodeAnswer(answer: Answer): Uint8Array {
-  const message = answer.type === 'refused' ? `${answer.code}\n${answer.message.slice(0, messageMaxChars)}` : ''
-  const bytes = Buffer.alloc(answerHeadBytes + Buffer.byteLength(message))
+export function encodeResponse(response: PieceResponse): Uint8Array {
+  const message = response.type === 'refused' ? `${response.code}\n${response.message.slice(0, messageMaxChars)}` : ''
+  const bytes = Buffer.alloc(responseHeadBytes + Buffer.byteLength(message))
   bytes[0] = version
-  bytes[1] = answers.indexOf(answer.type)
-  bytes.writeDoubleLE('offset' in answer ? answer.offset : 0, 2)
-  bytes.write(message, answerHeadBytes)
+  bytes[1] = responseKinds.indexOf(response.type)
+  bytes.writeDoubleLE('offset' in response ? response.offset : 0, 2)
+  bytes.write(message, responseHeadBytes)
   return bytes
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_WIRE_VERSION */
-export function decodeAnswer(answer: Uint8Array): Answer {
+export function decodeResponse(response: Uint8Array): PieceResponse {
   const path = 'snapshot answer'
-  requireLength(answer, answerHeadBytes, answerLimitBytes, path)
-  const view = Buffer.from(answer.buffer, answer.byteOffset, answer.length)
-  const type = answers[view[1] as number]
+  requireLength(response, responseHeadBytes, responseLimitBytes, path)
+  const view = Buffer.from(response.buffer, response.byteOffset, response.length)
+  const type = responseKinds[view[1] as number]
   switch (type) {
     case 'want':
     case 'again':
@@ -100,7 +100,7 @@ export function decodeAnswer(answer: Uint8Array): Answer {
     case 'done':
       return { type }
     case 'refused': {
-      const [code = '', ...lines] = view.toString('utf8', answerHeadBytes).split('\n')
+      const [code = '', ...lines] = view.toString('utf8', responseHeadBytes).split('\n')
       return { type, code, message: lines.join('\n') }
     }
     default:

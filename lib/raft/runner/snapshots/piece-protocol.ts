@@ -6,7 +6,7 @@
 import { assert } from '../../../base/assert.js'
 import type { SnapshotDigest } from '../../wal/index.js'
 
-export type Answer =
+export type PieceResponse =
   /** Accepted. Continue from `offset`. */
   | { readonly type: 'want'; readonly offset: number }
   /** Rejected. Resend from `offset`. */
@@ -16,7 +16,7 @@ export type Answer =
   /** The receiver cannot accept the snapshot now. */
   | { readonly type: 'refused'; readonly code: string; readonly message: string }
 
-/** The next request to send. Pass its `round` to `answered`, so that answers from a failed round are ignored. */
+/** The next request to send. Pass its `round` to `onResponse`, so that responses from a failed round are ignored. */
 export type SenderStep =
   | { readonly type: 'offer'; readonly round: number }
   | { readonly type: 'piece'; readonly round: number; readonly offset: number; readonly sizeBytes: number }
@@ -35,7 +35,7 @@ export class PieceSender {
   /** The receiver has every byte before this offset. */
   #wanted = 0
   #next = 0
-  #unanswered = 0
+  #inFlight = 0
   #furthest = 0
   #setbacks = 0
 
@@ -57,7 +57,7 @@ export class PieceSender {
     return this.#setbacks
   }
 
-  /** What to send now; undefined while an answer must come first, and when it is done. */
+  /** What to send now; undefined while a response must come first, and when it is done. */
   next(): SenderStep | undefined {
     const { sizeBytes, pieceBytes, window } = this.#options
     const round = this.#round
@@ -65,20 +65,20 @@ export class PieceSender {
       this.#phase = 'offered'
       return { type: 'offer', round }
     }
-    if (this.#phase !== 'sending' || this.#unanswered >= window || this.#next >= sizeBytes) return undefined
+    if (this.#phase !== 'sending' || this.#inFlight >= window || this.#next >= sizeBytes) return undefined
     const offset = this.#next
     const pieceSize = Math.min(pieceBytes, sizeBytes - offset)
     this.#next += pieceSize
-    this.#unanswered++
+    this.#inFlight++
     return { type: 'piece', round, offset, sizeBytes: pieceSize }
   }
 
-  answered(round: number, answer: Answer): void {
+  onResponse(round: number, response: PieceResponse): void {
     if (round !== this.#round || this.#phase === 'done') return
-    if (answer.type === 'done') this.#phase = 'done'
-    else if (answer.type === 'refused' || answer.offset < 0 || answer.offset > this.#options.sizeBytes) this.broken(round)
-    else if (this.#phase === 'offered') this.#begin(answer.offset)
-    else this.#onPiece(answer)
+    if (response.type === 'done') this.#phase = 'done'
+    else if (response.type === 'refused' || response.offset < 0 || response.offset > this.#options.sizeBytes) this.broken(round)
+    else if (this.#phase === 'offered') this.#begin(response.offset)
+    else this.#onPiece(response)
   }
 
   /** Ends the round after a link failure or rejection. The next step is a new offer. */
@@ -87,7 +87,7 @@ export class PieceSender {
     this.#setbacks++
     this.#round++
     this.#phase = 'offer'
-    this.#unanswered = 0
+    this.#inFlight = 0
   }
 
   #begin(offset: number): void {
@@ -98,17 +98,17 @@ export class PieceSender {
     if (offset === this.#options.sizeBytes) this.broken(this.#round)
   }
 
-  #onPiece(answer: Extract<Answer, { readonly offset: number }>): void {
-    assert(this.#unanswered > 0, 'an answer belongs to a piece')
-    this.#unanswered--
-    if (answer.type === 'want') this.#learn(Math.max(answer.offset, this.#wanted))
+  #onPiece(response: Extract<PieceResponse, { readonly offset: number }>): void {
+    assert(this.#inFlight > 0, 'an answer belongs to a piece')
+    this.#inFlight--
+    if (response.type === 'want') this.#learn(Math.max(response.offset, this.#wanted))
     else {
       this.#setbacks++
-      this.#wanted = answer.offset
+      this.#wanted = response.offset
       this.#phase = 'going-back'
     }
-    if (this.#unanswered > 0) return
-    // No piece is in flight, so continue from the offset in the last answer.
+    if (this.#inFlight > 0) return
+    // No piece is in flight, so continue from the offset in the last response.
     if (this.#phase === 'going-back') this.#phase = 'sending'
     if (this.#next >= this.#options.sizeBytes && this.#wanted === this.#options.sizeBytes) this.broken(this.#round)
     else if (this.#next > this.#wanted) this.#next = this.#wanted
@@ -131,7 +131,7 @@ export interface PieceHead {
   readonly isIntact: boolean
 }
 
-export type ReceiverVerdict = 'write' | Answer
+export type ReceiverVerdict = 'write' | PieceResponse
 
 export class PieceReceiver {
   #digest: SnapshotDigest | undefined
@@ -143,7 +143,7 @@ export class PieceReceiver {
   }
 
   /** Switches to receiving this snapshot, of which `haveBytes` are already stored. */
-  begin(digest: SnapshotDigest, haveBytes: number): 'whole' | Answer {
+  begin(digest: SnapshotDigest, haveBytes: number): 'whole' | PieceResponse {
     this.#digest = digest
     this.#haveBytes = haveBytes
     return haveBytes === digest.sizeBytes ? 'whole' : { type: 'want', offset: haveBytes }
@@ -158,7 +158,7 @@ export class PieceReceiver {
   }
 
   /** The piece of the last verdict is in the file. */
-  wrote(sizeBytes: number): 'whole' | Answer {
+  wrote(sizeBytes: number): 'whole' | PieceResponse {
     assert(this.#digest !== undefined, 'a piece is written only during a transfer')
     this.#haveBytes += sizeBytes
     return this.#haveBytes === this.#digest.sizeBytes ? 'whole' : { type: 'want', offset: this.#haveBytes }

@@ -15,7 +15,7 @@ export interface RaftTransport {
   send(to: RaftId, frame: Uint8Array, lane: RaftLane): boolean
   /**
    * Sends one snapshot piece of about 512 KiB and resolves with the result of the peer's `receiveSnapshotPiece`. Rejects on
-   * failure or abort. Two pieces are in flight at once, and a piece's buffer is reused after the answer. Use a separate
+   * failure or abort. Two pieces are in flight at once, and a piece's buffer is reused after the response. Use a separate
    * connection, or frames will queue behind the pieces.
    */
   sendSnapshotPiece(to: RaftId, piece: Uint8Array, signal: AbortSignal): Promise<Uint8Array>

@@ -30,7 +30,7 @@ export class RoundTrips {
     }
   }
 
-  /** Milliseconds, smoothed; undefined before the first answer in this term. */
+  /** Milliseconds, smoothed; undefined before the first response in this term. */
   ofMs(id: RaftId): number | undefined {
     return this.#smoothedMs.get(id)
   }

@@ -1,4 +1,4 @@
-/** A node's answer about the lines that it has of a service. It reads from the wanted end, and stops when it has enough. */
+/** A node's response about the lines that it has of a service. It reads from the wanted end, and stops when it has enough. */
 import { isUtf8 } from 'node:buffer'
 import { messageOf } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
@@ -13,7 +13,7 @@ import {
   type LogLimit,
   linesPerTurn,
   matching,
-  searchAnswer,
+  searchResultBuffer,
   textTest,
 } from '../../../protocol/contract/insight/log-search.js'
 import type { LogRequest, NodeLine } from '../../../protocol/contract/insight/logs.js'
@@ -59,7 +59,7 @@ export async function* searchKept(
   const groups = isSearch(request) ? [logs] : [...listed.map((log) => [log]), logs.filter(({ source }) => source === undefined)]
   const filter = request.follow ? { ...request, untilMs: beganMs - 1 } : request
   for (const group of groups) {
-    const found: Found = isSearch(request) ? searchAnswer(request) : new BoundedLines(readLimit, request.tail)
+    const found: Found = isSearch(request) ? searchResultBuffer(request) : new BoundedLines(readLimit, request.tail)
     const late = new AbortController()
     const cancel = clock.after(scanMs, () => late.abort())
     const abort = (): void => late.abort()

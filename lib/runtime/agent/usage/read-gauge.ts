@@ -10,16 +10,16 @@ import { addressOf, type ProbeTarget } from '../health-probe.js'
 import { gaugeIn } from './gauge-text.js'
 
 /** Below the time between two readings. */
-const answerMs = 1_500
-/** About 10,000 series. The node holds the answers of many tasks at once. */
-const answerBytesMax = 1024 * 1024
+const responseTimeoutMs = 1_500
+/** About 10,000 series. The node holds the responses of many tasks at once. */
+const responseBytesMax = 1024 * 1024
 
 /** Never rejects. */
 export async function readGauge(source: GaugeSource, target: ProbeTarget): Promise<Pick<TaskFigures, 'metric' | 'metricFault'>> {
-  const signal = AbortSignal.timeout(answerMs)
+  const signal = AbortSignal.timeout(responseTimeoutMs)
   const gauge = await fetchText(source, target, signal).then(
     (text) => gaugeIn(text, source.name),
-    (error: unknown) => ({ fault: signal.aborted ? `no response within ${answerMs} ms` : messageOf(error) }),
+    (error: unknown) => ({ fault: signal.aborted ? `no response within ${responseTimeoutMs} ms` : messageOf(error) }),
   )
   if ('value' in gauge) return { metric: gauge.value }
   return { metricFault: `gauge ${source.name} at ${source.path}: ${gauge.fault}`.slice(0, faultLengthMax) }
@@ -41,7 +41,8 @@ async function fetchText({ path, port }: GaugeSource, target: ProbeTarget, signa
     let text = ''
     for await (const piece of response.setEncoding('latin1')) {
       text += piece
-      if (text.length > answerBytesMax) throw new Error('the response is larger than 1 MiB; serve the gauge at a path of its own')
+      if (text.length > responseBytesMax)
+        throw new Error('the response is larger than 1 MiB; serve the gauge at a path of its own')
     }
     return text
   } finally {

@@ -44,7 +44,7 @@ export interface ContainerParts {
   wasPausedWithin(ms: number): boolean
   /** Reports a failed request, which may mean that the engine is in trouble. */
   failed(): void
-  /** Reports that the engine has stopped answering for the running container. */
+  /** Reports that the engine has stopped responding for the running container. */
   lost(): void
   entered(phase: ContainerPhase): void
   /** What to add to the error of a run. */
@@ -272,7 +272,7 @@ export class ContainerUnit implements Unit {
           exit = await engine
             .call<{ StatusCode?: number }>('POST', `${this.#path}/wait`, { timeoutMs: Number.POSITIVE_INFINITY })
             .catch(ignoring(404))
-        // A starting engine accepts connections long before it answers.
+        // A starting engine accepts connections long before it responds.
         const deadline =
           lostAtMs === undefined ? {} : { timeoutMs: Math.max(1_000, lostAtMs + containerWaitMs - performance.now()) }
         const found = await engine.read<Inspected>(`${this.#path}/json`, deadline).catch(ignoring(404))
@@ -329,7 +329,7 @@ export class ContainerUnit implements Unit {
     this.#hasExited = true
     this.#attached.resolve(undefined)
     this.#parts.entered('ended')
-    // A lost engine may take minutes to answer, and the replacement must not wait for that.
+    // A lost engine may take minutes to respond, and the replacement must not wait for that.
     if (this.#isEngineAway) {
       this.#log.close()
       this.#ended.resolve(end)

@@ -3,7 +3,7 @@ import type Dockerode from 'dockerode'
 import type { Assigned } from '../driver.js'
 import { type ContainerSetting, containerName, createBody } from './create-body.js'
 import { type Engine, ignoring, statusOf } from './engine.js'
-import { answerWithinMs } from './engine-watch.js'
+import { engineTimeoutMs } from './engine-watch.js'
 import { isMark } from './images/image-marks.js'
 import { label, ofNode } from './labels.js'
 
@@ -40,7 +40,7 @@ export async function ownContainer(
   name: string,
 ): Promise<Dockerode.ContainerInspectInfo | undefined> {
   const path = `/containers/${name}/json`
-  const found = await engine.read<Dockerode.ContainerInspectInfo>(path, { timeoutMs: answerWithinMs }).catch(ignoring(404))
+  const found = await engine.read<Dockerode.ContainerInspectInfo>(path, { timeoutMs: engineTimeoutMs }).catch(ignoring(404))
   return found?.Config.Labels?.[label.node] === node ? found : undefined
 }
 

@@ -29,7 +29,7 @@ import type { DockerData } from './data/docker-data.js'
 import { Holders } from './data/holders.js'
 import { EngineDisk } from './disk/engine-disk.js'
 import { Engine, ignoring } from './engine.js'
-import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
+import { type EngineInfo, EngineWatch, engineTimeoutMs, hidesBridges } from './engine-watch.js'
 import { HostCheck } from './host/host-check.js'
 import { isProbe } from './host/probe.js'
 import type { DockerStore } from './images/image-store.js'
@@ -271,7 +271,7 @@ export class DockerDriver {
 
   /** Containers that were not stopped keep running, unless the guard removes them. */
   async close(): Promise<void> {
-    const timer = setTimeout(() => this.#engine.close(), answerWithinMs)
+    const timer = setTimeout(() => this.#engine.close(), engineTimeoutMs)
     this.#sent.close()
     await this.disk.close()
     await this.#hostCheck.close()

@@ -1,4 +1,4 @@
-/** Finds out whether the engine can take containers: it answers in time, is recent enough, and has disk space. */
+/** Finds out whether the engine can take containers: it responds in time, is recent enough, and has disk space. */
 import { statfs } from 'node:fs/promises'
 import { messageOf } from '../../../base/errors.js'
 import { driverPhrases } from '../../../model/legacy-text/tasks.js'
@@ -40,7 +40,7 @@ const troubledPeriodMs = 1_000
 /** A reload of the engine can enable `live-restore`, so its settings are read again about once a minute. */
 const checksPerReading = 12
 /** With a shorter deadline, an engine that starts many containers on a small host would count as slow. */
-export const answerWithinMs = 10_000
+export const engineTimeoutMs = 10_000
 /** Below this, containers fail in obscure ways. A larger reserve would shut out nodes that can still run small images. */
 export const freeBytesMin = 32 * 1024 ** 2
 
@@ -65,7 +65,7 @@ export class EngineWatch {
     return this.#status
   }
 
-  /** Undefined while the engine does not answer. */
+  /** Undefined while the engine does not respond. */
   get info(): EngineInfo | undefined {
     return this.#info
   }
@@ -78,7 +78,7 @@ export class EngineWatch {
     this.#timer = setTimeout(() => {
       this.#status = { ...this.#status, trouble: "the Docker engine's disk does not respond" }
       this.#checked(true)
-    }, 4 * answerWithinMs).unref()
+    }, 4 * engineTimeoutMs).unref()
     this.#checking = this.#probe().then((status) => {
       this.#checking = undefined
       this.stop()
@@ -96,7 +96,7 @@ export class EngineWatch {
   }
 
   async #probe(): Promise<DriverStatus> {
-    const timeoutMs = answerWithinMs
+    const timeoutMs = engineTimeoutMs
     let { runtime = '' } = this.#status
     try {
       // The engine spawns processes to answer /version and /info. The periodic check asks for something cheaper.
@@ -120,7 +120,7 @@ export class EngineWatch {
   }
 
   async #readLiveRestore(): Promise<void> {
-    const info = await this.#engine.read<EngineInfo>('/info', { timeoutMs: answerWithinMs }).catch(() => undefined)
+    const info = await this.#engine.read<EngineInfo>('/info', { timeoutMs: engineTimeoutMs }).catch(() => undefined)
     if (info !== undefined) this.hasLiveRestore = info.LiveRestoreEnabled === true
   }
 }

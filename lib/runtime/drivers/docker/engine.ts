@@ -70,7 +70,7 @@ export function isPodman({ Components }: EngineVersion): boolean {
   return (Components ?? []).some(({ Name }) => Name.startsWith('Podman'))
 }
 
-/** The HTTP status with which the engine refused a request. Undefined if it did not answer. */
+/** The HTTP status with which the engine refused a request. Undefined if it did not respond. */
 export function statusOf(error: unknown): number | undefined {
   return (error as { statusCode?: number } | undefined)?.statusCode
 }
@@ -85,7 +85,7 @@ export function ignoring(...statuses: readonly number[]): (error: unknown) => un
 
 export class Engine {
   readonly socket: string
-  /** Connections are not reused: an engine that shuts down refuses new ones, but still answers on old ones. */
+  /** Connections are not reused: an engine that shuts down refuses new ones, but still responds on old ones. */
   readonly #agent = new Agent({ keepAlive: false })
   #api: string | undefined
   #version: EngineVersion | undefined
@@ -103,7 +103,7 @@ export class Engine {
     return `${isPodman(version) ? 'Podman' : 'Docker'} ${version.Version}, API ${this.#api}`
   }
 
-  /** The answer to the last greeting. Asking again is costly, because the engine spawns processes for it. */
+  /** The response to the last greeting. Asking again is costly, because the engine spawns processes for it. */
   async version(signal: AbortSignal): Promise<EngineVersion> {
     return this.#version ?? (await this.read<EngineVersion>('/version', { signal }))
   }
@@ -116,10 +116,10 @@ export class Engine {
   call<T = unknown>(method: Method, path: string, request: EngineRequest = {}): Promise<T> {
     return this.#within(request, async (signal) => {
       const response = await responseTo(this.#send(method, this.#versioned(path), request, signal))
-      const answer = await text(response)
-      const body = jsonIn(answer)
+      const responseText = await text(response)
+      const body = jsonIn(responseText)
       if (isSuccess(response) && (body !== undefined || method !== 'GET')) return body as T
-      throw rejectionOf(response, answer)
+      throw rejectionOf(response, responseText)
     })
   }
 
@@ -251,15 +251,15 @@ function isSuccess({ statusCode = 0 }: IncomingMessage): boolean {
   return successes.includes(statusCode)
 }
 
-function jsonIn(answer: string): unknown {
+function jsonIn(body: string): unknown {
   try {
-    return /^(?:[[{]|null)/.test(answer) ? JSON.parse(answer) : undefined
+    return /^(?:[[{]|null)/.test(body) ? JSON.parse(body) : undefined
   } catch {
     return undefined // the caller reports the text
   }
 }
 
-function rejectionOf({ statusCode = 0 }: IncomingMessage, answer: string): Error {
-  const { message, error } = (jsonIn(answer) ?? {}) as { readonly message?: string; readonly error?: string }
-  return Object.assign(new Error(message || error || answer || `the engine answers with HTTP ${statusCode}`), { statusCode })
+function rejectionOf({ statusCode = 0 }: IncomingMessage, body: string): Error {
+  const { message, error } = (jsonIn(body) ?? {}) as { readonly message?: string; readonly error?: string }
+  return Object.assign(new Error(message || error || body || `the engine answers with HTTP ${statusCode}`), { statusCode })
 }

@@ -115,7 +115,7 @@ interface EngineFacts {
 
 const facts = new WeakMap<Engine, EngineFacts>()
 
-/** Cached, because the engine spawns processes to answer. */
+/** Cached, because the engine spawns processes to respond. */
 export async function factsOf(engine: Engine, signal: AbortSignal): Promise<EngineFacts> {
   const found = facts.get(engine) ?? (await engine.read<EngineFacts>('/info', { signal }))
   facts.set(engine, found)

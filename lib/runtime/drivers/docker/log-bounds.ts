@@ -29,7 +29,7 @@ export class LogBounds {
       await remove(id)
       return undefined
     }
-    // Containers wait for the first answer, so that only one of them is created twice.
+    // Containers wait for the first response, so that only one of them is created twice.
     const first = await (this.#isEngineBounded === undefined
       ? this.#oneByOne(async () => (this.#isEngineBounded === undefined ? await attempt() : undefined))
       : undefined)

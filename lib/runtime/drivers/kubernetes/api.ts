@@ -25,7 +25,7 @@ export interface Call {
   readonly signal?: AbortSignal | undefined
 }
 
-/** A rejection by the API server, or with status 0 the lack of an answer. */
+/** A rejection by the API server, or with status 0 the lack of a response. */
 export class ApiError extends Error {
   readonly status: number
   readonly retryAfterMs: number
@@ -58,7 +58,7 @@ export function retryMs(attempt: number, error: unknown): number {
 }
 
 /** Admission webhooks may take 30 s. */
-const answerMs = 35_000
+const responseTimeoutMs = 35_000
 /** More requests at once each cost a TLS handshake, and only queue in the API server. */
 const callsAtOnceMax = 8
 /** A server that has just started denies every right until it has read the Roles. For this long, a denial counts as passing. */
@@ -81,7 +81,7 @@ export class Api {
   call<T>(method: string, path: string, call: Call = {}): Promise<T> {
     return this.#inTurn(async () => {
       const response = await this.open(method, path, call)
-      const timer = setTimeout(() => response.destroy(), answerMs)
+      const timer = setTimeout(() => response.destroy(), responseTimeoutMs)
       try {
         return (await json(response)) as T
       } catch (error) {
@@ -117,7 +117,10 @@ export class Api {
         whenAborted(signal, () => sent.destroy()),
       )
     const body = JSON.stringify(call.body) ?? ''
-    const timer = setTimeout(() => sent.destroy(new Error(`no response within ${answerMs / 1_000} s`)), answerMs)
+    const timer = setTimeout(
+      () => sent.destroy(new Error(`no response within ${responseTimeoutMs / 1_000} s`)),
+      responseTimeoutMs,
+    )
     try {
       // Node announces no length for the body of a DELETE.
       sent.setHeader('content-length', Buffer.byteLength(body)).end(body)
@@ -136,7 +139,7 @@ export class Api {
   /** A WebSocket that is still connecting. */
   socket(path: string, protocols: string[], call: Call): WebSocket {
     const { url, options } = this.#target(path, call)
-    return new WebSocket(url, protocols, { ...options, handshakeTimeout: answerMs })
+    return new WebSocket(url, protocols, { ...options, handshakeTimeout: responseTimeoutMs })
   }
 
   /** Resolves with false if the signal or `close` ends the pause. */
@@ -155,7 +158,7 @@ export class Api {
     try {
       reason = String(JSON.parse(body).message ?? reason)
     } catch {
-      // A proxy, or the API server's limit on requests, answers in plain text.
+      // A proxy, or the API server's limit on requests, responds in plain text.
     }
     if (status === 403 && performance.now() - this.#awayAtMs < startingMs)
       return new ApiError(503, `Kubernetes returned 403, just after an outage: ${reason}`)

@@ -245,7 +245,7 @@ class Pods {
       return await this.#api.insist<LivePod>('POST', 'pods', { query: strict, body, signal }, onRetry)
     } catch (error) {
       if (!isDuplicate(error)) throw error
-      // The answer to an earlier attempt was lost.
+      // The response to an earlier attempt was lost.
       const pod = await this.#api.insist<LivePod>('GET', `pods/${name}`, { signal }, onRetry)
       if (pod.metadata.labels?.[peerLabel] === owner) return pod
       throw error

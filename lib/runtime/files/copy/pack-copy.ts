@@ -5,7 +5,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { archiveEnd, headerOf, paddingOf } from '../tar.js'
 import { readLink } from '../windows-files.js'
 
-/** Each piece of an upload waits for an answer, so small files travel together. */
+/** Each piece of an upload waits for a response, so small files travel together. */
 const chunkBytes = 64 * 1024
 
 /**

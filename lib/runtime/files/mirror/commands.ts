@@ -6,11 +6,11 @@ import type { SendOptions } from './send.js'
 export type MoverCommand =
   /** The mover ends when this connection does. */
   | { readonly type: 'hold' }
-  /** Answers with JSON: a `RootLook` for each root. */
+  /** Responds with JSON: a `RootLook` for each root. */
   | { readonly type: 'look' }
-  /** Answers with JSON: a `Peek` for each root. */
+  /** Responds with JSON: a `Peek` for each root. */
   | { readonly type: 'peek'; readonly markers: readonly string[] }
-  /** Answers with JSON: the space that each root takes, and the space on the disks. */
+  /** Responds with JSON: the space that each root takes, and the space on the disks. */
   | { readonly type: 'survey' }
   /** Writes the checksums of a finished copy, or compares the copy with them. */
   | { readonly type: 'seal' | 'check' }

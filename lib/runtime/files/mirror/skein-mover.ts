@@ -43,10 +43,10 @@ async function serve(socket: Socket): Promise<void> {
     clearTimeout(unheld)
     for (const event of ['end', 'close']) socket.on(event, () => process.exit(0))
     socket.resume()
-  } else turn = turn.then(() => pipeline(answer(command, socket), socket)).catch(() => socket.destroy())
+  } else turn = turn.then(() => pipeline(respond(command, socket), socket)).catch(() => socket.destroy())
 }
 
-async function* answer(command: MoverCommand, socket: Socket): AsyncGenerator<Buffer> {
+async function* respond(command: MoverCommand, socket: Socket): AsyncGenerator<Buffer> {
   try {
     yield* framesOf(carryOut(command, changesIn(socket.iterator({ destroyOnReturn: false }))))
   } catch (error) {

@@ -13,7 +13,7 @@ import { type ClosedPort, everyPort } from '../../../model/traffic/closed-port.j
 import type { HttpPorts } from '../../../model/traffic/http-route.js'
 import { defaultDrainMs, hasOwnAddress, isReachable } from '../../../model/traffic/port.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
-import type { ProxyAnswer, ProxyRequest } from '../../../protocol/contract/peers/proxy.js'
+import type { ProxyRequest, ProxyResponse } from '../../../protocol/contract/peers/proxy.js'
 import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
 import type { TaskTraffic } from '../../agent/index.js'
 import { Catalog } from '../../discovery/catalog.js'
@@ -64,7 +64,7 @@ export interface IngressDeps extends Pick<NodeNamesDeps, 'listed'> {
 const checkMs = 10_000
 /** The pause before a crashed proxy is started again. It keeps a proxy that cannot start from using a whole core. */
 const restartMs = 500
-/** A proxy that takes longer to answer counts as not serving. Balancers commonly give a check 2 s or more. */
+/** A proxy that takes longer to respond counts as not serving. Balancers commonly give a check 2 s or more. */
 const servingMs = 1_500
 /** Changes of membership within this time reach the proxy together. */
 const membersMs = 20
@@ -110,7 +110,7 @@ export class Ingress implements TaskTraffic {
       catalog: this.catalog,
       ports: this.#ports,
       call: this.call,
-      atMost: (timeoutMs, answer, signal) => this.#atMost(timeoutMs, answer, signal),
+      atMost: (timeoutMs, response, signal) => this.#atMost(timeoutMs, response, signal),
       silentNodes: () => (this.#silentNodes ??= this.#otherNodes().silentNodes),
     })
     this.#tickets = new Tickets({
@@ -229,8 +229,8 @@ export class Ingress implements TaskTraffic {
   }
 
   /** Handles `agent.proxy`, which only managers may call. */
-  async answerLeader(request: ProxyRequest): Promise<ProxyAnswer> {
-    // A retired proxy may hold connections too, and a node without a proxy needs none for this answer.
+  async handleLeaderRequest(request: ProxyRequest): Promise<ProxyResponse> {
+    // A retired proxy may hold connections too, and a node without a proxy needs none for this response.
     if (request.type === 'idle')
       return leastIdle(request, await Promise.all([...this.#started].map((proxy) => proxy.call('answerLeader', request))))
     if (this.catalog.services().length === 0) return { problem: 'no service has a route or a port' }
@@ -297,7 +297,7 @@ export class Ingress implements TaskTraffic {
     this.names.clients.pool.stop()
     const proxy = this.#proxy
     this.#proxy = undefined
-    // A proxy that does not answer in time decides by itself, once the peer has left.
+    // A proxy that does not respond in time decides by itself, once the peer has left.
     const stays = this.#isKeeping && (proxy === undefined || (await this.#atMost(checkMs, proxy.call('wouldStay'))) !== false)
     if (stays) for (const each of this.#started) each.leave()
     else await Promise.all([...this.#started].map((each) => this.#end(each)))
@@ -503,13 +503,13 @@ export class Ingress implements TaskTraffic {
     return otherNodesOf(self, membership.members(), options.publishAddress)
   }
 
-  /** The proxy's answer. Undefined if the proxy ends, the time is up or the signal aborts: no caller may hang on the proxy. */
-  async #atMost<T>(timeoutMs: number, answer: Promise<T>, signal?: AbortSignal): Promise<T | undefined> {
+  /** The proxy's response. Undefined if the proxy ends, the time is up or the signal aborts: no caller may hang on the proxy. */
+  async #atMost<T>(timeoutMs: number, response: Promise<T>, signal?: AbortSignal): Promise<T | undefined> {
     const over = new AbortController()
     const aborted = anySignal([over.signal, this.#overdue.signal, ...(signal ? [signal] : [])])
     try {
       return await Promise.race([
-        answer.catch(() => undefined),
+        response.catch(() => undefined),
         pause(this.#deps.clock, timeoutMs, aborted).then(() => undefined),
       ])
     } finally {
@@ -518,9 +518,11 @@ export class Ingress implements TaskTraffic {
   }
 }
 
-function leastIdle({ services }: { readonly services: readonly string[] }, answers: readonly ProxyAnswer[]): ProxyAnswer {
+function leastIdle({ services }: { readonly services: readonly string[] }, responses: readonly ProxyResponse[]): ProxyResponse {
   return {
-    idleMs: services.map((_, at) => Math.min(Number.MAX_SAFE_INTEGER, ...answers.map((answer) => answer?.idleMs?.[at] ?? 0))),
+    idleMs: services.map((_, at) =>
+      Math.min(Number.MAX_SAFE_INTEGER, ...responses.map((response) => response?.idleMs?.[at] ?? 0)),
+    ),
   }
 }
 

@@ -14,11 +14,11 @@ export interface NodeNamesDeps extends AddressesDeps, Omit<ServiceClientsDeps, '
   /** Calls the proxy, and starts it if none runs. */
   readonly call: Call<NodeProxy>
   /** Resolves with undefined if the call fails or takes too long. */
-  atMost<T>(timeoutMs: number, answer: Promise<T>, signal?: AbortSignal): Promise<T | undefined>
+  atMost<T>(timeoutMs: number, response: Promise<T>, signal?: AbortSignal): Promise<T | undefined>
 }
 
 /** Covers the start of a proxy and a wait for the lock of iptables. */
-const answerMs = 40_000
+const responseTimeoutMs = 40_000
 /** The user of the addresses that were read back from a kept proxy. */
 const earlierPeer = 'earlier peer'
 
@@ -79,7 +79,7 @@ export class NodeNames implements TaskNames {
     const { call, atMost } = this.#deps
     this.#hasRunContainers = true
     const failure = await atMost(
-      answerMs,
+      responseTimeoutMs,
       call('setContainer', task, container).then(() => null, messageOf),
     )
     if (failure !== null) throw new Error(failure ?? 'the proxy of this node did not respond')
@@ -109,6 +109,6 @@ export class NodeNames implements TaskNames {
   }
 
   async #sendAddresses(signal?: AbortSignal): Promise<void> {
-    await this.#deps.atMost(answerMs, this.#deps.call('setAddresses', this.#addresses.all()), signal)
+    await this.#deps.atMost(responseTimeoutMs, this.#deps.call('setAddresses', this.#addresses.all()), signal)
   }
 }

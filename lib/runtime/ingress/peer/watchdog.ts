@@ -1,4 +1,4 @@
-/** Notices a proxy that runs but no longer answers. Such a proxy keeps its ports open, so its clients hang. */
+/** Notices a proxy that runs but no longer responds. Such a proxy keeps its ports open, so its clients hang. */
 import type { Clock } from '../../../base/clock.js'
 import type { ClosedPort } from '../../../model/traffic/closed-port.js'
 import type { StartedProxy } from '../start-proxy.js'
@@ -22,7 +22,7 @@ export function watchProxy(
 ): void {
   let ticksMax = isStarting ? slowStartTicksMax : unansweredTicksMax
   let unansweredTicks = 0
-  const answered = (closed?: readonly ClosedPort[]): void => {
+  const onResponse = (closed?: readonly ClosedPort[]): void => {
     unansweredTicks = 0
     ticksMax = unansweredTicksMax
     reported?.(closed ?? undefined)
@@ -33,7 +33,7 @@ export function watchProxy(
       return
     }
     cancel = clock.after(tickMs, tick)
-    if (unansweredTicks++ === 0) proxy.call('ping').then(answered, () => answered())
+    if (unansweredTicks++ === 0) proxy.call('ping').then(onResponse, () => onResponse())
   }
   let cancel = clock.after(isStarting ? 0 : tickMs, tick)
   void proxy.ended.then(() => cancel())

@@ -33,7 +33,7 @@ export interface Passage extends TaskConnection {
   readonly service: CatalogService | undefined
   /** It comes through a tunnel, and the node at the other end counts it as traffic. */
   readonly isTunnelled?: true
-  /** Set once the task has answered with an upgrade or an event stream. */
+  /** Set once the task has responded with an upgrade or an event stream. */
   stream?: { readonly task: string; close(): void } | undefined
 }
 

@@ -13,7 +13,7 @@ export interface Drain {
 export interface Activity {
   /** The time since a byte passed in either direction. */
   readonly silentMs: number
-  /** The time in which both ends have begun to send, as for a query and its answer. It keeps growing during a one-way transfer. */
+  /** The time in which both ends have begun to send, as for a query and its response. It keeps growing during a one-way transfer. */
   readonly exchangeMs: number
 }
 

@@ -8,7 +8,7 @@ import { type CatalogTask, type CatalogUpdate, isPublic } from '../../../model/t
 import type { ClosedPort } from '../../../model/traffic/closed-port.js'
 import type { HttpPorts } from '../../../model/traffic/http-route.js'
 import type { UntrustedProxy } from '../../../model/traffic/untrusted-proxy.js'
-import type { ProxyAnswer, ProxyRequest } from '../../../protocol/contract/peers/proxy.js'
+import type { ProxyRequest, ProxyResponse } from '../../../protocol/contract/peers/proxy.js'
 import { Balancer, Catalog } from '../../discovery/index.js'
 import type { NamedContainer } from '../../drivers/container-names.js'
 import type { Call } from '../channel.js'
@@ -24,7 +24,7 @@ import { Counters } from './counters.js'
 import { Dialer } from './dialer.js'
 import { Drains } from './drains.js'
 import { HttpRoutes } from './http/http-routes.js'
-import { answerLeader } from './http/leader-requests.js'
+import { handleLeaderRequest } from './http/leader-requests.js'
 import { passwordChecks } from './http/options/password-checks.js'
 import { ProxyWatch } from './http/proxy-watch.js'
 import { type AccessRecords, RequestTrace } from './http/request-trace.js'
@@ -200,7 +200,7 @@ export class NodeProxy {
     await closed
   }
 
-  /** Any answer shows that the proxy is not frozen. The proxy of an earlier release names no ports. */
+  /** Any response shows that the proxy is not frozen. The proxy of an earlier release names no ports. */
   ping(): readonly ClosedPort[] | undefined {
     return closedPortsOf(this.#context.listeners.shared(), this.#http.ports.http, this.#http.unopened())
   }
@@ -233,10 +233,10 @@ export class NodeProxy {
     return this.#trace.flush()
   }
 
-  async answerLeader(request: ProxyRequest): Promise<ProxyAnswer> {
-    const answer = await answerLeader(this.#context, this.#http, this.#virtual, request)
+  async answerLeader(request: ProxyRequest): Promise<ProxyResponse> {
+    const response = await handleLeaderRequest(this.#context, this.#http, this.#virtual, request)
     if (request.type === 'hold') await this.#virtual.settle() // a direct connection would pass the hold
-    return answer
+    return response
   }
 
   /** @param byTask The requests that the app has sent over connections that it had kept. */

@@ -50,7 +50,7 @@ export class PortLock {
     }
   }
 
-  /** Resolves when the lock may be free. Calls `isHeld` once the holder has answered. */
+  /** Resolves when the lock may be free. Calls `isHeld` once the holder has responded. */
   async wait(isHeld: () => void, signal: AbortSignal): Promise<void> {
     const socket = connect(this.#path).on('error', ignore).on('data', isHeld)
     try {

@@ -4,7 +4,7 @@ type Done = (error?: Error | null) => void
 
 /**
  * A connection to a task that reads on after a failed write. A server may refuse an upload and close without reading it. Its
- * answer then still waits in the kernel, and a plain socket would discard that answer with the write's error.
+ * answer then still waits in the kernel, and a plain socket would discard that response with the write's error.
  */
 export class RequestSocket extends Socket {
   #failure: NodeJS.ErrnoException | undefined

@@ -19,7 +19,7 @@ interface Queue {
 export const waitersMax = 4_096
 /**
  * A started task may not listen yet. One waiting client tries it at this interval, so that a thousand clients cost no more than
- * one. A longer interval adds to the time of the first answer.
+ * one. A longer interval adds to the time of the first response.
  */
 const tryMs = 20
 /** The leader is asked again at this interval for as long as the service sleeps, for example during an election. */

@@ -75,7 +75,7 @@ function isFinished(stream: Duplex, other: Duplex): boolean {
   return stream.readableEnded && other.readableEnded && stream.writableLength === 0
 }
 
-/** Closes a connection so that the other end sees an error. It could take an orderly close for the end of a complete answer. */
+/** Closes a connection so that the other end sees an error. It could take an orderly close for the end of a complete response. */
 export function reset(stream: Duplex): void {
   // Node can reset only a plain TCP socket that is not being shut down.
   if (stream instanceof Socket && !('encrypted' in stream) && stream.writable && !stream.connecting) stream.resetAndDestroy()

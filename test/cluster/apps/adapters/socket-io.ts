@@ -35,11 +35,11 @@ export async function socketServer(t: Test, cluster: Topics, name: string, optio
     socket.data = { name }
     void socket.join(name)
   })
-  io.on('who', (answer: (name: string) => void) => answer(name))
+  io.on('who', (respond: (name: string) => void) => respond(name))
   const open = async (path: string): Promise<Client> => {
     const socket = connect(url + path, { transports: ['websocket'], reconnection: false, forceNew: true })
     const notes: unknown[] = []
-    socket.on('note', (note) => notes.push(note)).on('ask', (answer: (name: string) => void) => answer(name))
+    socket.on('note', (note) => notes.push(note)).on('ask', (respond: (name: string) => void) => respond(name))
     await eventually('connected', async () => socket.connected)
     return { socket, notes }
   }

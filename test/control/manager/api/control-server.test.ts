@@ -24,7 +24,7 @@ const noQuorum = fail('ERR_SKEIN_NO_QUORUM', { voters: 3, reachable: 1 })
 
 /** A follower with a stale local value and a scripted leader. Every wait completes at once and advances the clock. */
 function follower(
-  answers: readonly ((spend: (durationMs: number) => void) => unknown)[],
+  responses: readonly ((spend: (durationMs: number) => void) => unknown)[],
   leads: 'm2' | 'nobody' = 'm2',
   deadlinesMs: number[] = [],
   stopsAfter = Number.POSITIVE_INFINITY,
@@ -46,7 +46,7 @@ function follower(
     },
     forward: async (_to: string, _method: string, _params: unknown, { deadlineMs }: CallHead) => {
       deadlinesMs.push(deadlineMs)
-      return answers[Math.min(asked++, answers.length - 1)]?.((durationMs) => {
+      return responses[Math.min(asked++, responses.length - 1)]?.((durationMs) => {
         nowMs += durationMs
       })
     },
@@ -125,12 +125,12 @@ t.test('a write to an unresponsive leader is retried on the next leader with the
       return new Promise((_resolve, reject) => signal?.addEventListener('abort', () => reject(signal.reason)))
     },
   }
-  const answer = serverOf(deps).call('kv.put', put, { ...head, deadlineMs: 60_000 })
+  const response = serverOf(deps).call('kv.put', put, { ...head, deadlineMs: 60_000 })
   clock.advance(1_000)
   t.same(asked, ['m2 r-1'], 'the call waits while the leader is unchanged')
   leader = 'm3'
   clock.advance(1_000)
-  t.equal(await answer, 7)
+  t.equal(await response, 7)
   t.same(asked, ['m2 r-1', 'm3 r-1'])
   t.equal(clock.pending, 0)
 })

@@ -141,10 +141,10 @@ t.test('a node and its key are recorded in one command, and a record without a k
     for (const change of changes) if (change.kind === 'node' && change.type === 'set') seen.push(change.object.certificate?.key)
   })
   const [request, binding] = await ask('newmanager01', 'manager', 'm2')
-  const answer = await server.join(request, binding)
-  t.same(answer.dataKey, dataKey)
+  const response = await server.join(request, binding)
+  t.same(response.dataKey, dataKey)
   t.same(seen, [fingerprint(request.publicKey)])
-  t.match(await server.join(request, binding), { role: 'manager', raftId: answer.raftId }, 'a repeated join is idempotent')
+  t.match(await server.join(request, binding), { role: 'manager', raftId: response.raftId }, 'a repeated join is idempotent')
   const taken = { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /belongs to another key/ }
   await t.rejects(server.join(...(await ask('newmanager01', 'worker', 'thief'))), taken)
   const reinstalled = { code: taken.code, message: /installed anew, run `skein node rm --force m2`/ }
@@ -262,11 +262,11 @@ t.test('a join succeeds if it is retried while the first request is still commit
     return await server.join({ id, role: 'worker', secret, ...blank, publicKey, proof }, binding)
   }
   const keys = await makeKeyPair()
-  const answers = Promise.all([ask(keys), ask(keys)])
+  const responses = Promise.all([ask(keys), ask(keys)])
   const thief = ask(await makeKeyPair())
   await begun.promise
   committed.resolve()
-  t.match(await answers, [
+  t.match(await responses, [
     { name: 'w1', role: 'worker' },
     { name: 'w1', role: 'worker' },
   ])

@@ -19,7 +19,7 @@ const view = (part: Partial<RolesView>): RolesView => ({
   leaving: [],
   votes: 'all',
   progress: new Map(),
-  answering: new Set(part.conf?.voters),
+  responsive: new Set(part.conf?.voters),
   ...part,
 })
 const change = (type: 'v' | 'l' | 'r', nodeId: number): RolesStep => ({ type: 'change', change: { type, nodeId } })
@@ -68,10 +68,10 @@ t.test('a voter may go only while the rest keeps a majority that answers', async
 })
 
 t.test('while too few voters answer, no member is removed but a new manager is still added', async (t) => {
-  const losing = { conf: conf([1, 2, 3]), wanted: wanted(1, 2), answering: new Set([1, 3]) }
+  const losing = { conf: conf([1, 2, 3]), wanted: wanted(1, 2), responsive: new Set([1, 3]) }
   t.equal(planRoles(view(losing)), undefined, 'of the two that stay only the leader answers')
   t.same(planRoles(view({ ...losing, wanted: wanted(1, 2, 4) })), change('l', 4))
-  t.same(planRoles(view({ ...losing, answering: new Set([1, 2]) })), change('r', 3), 'a dead voter may be removed')
+  t.same(planRoles(view({ ...losing, responsive: new Set([1, 2]) })), change('r', 3), 'a dead voter may be removed')
 })
 
 t.test('a demoted manager leaves Raft before its record changes, and is not added again', async (t) => {
@@ -88,7 +88,7 @@ t.test('a demoted leader transfers leadership only to the remaining voter with t
     [3, seen(950)],
   ])
   t.same(planRoles(view({ ...demoted, progress })), { type: 'hand-over', to: 3 })
-  const few = { ...demoted, progress, answering: new Set([1, 3]) }
+  const few = { ...demoted, progress, responsive: new Set([1, 3]) }
   t.equal(planRoles(view(few)), undefined, 'the quorum could not do without it')
   const both = { ...demoted, wanted: wanted(2), leaving: wanted(1, 3), progress }
   t.same(planRoles(view(both)), change('r', 3), 'the other one that leaves goes first')
@@ -111,8 +111,8 @@ t.test('following the plan reaches the wanted voters, whatever the start, one sa
       let leaving = wanted(...leave.filter((id) => !wish.some(({ raftId }) => raftId === id)))
       for (let steps = 0; steps < 60; steps++) {
         const progress = new Map([...state.voters, ...state.learners].map((id) => [id, seen(1_000)]))
-        const answering = new Set(state.voters)
-        const step = planRoles(view({ self, conf: state, wanted: wish, leaving, progress, answering }))
+        const responsive = new Set(state.voters)
+        const step = planRoles(view({ self, conf: state, wanted: wish, leaving, progress, responsive }))
         if (step === undefined) break
         if (step.type === 'release') {
           const { raftId } = step.member

@@ -17,7 +17,7 @@ const view = (given: Partial<SuccessionView>): SuccessionView => ({
     [2, { match: 90, recentActive: true }],
     [3, caughtUp],
   ]),
-  answering: new Set([1, 2, 3]),
+  responsive: new Set([1, 2, 3]),
   staying: [
     { raftId: 2, node: 'b' },
     { raftId: 3, node: 'c' },
@@ -30,22 +30,22 @@ t.test('a leader that leaves for good hands over to a voter that stays, or makes
   const rows: [name: string, given: Partial<SuccessionView>, step: unknown][] = [
     ['the one with most of the log', {}, { type: 'hand-over', to: 3 }],
     ['not to one that stops as well', { staying: [two] }, { type: 'hand-over', to: 2 }],
-    ['not to one that is silent', { answering: new Set([1, 2]) }, { type: 'hand-over', to: 2 }],
+    ['not to one that is silent', { responsive: new Set([1, 2]) }, { type: 'hand-over', to: 2 }],
     [
       'a spare manager votes first',
-      { conf: conf([1], [3]), answering: new Set([1]), staying: [three] },
+      { conf: conf([1], [3]), responsive: new Set([1]), staying: [three] },
       { type: 'change', change: { type: 'v', nodeId: 3 } },
     ],
     [
       'a new manager becomes a learner first',
-      { conf: conf([1]), answering: new Set([1]), staying: [three] },
+      { conf: conf([1]), responsive: new Set([1]), staying: [three] },
       { type: 'change', change: { type: 'l', nodeId: 3 } },
     ],
     [
       'the leader waits for a learner to catch up',
       {
         conf: conf([1], [2]),
-        answering: new Set([1]),
+        responsive: new Set([1]),
         staying: [two],
         progress: new Map([[2, { match: 0, recentActive: true }]]),
       },

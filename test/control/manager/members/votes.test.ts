@@ -5,12 +5,12 @@ import { type Attendee, planVotes, type VotesView, voterFloor } from '../../../.
 const traits = {
   up: {},
   stopping: { isStopping: true },
-  stopped: { isStopping: true, hasStopped: true, isAnswering: false },
-  quiet: { isAnswering: false },
-  died: { isAnswering: false, hasDied: true },
-  long: { isAnswering: false, silence: 'long' },
-  day: { isAnswering: false, silence: 'day' },
-  missed: { isAnswering: false, missedPromotion: true },
+  stopped: { isStopping: true, hasStopped: true, isResponsive: false },
+  quiet: { isResponsive: false },
+  died: { isResponsive: false, hasDied: true },
+  long: { isResponsive: false, silence: 'long' },
+  day: { isResponsive: false, silence: 'day' },
+  missed: { isResponsive: false, missedPromotion: true },
   behind: { isCaughtUp: false },
   memory: { isEphemeral: true },
   replaced: { successors: [2] },
@@ -21,7 +21,7 @@ function viewOf(voters: string, learners: string, floor: number | undefined, has
   const [v, l] = [voters.split(' '), learners === '' ? [] : learners.split(' ')]
   const healthy = {
     isEphemeral: false,
-    isAnswering: true,
+    isResponsive: true,
     isCaughtUp: true,
     isStopping: false,
     hasStopped: false,
@@ -126,11 +126,11 @@ t.test('no step costs the majority, removes a node that can return, or undercuts
     if (target === undefined) continue
     const after = view.managers.filter((each) => (each === target ? act === 'promote' : view.conf.voters.includes(each.raftId)))
     const isRight = {
-      remove: target.isEphemeral && !target.isAnswering && view.conf.learners.includes(target.raftId),
-      promote: target.isAnswering && target.isCaughtUp && !target.isStopping,
+      remove: target.isEphemeral && !target.isResponsive && view.conf.learners.includes(target.raftId),
+      promote: target.isResponsive && target.isCaughtUp && !target.isStopping,
       demote:
-        after.filter(({ isAnswering }) => isAnswering).length * 2 > after.length &&
-        (target.isStopping || !target.isAnswering) &&
+        after.filter(({ isResponsive }) => isResponsive).length * 2 > after.length &&
+        (target.isStopping || !target.isResponsive) &&
         (after.length >= (view.floor ?? Number.POSITIVE_INFINITY) || target.isEphemeral),
     }[act as string]
     if (isRight !== true) wrong.push(`${facts.join(' | ')}: ${act} ${id}`)

@@ -248,7 +248,7 @@ t.test('a proxy counts by version, and begins again with the next deploy', async
   const sim = simWith({}).deploy('v2').run()
   const catalog = catalogOf(sim)
   const counter = new CanaryCounter(catalog, 'one')
-  for (const { id } of catalog.ready(sim.id)) for (const status of [200, 404, 504]) counter.answered(id, { status })
+  for (const { id } of catalog.ready(sim.id)) for (const status of [200, 404, 504]) counter.countResponse(id, { status })
   counter.refused(catalog.ready(sim.id).find(({ canary }) => canary)?.id ?? '')
   t.has(counter.reports(), [{ canary: { requests: 4, errors: 2 }, old: { requests: 9, errors: 3 } }])
   catalog.apply(catalogOf(sim.deploy('v3')).snapshot())
@@ -287,7 +287,7 @@ t.test('a request that fails without a 5xx status is an error too', async (t) =>
     [{ status: 499, durationMs: 500 }, undefined],
   ] as const) {
     const counter = new CanaryCounter(catalog, 'one')
-    counter.answered(task, outcome)
+    counter.countResponse(task, outcome)
     t.same(counter.reports()[0]?.canary, counted, JSON.stringify(outcome))
   }
 })

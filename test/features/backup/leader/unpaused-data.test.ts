@@ -12,7 +12,7 @@ async function omissionsOf(script: string, checkCode: number, { cluster } = clus
   if (!cluster.tables.serviceByName('db')) cluster.service('db', { ...mounting(1, ['rows']), backupModes })
   cluster.settle()
   const { signal } = new AbortController()
-  const answers = {
+  const responses = {
     inspectData: [{ state: 'unknown', writers: [] }],
     lookAtData: [{ top: { mode: 0o755, uid: 0, gid: 0 } }],
   }
@@ -20,7 +20,7 @@ async function omissionsOf(script: string, checkCode: number, { cluster } = clus
     clock: systemClock,
     store: { view: () => cluster.tables, submit: async ([op]: readonly Op[]) => cluster.apply(op as Op) },
     engines: {
-      ask: async (_node: string, call: keyof typeof answers) => answers[call],
+      ask: async (_node: string, call: keyof typeof responses) => responses[call],
       within: (_ms: number, act: (overdue: AbortSignal) => unknown) => act(signal),
     },
     async *askTask(_node: string, _task: string, { backupKey }: { readonly backupKey?: string }) {

@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import { resolveTarget } from '../../../../lib/features/backup/off-site/open-target.js'
-import { pageIn, textIn } from '../../../../lib/features/backup/off-site/s3-answers.js'
+import { pageIn, textIn } from '../../../../lib/features/backup/off-site/s3-responses.js'
 import { bucketUrl } from '../../../../lib/features/backup/off-site/s3-target.js'
 
 const env = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'hush' }

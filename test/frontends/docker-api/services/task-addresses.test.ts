@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { TaskAddresses } from '../../../../lib/frontends/docker-api/services/task-addresses.js'
-import type { TaskAddresses as Answer } from '../../../../lib/index.js'
+import type { TaskAddresses as AddressesResponse } from '../../../../lib/index.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 
 const [a, b] = [
@@ -11,11 +11,11 @@ const [a, b] = [
 
 function setUp(node: string | undefined) {
   const clock = new ManualClock()
-  const seen = { asked: [] as string[], warnings: [] as string[], answer: { addresses: {} } as Answer | Error }
-  const addresses = async (_node: string, ids: readonly string[]): Promise<Answer> => {
+  const seen = { asked: [] as string[], warnings: [] as string[], response: { addresses: {} } as AddressesResponse | Error }
+  const addresses = async (_node: string, ids: readonly string[]): Promise<AddressesResponse> => {
     seen.asked.push(ids.join())
-    if (seen.answer instanceof Error) throw seen.answer
-    return seen.answer
+    if (seen.response instanceof Error) throw seen.response
+    return seen.response
   }
   const logger = { warn: (_fields: unknown, message: string) => void seen.warnings.push(message) }
   const book = new TaskAddresses({
@@ -40,7 +40,7 @@ t.test('a laptop reports no address, and asks nobody', async (t) => {
 
 t.test('pollers share one question, and only running tasks are asked for', async (t) => {
   const { seen, book, list } = setUp('n1')
-  seen.answer = { addresses: { a: '1', b: '2' } }
+  seen.response = { addresses: { a: '1', b: '2' } }
   t.same((await Promise.all([list(), list(), list()])).flat().join(''), '121212')
   const ended = { id: 'a', observed: 'failed' } as const
   t.equal((await book.of([ended, { id: 'c', observed: 'starting' }]))(ended), undefined)
@@ -49,26 +49,26 @@ t.test('pollers share one question, and only running tasks are asked for', async
 
 t.test('a task beyond the pool gets one warning, and an address once one is free', async (t) => {
   const { seen, list, renew } = setUp('n1')
-  seen.answer = { addresses: { a: '1' }, obstacle: 'all are in use' }
+  seen.response = { addresses: { a: '1' }, obstacle: 'all are in use' }
   t.same(await list(), ['1', undefined])
   await renew()
   await list()
   t.match(seen.warnings, { length: 1, 0: /no address.*all are in use/ })
-  seen.answer = { addresses: { a: '1', b: '2' } }
+  seen.response = { addresses: { a: '1', b: '2' } }
   await renew()
   t.same(await list(), ['1', '2'])
 })
 
 t.test('addresses stay while nobody answers, and are forgotten with their tasks', async (t) => {
   const { seen, list, renew, clock } = setUp('n1')
-  seen.answer = { addresses: { a: '1', b: '2' } }
+  seen.response = { addresses: { a: '1', b: '2' } }
   await list()
-  for (const answer of [new Error('no manager'), { addresses: {}, obstacle: 'it did not answer in time' }]) {
-    seen.answer = answer
+  for (const response of [new Error('no manager'), { addresses: {}, obstacle: 'it did not answer in time' }]) {
+    seen.response = response
     await renew()
     t.same(await list(), ['1', '2'])
   }
-  seen.answer = { addresses: {} }
+  seen.response = { addresses: {} }
   await renew()
   t.equal(clock.pending, 0, 'nothing is renewed any longer')
 })

@@ -180,9 +180,9 @@ export class OverlaySim {
   runUntil(isDone: () => boolean, durationMs: number, everyMs = 10): number | undefined {
     const start = this.nowMs
     const end = start + durationMs
-    let [isOver, answer] = [false, undefined as number | undefined]
+    let [isOver, response] = [false, undefined as number | undefined]
     const check = (): void => {
-      if (isDone()) [isOver, answer] = [true, this.nowMs - start]
+      if (isDone()) [isOver, response] = [true, this.nowMs - start]
       else if (this.nowMs >= end) isOver = true
       else this.after(Math.min(everyMs, end - this.nowMs), check)
     }
@@ -193,7 +193,7 @@ export class OverlaySim {
       if (event === undefined) break
       this.#happen(event)
     }
-    return answer
+    return response
   }
 
   /** The process dies; its machine closes its connections and refuses new ones. */

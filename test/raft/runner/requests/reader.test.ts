@@ -22,7 +22,7 @@ t.test('a read outlives a stall of its own process, and is confirmed after it', 
   tickAfter(5_000)
   reader.ask()
   tickAfter(10)
-  reader.answered(asked.map((requestCtx) => ({ index: 1, requestCtx })))
+  reader.onReadStates(asked.map((requestCtx) => ({ index: 1, requestCtx })))
   reader.applied()
   await t.resolves(read)
 })

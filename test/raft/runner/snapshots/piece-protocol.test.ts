@@ -1,13 +1,13 @@
 import fc from 'fast-check'
 import t from 'tap'
 import {
-  decodeAnswer,
   decodeRequest,
-  encodeAnswer,
+  decodeResponse,
   encodeOffer,
   encodePiece,
+  encodeResponse,
 } from '../../../../lib/raft/runner/snapshots/piece-codec.js'
-import { type Answer, PieceReceiver, PieceSender } from '../../../../lib/raft/runner/snapshots/piece-protocol.js'
+import { PieceReceiver, type PieceResponse, PieceSender } from '../../../../lib/raft/runner/snapshots/piece-protocol.js'
 
 const digest = { index: 9, term: 3, sizeBytes: 1000, crc: 0xdeadbeef }
 
@@ -17,7 +17,7 @@ class Receiving {
   readonly file: number[] = []
   isStored = false
 
-  take(request: Uint8Array): Answer {
+  take(request: Uint8Array): PieceResponse {
     const asked = decodeRequest(request)
     if (asked.type === 'offer') {
       if (this.isStored) return { type: 'done' }
@@ -35,7 +35,7 @@ class Receiving {
     if (!this.isStored) this.file.length = Math.min(this.file.length, keptBytes)
   }
 
-  #settle(next: 'whole' | Answer): Answer {
+  #settle(next: 'whole' | PieceResponse): PieceResponse {
     if (next !== 'whole') return next
     this.isStored = true
     this.receiver.end()
@@ -84,10 +84,10 @@ t.test('whatever a link does to pieces, the file arrives whole and as it was, on
         const sent = Buffer.from(request)
         const isPiece = request[1] === 1
         if (mishap === 'corrupt' && isPiece) sent[sent.length - 1] = (sent[sent.length - 1] as number) ^ 1
-        const answer = decodeAnswer(encodeAnswer(end.take(sent)))
-        if (answer.type === 'again') again++
+        const response = decodeResponse(encodeResponse(end.take(sent)))
+        if (response.type === 'again') again++
         if (mishap === 'answer lost') sender.broken(round)
-        else sender.answered(round, answer)
+        else sender.onResponse(round, response)
       }
       return end.isStored && Buffer.from(end.file).equals(Buffer.from(content)) && sender.doneBytes === digest.sizeBytes
     }),
@@ -101,14 +101,14 @@ t.test('a sender goes on where the receiver says, and sends nothing that it has'
   const sender = new PieceSender({ sizeBytes: 1000, pieceBytes: 100, window: 2 })
   t.strictSame(sender.next(), { type: 'offer', round: 1 })
   t.equal(sender.next(), undefined, 'nothing before the answer')
-  sender.answered(1, { type: 'want', offset: 700 })
+  sender.onResponse(1, { type: 'want', offset: 700 })
   t.strictSame(sender.next(), { type: 'piece', round: 1, offset: 700, sizeBytes: 100 })
   t.strictSame(sender.next(), { type: 'piece', round: 1, offset: 800, sizeBytes: 100 })
   t.equal(sender.next(), undefined, 'the window is full')
   sender.broken(1)
   t.strictSame(sender.next(), { type: 'offer', round: 2 })
-  sender.answered(1, { type: 'want', offset: 900 })
-  sender.answered(2, { type: 'want', offset: 800 })
+  sender.onResponse(1, { type: 'want', offset: 900 })
+  sender.onResponse(2, { type: 'want', offset: 800 })
   t.strictSame(sender.next(), { type: 'piece', round: 2, offset: 800, sizeBytes: 100 }, 'answers of a broken round count nothing')
   t.end()
 })
@@ -117,15 +117,15 @@ t.test('setbacks count until the receiver has more than ever, so a disk that fil
   const sender = new PieceSender({ sizeBytes: 1000, pieceBytes: 500, window: 1 })
   for (let attempt = 1; attempt <= 5; attempt++) {
     const { round } = sender.next() ?? { round: 0 }
-    sender.answered(round, { type: 'want', offset: 0 })
+    sender.onResponse(round, { type: 'want', offset: 0 })
     sender.next()
-    sender.answered(round, { type: 'want', offset: 500 })
+    sender.onResponse(round, { type: 'want', offset: 500 })
     sender.next()
-    sender.answered(round, { type: 'refused', code: 'ERR_SKEIN_STORAGE', message: 'no space left' })
+    sender.onResponse(round, { type: 'refused', code: 'ERR_SKEIN_STORAGE', message: 'no space left' })
     t.equal(sender.setbacks, attempt)
   }
   const { round } = sender.next() ?? { round: 0 }
-  sender.answered(round, { type: 'want', offset: 600 })
+  sender.onResponse(round, { type: 'want', offset: 600 })
   t.equal(sender.setbacks, 0)
   t.end()
 })
@@ -133,7 +133,7 @@ t.test('setbacks count until the receiver has more than ever, so a disk that fil
 t.test('an answer with an offset outside the file counts as lost', (t) => {
   const sender = new PieceSender({ sizeBytes: 1000, pieceBytes: 500, window: 1 })
   sender.next()
-  sender.answered(1, { type: 'want', offset: 1001 })
+  sender.onResponse(1, { type: 'want', offset: 1001 })
   t.equal(sender.setbacks, 1)
   t.strictSame(sender.next(), { type: 'offer', round: 2 })
   t.end()
@@ -172,13 +172,13 @@ t.test('requests and answers are read as they were written, and any flipped bit 
       if (!['ERR_SKEIN_BAD_MESSAGE', 'ERR_SKEIN_WIRE_VERSION'].includes((error as { code: string }).code)) throw error
     }
   }
-  const answers: Answer[] = [
+  const responses: PieceResponse[] = [
     { type: 'want', offset: 5 },
     { type: 'again', offset: 2 ** 40 },
     { type: 'done' },
     { type: 'refused', code: 'ERR_SKEIN_STORAGE', message: 'no space\nleft' },
   ]
-  for (const answer of answers) t.strictSame(decodeAnswer(encodeAnswer(answer)), answer)
+  for (const response of responses) t.strictSame(decodeResponse(encodeResponse(response)), response)
   t.end()
 })
 
@@ -196,7 +196,7 @@ t.test('mutated requests and answers are refused with a code, or read; never wor
     fc.property(fc.uint8Array({ maxLength: 80 }), fc.boolean(), (bytes, isPlausible) => {
       if (isPlausible) bytes[0] = 1
       read(() => decodeRequest(bytes))
-      read(() => decodeAnswer(bytes))
+      read(() => decodeResponse(bytes))
     }),
     { numRuns: 5000 },
   )

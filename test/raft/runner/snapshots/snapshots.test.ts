@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { makeMessage } from '../../../../lib/raft/core/index.js'
-import { decodeAnswer, encodeOffer, encodePiece } from '../../../../lib/raft/runner/snapshots/piece-codec.js'
-import type { Answer } from '../../../../lib/raft/runner/snapshots/piece-protocol.js'
+import { decodeResponse, encodeOffer, encodePiece } from '../../../../lib/raft/runner/snapshots/piece-codec.js'
+import type { PieceResponse } from '../../../../lib/raft/runner/snapshots/piece-protocol.js'
 import { encodeFrame, frameHead } from '../../../../lib/raft/runner/wire/raft-codec.js'
 import { MemoryFiles, nodeFiles, Snapshots, type WalFiles } from '../../../../lib/raft/wal/index.js'
 import { bytes, Cluster, clusterId, ListMachine, type Peer, voters } from '../cluster.js'
@@ -250,8 +250,8 @@ t.test('startup removes unfinished snapshots unless they can be resumed', async 
 t.test('a receiver takes one snapshot at a time: the newest offer counts, a deposed leader is refused', async (t) => {
   const cluster = await clusterFor(t)
   const peer = await cluster.start(2)
-  const ask = async (from: number, request: Uint8Array): Promise<Answer> =>
-    decodeAnswer(await peer.runner.receiveSnapshotPiece(from, request))
+  const ask = async (from: number, request: Uint8Array): Promise<PieceResponse> =>
+    decodeResponse(await peer.runner.receiveSnapshotPiece(from, request))
   const frame = (from: number, term: number, index: number) => {
     const snapshot = { index, term: 3, confState: voters(1, 2, 3), data: new Uint8Array(0) }
     return encodeFrame(frameHead(clusterId), [makeMessage('MsgSnap', from, 2, term, { snapshot })])
@@ -281,7 +281,8 @@ t.test('a file that is not what was announced is dropped and asked for anew', as
   const { digest, file } = await fileOf(9)
   const snapshot = { index: 9, term: 3, confState: voters(1, 2, 3), data: new Uint8Array(0) }
   const offer = encodeOffer(digest, encodeFrame(frameHead(clusterId), [makeMessage('MsgSnap', 1, 2, 3, { snapshot })]))
-  const ask = async (request: Uint8Array): Promise<Answer> => decodeAnswer(await peer.runner.receiveSnapshotPiece(1, request))
+  const ask = async (request: Uint8Array): Promise<PieceResponse> =>
+    decodeResponse(await peer.runner.receiveSnapshotPiece(1, request))
   await ask(offer)
   const wrong = Buffer.from(file)
   wrong[wrong.length - 20] = (wrong[wrong.length - 20] as number) ^ 4

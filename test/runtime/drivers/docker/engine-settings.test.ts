@@ -16,11 +16,11 @@ import { eventually } from '../../../support/engine.js'
 
 const hashOf = (text: string) => createHash('sha256').update(text).digest('hex')
 
-/** @param answers By the end of the path. */
-async function mockEngine(t: Test, answers: Record<string, object>): Promise<string> {
+/** @param responses By the end of the path. */
+async function mockEngine(t: Test, responses: Record<string, object>): Promise<string> {
   const dir = mkdtempSync(join(tmpdir(), 'engine-'))
   const socket = join(dir, 'docker.sock')
-  const all = { '/version': { Version: '29.0.0', ApiVersion: '1.47' }, ...answers }
+  const all = { '/version': { Version: '29.0.0', ApiVersion: '1.47' }, ...responses }
   const server = createServer(({ url = '' }, response) => {
     const [, body = []] = Object.entries(all).find(([end]) => url.endsWith(end)) ?? []
     response.end(Buffer.isBuffer(body) ? body : JSON.stringify(body))

@@ -2,11 +2,11 @@ import t from 'tap'
 import { Follower } from '../../../../lib/runtime/drivers/docker/follower.js'
 
 /** Each line is a file of its own, named by its time. The first line is received at 1,000 ms, long after the burst. */
-async function follow(answers: number[][], { canOpen = true, lineBytes = 70_000 } = {}): Promise<string> {
+async function follow(responses: number[][], { canOpen = true, lineBytes = 70_000 } = {}): Promise<string> {
   let nowMs = 0
   const follower = new Follower({
     async *open() {
-      for (const atMs of answers.shift() ?? []) {
+      for (const atMs of responses.shift() ?? []) {
         nowMs = 1_000
         yield { stream: 'stdout', at: new Date(atMs), lines: [Buffer.from(`${atMs}`.padEnd(lineBytes))] }
       }

@@ -194,9 +194,9 @@ t.test('a log that is read again has each line once, and a refusal is shown in i
   const { api, start } = await setUp(t)
   const line = (nanos: number, text: string) => `2030-01-01T01:00:00.00000000${nanos}+01:00 ${text}\n`
   const long = 'x'.repeat(40_000)
-  const answers = [`${line(2, 'a')}${line(1, long)}2030-01`, `${line(2, 'a')}${line(1, long)}${line(3, '')}${line(4, 'end')}`]
+  const responses = [`${line(2, 'a')}${line(1, long)}2030-01`, `${line(2, 'a')}${line(1, long)}${line(3, '')}${line(4, 'end')}`]
   api.overrides.set('GET pods/log', (response) =>
-    answers.length > 0 ? response.end(answers.shift()) : response.writeHead(403).end(forbidden('get', 'pods/log')),
+    responses.length > 0 ? response.end(responses.shift()) : response.writeHead(403).end(forbidden('get', 'pods/log')),
   )
   let text = ''
   for await (const each of (await start()).logs({ follow: true })) {

@@ -52,30 +52,30 @@ export class FakeApi {
     const verb = searchParams.has('watch') ? 'WATCH' : request.method === 'GET' && !name ? 'LIST' : request.method
     const call = `${verb} ${pathname.includes('metrics') ? 'metrics' : kind}${part ? `/${part}` : ''}`
     const body = JSON.parse((await text(request)) || '{}')
-    const answer = (status: number, value: object) => response.writeHead(status).end(JSON.stringify(value))
+    const respond = (status: number, value: object) => response.writeHead(status).end(JSON.stringify(value))
     this.calls.push(call)
-    if (request.headers.authorization !== `Bearer ${this.token}`) return answer(401, { message: 'Unauthorized' })
+    if (request.headers.authorization !== `Bearer ${this.token}`) return respond(401, { message: 'Unauthorized' })
     if (this.overrides.get(call)?.(response)) return
     const pod = this.pods.get(name ?? body.metadata?.name)
     if (call === 'WATCH pods') {
       this.watches.add(response.on('close', () => this.watches.delete(response)))
       return response.flushHeaders()
     }
-    if (call === 'LIST pods') return answer(200, { metadata: { resourceVersion: '1' }, items: [...this.pods.values()] })
-    if (call === 'GET pods' && name === 'peer') return answer(200, { metadata: { uid: 'owner' } })
+    if (call === 'LIST pods') return respond(200, { metadata: { resourceVersion: '1' }, items: [...this.pods.values()] })
+    if (call === 'GET pods' && name === 'peer') return respond(200, { metadata: { uid: 'owner' } })
     if (call === 'POST pods') {
-      if (pod !== undefined) return answer(409, { message: `pods "${pod.metadata.name}" already exists` })
+      if (pod !== undefined) return respond(409, { message: `pods "${pod.metadata.name}" already exists` })
       const made = { metadata: { ...body.metadata, uid: 'uid', resourceVersion: '1' }, status: this.born ?? {} }
       this.pods.set(made.metadata.name, made)
       this.send('ADDED', made)
-      return answer(201, made)
+      return respond(201, made)
     }
-    if (pod === undefined) return answer(404, { message: `${kind} "${name}" not found` })
+    if (pod === undefined) return respond(404, { message: `${kind} "${name}" not found` })
     if (call === 'DELETE pods') {
       this.pods.delete(pod.metadata.name)
       this.send('DELETED', pod)
     }
-    return part === 'log' ? response.end() : answer(200, pod)
+    return part === 'log' ? response.end() : respond(200, pod)
   }
 }
 

@@ -12,7 +12,7 @@ import {
   isSearch,
   type LogLimit,
   linesPerTurn,
-  searchAnswer,
+  searchResultBuffer,
 } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine, LogRequest, NodeLine } from '../../../../protocol/contract/insight/logs.js'
 import type { ControlDeps } from '../deps.js'
@@ -30,15 +30,15 @@ export interface LogScope {
 }
 
 interface Sources extends Omit<LogDeps, 'store'> {
-  readonly nodes: Iterable<Answer['node']>
+  readonly nodes: Iterable<NodeLogResponse['node']>
   readonly listed: readonly { readonly id: string; readonly node: string | undefined }[]
 }
 
-interface Answer {
+interface NodeLogResponse {
   readonly node: Pick<Node, 'id' | 'name' | 'state'>
   /** Lines up to this time may be deleted. */
   readonly deletedMs?: number
-  /** The node's time when it began to answer. */
+  /** The node's time when it began to respond. */
   readonly beganMs?: number | undefined
   readonly cut?: NodeLine['mark']
   readonly failure?: string
@@ -46,12 +46,12 @@ interface Answer {
 }
 
 /**
- * The time for a node's first answer, which it sends before it reads anything. A plain read waits long only for the nodes of listed
+ * The time for a node's first response, which it sends before it reads anything. A plain read waits long only for the nodes of listed
  * tasks, so that an unrelated node that hangs hardly delays it.
  */
-const firstAnswerMs = { search: 5_000, listed: 30_000, other: 2_000 }
-/** The time for a node's whole answer. A node ends its own scan after 15 s. */
-const wholeAnswerMs = { search: 25_000, plain: 300_000 }
+const firstResponseMs = { search: 5_000, listed: 30_000, other: 2_000 }
+/** The time for a node's whole response. A node ends its own scan after 15 s. */
+const fullResponseMs = { search: 25_000, plain: 300_000 }
 const readLimit: LogLimit = { lines: Infinity, chars: charsMax / 2 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
@@ -77,9 +77,9 @@ export async function* keptLogs(
   const stopped = anySignal(signal ? [signal] : [])
   setMaxListeners(0, stopped) // each node adds a listener
   const sources = { clock, agentLogs: open, nodes: store.view().nodes(), listed }
-  const { lines, notices, answers } = await gatherLogs(sources, scope, request, stopped)
+  const { lines, notices, responses } = await gatherLogs(sources, scope, request, stopped)
   if (stopped.aborted) return
-  const byNode = new Map<string | undefined, Answer>(answers.map((answer) => [answer.node.id, answer]))
+  const byNode = new Map<string | undefined, NodeLogResponse>(responses.map((response) => [response.node.id, response]))
   if (!searches && !request.follow) {
     // A node of an earlier release has only the lines of listed tasks.
     const onOlder = () => tasks.filter(({ node }) => byNode.get(node)?.isOlder)
@@ -89,8 +89,8 @@ export async function* keptLogs(
       if (node && failure !== undefined && !isOlder) lines.push(unavailableLine(taskId(task), node.name, failure))
     }
   }
-  // The answers have the earlier lines of these tasks. Tasks that come later are followed from their start.
-  const answered = new Set(scope.tasks().map(({ handle }) => handle))
+  // The responses have the earlier lines of these tasks. Tasks that come later are followed from their start.
+  const covered = new Set(scope.tasks().map(({ handle }) => handle))
   for (const [index, line] of lines.sort(byTime).entries()) {
     if (index % linesPerTurn === linesPerTurn - 1) await setImmediate()
     if (stopped.aborted) return
@@ -101,7 +101,7 @@ export async function* keptLogs(
   const { tail: _, ...untailed } = withSpareLine(request)
   const requestFor = (task: string, node: string): LogRequest => {
     const { beganMs, failure } = byNode.get(node) ?? {}
-    if (!answered.has(store.view().taskById(task)?.handle ?? -1)) return untailed
+    if (!covered.has(store.view().taskById(task)?.handle ?? -1)) return untailed
     if (!searches && failure !== undefined && beganMs === undefined) return request
     return { ...untailed, sinceMs: Math.max(request.sinceMs ?? 0, beganMs ?? askedMs) }
   }
@@ -117,28 +117,28 @@ export async function gatherLogs(sources: Sources, scope: LogScope, request: Log
   const hosts = new Set(sources.listed.map(({ node }) => node))
   // In a plain read, the nodes apply `tail` to each listed task. All other tasks count as one.
   const listed = new Set(searches ? [] : sources.listed.map(({ id, node }) => `${id} ${node}`))
-  const together = searches ? searchAnswer<LogLine>(request) : new BoundedLines<LogLine>(readLimit, request.tail)
+  const together = searches ? searchResultBuffer<LogLine>(request) : new BoundedLines<LogLine>(readLimit, request.tail)
   const apart = new BoundedLines<LogLine>(readLimit)
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     Array.from(sources.nodes, (node) => {
       const patience = searches ? 'search' : hosts.has(node.id) && !request.follow ? 'listed' : 'other'
       const take = (line: LogLine): void => (listed.has(`${line.task} ${node.id}`) ? apart : together).add(line)
-      return ask(sources, node, scope, withSpareLine(request), { firstMs: firstAnswerMs[patience], take, signal })
+      return ask(sources, node, scope, withSpareLine(request), { firstMs: firstResponseMs[patience], take, signal })
     }),
   )
   const [ofAll, ofListed] = [together.result(), apart.result()]
   const tails = tailOfEach(ofListed.lines, request.tail)
   const lines = [...ofAll.lines, ...tails].sort(byTime)
   const reportsCoverage = request.coverage || searches || request.sinceMs !== undefined || request.streams !== undefined
-  const notices = [...nodeNotices(answers, reportsCoverage ? 'name-nodes' : 'cuts-only')]
-  const isCut = ofAll.isCut || ofListed.isCut || answers.some(({ cut }) => cut === 'full')
-  // Deleted lines do not matter to an answer that has no room for them.
+  const notices = [...nodeNotices(responses, reportsCoverage ? 'name-nodes' : 'cuts-only')]
+  const isCut = ofAll.isCut || ofListed.isCut || responses.some(({ cut }) => cut === 'full')
+  // Deleted lines do not matter to a response that has no room for them.
   const isFull = request.head === undefined && (isCut || lines.length >= (request.tail ?? Infinity))
   const fromMs = isFull ? (lines[0]?.at.getTime() ?? Infinity) : Math.max(request.sinceMs ?? 1, scope.createdAtMs ?? 1)
-  if (reportsCoverage) notices.push(...deletedNotice(answers, fromMs))
+  if (reportsCoverage) notices.push(...deletedNotice(responses, fromMs))
   if (request.coverage && (ofAll.isTailed || tails.length < ofListed.lines.length)) notices.push(tailedLine(request))
   if (isCut) notices.push(cutLine(request))
-  return { lines, notices, answers }
+  return { lines, notices, responses }
 }
 
 function tailOfEach(lines: readonly LogLine[], tail: number | undefined): readonly LogLine[] {
@@ -153,8 +153,8 @@ function tailOfEach(lines: readonly LogLine[], tail: number | undefined): readon
 }
 
 /** One notice for all nodes, with the time from which every node has its lines. */
-function deletedNotice(answers: readonly Answer[], fromMs: number): LogLine[] {
-  const [{ node, deletedMs = 0 } = {}] = answers.toSorted((a, b) => (b.deletedMs ?? 0) - (a.deletedMs ?? 0))
+function deletedNotice(responses: readonly NodeLogResponse[], fromMs: number): LogLine[] {
+  const [{ node, deletedMs = 0 } = {}] = responses.toSorted((a, b) => (b.deletedMs ?? 0) - (a.deletedMs ?? 0))
   if (node === undefined || deletedMs < fromMs) return []
   const time = new Date(deletedMs).toISOString()
   return [
@@ -166,8 +166,8 @@ function deletedNotice(answers: readonly Answer[], fromMs: number): LogLine[] {
   ]
 }
 
-function* nodeNotices(answers: readonly Answer[], extent: 'name-nodes' | 'cuts-only'): Generator<LogLine> {
-  for (const { node, failure, isOlder, cut } of answers) {
+function* nodeNotices(responses: readonly NodeLogResponse[], extent: 'name-nodes' | 'cuts-only'): Generator<LogLine> {
+  for (const { node, failure, isOlder, cut } of responses) {
     const { name } = node
     if (cut === 'late')
       yield noticeLine('cut', name, `${name} ran out of time before it had read all lines; narrow --since and --until`)
@@ -180,18 +180,18 @@ function* nodeNotices(answers: readonly Answer[], extent: 'name-nodes' | 'cuts-o
 /** Never rejects. */
 async function ask(
   { agentLogs, clock }: Sources,
-  node: Answer['node'],
+  node: NodeLogResponse['node'],
   { service, kept, createdAtMs }: LogScope,
   request: LogRequest,
   { firstMs, take, signal }: { readonly firstMs: number; readonly take: (line: LogLine) => void; readonly signal: AbortSignal },
-): Promise<Answer> {
+): Promise<NodeLogResponse> {
   if (node.state === 'down') return { node, failure: 'the node is down' }
   const stop = new AbortController()
   const abort = (): void => stop.abort()
   let [beganMs, cut]: [number | undefined, NodeLine['mark']] = [undefined, undefined]
   let deletedMs = 0
   let cancel = clock.after(firstMs, abort)
-  const wholeMs = wholeAnswerMs[isSearch(request) ? 'search' : 'plain']
+  const wholeMs = fullResponseMs[isSearch(request) ? 'search' : 'plain']
   const read = async (): Promise<void> => {
     for await (const { mark, task = '', ...line } of agentLogs(node.id, service, { ...request, kept }, stop.signal)) {
       if (stop.signal.aborted) return

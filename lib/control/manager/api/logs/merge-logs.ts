@@ -28,7 +28,7 @@ export interface LogSources {
 export const retryMs = 1_000
 /** The buffer size for a slow reader. When the buffer is full, reading from the nodes pauses. */
 export const waitingCharsMax = 256 * 1024
-/** The size limit of one sorted answer, which is held in memory. */
+/** The size limit of one sorted response, which is held in memory. */
 export const charsMax = 256 * 1024 * 1024
 
 /**

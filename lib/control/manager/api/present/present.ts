@@ -329,14 +329,14 @@ export function presentKeyChange({ key, version, value, namespace }: KeyValue, a
   return { id: key, version, createdAt: at, updatedAt: at, value: ownCopy(value), ...inNamespace(namespace) }
 }
 
-/** A caller in this process gets the answer itself. Changing the stored bytes would make this manager's tables differ. */
+/** A caller in this process gets the response itself. Changing the stored bytes would make this manager's tables differ. */
 export function ownCopy(value: Uint8Array): Uint8Array {
   return new Uint8Array(value)
 }
 
 const pageBytes = 1024 * 1024
 
-/** Takes the keys that fit in one answer, and reports whether more remain. */
+/** Takes the keys that fit in one response, and reports whether more remain. */
 export function pageOf(
   keys: Iterable<KeyValue>,
   limit = Number.POSITIVE_INFINITY,

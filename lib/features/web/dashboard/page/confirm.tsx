@@ -65,7 +65,7 @@ function planPathOf(action: Action): string | undefined {
 
 type AwaitOutcome = (title: string, sent: Promise<void>) => void
 
-/** Notices for the changes whose dialogs were closed before the answer came. */
+/** Notices for the changes whose dialogs were closed before the response came. */
 export function useOutcomes() {
   const [outcomes, setOutcomes] = useState<readonly (Line & { readonly sent: Promise<void> })[]>([])
   const show = (sent: Promise<void>, line?: Line): void =>

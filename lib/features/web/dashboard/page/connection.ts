@@ -111,7 +111,7 @@ export async function readStream<T>(
 async function request(path: string, init: RequestInit, secret = token()): Promise<Response> {
   const response = await fetch(`api/${path}`, { ...init, headers: { authorization: `Bearer ${secret}` } })
   if (response.ok) return response
-  // A proxy in front of the server answers with a page of its own.
+  // A proxy in front of the server responds with a page of its own.
   const { error } = await response.json().catch(() => ({ error: `the server responded with status ${response.status}` }))
   throw response.status === 401 ? new NotAdmitted(error) : new Error(error)
 }

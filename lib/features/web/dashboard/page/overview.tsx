@@ -53,7 +53,7 @@ function Figures({ leader, term, reachable, voters, mayLose, why, unknown }: Sta
   const failing = wanted.filter(({ tone, state }) => tone === 'bad' || state === 'restarting').length
   const doubt = why ? `: ${why}` : unknown ? ' if they can reach each other' : ''
   const quorum = reachable > voters / 2 ? `may lose ${mayLose}${doubt}` : 'no quorum reachable'
-  // Without a leader, the manager that was asked still knows which of the others answer.
+  // Without a leader, the manager that was asked still knows which of the others respond.
   const isStatusOld = isOld && leader !== undefined
   const ready = nodes.filter(({ state }) => state === 'ready')
   return (

@@ -33,7 +33,7 @@ export function useCluster(): ClusterState {
 }
 
 /**
- * Asks now, whenever `revision` changes, and every `everyMs` while the tab is visible. A failure keeps the last answer.
+ * Asks now, whenever `revision` changes, and every `everyMs` while the tab is visible. A failure keeps the last response.
  * Without a path, nothing is asked.
  */
 export function useRead<Name extends keyof Reads>(

@@ -48,7 +48,7 @@ async function change(
   const stack = await projectName(session)
   const { items, stale } = await (await session.cluster()).services.list({ labels: { [stackLabel]: stack } }, session.call)
   const deployed = items.map(({ name }) => name)
-  // A manager without a quorum may not know the stack, so the library must answer.
+  // A manager without a quorum may not know the stack, so the library must respond.
   const asked = stale ? refs : await resolved(session, stack, refs, deployed)
   const missing = stale ? [] : asked.filter((name) => !deployed.includes(name))
   const names = asked.filter((name) => !missing.includes(name))

@@ -93,9 +93,9 @@ async function list(session: Session, options: { readonly service?: string; read
 }
 
 async function why(session: Session, ref: string): Promise<ExitCode> {
-  const answer = await (await session.cluster()).tasks.why(ref, session.call)
-  if (answer.stale === true) session.output.printStale()
-  session.output.value(answer, whyText(answer, session.deps.clock.wallMs()), answer.text)
+  const response = await (await session.cluster()).tasks.why(ref, session.call)
+  if (response.stale === true) session.output.printStale()
+  session.output.value(response, whyText(response, session.deps.clock.wallMs()), response.text)
   return exitCodes.done
 }
 

@@ -24,7 +24,7 @@ import { type Expiry, expiryOf, freeJobsOf, shortenReservation } from '../queue/
 import { unfinishedWork } from './queries.js'
 import { closeSchedules, recordGrant, recordRelease, reserveDuty, type runOps } from './run-ops.js'
 
-/** Limits for `default`. The leader keeps a timer for each lease, and one answer lists all claims. */
+/** Limits for `default`. The leader keeps a timer for each lease, and one response lists all claims. */
 export const rowsMax = { lease: 20_000, claim: 20_000 }
 
 const kind = oneOf(...claimKinds)

@@ -13,7 +13,7 @@ import { checkTenantCapacity, tenantsMax } from '../namespace/capacity.js'
 import { operationInNamespace } from '../namespace/operation.js'
 import { quotaOf, rejectOverQuota } from '../namespace/quotas.js'
 
-/** In `default`. One answer lists all its duties with their runs, and must fit in a message. */
+/** In `default`. One response lists all its duties with their runs, and must fit in a message. */
 export const dutiesMax = 1_000
 export const runsKept = 20
 

@@ -1,5 +1,5 @@
 /**
- * The finished jobs that were dropped or replaced lately. A caller can ask for a result only after `add` has answered, and must ask
+ * The finished jobs that were dropped or replaced lately. A caller can ask for a result only after `add` has responded, and must ask
  * again after an election. A quick job is gone by then. Every manager keeps this in memory; no command or snapshot reads it.
  */
 import type { JobRecord } from '../../../../model/apps/queue.js'

@@ -57,7 +57,7 @@ export function releaseAll(draft: Draft, lease: string): void {
   for (const job of inOrder(draft.tables.queues.reservedFor(lease))) release(draft, job)
 }
 
-/** The holder runs again. It may never report some of the jobs, because the answer that brought them came too late. */
+/** The holder runs again. It may never report some of the jobs, because the response that brought them came too late. */
 export function shortenReservation(draft: Draft, lease: string, forMs: number): void {
   for (const job of inOrder(draft.tables.queues.reservedFor(lease))) {
     const { reservation } = job.tries

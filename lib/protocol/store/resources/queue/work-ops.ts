@@ -96,7 +96,7 @@ function takeJobs(draft: Draft, key: string, take: number, hold: Hold, leaseMs: 
   const { queues } = draft.tables
   const most = Math.min(take, startable(queues, key, draft.atMs))
   let taken = 0
-  // The answer carries the data, so its size is bounded too.
+  // The response carries the data, so its size is bounded too.
   for (let bytes = 0; taken < most && bytes < dataBytesMax; taken++) {
     const job = nextFor(queues, key, hold.lease)
     if (job === undefined || (job.tries.leaseMsMin ?? 0) > leaseMs) break

@@ -5,7 +5,7 @@ import { type NumberedId, numberedId } from '../../../../model/apps/put-run.js'
 import type { Outcome } from '../../../../model/command.js'
 import { counts, type Form, fields, maybe, plain, text } from '../../forms.js'
 import { defineResource, kindOfRow, type RowOf } from '../../resource.js'
-import { type AnsweredRequest, Runs } from './runs.js'
+import { type AppliedRequest, Runs } from './runs.js'
 
 /** The number of recent outcomes kept. A retry within this many commands is not applied twice. */
 export const requestsKept = 32_768
@@ -25,7 +25,7 @@ const outcomeForm: Form<Outcome> = {
   },
 }
 
-const requestForm = fields<AnsweredRequest>(
+const requestForm = fields<AppliedRequest>(
   { id: text, outcome: outcomeForm, fingerprints: maybe(counts), isRun: maybe(plain(boolean)) },
   2,
 )
@@ -34,8 +34,8 @@ export const requests = defineResource({
   /** Key: the position in a ring. See `Counters.requests`. */
   kinds: { request: kindOfRow({ code: 8, key: natural, form: requestForm, backup: 'dropped', isFlat: true }) },
   open() {
-    const ring: (AnsweredRequest | undefined)[] = []
-    const byId = new Map<string, AnsweredRequest>()
+    const ring: (AppliedRequest | undefined)[] = []
+    const byId = new Map<string, AppliedRequest>()
     const runs = new Runs()
     return {
       tables: {
@@ -70,7 +70,7 @@ export const requests = defineResource({
 })
 
 /** A request from before level 7 has no fingerprint. Its retry may come after the upgrade, so the id alone decides. */
-function isRetryOf({ fingerprints }: AnsweredRequest, fingerprint: number | undefined): boolean {
+function isRetryOf({ fingerprints }: AppliedRequest, fingerprint: number | undefined): boolean {
   return fingerprints === undefined || fingerprint === undefined || fingerprints.includes(fingerprint)
 }
 
@@ -79,7 +79,7 @@ function reusedId(requestId: string): Outcome {
   return { ok: false, code: 'ERR_SKEIN_INVALID_OPTION', message, detail: { option: 'requestId', got: requestId } }
 }
 
-function* requestRows(ring: readonly (AnsweredRequest | undefined)[]): Generator<RowOf<'request', number, AnsweredRequest>> {
+function* requestRows(ring: readonly (AppliedRequest | undefined)[]): Generator<RowOf<'request', number, AppliedRequest>> {
   for (let key = 0; key < ring.length; key++) {
     const record = ring[key]
     if (record !== undefined) yield { kind: 'request', key, record }

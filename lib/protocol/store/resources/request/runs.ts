@@ -4,7 +4,7 @@ import { type NumberedId, readNumberedId } from '../../../../model/apps/put-run.
 import type { Outcome } from '../../../../model/command.js'
 
 /** A recently applied command and its outcome. */
-export interface AnsweredRequest {
+export interface AppliedRequest {
   readonly id: string
   readonly outcome: Outcome
   /** See `CommandHead.fingerprints`. */
@@ -15,15 +15,15 @@ export interface AnsweredRequest {
 
 export class Runs {
   /** By prefix, then by the number of the first put. */
-  readonly #rows = new Map<string, Map<number, AnsweredRequest>>()
+  readonly #rows = new Map<string, Map<number, AppliedRequest>>()
 
-  add(row: AnsweredRequest): void {
+  add(row: AppliedRequest): void {
     const first = readNumberedId(row.id)
     if (first === undefined) return
-    this.#rows.set(first.prefix, (this.#rows.get(first.prefix) ?? new Map<number, AnsweredRequest>()).set(first.number, row))
+    this.#rows.set(first.prefix, (this.#rows.get(first.prefix) ?? new Map<number, AppliedRequest>()).set(first.number, row))
   }
 
-  delete(row: AnsweredRequest): void {
+  delete(row: AppliedRequest): void {
     const first = readNumberedId(row.id)
     const rows = first && this.#rows.get(first.prefix)
     if (first !== undefined && rows?.delete(first.number) && rows.size === 0) this.#rows.delete(first.prefix)
@@ -36,7 +36,7 @@ export class Runs {
   }
 
   /** The row that the put would have on its own. */
-  find(id: string): AnsweredRequest | undefined {
+  find(id: string): AppliedRequest | undefined {
     const wanted = readNumberedId(id)
     if (wanted === undefined) return undefined
     for (const [first, { outcome, fingerprints = [] }] of this.#rows.get(wanted.prefix) ?? []) {

@@ -28,7 +28,7 @@ export function brokenTunnelsOf(view: View, network: string, ended?: string): re
   const owners = [...new Set(blocks.map(({ node }) => node))]
   for (const id of owners) {
     const { obstacle, unreachable = [] } = view.routedNode(id)?.report ?? {}
-    // WireGuard may still answer on a node that cannot set up its routes.
+    // WireGuard may still respond on a node that cannot set up its routes.
     for (const otherId of obstacle ? owners.filter((each) => each !== id) : unreachable) {
       const [one, other] = [member(id), member(otherId)]
       if (one === undefined || other === undefined) continue

@@ -118,7 +118,7 @@ function servedAfter(view: View, { id, resolved, handover, isRollback }: Service
     else if (rival?.state === 'serving' && handover === undefined) yielded.push(key)
     else if (rival !== undefined) waiting.push({ address: key, from: rival.key })
     else if (state === undefined && startsTasks && proxied.route !== undefined && proxied.route.redirectTo === undefined) {
-      const wider = displacedBy(index, proxied.route).find((route) => route.service.id !== id && isAnswering(view, route))
+      const wider = displacedBy(index, proxied.route).find((route) => route.service.id !== id && isServing(view, route))
       if (wider !== undefined) waiting.push({ address: key, from: routeKey(wider) })
     }
   }
@@ -143,7 +143,7 @@ function servedAfter(view: View, { id, resolved, handover, isRollback }: Service
 }
 
 /** A route whose service has not started yet, as in a stack's first deploy, has no visitors to keep. */
-function isAnswering(view: View, { service, redirectTo }: OwnedRoute): boolean {
+function isServing(view: View, { service, redirectTo }: OwnedRoute): boolean {
   const hasRun = service.provenVersion !== undefined || service.kept?.some(({ verdict }) => verdict === 'good') === true
   return redirectTo !== undefined || hasRun || view.runningOfService(service.id).size > 0
 }
@@ -167,7 +167,7 @@ function interimCertificate(
     if (tls !== 'acme' || view.secretByName(acmeSecretName(from)) !== undefined) return { host, source: { host: from, tls } }
   }
   const isPlain = routes.every((route) => route.tls === undefined || route.host === '*')
-  return isPlain && own.some((route) => route.host !== '*' && isAnswering(view, route)) ? { host } : undefined
+  return isPlain && own.some((route) => route.host !== '*' && isServing(view, route)) ? { host } : undefined
 }
 
 function takeFromOthers(draft: Draft, id: string, taken: readonly Address[]): void {

@@ -59,7 +59,7 @@ function provingMs({ cluster }: View, { spec, rollout }: Service): number {
   return (spec.update?.monitorMs ?? defaultMonitorMs) + (isUncounted ? (cluster?.settings.pauseToleranceMs ?? 0) : 0)
 }
 
-/** True if a task of version `first` or later passes its probes on a node that answers, and began to run by `latestMs`. */
+/** True if a task of version `first` or later passes its probes on a node that responds, and began to run by `latestMs`. */
 function runsHealthy(view: View, service: string, first: number, latestMs: number): boolean {
   return [...view.taskCounts(service).cohorts].some(
     ([specVersion, { shares, steadySince }]) =>

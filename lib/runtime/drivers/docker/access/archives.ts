@@ -42,7 +42,7 @@ export function containerFiles(engine: Engine, inspected: Dockerode.ContainerIns
       yield* checkedTar(addAbortSignal(signal, await engine.stream('GET', url, { query: { path }, signal })))
     },
     async write(dir, archive, signal) {
-      // The engine refuses these without reading the upload, so its answer may be lost to a broken pipe.
+      // The engine refuses these without reading the upload, so its response may be lost to a broken pipe.
       if ((await stat(`${dir}/.`, signal)).type !== 'directory') throw new Error(`${dir} is not a directory`)
       if (!(mountOf(dir)?.RW ?? !HostConfig.ReadonlyRootfs)) throw new Error(`${dir} is read-only`)
       const rules = new EntryRules()

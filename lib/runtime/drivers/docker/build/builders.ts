@@ -142,7 +142,7 @@ async function buildWithKit(job: BuildJob, dockerfile: string, context: readonly
 export async function buildClassic(job: BuildJob, facts: DockerfileFacts, archive = job.context.archive()): Promise<void> {
   const { engine, settings, logins, signal } = job
   const query = queryOf(job, platformArgs(facts, settings, await engine.version(signal)))
-  // The engine's answer carries the failure, if the file is closed under a cancelled upload.
+  // The engine's response carries the failure, if the file is closed under a cancelled upload.
   const file = Readable.from(archive).on('error', () => undefined)
   const joiner = new LineJoiner()
   try {

@@ -20,8 +20,8 @@ export interface SessionOffer {
 type Method = (requests: AsyncIterable<Message>, offer: SessionOffer, headers: IncomingHttpHeaders) => AsyncIterable<Buffer>
 
 const methods: Readonly<Record<string, Method>> = {
-  '/grpc.health.v1.Health/Check': answerHealth,
-  '/moby.filesync.v1.Auth/Credentials': answerCredentials,
+  '/grpc.health.v1.Health/Check': serveHealth,
+  '/moby.filesync.v1.Auth/Credentials': serveCredentials,
   '/moby.filesync.v1.FileSync/DiffCopy': sendDirectory,
 }
 const grpcStatus = { ok: 0, unimplemented: 12, internal: 13 } as const
@@ -57,10 +57,10 @@ async function serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, of
   stream.on('error', () => undefined).once('wantTrailers', () => stream.sendTrailers({ 'grpc-status': status }))
   try {
     stream.respond({ ':status': 200, 'content-type': 'application/grpc' }, { waitForTrailers: true })
-    for await (const answer of method?.(messagesOf(stream), offer, headers) ?? []) {
+    for await (const response of method?.(messagesOf(stream), offer, headers) ?? []) {
       const head = Buffer.alloc(frameHeadBytes)
-      head.writeUInt32BE(answer.length, 1)
-      if (!stream.write(Buffer.concat([head, answer]))) await drained(stream)
+      head.writeUInt32BE(response.length, 1)
+      if (!stream.write(Buffer.concat([head, response]))) await drained(stream)
     }
   } catch {
     status = grpcStatus.internal
@@ -95,12 +95,12 @@ function messagesOf(stream: ServerHttp2Stream): AsyncIterable<Message> {
   })()
 }
 
-async function* answerHealth(requests: AsyncIterable<Message>): AsyncGenerator<Buffer> {
+async function* serveHealth(requests: AsyncIterable<Message>): AsyncGenerator<Buffer> {
   const serving = 1
   for await (const _ of requests) yield encode([1, serving])
 }
 
-async function* answerCredentials(requests: AsyncIterable<Message>, { logins }: SessionOffer): AsyncGenerator<Buffer> {
+async function* serveCredentials(requests: AsyncIterable<Message>, { logins }: SessionOffer): AsyncGenerator<Buffer> {
   for await (const request of requests) {
     const registry = parseRegistry(request.text(1))
     const login = Object.hasOwn(logins, registry) ? logins[registry] : undefined

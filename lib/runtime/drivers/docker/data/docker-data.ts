@@ -90,8 +90,8 @@ export class DockerData {
       locations.map(async ({ source }) => isPath(source) || findVolume(this.#deps.engine, source)),
     )
     const opened = locations.filter(({ source, folder }, index) => isThere[index] && (isPath(source) || folder !== undefined))
-    const answer = opened.length === 0 ? undefined : await this.#once('look', opened, signal)
-    const inspections = JSON.parse(answer?.toString() ?? '[]') as readonly RootLook[]
+    const response = opened.length === 0 ? undefined : await this.#once('look', opened, signal)
+    const inspections = JSON.parse(response?.toString() ?? '[]') as readonly RootLook[]
     return locations.map(
       (location, index) => inspections[opened.indexOf(location)] ?? { state: isThere[index] ? 'data' : 'missing', identity: '' },
     )
@@ -149,10 +149,10 @@ export class DockerData {
       async () => undefined,
     )
     try {
-      let answer: Buffer | undefined
+      let response: Buffer | undefined
       for await (const change of changesIn(session.run(type === 'peek' ? { type, markers: databaseMarkers } : { type }, signal)))
-        if (change.type === 'data') answer = change.bytes
-      return answer
+        if (change.type === 'data') response = change.bytes
+      return response
     } finally {
       await session.close()
     }

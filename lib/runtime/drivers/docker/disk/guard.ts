@@ -16,7 +16,7 @@ export interface GuardDeps {
   readonly reserve?: Reserve | undefined
   /** Deletes what may go before a task is stopped. Resolves with true if that has freed some space. */
   relieve?(): Promise<boolean>
-  /** The engine's directory. Undefined while the engine does not answer. */
+  /** The engine's directory. Undefined while the engine does not respond. */
   root(): string | undefined
 }
 

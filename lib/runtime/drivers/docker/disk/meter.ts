@@ -21,7 +21,7 @@ interface Job {
 
 /** No volume or path has this name. */
 const engineJob = ''
-const answerWithinMs = 1_000
+const responseTimeoutMs = 1_000
 /** The pause between two lists of volumes is a multiple of the list's duration. A new unbound volume is unseen that long. */
 const listing = { factor: 500, pauseMaxMs: 60_000 }
 /** With one lane, a huge volume would hold up all others. */
@@ -45,7 +45,7 @@ export class Meter {
     this.#isAwaited = question.isAwaited
     if (JSON.stringify(question) !== this.#listed.question || performance.now() >= this.#listed.untilMs)
       await this.#list(question)
-    if (this.#lanes < lanesMax) await Promise.race([this.#work(), sleep(answerWithinMs, undefined, { ref: false })])
+    if (this.#lanes < lanesMax) await Promise.race([this.#work(), sleep(responseTimeoutMs, undefined, { ref: false })])
     const sizeOf = (source: string) => (this.#jobs.get(source) ?? this.#jobs.get(engineJob))?.sizes.get(source)
     return new Map(this.#listed.sources.map((source) => [source, sizeOf(source)]))
   }

@@ -117,7 +117,7 @@ export class HostCheck {
     const hidden = whyBridgesHide(info)
     if (hidden !== undefined) return [...rights, ...onlyLocalNames(hidden, 'use Docker Engine, run by root on Linux')]
     try {
-      const asksOutside = await isOutsideAnswered()
+      const asksOutside = await canQueryOutside()
       const result = await this.#probe({ asksOutside })
       const obstacle = this.#deps.namesObstacle()
       if (obstacle === undefined) return [...rights, ...(await this.#problemsOf(result))]
@@ -175,7 +175,7 @@ async function missingRights(): Promise<readonly HostProblem[]> {
 }
 
 /** A host without working DNS is not faulted for containers that have none either. */
-async function isOutsideAnswered(): Promise<boolean> {
+async function canQueryOutside(): Promise<boolean> {
   const resolver = new Resolver({ tries: 1 })
   const timer = setTimeout(() => resolver.cancel(), 1_000)
   return await resolver

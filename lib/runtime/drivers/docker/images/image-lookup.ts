@@ -51,13 +51,13 @@ export async function askRegistry(
   const { lookUpTag } = await import('./registry-client.js')
   const access = await accessOf(engine, reference.registry, credentials, signal)
   const own = access && (await lookUpTag(reference, access))
-  const isAnswered = own?.type !== 'unreachable' || own.isOverloaded === true
-  if (own !== undefined && (isAnswered || isPodman(await engine.version(signal))))
+  const hasResponse = own?.type !== 'unreachable' || own.isOverloaded === true
+  if (own !== undefined && (hasResponse || isPodman(await engine.version(signal))))
     return own.type === 'found' ? own : { type: own.type, why: own.why }
   try {
     const headers = authHeader(reference.registry, credentials)
-    const answer = await engine.read<{ Descriptor: { digest: string } }>(`/distribution/${image}/json`, { headers, signal })
-    return { type: 'found', digest: answer.Descriptor.digest }
+    const response = await engine.read<{ Descriptor: { digest: string } }>(`/distribution/${image}/json`, { headers, signal })
+    return { type: 'found', digest: response.Descriptor.digest }
   } catch (error) {
     const { type, why } = failureOf(error, credentials)
     return { type: type === 'missing' || type === 'denied' ? type : 'unreachable', why }

@@ -9,7 +9,7 @@ import { type Credentials, dockerHub, tokenUser } from '../../../../model/data/i
 import { type Engine, type EngineRequest, type EngineSetup, ignoring } from '../engine.js'
 import { pushingNote } from './image-marks.js'
 
-/** One line of the engine's answer to a pull, push or build. */
+/** One line of the engine's response to a pull, push or build. */
 export interface EngineEvent {
   readonly id?: string
   readonly status?: string

@@ -46,7 +46,7 @@ export async function saveImage(engine: Engine, name: string, parent: string, si
   const dir = await mkdtemp(join(parent, 'skein-image-'))
   const remove = () => rm(dir, { recursive: true, force: true })
   try {
-    // The classic store writes the whole archive to its own disk before it answers.
+    // The classic store writes the whole archive to its own disk before it responds.
     const archive = await engine.stream('GET', `/images/${name}/get`, { signal, timeoutMs: Number.POSITIVE_INFINITY })
     return { ...(await unpackImage(addAbortSignal(signal, archive), dir)), [Symbol.asyncDispose]: remove }
   } catch (cause) {

@@ -8,7 +8,7 @@ import { accessOf, askRegistry } from './image-lookup.js'
 import { noteOf } from './image-marks.js'
 import { tagImage } from './image-requests.js'
 
-/** The registry's answer is small. A longer wait only delays the reason why a task cannot start. */
+/** The registry's response is small. A longer wait only delays the reason why a task cannot start. */
 const askWithinMs = 60_000
 
 /**
@@ -27,15 +27,15 @@ export async function pinForTenant(
   // A tenant's own registry could claim any digest, so it has to show the manifest. Docker Hub would count that as a pull.
   const access = reference.registry === dockerHub ? undefined : await accessOf(engine, reference.registry, credentials, signal)
   const { hashManifest } = await import('./registry-client.js')
-  const answer = await (access === undefined
+  const response = await (access === undefined
     ? askRegistry(engine, { image, ...(credentials && { credentials }) }, signal)
     : hashManifest(reference, access))
-  if (answer.type !== 'found') throw new Error(registryErrorMessage(reference.registry, answer, credentials))
-  if ((reference.digest ?? answer.digest) !== answer.digest)
+  if (response.type !== 'found') throw new Error(registryErrorMessage(reference.registry, response, credentials))
+  if ((reference.digest ?? response.digest) !== response.digest)
     throw new Error(
       registryErrorMessage(reference.registry, { type: 'missing', why: 'the manifest has another digest' }, credentials),
     )
-  return `${image.replace(/@.*/, '')}@${answer.digest}`
+  return `${image.replace(/@.*/, '')}@${response.digest}`
 }
 
 /** Lets the namespace use the image by its id and by `name`. The notes let the cluster remove the tags with the image. */

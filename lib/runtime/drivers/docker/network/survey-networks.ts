@@ -7,7 +7,7 @@ import { bridgeNameOption, isRoutedBridge, type UsedRange } from '../../../../mo
 import { formatSubnet, parseSubnet } from '../../../../model/traffic/subnet.js'
 import type { EngineCalls } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
-import { answerWithinMs, type EngineInfo, whyBridgesHide } from '../engine-watch.js'
+import { type EngineInfo, engineTimeoutMs, whyBridgesHide } from '../engine-watch.js'
 import { label } from '../labels.js'
 import { hostDns } from './host-dns.js'
 import { routedSubnets } from './subnets.js'
@@ -37,7 +37,7 @@ export async function surveyNetworks(
   info: EngineInfo,
   signal: AbortSignal,
 ): Promise<EngineCalls['surveyNetworks'][1]> {
-  const request = { signal, timeoutMs: answerWithinMs }
+  const request = { signal, timeoutMs: engineTimeoutMs }
   const [listed, containers, { servers, upstream }] = await Promise.all([
     engine.read<Listed[]>('/networks', request),
     engine.read<Dockerode.ContainerInfo[]>('/containers/json', request),

@@ -4,7 +4,7 @@ import type Dockerode from 'dockerode'
 import { type Attachment, type ContainerSetting, endpointOf } from '../create-body.js'
 import { emptyImage } from '../data/empty-image.js'
 import { type Engine, ignoring } from '../engine.js'
-import { answerWithinMs } from '../engine-watch.js'
+import { engineTimeoutMs } from '../engine-watch.js'
 import { label } from '../labels.js'
 import { defaultBridgeName } from '../network/default-bridge.js'
 import { frames, stampedLines, terminalFrames } from '../output.js'
@@ -31,7 +31,7 @@ export async function logEndOf(engine: Engine, { Id, State, Config }: Inspected)
   let endMs = Math.max(0, Date.parse(State.FinishedAt) || 0)
   try {
     const query = { tail: 1, stdout: true, stderr: true, timestamps: true }
-    const log = await engine.stream('GET', `/containers/${Id}/logs`, { query, signal: AbortSignal.timeout(answerWithinMs) })
+    const log = await engine.stream('GET', `/containers/${Id}/logs`, { query, signal: AbortSignal.timeout(engineTimeoutMs) })
     for await (const { at, lines } of stampedLines(Config.Tty ? terminalFrames(log) : frames(log)))
       if (lines.length > 0) endMs = Math.max(endMs, at.getTime())
   } catch {

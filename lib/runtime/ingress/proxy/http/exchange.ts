@@ -181,7 +181,7 @@ export class Exchange implements Receiver {
     }
     const { headers } = request.amend({ status: 101, headers: rawHeaders, task: request.task })
     request.status = 101
-    request.isAnswered = true
+    request.hasResponse = true
     request.downstream.limitSilence(0)
     carrier.write(headText(101, message, headers), 'latin1')
     carrier.write(rest)
@@ -198,12 +198,12 @@ export class Exchange implements Receiver {
   }
 
   onError(error: Error, kind: Failure): void {
-    const { isAnswered, isGrpc, downstream } = this.#request
+    const { hasResponse, isGrpc, downstream } = this.#request
     const h2c = this.#upstream?.h2c
     if (this.#isOver) return
-    const hint = h2c ? (isAnswered ? '' : '; does the task speak h2c?') : isGrpc ? '; gRPC needs a route with h2c' : ''
+    const hint = h2c ? (hasResponse ? '' : '; does the task speak h2c?') : isGrpc ? '; gRPC needs a route with h2c' : ''
     // The task may have closed the kept connection just now. Only a request without effects can be sent again.
-    const isRepeatable = !isAnswered && isSafe(downstream.head) && downstream.body === undefined
+    const isRepeatable = !hasResponse && isSafe(downstream.head) && downstream.body === undefined
     if (kind === 'refused') this.#onRefusal()
     else if (isRepeatable && kind === 'closed' && this.#isReused) {
       this.#connected?.stream.destroy()
@@ -240,7 +240,7 @@ export class Exchange implements Receiver {
     if (!isRead || request.isOnOtherVersion || !isAsset(this.#forwarded, target)) return false
     if ((this.#version ?? this.#deps.catalog.service(service)?.versions) === undefined) return false
     // The file may exist in a moment, so no cache may remember that it is missing.
-    request.onAnswer(({ status, headers }) => status === 404 && setHeader(headers, 'Cache-Control', 'no-store'))
+    request.onResponse(({ status, headers }) => status === 404 && setHeader(headers, 'Cache-Control', 'no-store'))
     const other = taskOfOtherVersion(this.#deps, { service, version: this.#version }, performance.now())
     if (other === undefined) return false
     this.#end()
@@ -350,7 +350,7 @@ export class Exchange implements Receiver {
   #countEarly(status: number): void {
     this.#request.isCounted = true
     if (status < 500) this.#deps.dialer.traffic.served(this.#forwarded.to.service)
-    this.#deps.dialer.canaries.answered(this.#connected?.task ?? '', { status })
+    this.#deps.dialer.canaries.countResponse(this.#connected?.task ?? '', { status })
   }
 
   #endWait(): void {
@@ -360,8 +360,8 @@ export class Exchange implements Receiver {
   }
 
   #awaitResponse(): void {
-    const { responseMs, isAnswered } = this.#request
-    if (isAnswered || this.#isOver) return
+    const { responseMs, hasResponse } = this.#request
+    if (hasResponse || this.#isOver) return
     this.#uncount ??= this.#deps.dialer.canaries.sent(this.#connected?.task ?? '')
     if (!responseMs) return
     this.#responseTimer ??= setTimeout(() => this.#fail(504, `the task sent no response within ${responseMs} ms`), responseMs)
@@ -371,7 +371,7 @@ export class Exchange implements Receiver {
     if (this.#continueTimer === undefined) return
     clearTimeout(this.#continueTimer)
     this.#continueTimer = undefined
-    if (!this.#request.isAnswered) this.#request.downstream.inform(100, 'Continue', [])
+    if (!this.#request.hasResponse) this.#request.downstream.inform(100, 'Continue', [])
   }
 
   #resume(): void {
@@ -398,9 +398,9 @@ export class Exchange implements Receiver {
     if (request.downstream.carrier.destroyed) return // the client has left, which is no failure of the service
     this.#deps.counters.add(counter)
     request.cause ??= cause
-    request.isBrokenOff = request.isAnswered
-    if (request.isAnswered) request.breakOff(status, message)
-    else request.answer(status, { cause, body: `${message}\n`, headers: ['Connection', 'close'] })
+    request.isBrokenOff = request.hasResponse
+    if (request.hasResponse) request.breakOff(status, message)
+    else request.respond(status, { cause, body: `${message}\n`, headers: ['Connection', 'close'] })
   }
 
   #end(): void {

@@ -259,7 +259,7 @@ export class Front {
       return
     }
     if (rest.length > 0) socket.unshift(rest)
-    // The server has let go of the socket, but the task may still answer with an ordinary response.
+    // The server has let go of the socket, but the task may still respond with an ordinary response.
     socket.on('timeout', () => socket.destroy()).on('drain', () => response.emit('drain'))
     socket.setTimeout(this.#limits.silenceMs)
     this.#begin(

@@ -209,19 +209,19 @@ export class HttpRoutes implements ProxyPart {
     if (target === undefined || (entry !== undefined && mayLeaveRoute(entry, target))) {
       const cause = 'the host or path of the request is malformed'
       counters.add('malformed_requests')
-      request.answer(400, { cause, body: `${cause}\n`, headers: ['Connection', 'close'] })
+      request.respond(400, { cause, body: `${cause}\n`, headers: ['Connection', 'close'] })
     } else if (challenge?.path === target.path) {
-      request.answer(200, { cause: 'an ACME challenge', body: challenge.answer })
+      request.respond(200, { cause: 'an ACME challenge', body: challenge.answer })
     } else if (entry === undefined) {
       const cause = 'no route matches this host and path'
       counters.add('unrouted_requests')
       // The client has reused another host's connection. After 421 it connects anew, perhaps to another server (RFC 9110 §15.5.20).
       const isMisdirected = (origin.serverName ?? target.host) !== target.host && this.#index.ofHost(target.host).length === 0
-      request.answer(isMisdirected ? 421 : 404, { cause, body: `${cause}\n` })
+      request.respond(isMisdirected ? 421 : 404, { cause, body: `${cause}\n` })
     } else if ((origin.serverName ?? target.host) !== target.host && !this.#offersHttp2(target.host)) {
-      request.answer(421, { cause: 'the host has HTTP/2 turned off, and the connection was made for another host' })
+      request.respond(421, { cause: 'the host has HTTP/2 turned off, and the connection was made for another host' })
     } else if (origin.scheme === 'http' && this.#index.redirects(target.host, entry)) {
-      request.answer(308, { cause: 'the route redirects to HTTPS', headers: ['Location', this.#secureUrl(target)] })
+      request.respond(308, { cause: 'the route redirects to HTTPS', headers: ['Location', this.#secureUrl(target)] })
     } else {
       const { prefix } = entry.upstream
       request.path = withoutPrefix(target.path, prefix) + target.query
@@ -237,11 +237,11 @@ export class HttpRoutes implements ProxyPart {
     try {
       for (const step of entry.steps) {
         await step(request)
-        if (request.isAnswered || request.isClosed) return
+        if (request.hasResponse || request.isClosed) return
       }
       new Exchange(this.#exchanges, request, entry).start()
     } catch (error) {
-      request.answer(500, { cause: `an option of the route failed: ${messageOf(error)}`, body: 'the proxy failed\n' })
+      request.respond(500, { cause: `an option of the route failed: ${messageOf(error)}`, body: 'the proxy failed\n' })
     }
   }
 
@@ -255,7 +255,7 @@ export class HttpRoutes implements ProxyPart {
     traffic.ended(request.service, request)
     if (request.task === undefined) return
     traffic.ended(request.task, request)
-    if (!request.isRefused && (!request.isCounted || request.isBrokenOff)) canaries.answered(request.task, request)
+    if (!request.isRefused && (!request.isCounted || request.isBrokenOff)) canaries.countResponse(request.task, request)
   }
 
   /** A client that named no port came through port 80, so it is sent to port 443 even if a router maps both to other ports. */

@@ -1,9 +1,9 @@
-/** A proxy's answers to the leader: holds, ACME challenges, addresses for tasks, and the checks of `skein why`. */
+/** A proxy's responses to the leader: holds, ACME challenges, addresses for tasks, and the checks of `skein why`. */
 import { once } from 'node:events'
 import { networkInterfaces } from 'node:os'
 import { messageOf } from '../../../../base/errors.js'
 import { routesDigest } from '../../../../model/traffic/routes-digest.js'
-import type { ProxyAnswer, ProxyRequest } from '../../../../protocol/contract/peers/proxy.js'
+import type { ProxyRequest, ProxyResponse } from '../../../../protocol/contract/peers/proxy.js'
 import { findPort } from '../../../discovery/index.js'
 import type { ProxyContext } from '../context.js'
 import type { DirectConnections } from '../drains.js'
@@ -15,12 +15,12 @@ type RequestOf<Type> = Extract<ProxyRequest, { type: Type }>
 
 const probeMs = 1_500
 
-export async function answerLeader(
+export async function handleLeaderRequest(
   context: ProxyContext,
   http: HttpRoutes,
-  virtual: DirectConnections & { addressesOf(tasks: readonly string[]): Promise<ProxyAnswer> },
+  virtual: DirectConnections & { addressesOf(tasks: readonly string[]): Promise<ProxyResponse> },
   request: ProxyRequest,
-): Promise<ProxyAnswer> {
+): Promise<ProxyResponse> {
   switch (request.type) {
     case 'hold':
       context.dialer.holds.set(request.service, request.forMs)
@@ -46,7 +46,7 @@ export async function answerLeader(
   }
 }
 
-async function checkListener(context: ProxyContext, http: HttpRoutes, request: RequestOf<'listener'>): Promise<ProxyAnswer> {
+async function checkListener(context: ProxyContext, http: HttpRoutes, request: RequestOf<'listener'>): Promise<ProxyResponse> {
   const { port, scheme, service } = request
   const published = context.catalog
     .service(service ?? '')
@@ -65,7 +65,7 @@ async function checkListener(context: ProxyContext, http: HttpRoutes, request: R
   return { addresses, problem: http.whyClosed(scheme) ?? `it serves ${scheme} routes on port ${http.ports[scheme]}` }
 }
 
-async function checkRoutes(context: ProxyContext, http: HttpRoutes, { services }: RequestOf<'routes'>): Promise<ProxyAnswer> {
+async function checkRoutes(context: ProxyContext, http: HttpRoutes, { services }: RequestOf<'routes'>): Promise<ProxyResponse> {
   const { catalog, listeners } = context
   if (http.ports.http === 0 && http.ports.https === 0) return {}
   if (services.some(({ id, digest }) => routesDigest(catalog.service(id)) !== digest))
@@ -80,7 +80,7 @@ async function checkRoutes(context: ProxyContext, http: HttpRoutes, { services }
   return {}
 }
 
-async function probeTunnel({ catalog, dialer }: ProxyContext, { task: id, port }: RequestOf<'tunnel'>): Promise<ProxyAnswer> {
+async function probeTunnel({ catalog, dialer }: ProxyContext, { task: id, port }: RequestOf<'tunnel'>): Promise<ProxyResponse> {
   const task = catalog.task(id)
   if (task === undefined) throw new Error('it does not know the task yet')
   const open = () => dialer.open(task, { service: task.service, port })
@@ -94,7 +94,7 @@ async function probeTunnel({ catalog, dialer }: ProxyContext, { task: id, port }
   }
 }
 
-async function probe({ local }: ProxyContext, { task, port }: RequestOf<'probe'>): Promise<ProxyAnswer> {
+async function probe({ local }: ProxyContext, { task, port }: RequestOf<'probe'>): Promise<ProxyResponse> {
   const { ports = [], ownHost } = local.all.get(task) ?? {}
   const number = findPort(ports, port)?.at.port ?? port.target ?? 0
   try {

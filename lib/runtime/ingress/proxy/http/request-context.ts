@@ -8,15 +8,15 @@ import { headerOf, type Origin, requestIdOf, type Target } from './messages.js'
 
 export { headerOf }
 
-/** An option of a route. Steps run in order before the request goes to a task, until one answers. A step that throws gives 500. */
+/** An option of a route. Steps run in order before the request goes to a task, until one responds. A step that throws gives 500. */
 export type Step = (request: RequestContext) => void | Promise<void>
 
 /** A response before its head is sent. */
-export interface Answer {
+export interface PendingResponse {
   readonly status: number
   /** Names and values in turn. */
   readonly headers: string[]
-  /** Undefined if the proxy answers by itself. */
+  /** Undefined if the proxy responds by itself. */
   readonly task: string | undefined
   /** The body passes through this stream. The hook that sets it corrects `Content-Length` and `Content-Encoding`. */
   through?: Transform
@@ -35,7 +35,7 @@ interface Outcome {
   readonly cause: string | undefined
 }
 
-export interface OwnAnswer {
+export interface LocalResponse {
   /** For the service's log. The client does not see it. */
   readonly cause: string
   readonly body?: string | Buffer
@@ -82,12 +82,12 @@ export class RequestContext implements Outcome {
   isRefused = false
   /** The request has opened a lasting stream, and was counted then. */
   isCounted = false
-  isAnswered = false
+  hasResponse = false
   /** The task has failed after the head of its response. */
   isBrokenOff = false
   /** The response is complete, or the client has gone. */
   isClosed = false
-  #hooks: ((answer: Answer) => void)[] | undefined
+  #hooks: ((response: PendingResponse) => void)[] | undefined
   #through: Transform | undefined
 
   constructor(downstream: Downstream, target: Target, client: Origin, ended: (request: RequestContext) => void) {
@@ -114,15 +114,15 @@ export class RequestContext implements Outcome {
     return this.downstream.head.headers[name]?.toString()
   }
 
-  /** Calls `hook` before the head of the response is sent, also for an answer of the proxy's own. */
-  onAnswer(hook: (answer: Answer) => void): void {
+  /** Calls `hook` before the head of the response is sent, also for a response of the proxy's own. */
+  onResponse(hook: (response: PendingResponse) => void): void {
     this.#hooks ??= []
     this.#hooks.push(hook)
   }
 
-  /** Answers in the proxy's own name. Does nothing if the request has an answer, or the client has gone. */
-  answer(status: number, { cause, body = '', headers = [] }: OwnAnswer): void {
-    if (this.isAnswered || this.isClosed) return
+  /** Responds in the proxy's own name. Does nothing if the request has a response, or the client has gone. */
+  respond(status: number, { cause, body = '', headers = [] }: LocalResponse): void {
+    if (this.hasResponse || this.isClosed) return
     const isCall = this.isGrpc && status >= 300
     const bytes = Buffer.from(isCall ? '' : body)
     const message = isCall ? grpcErrorMessage(body, headerOf(headers, 'location')) : ''
@@ -149,18 +149,18 @@ export class RequestContext implements Outcome {
   }
 
   /** Runs the hooks on a response. */
-  amend(answer: Answer): Answer {
-    if (headerOf(answer.headers, 'x-request-id') === undefined) answer.headers.push('X-Request-Id', this.id)
-    if (this.#hooks !== undefined) for (const hook of this.#hooks) hook(answer)
-    return answer
+  amend(response: PendingResponse): PendingResponse {
+    if (headerOf(response.headers, 'x-request-id') === undefined) response.headers.push('X-Request-Id', this.id)
+    if (this.#hooks !== undefined) for (const hook of this.#hooks) hook(response)
+    return response
   }
 
   /** Sends the head of the response. @throws {Error} if it cannot be written */
-  begin(answer: Answer, message: string | undefined): void {
-    const { status, headers, through } = this.amend(answer)
+  begin(response: PendingResponse, message: string | undefined): void {
+    const { status, headers, through } = this.amend(response)
     this.downstream.writeHead(status, message, headers)
     this.status = status
-    this.isAnswered = true
+    this.hasResponse = true
     this.#noteGrpcStatus(headers)
     this.#through = through
     if (this.downstream.sink.writableEnded) this.#through = undefined // the response may have no body

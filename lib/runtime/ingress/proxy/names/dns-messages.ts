@@ -43,7 +43,7 @@ export function failure(query: Query, code: (typeof codes)[keyof typeof codes]):
 }
 
 /** Other types than A get an empty answer. After "no such name" for AAAA, musl would discard the addresses too. */
-export function answer(query: Query, { addresses, pointer, ttlSeconds }: Found, protocol: 'udp' | 'tcp'): Buffer {
+export function encodeDnsAnswer(query: Query, { addresses, pointer, ttlSeconds }: Found, protocol: 'udp' | 'tcp'): Buffer {
   if (pointer !== undefined) return pointerReply(query, pointer, ttlSeconds)
   if (addresses.length === 0) return failure(query, codes.noSuchName)
   const wanted = query.type === 'A' ? addresses.length : 0

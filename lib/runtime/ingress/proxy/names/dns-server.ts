@@ -7,7 +7,7 @@ import type { HostPort } from '../../../../base/host-port.js'
 import type { Protocol } from '../../../../model/traffic/port.js'
 import type { Counters } from '../counters.js'
 import { ignore } from '../splice.js'
-import { answer, codes, type Found, failure, type Query, queryBytesMax, readQuery } from './dns-messages.js'
+import { codes, encodeDnsAnswer, type Found, failure, type Query, queryBytesMax, readQuery } from './dns-messages.js'
 
 export type Resolution = Found | { readonly forwardTo: readonly HostPort[] }
 
@@ -75,7 +75,7 @@ export class DnsServer {
       const identified = isFull ? undefined : this.#zone.waitFor(client)
       if (identified !== undefined) await identified
       const found = this.#zone.resolve(query.name, client)
-      if ('addresses' in found) return answer(query, found, protocol)
+      if ('addresses' in found) return encodeDnsAnswer(query, found, protocol)
       if (found.forwardTo.length === 0) return failure(query, codes.refused)
       const reply = isFull ? undefined : await forward(query.bytes, found.forwardTo, protocol)
       this.#counters.add(reply === undefined ? 'dns_failed' : 'dns_forwarded')

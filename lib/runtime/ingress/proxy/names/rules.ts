@@ -89,7 +89,7 @@ function directChains(device: string): { readonly to: string; readonly from: str
 }
 
 /**
- * The source is translated too. Otherwise the answer would cross the bridge untranslated, unless the module br_netfilter is
+ * The source is translated too. Otherwise the response would cross the bridge untranslated, unless the module br_netfilter is
  * loaded. The source also marks the direct connections in the container's table of sockets. A bridge returns no frame to its
  * sender, so a container reaches itself through the proxy.
  */

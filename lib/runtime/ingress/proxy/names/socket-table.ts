@@ -9,7 +9,7 @@ export interface TcpSocket {
   readonly remote: string
 }
 
-/** A client that has closed only its own side (08) may still wait for an answer. 03 is a handshake under way. */
+/** A client that has closed only its own side (08) may still wait for a response. 03 is a handshake under way. */
 const states: Readonly<Record<string, TcpSocket['state']>> = { '0A': 'listening', '01': 'open', '03': 'open', '08': 'open' }
 const address = '(?:0{24}(?=0{8})|0{16}(?:FFFF0000|0000FFFF))?([0-9A-F]{8})'
 const row = new RegExp(`^ *\\d+: ${address}:([0-9A-F]{4}) ${address}:[0-9A-F]{4} (\\w\\w) `, 'gm')

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { formatSubnet } from '../../../../model/traffic/subnet.js'
-import type { ProxyAnswer } from '../../../../protocol/contract/peers/proxy.js'
+import type { ProxyResponse } from '../../../../protocol/contract/peers/proxy.js'
 import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
 import { hasDevice, savedRules } from '../../../drivers/net-tools.js'
 import type { ProxyContext } from '../context.js'
@@ -25,7 +25,7 @@ export interface RangeDeps {
   changed(): void
 }
 
-/** The leader may know a task before this node's catalog has it. A longer wait delays each answer of a node without a session. */
+/** The leader may know a task before this node's catalog has it. A longer wait delays each response of a node without a session. */
 const catalogMs = { step: 20, most: 1_000 }
 
 /** Calls of `assign`, `sync` and `close` must not overlap. */
@@ -66,7 +66,7 @@ export class TaskRange {
   }
 
   /** The addresses work when this resolves. @throws {Error} with the reason why this node cannot serve the range */
-  async assign(tasks: readonly string[]): Promise<ProxyAnswer> {
+  async assign(tasks: readonly string[]): Promise<ProxyResponse> {
     const wasInUse = this.isInUse
     const ports = await this.#open()
     ports.prune()

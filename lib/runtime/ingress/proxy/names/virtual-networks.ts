@@ -2,18 +2,18 @@
 
 import { limited } from '../../../../base/async/limited.js'
 import { messageOf } from '../../../../base/errors.js'
-import type { ProxyAnswer } from '../../../../protocol/contract/peers/proxy.js'
+import type { ProxyResponse } from '../../../../protocol/contract/peers/proxy.js'
 import { dnsAddressOf, type NamedContainer, type NetworkBridge, probeName } from '../../../drivers/container-names.js'
 import { savedRules } from '../../../drivers/net-tools.js'
 import type { ProxyContext, ProxyPart } from '../context.js'
 import type { Activity } from '../drain-rules.js'
 import type { DirectConnections } from '../drains.js'
-import { answerName } from './answer-name.js'
 import { Containers, isOn } from './containers.js'
 import { DirectPaths } from './direct-paths.js'
 import { DnsServer, type Resolution, type Zone } from './dns-server.js'
 import { deviceForm, sweep, uninstall } from './firewall.js'
 import type { NetworkIsolation } from './isolation.js'
+import { resolveDnsName } from './resolve-name.js'
 import { isInstalled } from './rules.js'
 import { TaskRange } from './task-range.js'
 import { VirtualNetwork } from './virtual-network.js'
@@ -77,14 +77,14 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
     })
   }
 
-  /** Answers with the addresses in the order of `tasks`, and with '' for a task that gets none. */
-  async addressesOf(tasks: readonly string[]): Promise<ProxyAnswer> {
+  /** Responds with the addresses in the order of `tasks`, and with '' for a task that gets none. */
+  async addressesOf(tasks: readonly string[]): Promise<ProxyResponse> {
     await this.#range.awaitCatalog(tasks)
     return await this.#inTurn(async () => {
       if (this.#isFrozen) throw new Error('its proxy is ending')
-      const answer = await this.#range.assign(tasks)
+      const result = await this.#range.assign(tasks)
       await this.#syncIsolation()
-      return answer
+      return result
     })
   }
 
@@ -210,7 +210,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
     const task = this.#containers.at(client)
     if (task !== undefined && !isOn(task, asked)) return { forwardTo: [] }
     const networks = (task?.bridges ?? (asked.isShared ? [] : [asked])).flatMap(({ device }) => this.#networks.get(device) ?? [])
-    const found = answerName(name, task ? { task, networks } : { networks }, this.#context.catalog)
+    const found = resolveDnsName(name, task ? { task, networks } : { networks }, this.#context.catalog)
     return found ?? { forwardTo: (task?.forwardTo ?? []).map((host) => ({ host, port: 53 })) }
   }
 

@@ -1,6 +1,6 @@
 /**
  * Sets up a tunnel on the port of the peers' links. The dialler has fetched a ticket over an authenticated link and sends its id.
- * The listening peer hands the socket to its proxy, which answers with one byte. TLS 1.3 with the ticket's key follows.
+ * The listening peer hands the socket to its proxy, which responds with one byte. TLS 1.3 with the ticket's key follows.
  */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'

@@ -9,14 +9,14 @@ export interface TunnelsDeps {
   userFor(node: string): TunnelUser
   /** Whether the failure detector has doubts about the node. */
   isSilent(node: string): boolean
-  /** A tunnel is closed because the other node does not answer. */
+  /** A tunnel is closed because the other node does not respond. */
   lost(): void
   /** The result of `reaches` may have changed. */
   changed(): void
 }
 
 /**
- * Seconds without an answer until a tunnel closes, and with it every connection in it. The short limit applies when the failure
+ * Seconds without a response until a tunnel closes, and with it every connection in it. The short limit applies when the failure
  * detector agrees. It bounds how long a dead node delays a drain.
  */
 const unansweredMax = { silent: 2, alive: 10 }

@@ -34,7 +34,7 @@ function listOf(wanted: readonly number[], more: Partial<Retention> = {}) {
 function hostOf(t: Test) {
   const dir = t.testdir()
   const containers = new Map<string, { Labels: object; runs: number[]; Running: boolean; ExitCode: number }>()
-  const answer = (method: string, path: string): unknown => {
+  const respond = (method: string, path: string): unknown => {
     if (path === '/volumes') return { Volumes: [] }
     if (path === '/containers/json') return Array.from(containers, ([name, { Labels }]) => ({ Names: [`/${name}`], Labels }))
     const [, , Id = '', action] = path.split('/')
@@ -48,7 +48,7 @@ function hostOf(t: Test) {
   /** @param step Comes before and after each request. A peer is killed by a step that never resolves. */
   const startPeer = async (recovered: readonly number[] = [], step = async (): Promise<void> => {}) => {
     const request = <T>(work: () => T): Promise<T> => step().then(work).finally(step)
-    const call = (method: string, path: string) => request(() => answer(method, path))
+    const call = (method: string, path: string) => request(() => respond(method, path))
     const engine = { call, read: (path: string) => call('GET', path), stream: async () => [] } as unknown as Engine
     const retained = new RetainedContainers({ engine, node: 'n', dir, statusChanged() {}, copyLog: step })
     await retained.open(recovered.map(taskOf))

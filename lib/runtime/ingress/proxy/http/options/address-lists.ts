@@ -10,6 +10,6 @@ export function addressLists({ allow, deny }: RouteOptions): Step | undefined {
   return (request) => {
     const address = request.client.address.replace(/%.*/, '') // a link-local address names its interface
     if (isIP(address) === 0 || isDenied(address) || isAllowed?.(address) === false)
-      request.answer(403, { cause: "the route's address lists refuse the client", body: 'this address may not use the route\n' })
+      request.respond(403, { cause: "the route's address lists refuse the client", body: 'this address may not use the route\n' })
   }
 }

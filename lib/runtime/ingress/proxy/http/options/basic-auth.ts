@@ -21,7 +21,7 @@ export function basicAuth({ basicAuth: given }: RouteOptions, service: CatalogSe
   const users = service.users?.find((each) => each.secret === secret) ?? { text: '' }
   const { hashes } = read.get(users) ?? readUsers(users.text)
   read.set(users, { hashes })
-  // An unknown user's password is checked too, so that the time of the answer does not tell which users exist.
+  // An unknown user's password is checked too, so that the time of the response does not tell which users exist.
   const [decoy] = hashes.values()
   if (decoy === undefined) return (request) => unavailable(request, `secret ${secret} has no user`)
   const [key, checks] = [randomBytes(32), new Map<string, Promise<boolean>>()]
@@ -42,7 +42,7 @@ export function basicAuth({ basicAuth: given }: RouteOptions, service: CatalogSe
 
   return async (request) => {
     const reject = (cause: string): void =>
-      request.answer(401, {
+      request.respond(401, {
         cause,
         body: 'a user name and a password are needed\n',
         headers: ['WWW-Authenticate', `Basic realm="${realm}", charset="UTF-8"`],
@@ -59,7 +59,7 @@ export function basicAuth({ basicAuth: given }: RouteOptions, service: CatalogSe
     )
     if (check === undefined) {
       const cause = 'too many passwords wait for their check'
-      return request.answer(429, { cause, body: `${cause}\n`, headers: ['Retry-After', '1'] })
+      return request.respond(429, { cause, body: `${cause}\n`, headers: ['Retry-After', '1'] })
     }
     try {
       if (!(await check)) return reject('the user or the password is wrong')
@@ -73,5 +73,5 @@ export function basicAuth({ basicAuth: given }: RouteOptions, service: CatalogSe
 }
 
 function unavailable(request: RequestContext, why: string): void {
-  request.answer(503, { cause: `basic auth failed: ${why}`, body: 'the password cannot be checked\n' })
+  request.respond(503, { cause: `basic auth failed: ${why}`, body: 'the password cannot be checked\n' })
 }

@@ -1,7 +1,7 @@
 /** Compresses responses. zlib works on the thread pool, and each piece is flushed so that a streamed response does not wait. */
 import { constants, createBrotliCompress, createGzip } from 'node:zlib'
 import type { Compression, RouteOptions } from '../../../../../model/traffic/route-options.js'
-import { type Answer, headerOf, type Step, setHeader } from '../request-context.js'
+import { headerOf, type PendingResponse, type Step, setHeader } from '../request-context.js'
 import { addVary, valuesOf } from './headers.js'
 
 /** Brotli's defaults suit files that are compressed once. These cost about as much time and memory as gzip. */
@@ -20,9 +20,9 @@ export function compress({ compress: given }: RouteOptions): Step | undefined {
   if (!given) return undefined
   const settings = given === true ? {} : given
   return (request) =>
-    request.onAnswer((answer) => {
-      if (!isWorthwhile(answer, settings)) return
-      const { headers } = answer
+    request.onResponse((response) => {
+      if (!isWorthwhile(response, settings)) return
+      const { headers } = response
       addVary(headers, 'Accept-Encoding')
       const coding = chooseCoding(request.header('accept-encoding'))
       if (coding === undefined || request.method === 'HEAD') return
@@ -31,11 +31,11 @@ export function compress({ compress: given }: RouteOptions): Step | undefined {
       const tag = headerOf(headers, 'etag')
       if (tag?.startsWith('"')) setHeader(headers, 'ETag', `W/${tag}`)
       headers.push('Content-Encoding', coding)
-      answer.through = encoders[coding]()
+      response.through = encoders[coding]()
     })
 }
 
-function isWorthwhile({ status, headers, task }: Answer, { minBytes = 1024, types, exceptTypes }: Compression): boolean {
+function isWorthwhile({ status, headers, task }: PendingResponse, { minBytes = 1024, types, exceptTypes }: Compression): boolean {
   if (task === undefined || status < 200 || [204, 205, 206, 304].includes(status)) return false
   if ((headerOf(headers, 'content-encoding') ?? headerOf(headers, 'content-range')) !== undefined) return false
   if (Number(headerOf(headers, 'content-length')) < minBytes) return false

@@ -14,7 +14,7 @@ export function cors({ cors: given }: RouteOptions): Step | undefined {
   return (request) => {
     const origin = request.header('origin')
     const allowed = origins.find((each) => each === origin) ?? origins.find((each) => each === '*')
-    request.onAnswer(({ headers }) => {
+    request.onResponse(({ headers }) => {
       addVary(headers, 'Origin')
       setHeader(headers, 'Access-Control-Allow-Origin', allowed)
       if (allowed === undefined) return
@@ -22,6 +22,6 @@ export function cors({ cors: given }: RouteOptions): Step | undefined {
       if (expose.length > 0) setHeader(headers, 'Access-Control-Expose-Headers', expose.join(', '))
     })
     if (request.method === 'OPTIONS' && origin !== undefined && request.header('access-control-request-method') !== undefined)
-      request.answer(200, { cause: 'a CORS preflight', headers: preflight })
+      request.respond(200, { cause: 'a CORS preflight', headers: preflight })
   }
 }

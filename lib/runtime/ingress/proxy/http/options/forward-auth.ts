@@ -1,4 +1,4 @@
-/** Asks an authentication service about each request. Any answer other than 2xx goes to the client instead. */
+/** Asks an authentication service about each request. Any response other than 2xx goes to the client instead. */
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders, type RequestOptions } from 'node:http'
@@ -24,7 +24,7 @@ interface Verdict {
 }
 
 /** Longer than the 5 s for which a connection waits for a task. */
-const answerMs = 10_000
+const responseTimeoutMs = 10_000
 /** Enough for a login page. The body is held in memory. */
 const bodyBytesMax = 1024 * 1024
 /** Marks the proxy's own question, which would otherwise circle if its URL leads to the guarded route. */
@@ -40,13 +40,13 @@ export function forwardAuth({ forwardAuth: given }: RouteOptions, service: Catal
   const url = new URL(given.url)
   return async (request) => {
     const fail = (why: string): void =>
-      request.answer(503, { cause: `forward auth failed: ${why}`, body: 'the request cannot be authorized now\n' })
+      request.respond(503, { cause: `forward auth failed: ${why}`, body: 'the request cannot be authorized now\n' })
     if (request.header(marker) !== undefined) return fail(`${url.host} leads to a route with forward auth; name the service`)
     for (const name of given.responseHeaders ?? [])
       if (!ofProxy.test(name)) replaceHeader(request.headers, name, ownValues(request, name))
     const overdue = new AbortController()
     const abort = (): void => overdue.abort()
-    const timer = setTimeout(abort, answerMs)
+    const timer = setTimeout(abort, responseTimeoutMs)
     request.downstream.sink.on('close', abort)
     try {
       const options = { headers: questionOf(request, given, url) as unknown as OutgoingHttpHeaders, signal: overdue.signal }
@@ -54,14 +54,14 @@ export function forwardAuth({ forwardAuth: given }: RouteOptions, service: Catal
         ? await askOutside(url, options, service)
         : await askService(url, options, service, deps)
       if (status < 200 || status > 299)
-        return request.answer(status, {
+        return request.respond(status, {
           cause: `forward auth returned status ${status}`,
           headers: headersExcept(headers, framingHeader),
           body,
         })
       for (const name of given.responseHeaders ?? []) replaceHeader(request.headers, name, valuesOf(headers, name.toLowerCase()))
     } catch (error) {
-      fail(overdue.signal.aborted ? `${url.host} did not respond within ${answerMs / 1000} s` : messageOf(error))
+      fail(overdue.signal.aborted ? `${url.host} did not respond within ${responseTimeoutMs / 1000} s` : messageOf(error))
     } finally {
       clearTimeout(timer)
       request.downstream.sink.off('close', abort)
@@ -69,7 +69,7 @@ export function forwardAuth({ forwardAuth: given }: RouteOptions, service: Catal
   }
 }
 
-/** A client must not name its own user to the authentication service. It may send credentials that the answer replaces. */
+/** A client must not name its own user to the authentication service. It may send credentials that the response replaces. */
 function ownValues({ headers }: RequestContext, name: string): readonly string[] {
   return /^(?:authorization|cookie)$/i.test(name) ? valuesOf(headers, name.toLowerCase()) : []
 }
@@ -150,12 +150,12 @@ function extraTrust(): Promise<{ readonly secureContext?: SecureContext }> {
 async function verdictOf(outgoing: ReturnType<typeof httpRequest>): Promise<Verdict> {
   // After the head, the response reports the errors.
   outgoing.on('error', () => undefined).end()
-  outgoing.on('upgrade', (_answer, socket) => {
+  outgoing.on('upgrade', (_response, socket) => {
     socket.destroy()
     outgoing.emit('error', new Error('the response switches protocols'))
   })
-  const [answer] = (await once(outgoing, 'response')) as [IncomingMessage]
-  const body = await readStreamAtMost(answer, bodyBytesMax + 1)
+  const [response] = (await once(outgoing, 'response')) as [IncomingMessage]
+  const body = await readStreamAtMost(response, bodyBytesMax + 1)
   if (body.length > bodyBytesMax) throw new Error(`the response has more than ${bodyBytesMax} bytes`)
-  return { status: answer.statusCode ?? 502, headers: answer.rawHeaders, body }
+  return { status: response.statusCode ?? 502, headers: response.rawHeaders, body }
 }

@@ -18,7 +18,7 @@ export function responseHeaders({ responseHeaders: given }: RouteOptions): Step 
   if (given === undefined) return undefined
   const changes = Object.entries(given)
   return (request) =>
-    request.onAnswer(({ headers }) => {
+    request.onResponse(({ headers }) => {
       for (const [name, value] of changes) setHeader(headers, name, value === '' ? undefined : value)
     })
 }

@@ -30,10 +30,10 @@ export function otherSpellings(own: ResolvedRoute, all: readonly Guarded[]): Ste
     for (const { route, guards, prefix } of others) {
       if (!mayMean(path, ownPrefix, prefix, route) || !hosts.includes(route.host)) continue
       if (route.redirect && route.tls && hasLogin(route) && request.client.scheme === 'http')
-        return request.answer(403, { cause: `authentication for ${route.path} needs HTTPS`, body: 'this path needs HTTPS\n' })
+        return request.respond(403, { cause: `authentication for ${route.path} needs HTTPS`, body: 'this path needs HTTPS\n' })
       for (const guard of guards) {
         await guard(request)
-        if (request.isAnswered || request.isClosed) return
+        if (request.hasResponse || request.isClosed) return
       }
     }
   }

@@ -34,13 +34,13 @@ export class RateLimits {
       if (waitMs === 0) return
       const seconds = Math.ceil(waitMs / 1000)
       this.#counters.add('limited_requests')
-      // A hook, because the answer to a gRPC call leaves the given headers out.
-      request.onAnswer(({ headers }) => {
+      // A hook, because the response to a gRPC call leaves the given headers out.
+      request.onResponse(({ headers }) => {
         headers.push('Retry-After', String(seconds))
         if (request.isGrpc) headers.push('grpc-retry-pushback-ms', String(waitMs))
         if (route.cors !== undefined) headers.push('Access-Control-Expose-Headers', 'Retry-After')
       })
-      request.answer(429, {
+      request.respond(429, {
         cause: "the client exceeds the route's rate limit",
         body: `too many requests; try again in ${seconds} s\n`,
       })

@@ -12,6 +12,6 @@ export function redirect({ redirectTo: to }: RouteOptions): Step | undefined {
     const origin = base ?? `${request.client.scheme}://${to}${hasPort ? '' : port}`
     // A route for a wildcard may redirect to one of its own hosts, which it then serves.
     if (origin.toLowerCase() === `${request.client.scheme}://${host}${port}`) return
-    request.answer(308, { cause: `the route redirects to ${to}`, headers: ['Location', origin + request.path] })
+    request.respond(308, { cause: `the route redirects to ${to}`, headers: ['Location', origin + request.path] })
   }
 }

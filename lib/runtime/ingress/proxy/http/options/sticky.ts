@@ -35,7 +35,7 @@ export function sticky(
       .at(0)
     request.preferredTask = preferred
     if (engineIo.test(request.target.query)) request.balance = 'source'
-    request.onAnswer(({ task, headers }) => {
+    request.onResponse(({ task, headers }) => {
       if (task === undefined || task === preferred || request.isOnOtherVersion) return
       const isSecure = secure ?? request.client.scheme === 'https'
       headers.push('Set-Cookie', `${name}=${digestOf(task)}${attributes}${isSecure ? '; Secure' : ''}`)

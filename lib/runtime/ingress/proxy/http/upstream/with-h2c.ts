@@ -43,10 +43,10 @@ export const sendWithH2c: Sender = (connection, { method, path, headers, downstr
   const hangUp = (): unknown => stream.closed || connection.destroy()
   connection.off('end', discard).on('end', hangUp)
   stream.on('headers', (interim) => receiver.onInterim(Number(interim[':status']), '', listOf(interim)))
-  stream.on('response', (answer) => {
-    const status = Number(answer[':status'])
-    bytesLeft = method === 'HEAD' || status === 304 ? 0 : Number(answer['content-length'])
-    receiver.onHead(status, undefined, listOf(answer))
+  stream.on('response', (response) => {
+    const status = Number(response[':status'])
+    bytesLeft = method === 'HEAD' || status === 304 ? 0 : Number(response['content-length'])
+    receiver.onHead(status, undefined, listOf(response))
     // Across a tunnel, an earlier listener would get the first chunk before the head.
     stream.on('data', (chunk: Buffer) => {
       if (bytesLeft !== undefined) bytesLeft -= chunk.length
@@ -82,16 +82,16 @@ export const sendWithH2c: Sender = (connection, { method, path, headers, downstr
 /** Returns a function that tells how the stream has failed. RFC 9113 §8.7 names the two ways to refuse a stream unread. */
 function watchFailure(session: ClientHttp2Session, stream: ClientHttp2Stream): () => Failure {
   let goaway: { readonly code: number; readonly lastId: number } | undefined
-  let hasAnswer = false
+  let hasResponse = false
   const onGoaway = (code: number, lastId: number): unknown => (goaway = { code, lastId })
-  const onAnswer = (): unknown => (hasAnswer = true)
+  const onResponse = (): unknown => (hasResponse = true)
   session.on('goaway', onGoaway)
   stream
-    .on('headers', onAnswer)
-    .on('response', onAnswer)
+    .on('headers', onResponse)
+    .on('response', onResponse)
     .on('close', () => session.off('goaway', onGoaway))
   return () => {
-    if (hasAnswer) return 'broken'
+    if (hasResponse) return 'broken'
     if (stream.id === undefined || (goaway !== undefined && stream.id > goaway.lastId)) return 'refused'
     // Node gives the code of a GOAWAY to all open streams, also to those that the task has accepted.
     if (stream.rstCode === constants.NGHTTP2_REFUSED_STREAM && goaway?.code !== stream.rstCode) return 'refused'

@@ -7,7 +7,7 @@ import { connectionHeaders, expectsContinue, pairsOf } from '../messages.js'
 import type { Sender } from './sender.js'
 
 export const sendWithNode: Sender = (connection, { method, path, headers, downstream }, receiver) => {
-  let answer: IncomingMessage | undefined
+  let reply: IncomingMessage | undefined
   // Node sends a head with `Expect` at once and names no encoding. UTF-8 would change the bytes of the headers.
   if (expectsContinue(downstream.head)) connection.setDefaultEncoding('latin1')
   connection.off('data', discard).off('end', discard)
@@ -29,13 +29,13 @@ export const sendWithNode: Sender = (connection, { method, path, headers, downst
     receiver.onUpgrade(statusMessage, rawHeaders, rest),
   )
   outgoing.on('response', (response) => {
-    answer = response.on('error', (error) => receiver.onError(error, 'broken'))
+    reply = response.on('error', (error) => receiver.onError(error, 'broken'))
     receiver.onHead(response.statusCode ?? 502, response.statusMessage, response.rawHeaders)
     response.on('data', (chunk: Buffer) => receiver.onData(chunk) || response.pause())
     response.on('end', () => receiver.onEnd(response.rawTrailers))
   })
   outgoing.on('error', (error: NodeJS.ErrnoException) => {
-    if (answer?.complete !== true) receiver.onError(error, error.code?.startsWith('HPE_') ? 'broken' : 'closed')
+    if (reply?.complete !== true) receiver.onError(error, error.code?.startsWith('HPE_') ? 'broken' : 'closed')
   })
   if (downstream.body === undefined) outgoing.end()
   else if (downstream.body.readableLength === 0) outgoing.write('', 'latin1')
@@ -45,6 +45,6 @@ export const sendWithNode: Sender = (connection, { method, path, headers, downst
       outgoing.addTrailers(pairsOf(trailers))
       outgoing.end()
     },
-    resume: () => answer?.resume(),
+    resume: () => reply?.resume(),
   }
 }

@@ -31,18 +31,18 @@ const tasksPrefix = 'tasks.'
 const reverseSuffix = '.in-addr.arpa'
 
 /** Undefined if nothing on the asker's networks has the name. */
-export function answerName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
+export function resolveDnsName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
   return (
-    answerContainerName(name, asker, catalog) ??
-    answerServiceName(name, asker, catalog) ??
-    answerTaskList(name, asker, catalog) ??
-    answerSlotName(name, asker, catalog) ??
-    answerReverse(name, asker)
+    resolveContainerName(name, asker, catalog) ??
+    resolveServiceName(name, asker, catalog) ??
+    resolveTaskList(name, asker, catalog) ??
+    resolveSlotName(name, asker, catalog) ??
+    resolveReverse(name, asker)
   )
 }
 
 /** On a routed network, a host name or a task's name means that very container, unless a service has the same name. */
-function answerContainerName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
+function resolveContainerName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
   const found = asker.networks.flatMap((network) => (network.routed?.tasksNamed(name) ?? []).map((task) => ({ task, network })))
   if (found.length === 0) return undefined
   const stackOf = ({ service }: { readonly service: string }) => catalog.service(service)?.stack
@@ -58,7 +58,7 @@ function answerContainerName(name: string, asker: Asker, catalog: Catalog): Foun
   return { addresses, ttlSeconds: ttlSeconds.task }
 }
 
-function answerServiceName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
+function resolveServiceName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
   const meant = servicesNamed(name, asker, catalog)
   if (meant === undefined) return undefined
   const { network, services } = meant
@@ -75,7 +75,7 @@ function answerServiceName(name: string, asker: Asker, catalog: Catalog): Found 
   return { addresses, ttlSeconds: services.some(listsTasks) ? ttlSeconds.task : ttlSeconds.service }
 }
 
-function answerTaskList(name: string, asker: Asker, catalog: Catalog): Found | undefined {
+function resolveTaskList(name: string, asker: Asker, catalog: Catalog): Found | undefined {
   const listed = name.startsWith(tasksPrefix) ? servicesNamed(name.slice(tasksPrefix.length), asker, catalog) : undefined
   const addresses = listed?.services.flatMap((service) => taskAddresses(service, asker, listed.network, catalog))
   return addresses && { addresses, ttlSeconds: ttlSeconds.task }
@@ -85,7 +85,7 @@ function answerTaskList(name: string, asker: Asker, catalog: Catalog): Found | u
  * `db-2` means the task in slot 2 of the service with the hostname `db-{{.Task.Slot}}`. The service's own tasks also find one that is
  * starting, because a health check may need a quorum.
  */
-function answerSlotName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
+function resolveSlotName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
   const meant = slotNamed(name, asker, catalog)
   if (meant === undefined) return undefined
   const { network, services, slot } = meant
@@ -106,7 +106,7 @@ function slotNamed(name: string, asker: Asker, catalog: Catalog) {
 }
 
 /** No other server knows the addresses of a routed network, so an unused one is not forwarded. */
-function answerReverse(name: string, { networks }: Asker): Found | undefined {
+function resolveReverse(name: string, { networks }: Asker): Found | undefined {
   if (!name.endsWith(reverseSuffix)) return undefined
   const address = name.slice(0, -reverseSuffix.length).split('.').reverse().join('.')
   const range = parseSubnet(`${address}/32`)

@@ -8,23 +8,23 @@ import { type Facts, nodeProblemId } from './problem-facts.js'
 
 export type End = { readonly is: 'recovered' } | { readonly is: 'closed'; readonly reason: string }
 /** `cause` is the id of the problem that keeps skein from knowing. */
-export type Answer = End | { readonly is: 'unknown'; readonly why: string; readonly cause?: string | undefined }
+export type ProblemOutcome = End | { readonly is: 'unknown'; readonly why: string; readonly cause?: string | undefined }
 
 /**
  * Judges a problem that was listed, and is not found now. A new leader has only the webhook's notice, so an ending gets no more.
  * @param subject The problem's id after its topic.
  */
-export type Ending = (facts: Facts, subject: string, sinceMs: number) => Answer
+export type Ending = (facts: Facts, subject: string, sinceMs: number) => ProblemOutcome
 
-export const recovered: Answer = { is: 'recovered' }
+export const recovered: ProblemOutcome = { is: 'recovered' }
 /** A problem that stays unknown for this long is closed. It covers a night without visitors. */
 export const unknownMsMax = 86_400_000
 
-export function closed(reason: string): Answer {
+export function closed(reason: string): ProblemOutcome {
   return { is: 'closed', reason }
 }
 
-export function unknown(why: string, cause?: string): Answer {
+export function unknown(why: string, cause?: string): ProblemOutcome {
   return { is: 'unknown', why, cause }
 }
 
@@ -39,8 +39,8 @@ export function isRetired(node: Node): boolean {
   return node.state === 'down' && node.role !== 'manager' && (node.availability === 'drain' || isEphemeralWorker(node))
 }
 
-/** Calls `judge` only for a node that answers. */
-export function askNode({ view, isSilent }: Facts, id: string, judge: (node: Node) => Answer): Answer {
+/** Calls `judge` only for a node that responds. */
+export function askNode({ view, isSilent }: Facts, id: string, judge: (node: Node) => ProblemOutcome): ProblemOutcome {
   const node = view.node(id)
   if (node === undefined) return closed('the node was removed')
   if (isRetired(node))
@@ -49,7 +49,11 @@ export function askNode({ view, isSilent }: Facts, id: string, judge: (node: Nod
 }
 
 /** Calls `judge` only for a service that exists and is not switched off. A sleeping service still has to serve. */
-export function askService({ view }: Facts, id: string, judge: (shown: Shown, service: Service) => Answer): Answer {
+export function askService(
+  { view }: Facts,
+  id: string,
+  judge: (shown: Shown, service: Service) => ProblemOutcome,
+): ProblemOutcome {
   const service = view.service(id)
   if (service === undefined) return closed('the service was removed')
   if (service.stopped !== undefined) return closed('the service was stopped')

@@ -2,7 +2,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { type StoredObject, targetFullMessage } from './target.js'
 
-export interface Answer {
+export interface S3Response {
   readonly status: number
   readonly headers: IncomingHttpHeaders
   readonly body: Buffer
@@ -59,9 +59,9 @@ export function isPassing(status: number, code: string): boolean {
 
 /** @param explanation The server's own message, without credentials and without the bucket's name. */
 export function describeS3Error(status: number, code: string, explanation: string): string {
-  const answer = `${status} ${code}`.trim()
-  const byCode = status === 507 ? targetFullMessage : remedies.find(([codes]) => codes.test(answer))?.[1]
+  const summary = `${status} ${code}`.trim()
+  const byCode = status === 507 ? targetFullMessage : remedies.find(([codes]) => codes.test(summary))?.[1]
   // Backblaze B2 reports a cap as AccessDenied, and only its message tells the two apart.
   const hint = /\bcap exceeded/i.test(explanation) ? 'the account has reached a cap; raise it under Caps & Alerts' : byCode
-  return `${hint ?? "the server has refused the request; see the server's log"} (${answer}${explanation && `: ${explanation}`})`
+  return `${hint ?? "the server has refused the request; see the server's log"} (${summary}${explanation && `: ${explanation}`})`
 }
