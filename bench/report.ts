@@ -38,13 +38,13 @@ export function atMost(figure: string, skein: number, bound: number, unit: strin
 }
 
 /** A row that cannot be measured on this machine, and why. */
-export function skipped(figure: string, bar: string, why: string): Row {
-  return { figure, skein: null, rival: null, ratio: null, bar: `${bar} (skipped: ${why})`, ok: null }
+export function skipped(figure: string, bar: string, reason: string): Row {
+  return { figure, skein: null, rival: null, ratio: null, bar: `${bar} (skipped: ${reason})`, ok: null }
 }
 
 /** A row for a failed measurement, with the reason. */
-export function missed(figure: string, bar: string, why: string): Row {
-  return { ...skipped(figure, bar, why), bar: `${bar} (${why})`, ok: false }
+export function missed(figure: string, bar: string, reason: string): Row {
+  return { ...skipped(figure, bar, reason), bar: `${bar} (${reason})`, ok: false }
 }
 
 /** Returns the rows from `act`, or one missed row if it throws, so that other results are not lost. */

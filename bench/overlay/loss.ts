@@ -1,6 +1,6 @@
 /** Members in network namespaces, where a fifth of all packets that arrive is dropped. */
-import { openNamespaces, whyNoNamespaces } from '../../test/chaos/network.js'
-import { filterPackets, whyNoPacketFilter } from '../../test/chaos/packet-filter.js'
+import { namespaceSkipReason, openNamespaces } from '../../test/chaos/network.js'
+import { filterPackets, packetFilterSkipReason } from '../../test/chaos/packet-filter.js'
 import { MemberGroup } from './group.js'
 import { type Calm, wait, watchPeace } from './peace.js'
 
@@ -10,8 +10,8 @@ export async function loseAtRandom(
   lossRate: number,
   forMs: number,
 ): Promise<Calm | { readonly skipped: string }> {
-  const why = whyNoNamespaces() ?? whyNoPacketFilter()
-  if (why !== undefined) return { skipped: why }
+  const skipReason = namespaceSkipReason() ?? packetFilterSkipReason()
+  if (skipReason !== undefined) return { skipped: skipReason }
   const network = await openNamespaces(members)
   try {
     const group = await MemberGroup.form({ members, network })

@@ -18,7 +18,7 @@ const mainFile = fileURLToPath(new URL('../../../bench/overlay/memberlist/main.g
 const restMs = 2000
 
 /** Why memberlist cannot run here; undefined when it can. */
-export function whyNoMemberlist(): string | undefined {
+export function memberlistSkipReason(): string | undefined {
   if (spawnSync('go', ['version']).status !== 0) return 'no Go here (Debian, Ubuntu: apt-get install golang-go)'
   if (existsSync(sources)) return undefined
   return 'no sources of memberlist here (Debian, Ubuntu: apt-get install golang-github-hashicorp-memberlist-dev)'

@@ -6,7 +6,7 @@ import type { Arguments, Part } from './arguments.js'
 import { type Known, killOne } from './crash.js'
 import { MemberGroup } from './group.js'
 import { loseAtRandom } from './loss.js'
-import { killMemberlist, whyNoMemberlist } from './memberlist.js'
+import { killMemberlist, memberlistSkipReason } from './memberlist.js'
 import { countTraffic, stopInTurn, untilHealthy, wait, watchPeace } from './peace.js'
 
 const formedMaxMs = 15_000
@@ -155,8 +155,8 @@ async function smallRows(kills: number, rival: Known | undefined, note: Note): P
 
 /** Measures memberlist here and replaces the stored figures in `rivals`. */
 async function memberlistRows(sizes: readonly number[], kills: number, rivals: Map<number, Known>, note: Note): Promise<Row[]> {
-  const why = whyNoMemberlist()
-  if (why !== undefined) return [skipped('memberlist in the same run', '–', why)]
+  const skipReason = memberlistSkipReason()
+  if (skipReason !== undefined) return [skipped('memberlist in the same run', '–', skipReason)]
   const rows: Row[] = []
   for (const members of sizes) {
     const all = await killMemberlist(members, kills, (time, known) => note(`memberlist, ${members}, killed ${time}`, known))

@@ -166,8 +166,8 @@ export function rowsOf({ name, memberlist, of, spreads }: Figure, size: Size, to
   ]
 }
 
-function spreadRow(figure: string, seeds: number, spread: number, why: string | undefined): Row {
+function spreadRow(figure: string, seeds: number, spread: number, reason: string | undefined): Row {
   if (seeds < 2) return skipped(figure, `≤ ${spreadMax}`, 'of one seed')
-  if (why === undefined) return atMost(figure, spread, spreadMax, `(${seeds} seeds)`)
-  return { ...toTell(figure, spread, null, 'less'), bar: `– (${why})` }
+  if (reason === undefined) return atMost(figure, spread, spreadMax, `(${seeds} seeds)`)
+  return { ...toTell(figure, spread, null, 'less'), bar: `– (${reason})` }
 }

@@ -1,5 +1,5 @@
 /** The leader's machine falls silent: in network namespaces, where every packet from and to it is dropped. */
-import { type Network, openNamespaces, whyNoNamespaces } from '../../test/chaos/network.js'
+import { type Network, namespaceSkipReason, openNamespaces } from '../../test/chaos/network.js'
 import type { Member } from './cluster.js'
 import { loseLeader } from './failover.js'
 import { SkeinCluster } from './skein-cluster.js'
@@ -13,8 +13,8 @@ export async function silenceLeaders(
   times: number,
   note: (time: number, ms: number) => void,
 ): Promise<{ readonly ms: readonly number[] } | { readonly skipped: string }> {
-  const why = whyNoNamespaces()
-  if (why !== undefined) return { skipped: why }
+  const skipReason = namespaceSkipReason()
+  if (skipReason !== undefined) return { skipped: skipReason }
   const network = await openNamespaces(peers)
   try {
     const cluster = await SkeinCluster.start({ network })

@@ -25,8 +25,8 @@ const loads = [
 
 /** Each proxy has the last core to itself, and writes its access log to disk. */
 export async function besideCaddy({ runs }: Settings): Promise<readonly Row[]> {
-  const why = whyNot()
-  if (why !== undefined) return loads.map(({ figure, times }) => skipped(figure, `≥ ${times}× rival`, why))
+  const skipReason = missingPrerequisite()
+  if (skipReason !== undefined) return loads.map(({ figure, times }) => skipped(figure, `≥ ${times}× rival`, skipReason))
   const dir = await mkdtemp(join(tmpdir(), 'skein-caddy-'))
   const own = /Cpus_allowed_list:\s*(\S+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0'
   const cores = coresIn(own)
@@ -74,7 +74,7 @@ interface Turn {
   readonly cost: number
 }
 
-function whyNot(): string | undefined {
+function missingPrerequisite(): string | undefined {
   if (spawnSync(caddy, ['version']).error) return 'needs caddy on PATH, or its path in CADDY'
   if (spawnSync('h2load', ['--version']).error) return 'apt-get install nghttp2-client'
   return spawnSync('taskset', ['--version']).error || availableParallelism() < 2 ? 'needs taskset and two cores' : undefined

@@ -26,8 +26,8 @@ const loads: readonly { name: string; isPost?: true; isTls?: true; bars: { caddy
 
 export async function besideRivalsByWrk({ runs }: Settings): Promise<readonly Row[]> {
   const lacksTools = spawnSync(caddy, ['version']).error || spawnSync('wrk').error
-  const why = lacksTools ? 'needs wrk, and caddy on PATH or its path in CADDY' : lacksRelease(lastRelease)
-  if (why) return [skipped('requests/s by route, wrk -t1 -c32', '≥ 1× rival', why)]
+  const skipReason = lacksTools ? 'needs wrk, and caddy on PATH or its path in CADDY' : lacksRelease(lastRelease)
+  if (skipReason) return [skipped('requests/s by route, wrk -t1 -c32', '≥ 1× rival', skipReason)]
   const [dir, pem] = [await mkdtemp(join(tmpdir(), 'skein-wrk-')), selfSigned(`IP:${host}`)]
   const yard = new ReleaseYard(lastRelease)
   await using _ = { [Symbol.asyncDispose]: () => yard.close().then(() => rm(dir, { recursive: true })) }

@@ -26,7 +26,7 @@ import type { ApiDeps } from './client/namespace-apis.js'
 import { ClusterMembers } from './cluster-members.js'
 import { OwnDirectory } from './directory/data-directory.js'
 import { warnOfNodemon } from './directory/nodemon.js'
-import { whyNotAsRoot } from './directory/owner.js'
+import { rootRejectionReason } from './directory/owner.js'
 import { publicEndpoints } from './discovery/public-endpoints.js'
 import { isModule, loadDrivers } from './driver-module.js'
 import { EventSources } from './event-sources.js'
@@ -101,7 +101,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
 export interface RemoteApp {
   attach(deps: ApiDeps, state: PeerState): Holders
   /** Undefined unless the app hangs. */
-  whyHung(): string | undefined
+  hangReason(): string | undefined
 }
 
 /** Like `createPeer`, over a custom network. Tests and the demo use it to inject faults. @throws as `createPeer` */
@@ -198,7 +198,7 @@ class RunningPeer extends ClusterMembers implements Peer {
       isStopping,
       isInContact: () => this.#isInContact(),
       duplicates: this.#state.duplicates,
-      whyHung: () => remote?.whyHung(),
+      hangReason: () => remote?.hangReason(),
       isDiskStalled: () => this.#state.directory?.disk.isStalled === true,
     })
     this.#parts = new Parts(this.#listParts(), options.logger)
@@ -343,8 +343,8 @@ class RunningPeer extends ClusterMembers implements Peer {
   async #openDirectory(): Promise<void> {
     const { dir, logger } = this.#state.options
     if (dir !== undefined) await warnOfNodemon(dir, logger)
-    const why = dir && (await whyNotAsRoot(dir))
-    if (why) logger.warn({ dir }, why)
+    const reason = dir && (await rootRejectionReason(dir))
+    if (reason) logger.warn({ dir }, reason)
     this.#state.directory = await OwnDirectory.open(dir, this.#state.chores, (error) => void this.#fail(error))
   }
 

@@ -11,7 +11,7 @@ import type { Ingress } from '../runtime/ingress/index.js'
 import { connect } from './client/connect.js'
 import type { ResolvedPeerOptions } from './options.js'
 import type { Part } from './parts.js'
-import { whyNotReady } from './status/readiness.js'
+import { notReadyReasons } from './status/readiness.js'
 import type { Dashboard, Peer } from './types.js'
 
 interface WebDeps {
@@ -23,7 +23,7 @@ interface WebDeps {
   isStopping(): boolean
   isInContact(): boolean
   readonly duplicates: Duplicates
-  whyHung(): string | undefined
+  hangReason(): string | undefined
   isDiskStalled(): boolean
 }
 
@@ -79,13 +79,13 @@ export class WebServers {
     const { options, peer, manager, isStopping, isInContact, duplicates } = this.#deps
     if (options.monitoring === undefined) return
     const { serveMonitoring } = await import('../features/web/monitoring/server.js')
-    const hang = (): string[] => [this.#deps.whyHung() ?? []].flat()
+    const hang = (): string[] => [this.#deps.hangReason() ?? []].flat()
     this.#monitoring = await serveMonitoring(options.monitoring.listen, {
       metrics: () => this.#metrics(),
-      whyNotLive: () => (peer.live() ? hang() : [messageOf(peer.failure ?? 'the peer has stopped')]),
-      whyNotServing: () => this.#whyNotServing(),
-      whyNotReady: () =>
-        whyNotReady({
+      notLiveReasons: () => (peer.live() ? hang() : [messageOf(peer.failure ?? 'the peer has stopped')]),
+      notServingReasons: () => this.#notServingReasons(),
+      notReadyReasons: () =>
+        notReadyReasons({
           phase: isStopping() ? 'stopping' : this.#hasStarted ? 'running' : 'starting',
           isInContact: isInContact(),
           isDiskStalled: this.#deps.isDiskStalled(),
@@ -95,12 +95,12 @@ export class WebServers {
   }
 
   /** A node serves with its last routes while the managers are away, so only a node without routes needs a session. */
-  async #whyNotServing(): Promise<readonly string[]> {
+  async #notServingReasons(): Promise<readonly string[]> {
     const ingress = this.#deps.ingress()
     if (this.#deps.isStopping()) return ['the peer is stopping']
     if (ingress === undefined) return ['the peer is starting']
     if (ingress.catalog.services().length > 0 || (this.#hasStarted && this.#deps.isInContact()))
-      return await ingress.whyNotServing()
+      return await ingress.notServingReasons()
     return [this.#hasStarted ? 'the node has no routes, and no session with a leader' : 'the peer is starting']
   }
 

@@ -78,8 +78,8 @@ function rejectIfBehind(id: RaftId, { progress, reachable }: MembersView): void 
 function rejectLargerQuorum(id: RaftId, { conf, reachable }: MembersView): void {
   const [responsive, wanted] = [reachable(conf.voters), conf.voters.length + 1]
   if (responsive * 2 > wanted) return
-  const why = `only ${responsive} of the then ${wanted} voters would respond until it has caught up, which is not a majority; addLearner() it first and promote() it later, or remove a dead one`
-  throw rejection('addVoter', id, 'quorum-at-risk', why)
+  const reason = `only ${responsive} of the then ${wanted} voters would respond until it has caught up, which is not a majority; addLearner() it first and promote() it later, or remove a dead one`
+  throw rejection('addVoter', id, 'quorum-at-risk', reason)
 }
 
 function rejectLostQuorum(act: MemberAct, id: RaftId, { self, conf, reachable }: MembersView): void {
@@ -102,10 +102,15 @@ function rejectLostQuorum(act: MemberAct, id: RaftId, { self, conf, reachable }:
  */
 function rejectSilentLeave(id: RaftId, responsive: number, voters: number): void {
   if (responsive * 2 > voters) return
-  const why = `it leads, and the ${responsive} other voters that answer could not elect another leader if they never heard of this; transferLeadership() first, then ask that one`
-  throw rejection('remove', id, 'quorum-at-risk', why)
+  const reason = `it leads, and the ${responsive} other voters that answer could not elect another leader if they never heard of this; transferLeadership() first, then ask that one`
+  throw rejection('remove', id, 'quorum-at-risk', reason)
 }
 
-function rejection(act: MemberAct, id: RaftId, reason: ConfChangeReason, why: string): SkeinError<'ERR_SKEIN_CONF_CHANGE'> {
-  return new SkeinError('ERR_SKEIN_CONF_CHANGE', `${act} ${id}: ${why}`, { what: `${act} ${id}: ${why}`, reason })
+function rejection(
+  act: MemberAct,
+  id: RaftId,
+  reason: ConfChangeReason,
+  explanation: string,
+): SkeinError<'ERR_SKEIN_CONF_CHANGE'> {
+  return new SkeinError('ERR_SKEIN_CONF_CHANGE', `${act} ${id}: ${explanation}`, { what: `${act} ${id}: ${explanation}`, reason })
 }

@@ -153,8 +153,8 @@ function rejectDamaged({ damage }: LogReport): void {
   )
 }
 
-function nothingToRecover(dir: string, why: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `${join(dir, 'log')}: nothing to recover: ${why}`, {
+function nothingToRecover(dir: string, reason: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `${join(dir, 'log')}: nothing to recover: ${reason}`, {
     what: 'recover',
     reason: 'not-applicable',
   })

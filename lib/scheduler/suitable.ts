@@ -8,7 +8,7 @@ import { addResources, fits, noResources } from '../model/spec/resources.js'
 import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import { type Task, wasDisplaced } from '../model/tasks/task.js'
 import { claimsOfTask, collide } from '../model/traffic/port.js'
-import { RoutedPlacement, routedNetworksOf, whyUnable } from '../protocol/store/resources/routed/queries.js'
+import { RoutedPlacement, routedNetworksOf, routingBlocker } from '../protocol/store/resources/routed/queries.js'
 import type { View } from '../protocol/store/view.js'
 import { breaks, type Rule, rulesForPlacing } from './affinity.js'
 import { countsForSpread, holdsResources } from './groups.js'
@@ -19,7 +19,7 @@ export function couldRun(view: View, node: Node, { task, placement }: ResolvedSe
   if (node.shutdownAtMs !== undefined) return false
   if (!node.description.drivers.includes(task.driver) || !fits(task.reserve, node.description.resources)) return false
   if (task.reserve.generic && scarceKindOf(node.description.generic, [[task.reserve.generic, 1]]) !== undefined) return false
-  if (routedNetworksOf(view, task).some((network) => whyUnable(view, node, network) !== undefined)) return false
+  if (routedNetworksOf(view, task).some((network) => routingBlocker(view, node, network) !== undefined)) return false
   return driverObstacle(node, task) === undefined && meetsConstraints(node, placement.constraints)
 }
 

@@ -6,7 +6,7 @@ import { Namespace } from './namespace.js'
 const sizeBytes = 512 * 2 ** 20
 
 /** Why machines cannot have disks of their own here; undefined when they can. */
-export function whyNoDisks(): string | undefined {
+export function diskSkipReason(): string | undefined {
   if (process.platform !== 'linux') return `disks in files need Linux, this is ${process.platform}`
   if (process.getuid?.() !== 0) return 'disks in files need root'
   if (spawnSync('mkfs.ext4', ['-V'], { stdio: 'ignore' }).error !== undefined)

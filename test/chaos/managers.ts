@@ -18,7 +18,7 @@ export class Managers {
   /** Node ids. A removal by name could be delayed by a fault, and then hit the replacement. */
   readonly #ids = new Map<Machine, string>()
   #replacing: Promise<void> = Promise.resolve()
-  #whyNotReplaced: string | undefined
+  #replacementFailure: string | undefined
 
   constructor(deps: ManagersDeps) {
     this.#deps = deps
@@ -41,7 +41,7 @@ export class Managers {
     const endMs = performance.now() + withinMs
     for (;;) {
       const found = await Promise.all(this.#deps.machines.all.map((machine) => this.#check(machine)))
-      const problems = [this.#whyNotReplaced, ...found].filter((problem) => problem !== undefined)
+      const problems = [this.#replacementFailure, ...found].filter((problem) => problem !== undefined)
       if (problems.length === 0 || performance.now() > endMs) return problems
       await pause(100, this.#stopping.signal)
     }
@@ -50,7 +50,7 @@ export class Managers {
   /** Replaces a dead machine in the background. That needs a quorum, so it may have to wait for a quiet period. */
   replace(machine: Machine): void {
     this.#replacing = this.#replace(machine).catch((error: unknown) => {
-      this.#whyNotReplaced = `${machine.name} could not be replaced: ${messageOf(error)}`
+      this.#replacementFailure = `${machine.name} could not be replaced: ${messageOf(error)}`
     })
   }
 
@@ -77,7 +77,7 @@ export class Managers {
     const { machines, invite, print } = this.#deps
     const others = machines.all.filter((other) => other !== machine)
     await this.#remove(machine, others)
-    this.#whyNotReplaced = undefined
+    this.#replacementFailure = undefined
     await machines.empty(machine)
     print(`a new ${machine.name} joins`)
     machine.isAway = false
@@ -96,7 +96,7 @@ export class Managers {
         return await nodes.remove(id, { force: true, deadlineMs: 5_000, signal })
       } catch (error) {
         if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return // an earlier attempt succeeded, but its response was lost
-        this.#whyNotReplaced = `${machine.name} could not be removed: ${messageOf(error)}`
+        this.#replacementFailure = `${machine.name} could not be removed: ${messageOf(error)}`
       }
       await pause(200, signal)
     }

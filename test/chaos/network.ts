@@ -30,7 +30,7 @@ const nowhere = '02:00:00:00:00:fe'
 const lost = `lladdr ${nowhere} nud permanent dev eth0`
 
 /** Why namespaces cannot be had here; undefined when they can. */
-export function whyNoNamespaces(): string | undefined {
+export function namespaceSkipReason(): string | undefined {
   if (process.platform !== 'linux') return `network namespaces need Linux, this is ${process.platform}`
   if (process.getuid?.() !== 0) return 'network namespaces need root'
   for (const [command, from] of Object.entries({ ip: 'iproute2', unshare: 'util-linux', nsenter: 'util-linux' })) {

@@ -11,7 +11,7 @@ export interface Filtered {
 }
 
 /** Why packets cannot be filtered here; undefined when they can. */
-export function whyNoPacketFilter(): string | undefined {
+export function packetFilterSkipReason(): string | undefined {
   const { error, status } = spawnSync('nft', ['--version'])
   return error === undefined && status === 0 ? undefined : 'filtering packets needs the command nft (nftables)'
 }

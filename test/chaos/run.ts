@@ -5,14 +5,14 @@ import { seededRandom } from '../../lib/base/random.js'
 import { type Cluster, connect } from '../../lib/index.js'
 import { checkHistory, formatHistory, type Operation } from '../../lib/lab/sim/linearizability/index.js'
 import { type Availability, availabilityOf, type Period } from './availability.js'
-import { Disks, whyNoDisks } from './disk.js'
+import { Disks, diskSkipReason } from './disk.js'
 import { type FaultDeps, machinesCount, type Need } from './fault.js'
 import { type FaultName, faultNames, faults } from './faults/index.js'
 import { type Machine, Machines } from './machines.js'
 import { Managers } from './managers.js'
-import { loopback, openNamespaces, whyNoNamespaces } from './network.js'
+import { loopback, namespaceSkipReason, openNamespaces } from './network.js'
 import { differences, type OwnTables } from './own-tables.js'
-import { whyNoPacketFilter } from './packet-filter.js'
+import { packetFilterSkipReason } from './packet-filter.js'
 import { type Recovery, recoveredWithinMs, recoveryFailures, serviceAfter } from './recovery.js'
 import { repeatFault } from './repeat-fault.js'
 import { type ChaosReport, describeRecovery } from './report.js'
@@ -41,9 +41,9 @@ const settleMs = 60_000
 const log = { snapshotEveryEntries: 100, trailingEntries: 20 }
 
 /** For each prerequisite of a fault, the reason why this machine lacks it, if any. */
-export function whyMissing(): Readonly<Record<Need, string | undefined>> {
-  const network = whyNoNamespaces()
-  return { network, 'packet filter': network ?? whyNoPacketFilter(), disk: whyNoDisks() }
+export function missingPrerequisites(): Readonly<Record<Need, string | undefined>> {
+  const network = namespaceSkipReason()
+  return { network, 'packet filter': network ?? packetFilterSkipReason(), disk: diskSkipReason() }
 }
 
 /**
@@ -53,10 +53,10 @@ export function whyMissing(): Readonly<Record<Need, string | undefined>> {
  */
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const { seed, durationMs, historyFile, only = faultNames, print = () => undefined } = options
-  const why = whyMissing()
+  const reasons = missingPrerequisites()
   const skipped = only.flatMap((fault) => {
     const { needs } = faults[fault]
-    const reason = needs && why[needs]
+    const reason = needs && reasons[needs]
     return reason === undefined ? [] : [{ fault, why: reason }]
   })
   for (const { fault, why } of skipped) print(`no ${fault}: ${why}`)
@@ -65,11 +65,11 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   await once(file, 'open')
   const machines = await Machines.open(
     machinesCount,
-    async () => (why.network === undefined ? await openNamespaces(machinesCount) : loopback),
+    async () => (reasons.network === undefined ? await openNamespaces(machinesCount) : loopback),
     {
       peer: { timing: { tickMs: 50, electionTicks: 10 } },
       log,
-      openDisks: why.disk === undefined ? (root) => Disks.open(root) : undefined,
+      openDisks: reasons.disk === undefined ? (root) => Disks.open(root) : undefined,
     },
   )
   const clients: (Cluster & AsyncDisposable)[] = []

@@ -24,9 +24,9 @@ t.test('a command that does not exist: the task is rejected, and says why', { ti
     (await peer.tasks.list({ service: 'ghost' })).items.find(({ observed }) => observed === 'rejected'),
   )
   t.match(task.why, /no-such-command-anywhere/)
-  const why = await peer.tasks.why('ghost.1')
-  t.match(why.text, /ghost\.1 is rejected on m1.*no-such-command-anywhere/)
-  t.equal(why.task.exhausted, true)
+  const explanation = await peer.tasks.why('ghost.1')
+  t.match(explanation.text, /ghost\.1 is rejected on m1.*no-such-command-anywhere/)
+  t.equal(explanation.task.exhausted, true)
 })
 
 t.test(
@@ -51,12 +51,12 @@ t.test(
 t.test('an unschedulable task stays pending, with a reason for each node', { timeout: 180_000 }, async (t) => {
   const peer = await solo(t)
   await peer.services.create(spec('fussy', ['true'], { placement: { constraints: ['node.labels.disk == ssd'] } }))
-  const why = await eventually('a reason', async () => {
+  const explanation = await eventually('a reason', async () => {
     const found = await peer.tasks.why('fussy.1')
     return found.placement === undefined ? undefined : found
   })
-  t.equal(why.placement?.evaluated, 1)
-  t.match(why.placement?.reasons, [{ nodes: 1, reason: /node\.labels\.disk == ssd/ }])
+  t.equal(explanation.placement?.evaluated, 1)
+  t.match(explanation.placement?.reasons, [{ nodes: 1, reason: /node\.labels\.disk == ssd/ }])
   await peer.nodes.label('m1', { disk: 'ssd' })
   await eventually('it was placed once the label was there', async () => (await peer.tasks.get('fussy.1')).node !== undefined)
 })

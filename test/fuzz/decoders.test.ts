@@ -344,7 +344,7 @@ t.test('segments of the log: read as far as they are good', async (t) => {
       )
       for (const { payload } of records) decodeRecordBody(payload)
       if (tail.offset > bytes.length + 7) throw new Error('it reads past the end')
-      if (tail.state === 'corrupt') throw new SkeinError('ERR_SKEIN_CORRUPT', tail.why, { file: 'segment' })
+      if (tail.state === 'corrupt') throw new SkeinError('ERR_SKEIN_CORRUPT', tail.reason, { file: 'segment' })
     },
   })
 })

@@ -44,7 +44,7 @@ export class PlacementSimulation extends BenchCluster {
       .join(' ')
   }
 
-  why(name: string): string {
+  pendingReason(name: string): string {
     const reports = [...planPlacement(this.tables, this.nowMs).explanations.values()]
     const report = reports.find(({ group }) => group.startsWith(idOf(name)))
     return report === undefined ? '' : summaryOf(report)

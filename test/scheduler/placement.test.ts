@@ -28,11 +28,11 @@ t.test('apartFrom binds both services, and each side learns why', async (t) => {
   const sim = new PlacementSimulation('a', 'b')
   sim.put('web', { replicas: 2, placement: { apartFrom: ['db'] } })
   sim.put('db')
-  t.equal(sim.why('db'), 'no suitable node: 2 nodes have a task of web (placement.apartFrom of web)')
+  t.equal(sim.pendingReason('db'), 'no suitable node: 2 nodes have a task of web (placement.apartFrom of web)')
   sim.put('web', { replicas: 1, placement: { apartFrom: ['db'] } })
   sim.put('web', { replicas: 3, placement: { apartFrom: ['db'], maxPerNode: 2 } })
   t.same([sim.where('web'), sim.where('db')], ['a a', 'b'])
-  t.match(sim.why('web'), '1 node has a task of db (placement.apartFrom)')
+  t.match(sim.pendingReason('web'), '1 node has a task of db (placement.apartFrom)')
 })
 
 t.test('the rules hold between services that one pass places', async (t) => {
@@ -60,7 +60,7 @@ t.test('a new rule moves only the tasks that break it, and a mistyped rule is ro
 t.test('a follower waits for its service, stays through its crash and its update, and follows it', async (t) => {
   const sim = new PlacementSimulation('a', 'b', 'c')
   const web = sim.put('web', { replicas: 2, placement: { with: ['cache'] } })
-  t.equal(sim.why('web'), 'no suitable node: 3 nodes lack a task of cache, which runs nowhere (placement.with)')
+  t.equal(sim.pendingReason('web'), 'no suitable node: 3 nodes lack a task of cache, which runs nowhere (placement.with)')
   const cache = sim.put('cache')
   for (const task of sim.running(cache)) sim.observe(task, 'failed')
   sim.pause(60_000)
@@ -138,7 +138,7 @@ t.test('generic resources are counted, also through an update and when a node co
   const description = { ...sim.tables.nodeByName('a')!.description!, generic: { gpu: 2 } }
   sim.apply({ op: 'node.status', id: idOf('a'), state: 'ready', message: '', description })
   sim.settle()
-  t.same([sim.where('train'), sim.why('train')], ['a a', 'no suitable node: 2 nodes lack gpu (need 1, most free 0)'])
+  t.same([sim.where('train'), sim.pendingReason('train')], ['a a', 'no suitable node: 2 nodes lack gpu (need 1, most free 0)'])
 })
 
 t.test('all takes a whole node of the kind', async (t) => {

@@ -11,7 +11,7 @@ import type { BenchCluster, ServiceShape } from '../control/orchestrator/bench-c
 import { clusterOfThree, mounting as shape } from './data-cluster.js'
 import { planPlacement } from './plan-placement.js'
 
-function whyPending({ tables, nowMs }: BenchCluster, task: Task): string {
+function pendingReason({ tables, nowMs }: BenchCluster, task: Task): string {
   const report = planPlacement(tables, nowMs).explanations.get(reportKeyOf(tables, task))
   assert(report, 'every pending task has an explanation')
   return summaryOf(report)
@@ -47,7 +47,7 @@ t.test('volumes on two nodes are explained, and the store refuses an assignment 
   const db = cluster.service('db', shape(1, ['aa', 'bb']))
   cluster.settle()
   const [task] = cluster.tasks(db) as [Task]
-  t.match(whyPending(cluster, task), /volume aa, which is on n0.*volume bb, which is on n1/)
+  t.match(pendingReason(cluster, task), /volume aa, which is on n0.*volume bb, which is on n1/)
   cluster.apply({ op: 'tasks.assign', tasks: [task.handle], nodes: [a] })
   t.equal(cluster.tasks(db)[0]?.node, undefined)
 })
@@ -126,7 +126,7 @@ for (const level of [4, 5]) {
     const [home = ''] = nodesOf(cluster, db)
     cluster.nodeState(home, 'down')
     cluster.settleWithin(20_000)
-    t.match(whyPending(cluster, cluster.tasks(db).at(-1) as Task), /lack the directory \/srv\/data, which is on n/)
+    t.match(pendingReason(cluster, cluster.tasks(db).at(-1) as Task), /lack the directory \/srv\/data, which is on n/)
     t.equal([...cluster.tables.volumes()].length, level - 4, 'an older manager would store no binding')
     cluster.nodeState(home, 'ready')
     cluster.settleWithin(20_000)
@@ -260,7 +260,7 @@ t.test('through any outages, no volume is ever used on two nodes', async (t) => 
       cluster.nodeState(nodes[node] as string, state)
       cluster.settleWithin(20_000)
       for (const task of cluster.tables.tasks()) {
-        if (task.observed === 'pending' && task.desired === 'running') whyPending(cluster, task)
+        if (task.observed === 'pending' && task.desired === 'running') pendingReason(cluster, task)
         if (task.node === undefined) continue
         for (const name of boundVolumesOfTask(cluster.tables, task)) {
           assert.equal(usedOn.get(name) ?? task.node, task.node)

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import t from 'tap'
-import { Disks, whyNoDisks } from '../chaos/disk.js'
+import { Disks, diskSkipReason } from '../chaos/disk.js'
 
-const skip = whyNoDisks() ?? false
+const skip = diskSkipReason() ?? false
 
 t.test('a power cut keeps what was synced and loses what was not; a full disk takes nothing more', { skip }, async (t) => {
   const root = t.testdir()

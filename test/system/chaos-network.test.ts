@@ -4,8 +4,8 @@ import { connect } from 'node:net'
 import { createInterface } from 'node:readline'
 import t from 'tap'
 import { Namespace } from '../chaos/namespace.js'
-import { openNamespaces, whyNoNamespaces } from '../chaos/network.js'
-import { whyNoPacketFilter } from '../chaos/packet-filter.js'
+import { namespaceSkipReason, openNamespaces } from '../chaos/network.js'
+import { packetFilterSkipReason } from '../chaos/packet-filter.js'
 
 /** An echo server; its port is the last thing in its address. */
 const echo = (address: string): string => {
@@ -15,7 +15,7 @@ const echo = (address: string): string => {
 
 t.test(
   'a cut loses packets in its direction only, silently, and ends when it is healed',
-  { skip: whyNoNamespaces() ?? false },
+  { skip: namespaceSkipReason() ?? false },
   async (t) => {
     const network = await openNamespaces(2)
     t.teardown(() => network.close())
@@ -49,7 +49,7 @@ t.test(
 
 t.test(
   'firewall rules that drop what this machine forwards, as Docker loads them, drop nothing between peers',
-  { skip: whyNoNamespaces() ?? whyNoPacketFilter() ?? false },
+  { skip: namespaceSkipReason() ?? packetFilterSkipReason() ?? false },
   async (t) => {
     const machine = await Namespace.open()
     t.teardown(() => machine.close())

@@ -4,9 +4,9 @@ import { checkHistory, parseHistory } from '../../lib/lab/sim/linearizability/in
 import { faults } from '../chaos/faults/index.js'
 import { recoveryFailures } from '../chaos/recovery.js'
 import type { ChaosReport } from '../chaos/report.js'
-import { runChaos, whyMissing } from '../chaos/run.js'
+import { missingPrerequisites, runChaos } from '../chaos/run.js'
 
-const missing = whyMissing()
+const missing = missingPrerequisites()
 /** One fault period. The quiet period then lasts only until the cluster has recovered. */
 const durationMs = 18_000
 let report: ChaosReport | undefined

@@ -44,7 +44,7 @@ let tasks = 0
 const taskOf = (spec: Partial<Assigned['spec']>, more: Partial<Assigned> = {}) =>
   assigned({ image, command: sleep, ...spec }, { id: `web.${++tasks}.1`, ...more })
 
-async function started(driver: RuntimeDriver, task: Assigned, onDelay?: (why: string) => void): Promise<Unit> {
+async function started(driver: RuntimeDriver, task: Assigned, onDelay?: (reason: string) => void): Promise<Unit> {
   const unit = await driver.prepare(task, never)
   await unit.start(never, onDelay)
   return unit
@@ -128,11 +128,11 @@ test('a pod that cannot start says why', async (t) => {
   const driver = attached(t, 'peer')
   const [reasons, stop] = [[] as string[], new AbortController()]
   const huge = await driver.prepare(taskOf({ reserve: { cpuNanos: 1e12, memoryBytes: 0 } }), never)
-  const starting = t.rejects(huge.start(stop.signal, (why) => reasons.push(why)))
+  const starting = t.rejects(huge.start(stop.signal, (reason) => reasons.push(reason)))
   await Promise.all([
     t.rejects(started(driver, taskOf({ image: '127.0.0.1:1/none:1' })), /(ErrImagePull|ImagePullBackOff): .*127.0.0.1:1\/none/),
     t.rejects(started(driver, taskOf({ command: ['no-such-program'] })), /StartError: .*no-such-program/),
-    eventually('the scheduler has a reason', () => reasons.some((why) => /^Unschedulable: .*Insufficient cpu/.test(why))),
+    eventually('the scheduler has a reason', () => reasons.some((reason) => /^Unschedulable: .*Insufficient cpu/.test(reason))),
   ])
   await huge.stop(60_000)
   await starting

@@ -6,13 +6,13 @@ import t from 'tap'
 import { until } from '../../bench/raft/cluster.js'
 import { connect } from '../../lib/index.js'
 import { Machines } from '../chaos/machines.js'
-import { type Network, openNamespaces, whyNoNamespaces } from '../chaos/network.js'
+import { type Network, namespaceSkipReason, openNamespaces } from '../chaos/network.js'
 
 t.setTimeout(180_000)
 
 t.test(
   'two of three managers get other addresses while they run; the third dies, and they go on',
-  { skip: whyNoNamespaces() ?? false },
+  { skip: namespaceSkipReason() ?? false },
   async (t) => {
     let network: Network | undefined
     const open = async (): Promise<Network> => {

@@ -3,15 +3,15 @@ import t from 'tap'
 import { MemberGroup } from '../../bench/overlay/group.js'
 import { stopInTurn, wait } from '../../bench/overlay/peace.js'
 import { until } from '../../bench/raft/cluster.js'
-import { type Cut, openNamespaces, whyNoNamespaces } from '../chaos/network.js'
-import { filterPackets, whyNoPacketFilter } from '../chaos/packet-filter.js'
+import { type Cut, namespaceSkipReason, openNamespaces } from '../chaos/network.js'
+import { filterPackets, packetFilterSkipReason } from '../chaos/packet-filter.js'
 
 t.setTimeout(600_000)
 
 const members = 5
 const all = Array.from({ length: members }, (_, peer) => peer)
 
-t.test('members whose packets are filtered', { skip: whyNoNamespaces() ?? whyNoPacketFilter() ?? false }, async (t) => {
+t.test('members whose packets are filtered', { skip: namespaceSkipReason() ?? packetFilterSkipReason() ?? false }, async (t) => {
   t.setTimeout(600_000)
   const network = await openNamespaces(members)
   t.teardown(() => network.close())

@@ -5,8 +5,8 @@ import { setTimeout as wait } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { type Client, connect, type PeerOptions } from '../../lib/index.js'
-import { type Cut, openNamespaces, resendAfter, whyNoNamespaces } from '../chaos/network.js'
-import { filterPackets, whyNoPacketFilter } from '../chaos/packet-filter.js'
+import { type Cut, namespaceSkipReason, openNamespaces, resendAfter } from '../chaos/network.js'
+import { filterPackets, packetFilterSkipReason } from '../chaos/packet-filter.js'
 import type { Ready } from '../chaos/peer-process.js'
 import { eventually, freshDir } from '../cluster/support.js'
 
@@ -20,7 +20,7 @@ async function running(client: Client): Promise<string[]> {
   return items.flatMap(({ id, observed }) => (observed === 'running' ? [id] : [])).sort()
 }
 
-t.test('peers whose packets are lost', { skip: whyNoNamespaces() ?? whyNoPacketFilter() ?? false }, async (t) => {
+t.test('peers whose packets are lost', { skip: namespaceSkipReason() ?? packetFilterSkipReason() ?? false }, async (t) => {
   t.setTimeout(600_000)
   const network = await openNamespaces(1 + workers.length)
   const processes: ChildProcess[] = []

@@ -11,10 +11,10 @@ t.test('a deploy names the retired volume of a removed namesake, and the command
     for (const { host, container } of site.running()) site.write(host, container, [token, 'PG_VERSION'])
     await stacks.remove('shop')
     const { warnings } = await stacks.deploy(stackOf('shop'))
-    const why = warnings.find((each) => each.why.includes('before its removal'))?.why ?? ''
-    t.match(why, /^shop_pg starts without the data that it had before its removal; h\d keeps that until/)
+    const reason = warnings.find((each) => each.why.includes('before its removal'))?.why ?? ''
+    t.match(reason, /^shop_pg starts without the data that it had before its removal; h\d keeps that until/)
     t.equal(site.seenOn(), undefined)
-    await site.terminal.run(/`skein (.*)`/.exec(why)?.[1] ?? '')
+    await site.terminal.run(/`skein (.*)`/.exec(reason)?.[1] ?? '')
     t.ok(await site.within(30_000, () => site.seenOn()), 'the data is back')
     t.notMatch(JSON.stringify((await stacks.plan(stackOf('blog'))).warnings), 'before its removal')
   })

@@ -64,7 +64,7 @@ setInterval(() => {
 }, 10_000).unref()
 
 /** Tap would catch an error, and the process would go on waiting. */
-function giveUp(why: string): never {
-  console.error(why)
+function giveUp(reason: string): never {
+  console.error(reason)
   process.exit(1)
 }

@@ -147,9 +147,9 @@ t.test('the isolation rules and the quotas bind every way of writing a service, 
   const huge = { name: 'huge', task: { ...task, resources: { reserve: { cpus: 60_000 } } } }
   await peer.services.create({ ...huge, priority: 1 })
   await services.create(huge)
-  const why = () => tasks.why('huge.1').catch(() => undefined)
+  const explain = () => tasks.why('huge.1').catch(() => undefined)
   await eventually(
     'the task has a place in line',
-    async () => (await why())?.text.includes('behind huge of namespace default') || undefined,
+    async () => (await explain())?.text.includes('behind huge of namespace default') || undefined,
   )
 })

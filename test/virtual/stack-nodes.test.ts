@@ -68,7 +68,7 @@ async function nodesOf(cluster: Cluster): Promise<readonly string[]> {
 const runsOn = (cluster: Cluster, node: string, count = 3) =>
   eventually(`${count} tasks run on ${node}`, async () => (await nodesOf(cluster)).join() === Array(count).fill(node).join())
 
-async function whyOf(cluster: Cluster, service: string): Promise<string> {
+async function reasonOf(cluster: Cluster, service: string): Promise<string> {
   await pass(2_000)
   return JSON.stringify(await cluster.tasks.why(`${service}.1`))
 }
@@ -169,7 +169,7 @@ t.test('a node that is down keeps its stack, and a restore after its removal bri
   await t.rejects(client.stacks.move('shop', 'h2'), rejected(/h1 is down; bring it back/))
   await t.rejects(client.rebuild.restoreVolume('shop_db', target, { to: 'h2' }), rejected(/h1, which is down; bring it back/))
   await lose()
-  t.match(await whyOf(client, 'shop_web'), /h1 has left the cluster/)
+  t.match(await reasonOf(client, 'shop_web'), /h1 has left the cluster/)
   h2.write(`${dir}/web.conf`, 'newer')
   await client.rebuild.restoreVolume(`${dir}/cache`, target)
   await runsOn(client, 'h2', 2)
@@ -205,7 +205,7 @@ t.test('a new machine with the old name gets no task until it has the project fi
   await lose()
   const again = new FileHost(t)
   await enter('h1', again)
-  t.match(await whyOf(client, 'shop_web'), /waits for its project files at .*html on h1/)
+  t.match(await reasonOf(client, 'shop_web'), /waits for its project files at .*html on h1/)
   for (const name of ['html/index.html', 'web.conf']) again.write(`${dir}/${name}`, 'cloned')
   await runsOn(client, 'h1', 1)
   t.strictSame(again.started, ['shop_web'])
@@ -252,7 +252,7 @@ t.test('a backup below level 8 names the project files, and its stack follows a 
   const peer = await startPeer(t, { dir: home, drivers: [fresh.driver()] })
   await peer.rebuild.restoreVolumes(target)
   await runsOn(peer, 'new', 1)
-  t.match([fresh.read('shop_db/rows'), await whyOf(peer, 'shop_web')], ['order', /waits for its project files/])
+  t.match([fresh.read('shop_db/rows'), await reasonOf(peer, 'shop_web')], ['order', /waits for its project files/])
   fresh.write(`${dir}/web.conf`, 'listen')
   await runsOn(peer, 'new', 2)
 })

@@ -72,7 +72,7 @@ async function setUp(t: Teardown, managers = 1) {
   return { ...cluster, services, engine, specOf, reaches, begin, deploy }
 }
 
-for (const [outage, command, more, why] of [
+for (const [outage, command, more, reason] of [
   ['away', 'fails-checks', { health }, /the engine/],
   ['away', 'exits', { selfFenceAfterMs: 20_000 }, /the engine is away/],
   ['frozen', 'exits', {}, /the engine driver gets no response within 3 s/],
@@ -89,7 +89,7 @@ for (const [outage, command, more, why] of [
     await pass(30_000)
     const { rollout } = await services.get('web')
     t.match(rollout, { phase: 'updating', done: 0, reason: /^waits until web.1 on w can be observed again: / })
-    t.match(rollout?.reason, why)
+    t.match(rollout?.reason, reason)
     end()
     t.equal(await deployed, 'ERR_SKEIN_ROLLED_BACK')
     t.strictSame((await services.get('web')).spec.task.command, ['good'])

@@ -46,7 +46,7 @@ async function setUp(t: Teardown, size = { managers: 1 }) {
 t.test("a probe that does not reach its task has no result, and shows as the node's trouble", async (t) => {
   const { client, far } = await setUp(t)
   await client.services.create({ name: 'web', task: { ...task, health: check, ready: check } }, { wait: true })
-  const why = async () => (await client.nodes.get('w')).why
+  const reason = async () => (await client.nodes.get('w')).why
   const outages: Record<string, Exec> = {
     'error dialing backend': failure('error dialing backend'),
     'cannot spawn': () => Promise.reject(new Error('cannot spawn', { cause: { code: 'EMFILE' } })),
@@ -55,12 +55,12 @@ t.test("a probe that does not reach its task has no result, and shows as the nod
   }
   for (const [title, exec] of Object.entries(outages)) {
     far.exec = exec
-    await eventually('the node shows it', async () => (await why()) === `probes do not reach their tasks: ${title}`)
+    await eventually('the node shows it', async () => (await reason()) === `probes do not reach their tasks: ${title}`)
     t.hasStrict(await client.services.get('web'), { running: 1, ready: 1 }, title)
     await client.services.create({ name: 'other', task }, { wait: true })
     await client.services.remove('other')
     far.exec = async () => 0
-    await eventually('the trouble ends', async () => !(await why()).includes('probes'))
+    await eventually('the trouble ends', async () => !(await reason()).includes('probes'))
   }
   t.equal((await client.tasks.list({ service: 'web' })).items.length, 1)
   for (const [message, exec] of Object.entries({

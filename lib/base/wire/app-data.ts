@@ -26,10 +26,10 @@ export function packData(value: unknown, name: string, bytesMax: number): Uint8A
   } catch (error) {
     const { sizeBytes, path } = copier
     if (sizeBytes > bytesMax) return { message: `${name}: at least ${sizeBytes} bytes, at most ${bytesMax}`, sizeBytes }
-    const why =
+    const reason =
       error instanceof Rejection ? error.message : `a getter or toJSON threw${isError(error) ? `: ${error.message}` : ''}`
     return {
-      message: `${name}${path.slice(0, pathStepsMax).map(stepText).join('')}${path.length > pathStepsMax ? '…' : ''}: ${why}`,
+      message: `${name}${path.slice(0, pathStepsMax).map(stepText).join('')}${path.length > pathStepsMax ? '…' : ''}: ${reason}`,
     }
   }
 }

@@ -14,7 +14,11 @@ import type { Change } from '../../protocol/contract/watch.js'
 const completions: { readonly [M in UnaryMethod | StreamMethod]?: (result: Result<M>) => Result<M> } = {
   'tasks.get': completeTask,
   'tasks.list': (page) => ({ ...page, items: page.items.map(completeTask) }),
-  'tasks.why': (why) => ({ ...why, task: completeTask(why.task), history: why.history.map(completeTask) }),
+  'tasks.why': (explanation) => ({
+    ...explanation,
+    task: completeTask(explanation.task),
+    history: explanation.history.map(completeTask),
+  }),
   'nodes.get': completeNode,
   'nodes.list': (list) => ({ ...list, items: list.items.map(completeNode) }),
   watch: completeChange,

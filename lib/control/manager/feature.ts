@@ -43,7 +43,7 @@ export interface Hooks {
   dataFates(services: readonly Service[], node: string): Promise<readonly DataFate[]>
   /** Resolves once the engines count the volumes of this stopped service as used. Never rejects. */
   holdVolumes(service: string): Promise<void>
-  /** What `task why` adds to `reason` about the task's data. */
+  /** What `task placementReport` adds to `reason` about the task's data. */
   dataNote(task: Task, reason: string): string
   /** The operations with which a deploy of these specs would bind their data. */
   bindingsFor(specs: readonly ServiceSpec[], namespace: string): Promise<readonly Op[]>
@@ -63,7 +63,7 @@ export interface Features {
 
 /** What a controller gets of the term that it is made for. */
 export interface Term {
-  readonly reconciler: Pick<Reconciler, 'why'>
+  readonly reconciler: Pick<Reconciler, 'placementReport'>
   /** Resolves once a majority has confirmed, after this call, that this manager still leads in this term. */
   confirm(): Promise<void>
   /** Lets the planners run, because something outside the tables has changed. */

@@ -557,7 +557,7 @@ export class Manager<Offers extends Hooks = Hooks> {
       checkRemovable: (node) => checkRemovable(node, this.#quorumView()),
       checkDemotable: (node) => checkDemotable(node, this.#quorumView()),
       placement: (task) => this.#placement(task),
-      turn: (task) => this.#led?.reconciler.why(task.handle)?.turn,
+      turn: (task) => this.#led?.reconciler.placementReport(task.handle)?.turn,
       reports: () => this.#led?.dispatcher,
       catalogEntry: (service) => this.#led?.dispatcher.catalogEntry(service),
       waitsFor: ({ handle }) => this.#led?.reconciler.waitsFor(handle),
@@ -570,7 +570,7 @@ export class Manager<Offers extends Hooks = Hooks> {
         return conf.learners.includes(raftId) ? 'learner' : undefined
       },
       pendingReason: (task) => {
-        const report = this.#led?.reconciler.why(task.handle)
+        const report = this.#led?.reconciler.placementReport(task.handle)
         if (report !== undefined) return pendingReasonOf(this.store.view(), task, report)
         const detail = parkedText(this.store.view(), task)
         return detail === undefined ? undefined : { code: 'other', detail }
@@ -584,7 +584,7 @@ export class Manager<Offers extends Hooks = Hooks> {
   }
 
   #placement(task: TaskRecord): Why['placement'] {
-    const report = this.#led?.reconciler.why(task.handle)
+    const report = this.#led?.reconciler.placementReport(task.handle)
     if (report === undefined) return undefined
     return {
       evaluated: report.evaluated,

@@ -8,7 +8,7 @@
  */
 export { decideCount, type History } from './autoscale/decide.js'
 export type { Load } from './autoscale/recommend.js'
-export { countOp, scalableOf, wakeOps, whyNoWaking } from './autoscale/scalable.js'
+export { countOp, scalableOf, wakeBlockerOf, wakeOps } from './autoscale/scalable.js'
 export { planEnforcement } from './enforcer.js'
 export { fencedAfterMs, type Silence } from './fencing.js'
 export { desiredOf, isIdle, isSuspended } from './global.js'

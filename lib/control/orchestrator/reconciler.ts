@@ -117,7 +117,7 @@ export class Reconciler {
   }
 
   /** Why the last pass found no node for a task. Undefined if the task is not pending or has not been examined yet. */
-  why(task: number): PlacementReport | undefined {
+  placementReport(task: number): PlacementReport | undefined {
     const record = this.#deps.view().task(task)
     return record?.observed === 'pending' ? this.#reports.get(reportKeyOf(this.#deps.view(), record)) : undefined
   }
@@ -130,7 +130,7 @@ export class Reconciler {
     const waits = waitsFor(view(), record, silence, time.now())
     const deaths = deathsText(view(), record, time.now())
     if (deaths === undefined) return waits
-    const report = this.why(task)
+    const report = this.placementReport(task)
     return `${deaths}; ${waits ?? (report === undefined ? taskText(record) : summaryOf(report))}`
   }
 

@@ -159,7 +159,7 @@ function* steer(
   const tally = new Tally(context, resting)
   yield* inSteps(slotStates, (slotState) => tally.add(slotState))
   const { canary } = context
-  if (undecidedUntilMs !== undefined) tally.unobserved ??= reportWaitOf(context.standings)?.why
+  if (undecidedUntilMs !== undefined) tally.unobserved ??= reportWaitOf(context.standings)?.reason
   const canaries = canary && (yield* canariesOf(context, canary, slotStates, tally))
   // Replace nothing while a scale-down is undecided, because the slot might be removed.
   const usual = tally.waitsUntil(undecidedUntilMs ?? 0) ? noMoves : nextMoves(context, tally, resting)

@@ -22,7 +22,7 @@ export type RestartDecision =
   /** The next task is not even created before `createAfterMs`. */
   | { readonly again: true; readonly startAfterMs: number | undefined; readonly createAfterMs?: number }
   /** `finished`: the task completed. `exhausted`: the restart policy allows no more attempts. */
-  | { readonly again: false; readonly kind: 'finished' | 'exhausted'; readonly why: string }
+  | { readonly again: false; readonly kind: 'finished' | 'exhausted'; readonly reason: string }
 
 /** Decides what follows `last`, given that the slot has no other live, started task. `tasks` is the whole slot, oldest first. */
 export function verdictAfter(
@@ -36,7 +36,7 @@ export function verdictAfter(
   const { restart } = spec
   const { specVersion } = service
   if (last.observed === 'complete' && restart.when !== 'any' && isSameProgram(view, service, spec, last.specVersion)) {
-    return { again: false, kind: 'finished', why: 'it completed' }
+    return { again: false, kind: 'finished', reason: 'it completed' }
   }
   // A new spec version always gets an attempt, however the old task ended.
   if (last.specVersion !== specVersion && !wasLetStay(view, last, service, spec)) return { again: true, startAfterMs: undefined }
@@ -47,8 +47,8 @@ export function verdictAfter(
   const next = nextNode(view, service, spec, last)
   if (next === 'now') return { again: true, startAfterMs: stillAhead(last, nowMs) }
   if (next === undefined) {
-    const why = exhaustedWhy(tasks, last, service, restart)
-    if (why !== undefined) return { again: false, kind: 'exhausted', why }
+    const reason = exhaustionReason(tasks, last, service, restart)
+    if (reason !== undefined) return { again: false, kind: 'exhausted', reason }
   }
   if (nodeIsLost(view, last)) return { again: true, startAfterMs: stillAhead(last, nowMs) }
   // A task can end during its delay, for example if its command is missing. Creating the next task at once would be a busy loop.
@@ -83,7 +83,7 @@ function startAfterMove(
 }
 
 /** Why the restart policy allows no further attempt, or undefined if it allows one. */
-function exhaustedWhy(
+function exhaustionReason(
   tasks: readonly Task[],
   last: Task,
   service: Service,

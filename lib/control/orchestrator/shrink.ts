@@ -68,7 +68,7 @@ export function* keptOf(context: RolloutContext, taken: readonly SlotState[]): G
  * A dead host counts as ready for some seconds. A scale-down that stops running tasks therefore waits until their nodes have
  * reported, so that it keeps tasks that are alive. Undefined if there is no such wait.
  */
-export function reportWaitOf(standings: Standings): { readonly untilMs: number; readonly why: string } | undefined {
+export function reportWaitOf(standings: Standings): { readonly untilMs: number; readonly reason: string } | undefined {
   const { view, service, spec, reports, nowMs } = standings
   const sinceMs = Math.max(scaledAtMs(service), (reports.assumedUntilMs ?? Number.NEGATIVE_INFINITY) + inheritedMs)
   // A node that is silent for this many heartbeats is degraded.
@@ -80,7 +80,7 @@ export function reportWaitOf(standings: Standings): { readonly untilMs: number; 
   for (const [node] of running.filter(([id]) => isLate(standings, id))) {
     const task = [...view.tasksOfNode(node)].find((each) => each.service === service.id && isServing(each))
     const uncertainty = task && (standings.uncertaintyOf(task) ?? unreported)
-    if (task !== undefined && uncertainty?.isBrief) return { untilMs, why: waitText(view, task, uncertainty) }
+    if (task !== undefined && uncertainty?.isBrief) return { untilMs, reason: waitText(view, task, uncertainty) }
   }
   return undefined
 }

@@ -11,7 +11,7 @@ export interface SlotEnd {
   /** `finished`: the task completed and need not run again. `exhausted`: the restart policy allows no more attempts. */
   readonly kind: 'finished' | 'exhausted'
   /** A human-readable reason, such as `3 of 3 restarts used up`. */
-  readonly why: string
+  readonly reason: string
 }
 
 /** How a slot ended, or undefined if it has or will get a live task. @param service Service id. */
@@ -23,7 +23,7 @@ export function slotEnd(view: View, service: string, slot: number): SlotEnd | un
   // The time affects only when the next task starts, not whether there is one, so any value works.
   const occupancy = occupancyOf(view, { number: slot, tasks }, version.service, version.spec, 0)
   if (occupancy.state !== 'ended') return undefined
-  return { task: occupancy.last, kind: occupancy.verdict.kind, why: occupancy.verdict.why }
+  return { task: occupancy.last, kind: occupancy.verdict.kind, reason: occupancy.verdict.reason }
 }
 
 /** The failing task of a slot whose restarts are used up, for ERR_SKEIN_TASKS_EXHAUSTED. @param service Service id. */

@@ -76,7 +76,7 @@ export function occupancyOf(view: View, slot: Slot, service: Service, spec: Reso
     return {
       state: 'ended',
       last: finished,
-      verdict: { again: false, kind: 'finished', why: 'it completed before the rollback' },
+      verdict: { again: false, kind: 'finished', reason: 'it completed before the rollback' },
     }
   const tasks = withoutAbandoned(view, slot.tasks, service, spec)
   const kept = tasks.filter((task) => task.desired !== 'remove')

@@ -33,7 +33,7 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   const standings = standingsOf(view, task, silence, nowMs)
   if (incumbent !== undefined) {
     const verdict = standings && judgeStops(standings, [incumbent], 'replace')
-    return verdict?.awaited === undefined ? 'waits for its turn to replace the task before it' : verdict.why
+    return verdict?.awaited === undefined ? 'waits for its turn to replace the task before it' : verdict.reason
   }
   const [unfenced] = before
     .map((each) => ({ each, inMs: fencedInMs(view, each, silence) }))
@@ -67,7 +67,7 @@ function scaleDownText(view: View, task: Task, silence: Silence, nowMs: number):
   if (standings === undefined || standings.spec.mode.isGlobal || standings.spec.mode.job !== undefined) return undefined
   const slots = new Set([...view.tasksOfService(task.service)].filter(isServing).map(({ slot }) => slot))
   const wait = slots.size > standings.spec.mode.replicas ? reportWaitOf(standings) : undefined
-  return wait && `the scale-down ${wait.why}`
+  return wait && `the scale-down ${wait.reason}`
 }
 
 /** Why a pending task that waits for its unbound data gets no node. The scheduler has no report on it. */

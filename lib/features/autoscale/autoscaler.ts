@@ -9,7 +9,7 @@ import {
 } from '../../control/manager/controllers/controller.js'
 import { isOrdinary } from '../../control/manager/controllers/health.js'
 import type { Proxies } from '../../control/manager/proxies.js'
-import { countOp, decideCount, type History, scalableOf, whyNoWaking } from '../../control/orchestrator/index.js'
+import { countOp, decideCount, type History, scalableOf, wakeBlockerOf } from '../../control/orchestrator/index.js'
 import { autoscaleDefaults, hasOnlyJobs } from '../../model/spec/autoscale.js'
 import type { Service } from '../../model/spec/service.js'
 import type { Reports } from '../../model/tasks/reports.js'
@@ -69,11 +69,11 @@ export class Autoscaler {
   #decide(services: readonly Service[]): void {
     const { store, clock, usage } = this.#deps
     const [view, nowMs, silentNode] = [store.view(), clock.now(), usage.unreported()[0]?.name]
-    const whySleepless = whyNoWaking(view)
+    const wakeBlocker = wakeBlockerOf(view)
     const sleepy: Service[] = []
     for (const service of services) {
       const followed = this.#followed.get(service.id) as Followed
-      const scalable = scalableOf(view, service, store.time.peek(), whySleepless, this.#deps.reports())
+      const scalable = scalableOf(view, service, store.time.peek(), wakeBlocker, this.#deps.reports())
       if (scalable === undefined) continue
       const { traffic, ...sums } = usage.of(service.id)
       const load = { ...sums, requestsPerSecond: traffic.requestsPerSecond, silentNode }

@@ -61,10 +61,10 @@ export async function* fetchPieces(
       if (`sha256:${hash.digest('hex')}` === blob.digest) return
       throw damaged(blob, 'its bytes have another digest')
     }
-    const why = failures.map(({ message }) => message).join('; ')
-    if (failures.length > 0 && failures.every(({ isLasting }) => isLasting)) throw damaged(blob, why)
+    const reason = failures.map(({ message }) => message).join('; ')
+    if (failures.length > 0 && failures.every(({ isLasting }) => isLasting)) throw damaged(blob, reason)
     if (clock.now() - advancedAtMs >= stalledMs) {
-      const message = `blob ${shortDigest(blob.digest)} cannot be fetched (${why}); bring its holders back, or deploy or push it again`
+      const message = `blob ${shortDigest(blob.digest)} cannot be fetched (${reason}); bring its holders back, or deploy or push it again`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'blob', reason: 'data-unavailable' })
     }
     await pause(clock, retryMs, signal)
@@ -72,8 +72,8 @@ export async function* fetchPieces(
   }
 }
 
-function damaged({ digest }: BlobLocation, why: string): SkeinError {
-  const message = `blob ${shortDigest(digest)} is damaged (${why}); deploy or push it again`
+function damaged({ digest }: BlobLocation, reason: string): SkeinError {
+  const message = `blob ${shortDigest(digest)} is damaged (${reason}); deploy or push it again`
   return new SkeinError('ERR_SKEIN_CORRUPT', message, { file: digest })
 }
 

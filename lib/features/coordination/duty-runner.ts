@@ -84,8 +84,8 @@ export class DutyRunner {
   }
 
   /** Aborts the work at once, and resolves when the claim is released. Never rejects. */
-  stop(why: string): Promise<void> {
-    this.#active?.abort(this.reason(why))
+  stop(reason: string): Promise<void> {
+    this.#active?.abort(this.reason(reason))
     this.#active = undefined
     return this.#loop
   }
@@ -106,8 +106,8 @@ export class DutyRunner {
     this.#signal?.assumeSeen()
   }
 
-  reason(why: string): SkeinError {
-    return new SkeinError('ERR_SKEIN_ABORTED', `${this.offer.label}: ${why}`, { what: this.offer.label })
+  reason(reason: string): SkeinError {
+    return new SkeinError('ERR_SKEIN_ABORTED', `${this.offer.label}: ${reason}`, { what: this.offer.label })
   }
 
   /**

@@ -164,7 +164,7 @@ export class HeldLease {
     void this.#upkeep.connectionBroke?.()
   }
 
-  #lose(why: string): void {
-    void this.close(leaseLost(why, this.#upkeep.ttlMs))
+  #lose(reason: string): void {
+    void this.close(leaseLost(reason, this.#upkeep.ttlMs))
   }
 }

@@ -53,6 +53,6 @@ export interface LeaseRenewal {
   connectionBroke?(): Promise<void>
 }
 
-export function leaseLost(why: string, leaseMs: number): SkeinError {
-  return new SkeinError('ERR_SKEIN_LEASE_LOST', `the lease is lost: ${why}`, { leaseMs })
+export function leaseLost(reason: string, leaseMs: number): SkeinError {
+  return new SkeinError('ERR_SKEIN_LEASE_LOST', `the lease is lost: ${reason}`, { leaseMs })
 }

@@ -122,6 +122,6 @@ function namesLock(error: unknown, label: string): boolean {
   return isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS')
 }
 
-function timeout(what: string, timeoutMs: number, why: { reason: Reason; holder?: string }, message: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what, timeoutMs, ...why })
+function timeout(what: string, timeoutMs: number, detail: { reason: Reason; holder?: string }, message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what, timeoutMs, ...detail })
 }

@@ -240,7 +240,7 @@ class Renewer implements LeaseRenewal {
     this.#lose(`it was not renewed within ${this.ttlMs} ms; ${cure}`)
   }
 
-  #lose(why: string): void {
-    void this.close(leaseLost(why, this.ttlMs))
+  #lose(reason: string): void {
+    void this.close(leaseLost(reason, this.ttlMs))
   }
 }

@@ -93,12 +93,12 @@ export async function findImagePin(
   const pin = choosePin(image, response, withoutDigests(usable, rebuilt), was, known?.digest)
   const pinned = { ...spec, task: { ...task, ...pin } }
   if (response?.type === 'found' || (response === undefined && (pin !== undefined || asked.length === 0))) return { spec: pinned }
-  const why =
+  const reason =
     response === undefined
       ? 'no engine responds'
       : registryErrorMessage(registry, response, store.view().registry(registry, namespace))
   if (pin === undefined && was !== undefined && isPinned(was) && !acceptMissingImage)
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} was not changed: image ${image}: ${why}`, {
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} was not changed: image ${image}: ${reason}`, {
       what: 'image',
       reason: 'image-unavailable',
     })
@@ -110,7 +110,7 @@ export async function findImagePin(
     digest === undefined
       ? `is now the local image of ${holders.join(', ')}`
       : `stays at ${digest.slice(0, 19)}, which the cluster has`
-  const warning = `${spec.name}: ${image} ${outcome}: ${why}`
+  const warning = `${spec.name}: ${image} ${outcome}: ${reason}`
   deps.logger.warn({}, warning)
   return { spec: pinned, warning }
 }

@@ -330,12 +330,12 @@ export class Copy {
     this.#logger.error({ machine: this.name }, error.message)
   }
 
-  #haltError({ why }: Extract<Step, { type: 'halt' }>): SkeinError {
-    if (why === 'failed' && this.#failed !== undefined) return this.#failed.error
+  #haltError({ reason }: Extract<Step, { type: 'halt' }>): SkeinError {
+    if (reason === 'failed' && this.#failed !== undefined) return this.#failed.error
     const record = this.#record
-    if (why === 'outdated' && record !== undefined) {
+    if (reason === 'outdated' && record !== undefined) {
       const error = outdated(record, this.version)
-      this.#log(why, error)
+      this.#log(reason, error)
       return error
     }
     const message = `machine ${plainName(this.name)}: it was removed from the cluster; to begin anew, restart the managers with new objects`
@@ -343,13 +343,13 @@ export class Copy {
   }
 
   #late(timeoutMs: number): SkeinError {
-    const why =
+    const reason =
       this.state === 'waiting'
         ? "this manager's replica still waits for a checkpoint by the older version; allow a longer deadlineMs"
         : this.#inside === undefined
           ? "this manager's replica is still behind the log; allow a longer deadlineMs"
           : `its ${this.#inside}() has not finished; allow a longer deadlineMs, or if it hangs, ${restartHint}`
-    const message = `machine ${plainName(this.name)}: after ${Math.round(timeoutMs)} ms, ${why}`
+    const message = `machine ${plainName(this.name)}: after ${Math.round(timeoutMs)} ms, ${reason}`
     return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'machine', timeoutMs })
   }
 

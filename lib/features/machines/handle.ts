@@ -88,8 +88,8 @@ async function read<T>(deps: MachineHandleDeps, name: string, look: () => T, o: 
     await replica?.confirm(left())
   const copy = deps.own?.get(keyOf(deps, name))
   if (copy === undefined || replica === undefined) {
-    const why = replica === undefined ? 'this process is not a manager' : 'this manager has only the codec'
-    const message = `machine ${name}: read needs a manager's own replica, and ${why}; use query(message), which the machine's query method answers`
+    const reason = replica === undefined ? 'this process is not a manager' : 'this manager has only the codec'
+    const message = `machine ${name}: read needs a manager's own replica, and ${reason}; use query(message), which the machine's query method answers`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'machine', reason: 'unsupported' })
   }
   if (consistency === 'stale') return await copy.at(0, look, left())
@@ -134,7 +134,7 @@ function encodedCommand(name: string, codec: Codec<unknown>, command: unknown): 
 function encodedQuery(name: string, message: unknown): Uint8Array {
   const copied = copyPlain(message)
   if (copied.ok) return encodePlain(copied.value)
-  const [text, size] = [`machine ${name}: the query cannot be serialized because it ${copied.why}`, copied.sizeBytes]
+  const [text, size] = [`machine ${name}: the query cannot be serialized because it ${copied.reason}`, copied.sizeBytes]
   if (size > messageBytesMax) throw new SkeinError('ERR_SKEIN_TOO_LARGE', text, { what: 'query', size, limit: messageBytesMax })
   throw invalidOption('message', `${text}; ${plainDataHint}`, undefined)
 }

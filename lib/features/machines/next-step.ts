@@ -21,23 +21,23 @@ export type Step =
   /** The object is sound at `index`. Older code applied the later commands, so only its checkpoint leads further. */
   | { readonly type: 'wait'; readonly record: Machine; readonly index: number }
   /** Only another checkpoint can repair the object. */
-  | { readonly type: 'halt'; readonly why: 'failed' | 'removed' | 'outdated' }
+  | { readonly type: 'halt'; readonly reason: 'failed' | 'removed' | 'outdated' }
 
 /** @param version The log index that the tables have reached. */
 export function nextStep(state: CopyState, record: Machine | undefined, version: number): Step {
   const { position, failed, version: own = 0, mayAdopt } = state
   // After a second promotion, the tables start empty and are behind the object.
   if (position !== undefined && version < position.index)
-    return failed === undefined ? { type: 'rest', index: position.index } : { type: 'halt', why: 'failed' }
-  if (record !== undefined && newestVersion(record) > own) return { type: 'halt', why: 'outdated' }
+    return failed === undefined ? { type: 'rest', index: position.index } : { type: 'halt', reason: 'failed' }
+  if (record !== undefined && newestVersion(record) > own) return { type: 'halt', reason: 'outdated' }
   const isSameMachine = position !== undefined && position.id === record?.id
   if (record?.checkpoint !== undefined) {
     const { checkpoint } = record
     const isNeeded = failed ? failed.checkpoint !== checkpoint.id : !isSameMachine || position.index < checkpoint.index
     if (isNeeded) return { type: 'restore', record, checkpoint }
   }
-  if (failed !== undefined) return { type: 'halt', why: 'failed' }
-  if (position !== undefined && !isSameMachine) return { type: 'halt', why: 'removed' }
+  if (failed !== undefined) return { type: 'halt', reason: 'failed' }
+  if (position !== undefined && !isSameMachine) return { type: 'halt', reason: 'removed' }
   const index = position?.index ?? record?.id ?? 0
   if (record === undefined || index >= record.lastIndex) return { type: 'rest', index }
   const isFaithful = (record.version ?? 0) === own || (record.version === undefined && mayAdopt === true)

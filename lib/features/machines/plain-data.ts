@@ -12,7 +12,7 @@ const valueBytes = 9
 export type Copied =
   /** `sizeBytes` is at least the encoded size. */
   | { readonly ok: true; readonly value: unknown; readonly sizeBytes: number }
-  | { readonly ok: false; readonly why: string; readonly sizeBytes: number }
+  | { readonly ok: false; readonly reason: string; readonly sizeBytes: number }
 
 export const plainDataHint = 'use null, booleans, numbers, strings, dates, bytes, and arrays and plain objects of these'
 
@@ -24,7 +24,11 @@ export function copyPlain(value: unknown): Copied {
   try {
     return { ok: true, value: copyOf(value, 0, tally), sizeBytes: tally.sizeBytes }
   } catch (error) {
-    return { ok: false, why: error instanceof NotPlain ? error.message : 'has a getter that throws', sizeBytes: tally.sizeBytes }
+    return {
+      ok: false,
+      reason: error instanceof NotPlain ? error.message : 'has a getter that throws',
+      sizeBytes: tally.sizeBytes,
+    }
   }
 }
 

@@ -171,13 +171,13 @@ function explain(facts: Facts, service: string, { kind, task }: SlotTrouble) {
     }
   if (kind === 'unhealthy') return { reason: `${name}${where}: ${taskText(task)}`, remedy: logs, ways: '' }
   const transfer = activeTransferOf(view, boundVolumesOfTask(view, task))
-  const why =
+  const explanation =
     transfer === undefined || transfer.kind === 'copy'
       ? (facts.waitsFor(task) ?? placementHold(view, task) ?? taskText(task))
       : `the ${transfer.kind} of its volume to ${transfer.to.nodeName} is in progress`
   // A chat message cuts a long remedy short, so the way that restores the data comes first.
-  const notes = copyNote(view, task, nowMs) + (task.observed === 'pending' ? homesNote(view, task, why) : '')
-  const reason = `${name} is ${task.observed}${where}${why === task.observed || why === '' ? '' : `: ${why}`}`
+  const notes = copyNote(view, task, nowMs) + (task.observed === 'pending' ? homesNote(view, task, explanation) : '')
+  const reason = `${name} is ${task.observed}${where}${explanation === task.observed || explanation === '' ? '' : `: ${explanation}`}`
   if (kind === 'pending' && lacksDocker(view.spec(task.service, task.specVersion)?.task.driver ?? '', view.nodes()))
     return { reason, remedy: `no node has Docker: ${noDockerAdvice()}`, ways: '' }
   const remedy =

@@ -136,14 +136,14 @@ export class Attempt {
   }
 
   /** A replacement, or the next job of a group, must not overlap with this handler. After the grace, only `hung` is called. */
-  revoke(why: Revocation[2], hung: () => void): void {
+  revoke(explanation: Revocation[2], hung: () => void): void {
     this.withdraw()
-    if (this.#phase === 'over' || this.#revokedAs === why) return
-    this.#revokedAs = why
+    if (this.#phase === 'over' || this.#revokedAs === explanation) return
+    this.#revokedAs = explanation
     const [{ queue }, [id, , , group]] = [this.#deps, this.taken]
-    const reason = new SkeinError('ERR_SKEIN_JOB_CANCELLED', `the job was ${why}`, { queue, id })
+    const reason = new SkeinError('ERR_SKEIN_JOB_CANCELLED', `the job was ${explanation}`, { queue, id })
     this.#abortSignal(reason, 'revoked')
-    if (why === 'cancelled' && group === '') this.abort(reason, 'revoked')
+    if (explanation === 'cancelled' && group === '') this.abort(reason, 'revoked')
     else
       this.#after(graceMs, () => {
         this.#warnOfHandler(graceMs, `its ${group === '' ? 'replacement' : 'group'} waits for it, until a cancel with force`)

@@ -100,8 +100,8 @@ export function findVolume(
   if (volume === undefined) {
     const held = listOf(own.map((each) => each.name)) || 'none'
     const label = labelOf({ ...inNamespace(namespace), name })
-    const why = skipped?.includes(label) ? 'it had the backup mode skip' : missing.find((each) => labelOf(each) === label)?.why
-    const message = `the backup ${run} has no volume ${name} in namespace ${namespace}; ${why ?? `it has ${held}`}. \`skein backups ls\` lists the other backups`
+    const reason = skipped?.includes(label) ? 'it had the backup mode skip' : missing.find((each) => labelOf(each) === label)?.why
+    const message = `the backup ${run} has no volume ${name} in namespace ${namespace}; ${reason ?? `it has ${held}`}. \`skein backups ls\` lists the other backups`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'volume', ref: name })
   }
   if (others.length > 0) {

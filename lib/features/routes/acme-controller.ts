@@ -39,7 +39,7 @@ export interface AcmeDeps extends ControllerDeps {
 interface Failure {
   /** Failed orders in a row. */
   readonly count: number
-  readonly why: string
+  readonly reason: string
   readonly retryAtMs: number
   /** The authority's `Retry-After`, which no deploy shortens. */
   readonly notBeforeMs: number
@@ -85,7 +85,7 @@ export class AcmeController {
   /** Why the last order for the host failed. */
   failureOf(host: string): string | undefined {
     const namespace = this.#spentOf.get(host)
-    return namespace === undefined ? this.#failures.get(host)?.why : quotaMessage(namespace)
+    return namespace === undefined ? this.#failures.get(host)?.reason : quotaMessage(namespace)
   }
 
   isRenewing(host: string): boolean {
@@ -215,11 +215,11 @@ export class AcmeController {
       logger.info({ host }, 'received a certificate')
     } catch (error) {
       const count = (this.#failures.get(host)?.count ?? 0) + 1
-      const why = overdue.signal.aborted ? `the order took longer than ${limitMs / 1000} s` : messageOf(error)
+      const reason = overdue.signal.aborted ? `the order took longer than ${limitMs / 1000} s` : messageOf(error)
       const retryAtMs = Math.max(notBeforeMs, clock.wallMs() + pauseAfter(count))
-      this.#failures.set(host, { count, why, retryAtMs, notBeforeMs, versions })
+      this.#failures.set(host, { count, reason, retryAtMs, notBeforeMs, versions })
       if (this.loop.signal.aborted) return
-      logger.warn({ host, retryAt: new Date(retryAtMs).toISOString(), error: why }, 'could not get a certificate')
+      logger.warn({ host, retryAt: new Date(retryAtMs).toISOString(), error: reason }, 'could not get a certificate')
       this.#deps.failed()
     } finally {
       cancel()

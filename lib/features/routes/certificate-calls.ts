@@ -15,8 +15,8 @@ export function certificatesOver({ call, clock }: Calls): Certificates {
       const untilMs = clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY)
       const before = await call('certificates.renew', { host }, o, waiting)
       if (o?.wait !== true) return before
-      const failed = (why: string) =>
-        new SkeinError('ERR_SKEIN_PRECONDITION', why, { what: 'certificate', reason: 'certificate-failed' })
+      const failed = (reason: string) =>
+        new SkeinError('ERR_SKEIN_PRECONDITION', reason, { what: 'certificate', reason: 'certificate-failed' })
       while (clock.now() < untilMs) {
         await pause(clock, pollMs, o.signal)
         const { items } = await call('certificates.list', {}, signalOf(o))

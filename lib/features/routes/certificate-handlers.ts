@@ -40,8 +40,8 @@ export function certificateHandlers(
         const message = `no route has a certificate for ${host}; see skein certificate ls`
         throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'certificate', ref: host })
       }
-      const rejection = (why: string) =>
-        new SkeinError('ERR_SKEIN_PRECONDITION', `the certificate for ${host} cannot be ordered: ${why}`, {
+      const rejection = (reason: string) =>
+        new SkeinError('ERR_SKEIN_PRECONDITION', `the certificate for ${host} cannot be ordered: ${reason}`, {
           what: 'certificate',
           reason: 'certificate-failed',
         })

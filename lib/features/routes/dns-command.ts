@@ -45,8 +45,8 @@ export async function runDnsCommand(action: 'present' | 'cleanup', record: DnsRe
       output = (output + chunk).slice(-outputCharsMax)
     })
   let fault: string | undefined
-  const kill = (why: string): void => {
-    fault ??= why
+  const kill = (reason: string): void => {
+    fault ??= reason
     try {
       if (child.pid !== undefined) process.kill(hasGroup ? -child.pid : child.pid, 'SIGKILL')
     } catch {

@@ -213,8 +213,9 @@ async function walkTasks(deps: WalkDeps, { service, port }: Backend, entries: re
   })
   if (healthy.length === 0) {
     const latest = unready ?? tasks.findLast(({ desired }) => desired === 'running') ?? tasks.at(-1)
-    const why = latest === undefined ? (presentMode(view, service).why ?? 'it has no tasks; scale it up') : await explain(latest)
-    return [found('healthy task', 'broken', `service ${service.spec.name} has no healthy task: ${why}`)]
+    const reason =
+      latest === undefined ? (presentMode(view, service).why ?? 'it has no tasks; scale it up') : await explain(latest)
+    return [found('healthy task', 'broken', `service ${service.spec.name} has no healthy task: ${reason}`)]
   }
   const probes = healthy.slice(0, probedTasksMax).map(({ task, node }) => proxies.ask(node, { type: 'probe', task, port }))
   const responses = await Promise.all(probes)

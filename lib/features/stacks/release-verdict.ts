@@ -56,9 +56,9 @@ function judge(view: View, release: Release, nowMs: number, moment: Moment): Rel
   if (outcome === 'failed') return recordedVerdict(release)
   const [failed, ...others] = services.filter((_, at) => states[at] === 'failed')
   if (failed !== undefined) {
-    const why = whyFailed(view, failed)
+    const reason = failureReason(view, failed)
     const message = `${failed.name} has failed${others.length > 0 ? ', and others' : ''}`
-    return { outcome: 'failed', reason: clipped(why ? `${message}: ${why}` : message), code: codeOfFailure(view, failed) }
+    return { outcome: 'failed', reason: clipped(reason ? `${message}: ${reason}` : message), code: codeOfFailure(view, failed) }
   }
   return { outcome: states.includes('superseded') ? 'superseded' : 'under-way', reason: '' }
 }
@@ -85,7 +85,7 @@ function codeOfFailure(view: View, { id, specVersion }: Judged): ErrorCode {
 }
 
 /** Undefined once a later rollout has replaced the record of the failure. */
-function whyFailed(view: View, { id, specVersion }: Judged): string | undefined {
+function failureReason(view: View, { id, specVersion }: Judged): string | undefined {
   const service = view.service(id)
   if (service === undefined) return undefined
   const { rollout, why } = presentService(view, service)

@@ -58,11 +58,11 @@ function fateBySize(view: View, { fate, location }: Affected, inspection: Volume
   if (bound === undefined) return fate
   const { service, slot, nodeName } = fate
   if (bound === 'disk') return { ...fate, text: `${service}.${slot}: ${shortRetirementMessage(location, nodeName)}` }
-  const why = "it is larger than the namespace's quota volumeBytes"
+  const reason = "it is larger than the namespace's quota volumeBytes"
   return {
     ...fate,
     fate: 'erased',
-    text: `${service}.${slot}: ${dataOutcomeMessage(location, 'erased', nodeName)} and cannot be restored, because ${why}`,
+    text: `${service}.${slot}: ${dataOutcomeMessage(location, 'erased', nodeName)} and cannot be restored, because ${reason}`,
   }
 }
 

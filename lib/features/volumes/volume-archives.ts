@@ -171,9 +171,9 @@ async function unzipped(
 }
 
 function notWritten(file: string, cause: unknown): SkeinError {
-  const why =
+  const reason =
     (cause as NodeJS.ErrnoException).code === 'ENOSPC'
       ? 'the disk is full; free some space, and repeat the command'
       : messageOf(cause)
-  return new SkeinError('ERR_SKEIN_STORAGE', `${file} cannot be written: ${why}`, { file }, { cause })
+  return new SkeinError('ERR_SKEIN_STORAGE', `${file} cannot be written: ${reason}`, { file }, { cause })
 }

@@ -76,8 +76,8 @@ export function readContexts(deps: EnvDeps): Contexts {
     const { code, syscall } = error as NodeJS.ErrnoException
     // After `sudo -u`, HOME may still be the home of another user, whose contexts are not ours.
     if (code === 'ENOENT' || code === 'ENOTDIR' || code === 'EACCES') return { contexts: [] }
-    const why = syscall === undefined ? 'it is not a list of contexts' : messageOf(error)
-    throw new SkeinError('ERR_SKEIN_CORRUPT', `${file}: ${why}; fix or delete it, or use --connect or --dir`, { file })
+    const reason = syscall === undefined ? 'it is not a list of contexts' : messageOf(error)
+    throw new SkeinError('ERR_SKEIN_CORRUPT', `${file}: ${reason}; fix or delete it, or use --connect or --dir`, { file })
   }
 }
 

@@ -229,11 +229,11 @@ async function controlUrl(deps: CliDeps, options: SharedOptions): Promise<{ read
     text = await readFile(file, 'utf8')
   } catch (error) {
     const missing = codeOf(error) === 'ENOENT'
-    const why = missing ? 'no peer runs there, or a passphrase keeps its key off the disk' : messageOf(error)
+    const reason = missing ? 'no peer runs there, or a passphrase keeps its key off the disk' : messageOf(error)
     const remedy = `${localRemedy(dir, error)}, or name a cluster with --connect skein://TOKEN@host:port, SKEIN_CONNECT or --dir`
     throw new SkeinError(
       'ERR_SKEIN_INVALID_OPTION',
-      `no cluster to talk to: ${file}: ${why}; ${remedy}`,
+      `no cluster to talk to: ${file}: ${reason}; ${remedy}`,
       { option: 'connect' },
       { cause: error },
     )

@@ -140,8 +140,8 @@ export class Storage {
       return { wanted: name, source, subPath: key, readOnly: true }
     }
     if (mount.type !== 'bind') {
-      const why = `${mount.target} is an emptyDir, which hides the image's files and is deleted with its pod; to see those files, remove the mount`
-      this.#draft.note(app, at, why)
+      const reason = `${mount.target} is an emptyDir, which hides the image's files and is deleted with its pod; to see those files, remove the mount`
+      this.#draft.note(app, at, reason)
       return { wanted: mount.target, source: { emptyDir: {} } }
     }
     const { shown, files } = this.#draft.input.paths?.get(mount.source) ?? {}
@@ -153,10 +153,10 @@ export class Storage {
 
   #onNode(app: App, { source: path, createSource, readOnly, propagation = 'private' }: BindMount, at: string): Translated {
     const isSocket = path.endsWith('.sock')
-    const why = path.endsWith('docker.sock')
+    const reason = path.endsWith('docker.sock')
       ? "Kubernetes' nodes seldom run Docker, and Docker does not know their pods"
       : `${path} is a hostPath: each node has its own, and a pod may move to another node; keep data in a claim`
-    this.#draft.note(app, at, why)
+    this.#draft.note(app, at, reason)
     const isShared = propagation.endsWith('shared')
     const isPrivileged = app.resolved.task.container?.privileged === true
     if (isShared && !isPrivileged) this.#draft.note(app, at, 'only a privileged container passes its mounts to the node')

@@ -141,15 +141,15 @@ export async function until<T>(
   o: ChangeOptions,
   check: () => Promise<T | false | undefined>,
 ): Promise<T> {
-  let [why, lastReported] = ['', '']
+  let [reason, lastReported] = ['', '']
   for (const endMs = systemClock.now() + patienceMs; systemClock.now() < endMs; await pause(systemClock, 200, o.signal)) {
     o.signal?.throwIfAborted()
     const value = await check().catch((error: unknown) => {
       if (retryClassOf(error) === undefined) throw error
-      why = ` (${messageOf(error)})`
+      reason = ` (${messageOf(error)})`
     })
     if (value) return value
-    const text = `${target}: waiting until ${what}${why}`
+    const text = `${target}: waiting until ${what}${reason}`
     if (text === lastReported || systemClock.now() < endMs - patienceMs + quietMs) continue
     notify('onProgress', o.onProgress, text)
     lastReported = text
@@ -157,7 +157,7 @@ export async function until<T>(
   throw serverError(
     target,
     'timeout',
-    `timed out after ${patienceMs / 1_000} s waiting until ${what}${why}; see skein doctor, and run this command again`,
+    `timed out after ${patienceMs / 1_000} s waiting until ${what}${reason}; see skein doctor, and run this command again`,
   )
 }
 

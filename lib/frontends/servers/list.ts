@@ -55,7 +55,7 @@ export async function listServers(given: SshOptions & { readonly context: Server
     target: string | undefined,
     node: Node | undefined,
     facts: Server['facts'] | undefined,
-    why: string,
+    reason: string,
   ): ListedServer => ({
     target,
     name: node?.name ?? facts?.identity?.name,
@@ -65,7 +65,7 @@ export async function listServers(given: SshOptions & { readonly context: Server
     version: facts?.current === undefined ? node?.description?.software?.version : skeinIn(facts.current),
     nodeVersion: facts && installedNode(facts)?.version,
     address: node?.address ?? facts?.identity?.address,
-    why: why || (facts && exits.get(facts)) || trouble || remarkOn(node, facts),
+    why: reason || (facts && exits.get(facts)) || trouble || remarkOn(node, facts),
   })
   const rows = recordsOf(o.context, opened.servers, nodes).map(({ target, node, facts }) =>
     row(target, node, facts, facts === undefined ? messageOf(opened.failures.get(target)) : ''),

@@ -103,11 +103,11 @@ function quorumObstacles(removal: Removal, { voters, reachable }: Status['quorum
     away.length > 0
       ? `bring back ${away.join(' and ')}, or remove ${away.length === 1 ? 'it' : 'them'} first with --force`
       : 'see skein doctor'
-  const why =
+  const reason =
     left === 0
       ? 'no remaining server can become a manager'
       : `only ${Math.max(0, left - missing)} of the ${left} remaining managers would respond`
-  return [serverError(leaving[0].target, 'quorum', `removing it would lose the quorum: ${why}; ${remedy}`)]
+  return [serverError(leaving[0].target, 'quorum', `removing it would lose the quorum: ${reason}; ${remedy}`)]
 }
 
 /** Remaining nodes that reach the others only through this manager. A successor changes the links, so the leader decides then. */

@@ -35,9 +35,9 @@ export function obstaclesOf(removal: Removal): unknown[] {
   return removal.leavers.flatMap((leaver) => {
     const { target, facts, failure, node, isKnown } = leaver
     if (facts === undefined && node === undefined && !isKnown) return [failure]
-    const why = messageOf(failure).replace(`${target}: `, '').replace(`${target} `, 'it ')
+    const reason = messageOf(failure).replace(`${target}: `, '').replace(`${target} `, 'it ')
     if (facts === undefined && !removal.force)
-      return [serverError(target, 'unreachable', `${why}; if the server is permanently lost, add --force`)]
+      return [serverError(target, 'unreachable', `${reason}; if the server is permanently lost, add --force`)]
     const other = facts && otherClusterOf(facts, removal.cluster, isKnown)
     if (other) return [serverError(target, 'other-cluster', `it is a node of the cluster ${other}; use that cluster's context`)]
     const message = 'its cluster cannot be asked which data --purge would delete; start the managers, or add --force'

@@ -103,8 +103,10 @@ export function sshFailure(target: string, stderr: string, stdout = ''): SkeinEr
   const [, reason, message] = reasons.find(([sign]) => sign.test(stderr)) ?? []
   if (reason !== undefined) return serverError(target, reason, message)
   const printed = stdout.trim().split(/\r?\n/).at(-1)?.slice(0, 300)
-  const why = [lastLine, printed && `the server says: ${printed}`].filter(Boolean).join('; ')
-  return new SkeinError('ERR_SKEIN_UNREACHABLE', `${target} cannot be reached: ${why || 'ssh has exited'}`, { address: target })
+  const explanation = [lastLine, printed && `the server says: ${printed}`].filter(Boolean).join('; ')
+  return new SkeinError('ERR_SKEIN_UNREACHABLE', `${target} cannot be reached: ${explanation || 'ssh has exited'}`, {
+    address: target,
+  })
 }
 
 export function serverError(target: string, reason: string, message: string | undefined): SkeinError<'ERR_SKEIN_SERVER'> {

@@ -89,9 +89,9 @@ export function restartedTasks(
   return tasks.flatMap((task) => {
     if (task.node !== node || task.desired !== 'running' || !['starting', 'running'].includes(task.observed)) return []
     const isFenced = services.find(({ id }) => id === task.service)?.spec.task.selfFenceAfterMs !== undefined
-    const why =
+    const reason =
       task.image === undefined ? 'it is a process' : isFenced ? 'it fences itself' : !keepsTasks && 'the unit lacks --keep-tasks'
-    return why ? `RESTART the task ${qualifiedName(task, task.name)}: ${why}` : []
+    return reason ? `RESTART the task ${qualifiedName(task, task.name)}: ${reason}` : []
   })
 }
 

@@ -297,13 +297,13 @@ async function waitFor(
 ) {
   const { target } = job.facts
   for (let [sinceMs, lastReported] = [systemClock.now(), '']; ; await pause(systemClock, 1_000, o.signal)) {
-    const why = (await check().catch((error: unknown) => [messageOf(error)])).join('; ')
+    const explanation = (await check().catch((error: unknown) => [messageOf(error)])).join('; ')
     o.signal?.throwIfAborted()
-    if (why === '') return
+    if (explanation === '') return
     if (systemClock.now() > sinceMs + limitMs)
-      throw serverError(target, reason, `${message}: ${why}. Fix that, and run skein server upgrade again`)
-    if (why !== lastReported) notify('onProgress', o.onProgress, `${target}: waiting: ${why}`)
-    lastReported = why
+      throw serverError(target, reason, `${message}: ${explanation}. Fix that, and run skein server upgrade again`)
+    if (explanation !== lastReported) notify('onProgress', o.onProgress, `${target}: waiting: ${explanation}`)
+    lastReported = explanation
   }
 }
 

@@ -48,8 +48,8 @@ export async function readCourse(path: string): Promise<Course> {
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, whose message begins with `FILE:LINE:` */
 export function parseCourse(text: string, file: string): Course {
-  const reject = (line: number, why: string): never => {
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${file}:${line}: ${why}`, { option: 'course', got: file })
+  const reject = (line: number, reason: string): never => {
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${file}:${line}: ${reason}`, { option: 'course', got: file })
   }
   if (Buffer.byteLength(text) > fileBytesMax) reject(1, `the file is larger than ${fileBytesMax / 1024} KiB; split the course`)
   const root = parseYaml(text, reject).fields(['lessons', 'challenges'])

@@ -1,7 +1,7 @@
 import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument } from 'yaml'
 import { messageOf } from '../../base/errors.js'
 
-type Reject = (line: number, why: string) => never
+type Reject = (line: number, reason: string) => never
 
 interface Fields {
   required(this: void, key: string): YamlValue
@@ -25,7 +25,7 @@ export function parseYaml(text: string, reject: Reject): YamlValue {
     const advice = problem.code === 'BLOCK_AS_IMPLICIT_KEY' ? '; put a text that contains ": " in quotes' : ''
     reject(lineAt(problem.pos[0]), `YAML: ${problem.message.slice(0, 200)}${advice}`)
   }
-  return new YamlValue(document.contents, 'the file', 0, (offset, why) => reject(lineAt(offset), why))
+  return new YamlValue(document.contents, 'the file', 0, (offset, reason) => reject(lineAt(offset), reason))
 }
 
 /** A value with its name and location. Each method returns the value in one form, or refuses it. */
@@ -33,9 +33,9 @@ export class YamlValue {
   readonly #node: unknown
   readonly #name: string
   readonly #offset: number
-  readonly #rejectAt: (offset: number, why: string) => never
+  readonly #rejectAt: (offset: number, reason: string) => never
 
-  constructor(node: unknown, name: string, offset: number, rejectAt: (offset: number, why: string) => never) {
+  constructor(node: unknown, name: string, offset: number, rejectAt: (offset: number, reason: string) => never) {
     this.#node = node
     this.#name = name
     this.#offset = offset
@@ -43,8 +43,8 @@ export class YamlValue {
     if (isAlias(node)) this.reject('aliases are not supported; write the value out')
   }
 
-  reject(why: string): never {
-    return this.#rejectAt(this.#offset, `${this.#name}: ${why}`)
+  reject(reason: string): never {
+    return this.#rejectAt(this.#offset, `${this.#name}: ${reason}`)
   }
 
   fields(keys: readonly string[]): Fields {

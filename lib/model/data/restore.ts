@@ -33,8 +33,8 @@ export function canRevert(transfer: Transfer): boolean {
   return isMidway(transfer) && transfer.leg === 'write' && (transfer.safeguards?.saved.length ?? 0) > 0
 }
 
-export function noUndoWarning(why: string): string {
-  return `the data that is replaced cannot be kept, so this cannot be undone: ${why}`
+export function noUndoWarning(reason: string): string {
+  return `the data that is replaced cannot be kept, so this cannot be undone: ${reason}`
 }
 
 /** Tells an operator how to get overwritten data back. */

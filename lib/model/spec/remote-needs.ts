@@ -23,8 +23,8 @@ export function objectionsOfRemote(spec: Named, can: Abilities, others: readonly
 
 /** For an image that a deploy would build, or that is in the built-in registry. */
 export function ownImageObjection({ task }: Named): Objection {
-  const why = `the ${driverOf(task)} driver cannot run ${task.image}, which only skein has; name a registry in \`image\``
-  return { path: 'task.image', why: `${why}; or else ${exportRemedy}` }
+  const reason = `the ${driverOf(task)} driver cannot run ${task.image}, which only skein has; name a registry in \`image\``
+  return { path: 'task.image', why: `${reason}; or else ${exportRemedy}` }
 }
 
 function withRemedy({ path, why }: Objection): Objection {

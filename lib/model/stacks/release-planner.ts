@@ -421,7 +421,7 @@ export class ReleasePlanner {
         .slice(0, at + 1)
         .filter((step) => step.type === 'write')
         .find((step) => step.name === each)
-    const staysStopped = (why: string) => noteIf(!written.has(name), `${name} stays stopped, because ${why}`)
+    const staysStopped = (reason: string) => noteIf(!written.has(name), `${name} stays stopped, because ${reason}`)
     const verdictOn = (each: string) => verdicts.find((verdict) => verdict.name === each)
     if (successors.some((each) => verdictOn(each) && !verdictOn(each)?.error && !writeOf(each)?.awaits))
       return staysStopped(`${successors.join(', ')} has taken its place`)

@@ -19,9 +19,9 @@ export function readUsers(text: string): Users {
     const line = written.trim()
     if (line === '' || line.startsWith('#')) continue
     const [user = '', hash = ''] = line.split(':')
-    const why = faultOf(user, hash)
-    if (why === undefined) hashes.set(user, hash)
-    else fault ??= `entry ${index + 1} ${why}`
+    const reason = faultOf(user, hash)
+    if (reason === undefined) hashes.set(user, hash)
+    else fault ??= `entry ${index + 1} ${reason}`
   }
   return { hashes, fault: fault ?? (hashes.size === 0 ? 'there is no user; make one with `htpasswd -nB NAME`' : undefined) }
 }

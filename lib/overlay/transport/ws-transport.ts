@@ -267,8 +267,8 @@ function connectNamed(options: ConnectionOptions & { readonly host: string }, se
 function unreachable(address: string, cause: Error): SkeinError {
   const message = cause instanceof AggregateError ? messageOf(cause.errors.at(-1)) : messageOf(cause)
   // OpenSSL reports a reply that is not TLS with this message.
-  const why = message.includes('wrong version number') ? 'another program listens there: it speaks no TLS' : message
-  return new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} cannot be reached: ${why}`, { address }, { cause })
+  const reason = message.includes('wrong version number') ? 'another program listens there: it speaks no TLS' : message
+  return new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} cannot be reached: ${reason}`, { address }, { cause })
 }
 
 /** The alert of a TLS server that has no certificate for the name we asked for. */

@@ -11,7 +11,7 @@ const untouched = ['tasks', 'lost+found']
 const personIds = { first: 1_000, last: 60_000 }
 
 /** Why root must not run a peer on this directory, with the remedy. Undefined for other users, and for root's own directory. */
-export async function whyNotAsRoot(dir: string): Promise<string | undefined> {
+export async function rootRejectionReason(dir: string): Promise<string | undefined> {
   const owner = await otherOwnerOf(dir)
   if (owner === undefined) return undefined
   const { uid } = owner

@@ -99,7 +99,7 @@ export class FoundingObstacles {
     const here = `${present.length} of ${this.#expect} here: ${names.join(', ')}`
     const addresses = new Set(present.map(({ address }) => address))
     const silent = [...this.#unresponsive].filter(([address]) => !addresses.has(address))
-    const missing = [...this.#unresolved, ...silent.map(([, why]) => why)]
+    const missing = [...this.#unresolved, ...silent.map(([, reason]) => reason)]
     if (missing.length === 0) return present.length < this.#expect ? `${here}; the others have not responded` : here
     const more = missing.length > toldMax ? [`and ${missing.length - toldMax} more`] : []
     const line = `${here}; missing: ${[...missing.slice(0, toldMax), ...more].join('; ')}`

@@ -1,12 +1,12 @@
 import * as v from 'valibot'
-import { gapWhyMax } from '../../protocol/contract/peers/session.js'
+import { gapReasonMax } from '../../protocol/contract/peers/session.js'
 
 const age = v.pipe(v.number(), v.finite(), v.minValue(0))
 const gap = v.object({
   tasks: v.array(v.pipe(v.string(), v.maxLength(255))),
   beganAgoMs: age,
   endedAgoMs: v.exactOptional(age),
-  why: v.pipe(v.string(), v.maxLength(gapWhyMax)),
+  why: v.pipe(v.string(), v.maxLength(gapReasonMax)),
 })
 
 /** The optional `Observation` of a heartbeat. */

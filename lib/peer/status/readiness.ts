@@ -13,7 +13,7 @@ interface Condition {
 const unappliedMax = 10_000
 
 /** The reasons that /readyz reports. Empty if the peer is ready. */
-export function whyNotReady({ phase, isInContact, isDiskStalled, status }: Condition): string[] {
+export function notReadyReasons({ phase, isInContact, isDiskStalled, status }: Condition): string[] {
   const reasons = phase === 'running' ? [] : [`the peer is ${phase}`]
   if (status === undefined || phase === 'stopping') return reasons
   if (!isInContact) {

@@ -23,10 +23,10 @@ export class Host {
   readonly outbox = new Outbox((notices) => this.channel.tell('notices', notices))
   readonly leases = new Map<number, LeaseRenewal>()
   readonly logger: Logger
-  /** Called when `whyHung` has changed, and after each `hangMs` of a hang. */
+  /** Called when `hangReason` has changed, and after each `hangMs` of a hang. */
   readonly hangObservers = new Set<() => void>()
   /** Undefined unless the app hangs. */
-  whyHung: string | undefined
+  hangReason: string | undefined
   readonly #data: ThreadData
   readonly #beats = new Rounds(systemClock, deathGraceMs / 5)
   /** Never aborts: the reports of ended leases stop with the thread. */
@@ -121,12 +121,12 @@ export class Host {
         endBeats()
       },
     })
-    if (this.whyHung !== undefined) this.loseLeases(this.whyHung)
+    if (this.hangReason !== undefined) this.loseLeases(this.hangReason)
     return { id: lease.id, ttlMs: lease.ttlMs }
   }
 
-  loseLeases(why: string): void {
-    for (const lease of this.leases.values()) void lease.close(leaseLost(why, lease.ttlMs))
+  loseLeases(reason: string): void {
+    for (const lease of this.leases.values()) void lease.close(leaseLost(reason, lease.ttlMs))
   }
 
   #beat(): void {
@@ -135,11 +135,11 @@ export class Host {
 
   #appIs(state: 'hangs' | 'runs'): void {
     const { hangMs } = this.#data
-    this.whyHung =
+    this.hangReason =
       state === 'runs' ? undefined : `the app has blocked its event loop for ${hangMs} ms; if it needs that long, raise hangMs`
-    if (this.whyHung !== undefined) {
-      this.logger.error({ hangMs, why: this.whyHung }, 'the app loses its leases and announcements')
-      this.loseLeases(this.whyHung)
+    if (this.hangReason !== undefined) {
+      this.logger.error({ hangMs, why: this.hangReason }, 'the app loses its leases and announcements')
+      this.loseLeases(this.hangReason)
     }
     for (const observer of this.hangObservers) observer()
   }

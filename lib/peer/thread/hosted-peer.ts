@@ -44,8 +44,8 @@ export class HostedPeer implements RemoteApp, Holders {
     return this
   }
 
-  whyHung(): string | undefined {
-    return this.#host.whyHung
+  hangReason(): string | undefined {
+    return this.#host.hangReason
   }
 
   leadsIn(term: number | undefined): void {
@@ -67,14 +67,14 @@ export class HostedPeer implements RemoteApp, Holders {
   async stop(deserted?: AbortSignal): Promise<void> {
     const [host, hung] = [this.#host, deferred<boolean>()]
     host.hangObservers.add(() => hung.resolve(false))
-    if (host.whyHung !== undefined) hung.resolve(false)
+    if (host.hangReason !== undefined) hung.resolve(false)
     this.hasLeaderWork = await Promise.race([host.channel.call('stopHolders', undefined, deserted), hung.promise])
     host.loseLeases('the peer has stopped')
   }
 
   /** No other peer runs leader work while this peer leads. */
   #handOverIfHung(): void {
-    if (this.#host.whyHung !== undefined) void this.#state?.usableManager?.handOver()
+    if (this.#host.hangReason !== undefined) void this.#state?.usableManager?.handOver()
   }
 
   #serveMembers(peer: Peer): void {
@@ -101,7 +101,7 @@ export class HostedPeer implements RemoteApp, Holders {
     for (const source of [catalog, networks, endpoints.announcements, state.membership])
       source?.observe(() => host.count('endpoints'))
     names.taskLeft = (task) => host.outbox.push({ type: 'task left', task })
-    host.hangObservers.add(() => (endpoints.announcements.isWithheld = host.whyHung !== undefined))
+    host.hangObservers.add(() => (endpoints.announcements.isWithheld = host.hangReason !== undefined))
     host.channel.serve({
       silentNodes,
       openGateway,

@@ -104,7 +104,7 @@ export class RemoteLease implements LeaseRenewal {
       this.#cancelExpiry = systemClock.after(Math.max(1, this.renewal.untilMs - systemClock.now()), () => this.#watchExpiry())
   }
 
-  #lose(why: string): void {
-    void this.close(leaseLost(why, this.ttlMs))
+  #lose(reason: string): void {
+    void this.close(leaseLost(reason, this.ttlMs))
   }
 }

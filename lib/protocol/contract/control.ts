@@ -47,8 +47,8 @@ export function unknownOutcome(
   method: UnaryMethod,
   requestId: string,
   cause: unknown,
-  why = 'no response came',
+  reason = 'no response came',
 ): SkeinError<'ERR_SKEIN_OUTCOME_UNKNOWN'> {
-  const message = `${method}: ${why}; it may have happened. A retry with requestId ${requestId} is safe`
+  const message = `${method}: ${reason}; it may have happened. A retry with requestId ${requestId} is safe`
   return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, { requestId }, { cause })
 }

@@ -133,7 +133,7 @@ function hasSalt(sealed: Uint8Array, salt: Uint8Array): boolean {
   return true
 }
 
-function corrupt(what: string, why: string, cause?: unknown): SkeinError<'ERR_SKEIN_CORRUPT'> {
-  const message = `${what} cannot be opened: ${why}; restore the directory whole from one copy, or remove it and join again as a new node`
+function corrupt(what: string, reason: string, cause?: unknown): SkeinError<'ERR_SKEIN_CORRUPT'> {
+  const message = `${what} cannot be opened: ${reason}; restore the directory whole from one copy, or remove it and join again as a new node`
   return new SkeinError('ERR_SKEIN_CORRUPT', message, { file: what }, { cause })
 }

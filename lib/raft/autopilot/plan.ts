@@ -78,8 +78,8 @@ function desiredStep(view: AutopilotView, nowMs: number, options: ResolvedAutopi
   if (voters.length - dead.length < options.voters) {
     const [ready] = learners.filter((id) => isReady(view, nowMs, options, id)).sort(byStability(view))
     if (ready === undefined) return undefined
-    const why = longestDead === undefined ? 'there are too few voters' : `voter ${longestDead} is dead`
-    return { act: 'promote', id: ready, why: `it has caught up and is stable, and ${why}` }
+    const reason = longestDead === undefined ? 'there are too few voters' : `voter ${longestDead} is dead`
+    return { act: 'promote', id: ready, why: `it has caught up and is stable, and ${reason}` }
   }
   const areAllHealthy = voters.every((id) => isHealthy(view, nowMs, options, id))
   if (voters.length <= options.voters || !areAllHealthy) return undefined
@@ -120,11 +120,11 @@ function* waits(
     yield { id: undefined, why: `${living} of ${options.voters} wanted voters live, and there is no learner to promote` }
   }
   for (const id of learners) {
-    if (id !== desired?.id) yield { id, why: whyNotReady(view, nowMs, options, id) }
+    if (id !== desired?.id) yield { id, why: notReadyReason(view, nowMs, options, id) }
   }
 }
 
-function whyNotReady(view: AutopilotView, nowMs: number, options: ResolvedAutopilotOptions, id: RaftId): string {
+function notReadyReason(view: AutopilotView, nowMs: number, options: ResolvedAutopilotOptions, id: RaftId): string {
   if (!isHealthy(view, nowMs, options, id)) return describeSilence(silentMs(view, nowMs, id))
   const since = view.members.get(id)?.caughtUpSinceMs
   if (since === undefined) return 'it is catching up'

@@ -151,12 +151,12 @@ async function readSegment(path: string, seq: number): Promise<Found> {
   const bytes = Buffer.from(whole.buffer, whole.byteOffset, whole.byteLength)
   const head = decodeSegmentHeader(bytes)
   if (head.state === 'bad') {
-    const damage = { offset: 0, why: head.why }
+    const damage = { offset: 0, why: head.reason }
     return { path, seq, header: undefined, items: [], records: 0, sizeBytes: 0, crc: 0, sealed: false, torn: false, damage }
   }
   const { records, crc, tail } = scanRecords(bytes, segmentHeaderBytes, head.crc)
   const items: { readonly offset: number; readonly batch: WalBatch | 'seal' }[] = []
-  let damage = tail.state === 'corrupt' ? { offset: tail.offset, why: tail.why } : undefined
+  let damage = tail.state === 'corrupt' ? { offset: tail.offset, why: tail.reason } : undefined
   for (const { offset, payload } of records) {
     try {
       if (items.at(-1)?.batch === 'seal') throw new Error('it follows the seal of the segment')
@@ -194,8 +194,8 @@ function judge(logDir: string, found: readonly Found[]): { readonly contents: Wa
     } else if (next === undefined && sealed) {
       tell({ file: join(logDir, segmentName(seq + 1)) }, 'the segment is missing', each)
     } else if (next !== undefined && !sealed && !isUnfinishedRotation(next, found)) {
-      const why = torn ? 'its last record was cut short' : 'the segment ends without its seal'
-      tell({ file, offset: each.sizeBytes }, `${why}, and later segments exist`, each)
+      const reason = torn ? 'its last record was cut short' : 'the segment ends without its seal'
+      tell({ file, offset: each.sizeBytes }, `${reason}, and later segments exist`, each)
     }
   })
   return { contents: replayed(logDir, found, damage), damage }

@@ -29,9 +29,9 @@ export interface WalRecord {
 export type Tail =
   | { readonly state: 'clean'; readonly offset: number }
   /** A write that was cut short; never acknowledged. */
-  | { readonly state: 'torn'; readonly offset: number; readonly why: string }
+  | { readonly state: 'torn'; readonly offset: number; readonly reason: string }
   /** Damage to what was acknowledged. */
-  | { readonly state: 'corrupt'; readonly offset: number; readonly why: string }
+  | { readonly state: 'corrupt'; readonly offset: number; readonly reason: string }
 
 export interface Scan {
   readonly records: readonly WalRecord[]
@@ -73,7 +73,7 @@ export function scanRecords(bytes: Buffer, offset: number, previousCrc: number):
     const record = readRecord(bytes, at)
     if (record === undefined) return { records, crc, tail: judgeTail(bytes, at) }
     if (bytes.readUInt32LE(at + 12) !== crc) {
-      return { records, crc, tail: { state: 'corrupt', offset: at, why: 'the record does not continue the one before it' } }
+      return { records, crc, tail: { state: 'corrupt', offset: at, reason: 'the record does not continue the one before it' } }
     }
     records.push(record)
     crc = record.crc
@@ -122,16 +122,16 @@ function judgeTail(bytes: Buffer, offset: number): Tail {
   if (end === offset) return { state: 'clean', offset }
   for (let at = offset + recordAlignBytes; at + recordHeaderBytes < end; at += recordAlignBytes) {
     if (readRecord(bytes, at) === undefined) continue
-    return { state: 'corrupt', offset, why: `the record is damaged, and a good one follows at offset ${at}` }
+    return { state: 'corrupt', offset, reason: `the record is damaged, and a good one follows at offset ${at}` }
   }
-  if (offset + recordHeaderBytes > bytes.length) return { state: 'torn', offset, why: 'the file ends inside a record header' }
+  if (offset + recordHeaderBytes > bytes.length) return { state: 'torn', offset, reason: 'the file ends inside a record header' }
   const sizeBytes = payloadBytesAt(bytes, offset)
   const claimedEnd = sizeBytes === undefined ? end : offset + recordHeaderBytes + sizeBytes
-  if (claimedEnd > bytes.length) return { state: 'torn', offset, why: 'the file ends inside a record' }
-  if (claimedEnd < end) return { state: 'corrupt', offset, why: 'the record is damaged, and something was written behind it' }
+  if (claimedEnd > bytes.length) return { state: 'torn', offset, reason: 'the file ends inside a record' }
+  if (claimedEnd < end) return { state: 'corrupt', offset, reason: 'the record is damaged, and something was written behind it' }
   if (hasBlankSector(bytes, offset, claimedEnd))
-    return { state: 'torn', offset, why: 'part of the record never reached the disk' }
-  return { state: 'corrupt', offset, why: 'the record reached the disk whole and changed there' }
+    return { state: 'torn', offset, reason: 'part of the record never reached the disk' }
+  return { state: 'corrupt', offset, reason: 'the record reached the disk whole and changed there' }
 }
 
 function hasBlankSector(bytes: Buffer, start: number, end: number): boolean {

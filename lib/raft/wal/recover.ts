@@ -101,7 +101,7 @@ async function readSegment(
   const whole = await readWhole(files, path)
   const bytes = Buffer.from(whole.buffer, whole.byteOffset, whole.byteLength)
   const head = decodeSegmentHeader(bytes)
-  if (head.state === 'bad') throw corrupt(path, 0, head.why)
+  if (head.state === 'bad') throw corrupt(path, 0, head.reason)
   rejectOthers(path, head.header, owner)
   if (head.header.seq !== seq) throw corrupt(path, 0, `the file holds segment ${head.header.seq}`)
   if (before?.sealed && head.header.previousCrc !== before.scan.crc) {
@@ -161,12 +161,12 @@ async function dropUnfinishedRotation(files: WalFiles, dir: string, reads: Segme
 
 function requireSealed({ path, scan, sealed }: SegmentRead): void {
   const { tail } = scan
-  if (tail.state !== 'clean') throw corrupt(path, tail.offset, `${tail.why}, and later segments exist`)
+  if (tail.state !== 'clean') throw corrupt(path, tail.offset, `${tail.reason}, and later segments exist`)
   if (!sealed) throw corrupt(path, tail.offset, 'the segment ends without its seal, and later segments exist')
 }
 
 function rejectMissingSuccessor(dir: string, last: SegmentRead): void {
-  if (last.scan.tail.state === 'corrupt') throw corrupt(last.path, last.scan.tail.offset, last.scan.tail.why)
+  if (last.scan.tail.state === 'corrupt') throw corrupt(last.path, last.scan.tail.offset, last.scan.tail.reason)
   if (last.sealed) throw corrupt(join(dir, segmentName(last.header.seq + 1)), undefined, 'the segment is missing')
 }
 
@@ -178,7 +178,7 @@ async function repairTail(files: WalFiles, dir: string, { path, scan }: SegmentR
   await file.truncate(tail.offset)
   await file.sync()
   await file.close()
-  return { file: path, offset: tail.offset, why: tail.why, copy }
+  return { file: path, offset: tail.offset, why: tail.reason, copy }
 }
 
 /** Saves a copy of the torn file for diagnosis. Best effort, because a full disk must not prevent startup. */
@@ -236,11 +236,11 @@ export const damageRemedy =
   'If the majority is lost with it, `skein raft recover` makes another peer, whose log is whole, go on alone'
 
 /** Creates the error for a damaged file, with its path, offset and remedy. */
-export function corrupt(file: string, offset: number | undefined, why: string): SkeinError<'ERR_SKEIN_CORRUPT'> {
+export function corrupt(file: string, offset: number | undefined, reason: string): SkeinError<'ERR_SKEIN_CORRUPT'> {
   const where = offset === undefined ? file : `${file} at offset ${offset}`
   return new SkeinError(
     'ERR_SKEIN_CORRUPT',
-    `${where}: ${why}. To go on, ${damageRemedy}`,
+    `${where}: ${reason}. To go on, ${damageRemedy}`,
     offset === undefined ? { file } : { file, offset },
   )
 }

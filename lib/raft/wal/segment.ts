@@ -27,7 +27,7 @@ export interface SegmentHeader {
 
 export type HeaderRead =
   | { readonly state: 'good'; readonly header: SegmentHeader; readonly crc: number }
-  | { readonly state: 'bad'; readonly why: string }
+  | { readonly state: 'bad'; readonly reason: string }
 
 export function segmentName(seq: number): string {
   return `${String(seq).padStart(12, '0')}.wal`
@@ -56,13 +56,13 @@ export function encodeSegmentHeader(header: SegmentHeader): { readonly bytes: Bu
 }
 
 export function decodeSegmentHeader(bytes: Buffer): HeaderRead {
-  if (bytes.length < segmentHeaderBytes) return { state: 'bad', why: 'the file ends inside the segment header' }
-  if (!bytes.subarray(0, 8).equals(magic)) return { state: 'bad', why: 'the file does not start as a log segment' }
+  if (bytes.length < segmentHeaderBytes) return { state: 'bad', reason: 'the file ends inside the segment header' }
+  if (!bytes.subarray(0, 8).equals(magic)) return { state: 'bad', reason: 'the file does not start as a log segment' }
   const crc = crc32(bytes.subarray(0, segmentHeaderBytes - 4))
-  if (bytes.readUInt32LE(segmentHeaderBytes - 4) !== crc) return { state: 'bad', why: 'the segment header is damaged' }
+  if (bytes.readUInt32LE(segmentHeaderBytes - 4) !== crc) return { state: 'bad', reason: 'the segment header is damaged' }
   const version = bytes.readUInt32LE(8)
   if (version !== formatVersion) {
-    return { state: 'bad', why: `the segment has format ${version}, this version of skein reads format ${formatVersion}` }
+    return { state: 'bad', reason: `the segment has format ${version}, this version of skein reads format ${formatVersion}` }
   }
   const header = {
     clusterId: bytes.toString('utf8', 41, 41 + bytes.readUInt8(40)),

@@ -40,7 +40,7 @@ export interface FenceDeps {
   /** The self-fencing tasks that have not ended and are not being stopped. */
   tasks(): Iterable<FencedTask>
   /** Stops the task permanently. */
-  stop(id: string, why: HaltReason): void
+  stop(id: string, reason: HaltReason): void
 }
 
 /** Longest time between checks. Timers may pause while the host sleeps, so one long timer could fire too late. */
@@ -76,13 +76,13 @@ export class Fence {
     const { clock, stop, tasks } = this.#deps
     if (this.#shut !== undefined) for (const { id } of [...tasks()]) stop(id, this.#shut)
     const { due, nextMs } = ruleFence([...tasks()], this.#contact, momentOf(clock))
-    for (const { id, afterMs } of due) stop(id, this.#why(afterMs))
+    for (const { id, afterMs } of due) stop(id, this.#haltReason(afterMs))
     if (nextMs !== undefined) this.#cancel = clock.after(Math.min(Math.ceil(nextMs), checkIntervalMs), () => this.check())
   }
 
   /** Stops every present and future self-fencing task, as if no manager were reachable. */
-  shut(why: HaltReason): void {
-    this.#shut ??= why
+  shut(reason: HaltReason): void {
+    this.#shut ??= reason
     this.check()
   }
 
@@ -93,7 +93,7 @@ export class Fence {
     this.#cancel = undefined
   }
 
-  #why(afterMs: number): HaltReason {
+  #haltReason(afterMs: number): HaltReason {
     const time = this.#contact === undefined ? 'since the peer started' : `for ${afterMs / 1_000} s`
     return { code: 'fenced', detail: `no manager ${time}` }
   }

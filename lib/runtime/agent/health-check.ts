@@ -20,9 +20,9 @@ export interface HealthWatch extends ProbeTarget {
   /** Called after each probe, with the reason if it failed. */
   readonly onProbe: (fault: string | undefined) => void
   /** Called after every probe, with the reason if it has no result. */
-  readonly onReach?: ((kind: 'health' | 'ready', sentMs: number, why: string | undefined) => void) | undefined
+  readonly onReach?: ((kind: 'health' | 'ready', sentMs: number, reason: string | undefined) => void) | undefined
   /** Called once, when unreached probes have held up the start for as long as the check allows a start to take. */
-  readonly onHeldUp?: (why: string) => void
+  readonly onHeldUp?: (reason: string) => void
 }
 
 export type HealthResult =
@@ -60,7 +60,7 @@ async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy
     if (typeof fault === 'object') {
       lostMs += clock.now() - roundAtMs
       if (lostMs < startAllowanceMs(times)) continue
-      onHeldUp?.(fault.why)
+      onHeldUp?.(fault.reason)
       onHeldUp = undefined
       continue
     }
@@ -74,20 +74,20 @@ async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy
 
 /**
  * Probes the ready check until the signal aborts, and calls `onProbe` whenever the task's readiness or its reason changes.
- * @param why Why the task is not ready at first: '' if that is not known yet, and undefined if it is ready.
+ * @param reason Why the task is not ready at first: '' if that is not known yet, and undefined if it is ready.
  * @throws {SkeinError} ERR_SKEIN_ABORTED
  */
-export async function watchReadiness(watch: HealthWatch, why: string | undefined, signal: AbortSignal): Promise<never> {
+export async function watchReadiness(watch: HealthWatch, reason: string | undefined, signal: AbortSignal): Promise<never> {
   const { clock, check, onProbe } = watch
   const { intervalMs, timeoutMs, retries } = { ...readyDefaults, ...check }
   const beganMs = clock.now()
   const ready = { ...watch, kind: 'ready' } as const
   try {
-    for (let was: Readiness = { why, failures: 0 }; ; ) {
+    for (let was: Readiness = { reason, failures: 0 }; ; ) {
       const fault = await probeTask(ready, timeoutMs, signal)
       const next: Readiness =
-        typeof fault === 'object' ? { ...was, ...(was.why === '' && fault) } : readinessAfter(was, fault, retries)
-      if (next.why !== was.why && !signal.aborted) onProbe(next.why)
+        typeof fault === 'object' ? { ...was, ...(was.reason === '' && fault) } : readinessAfter(was, fault, retries)
+      if (next.reason !== was.reason && !signal.aborted) onProbe(next.reason)
       was = next
       await pauseOrThrow(clock, readyDelayMs(was, clock.now() - beganMs, intervalMs), signal)
     }
@@ -97,13 +97,13 @@ export async function watchReadiness(watch: HealthWatch, why: string | undefined
 }
 
 interface Inconclusive {
-  readonly why: string
+  readonly reason: string
 }
 
 async function probeTask(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined | Inconclusive> {
   const probedAtMs = watch.clock.now()
   const result = await resultOf(watch, timeoutMs, signal)
-  if (!signal.aborted) watch.onReach?.(watch.kind ?? 'health', probedAtMs, typeof result === 'object' ? result.why : undefined)
+  if (!signal.aborted) watch.onReach?.(watch.kind ?? 'health', probedAtMs, typeof result === 'object' ? result.reason : undefined)
   return result
 }
 
@@ -111,10 +111,10 @@ async function resultOf(watch: HealthWatch, timeoutMs: number, signal: AbortSign
   const probedAtMs = watch.clock.now()
   let obstacle: string | undefined
   const fault = await probeWithin({ ...watch, onDelay: (reason) => (obstacle = reason) }, timeoutMs, signal)
-  if (fault !== undefined && wasPaused(watch, watch.clock.now() - probedAtMs)) return { why: 'it is paused' }
+  if (fault !== undefined && wasPaused(watch, watch.clock.now() - probedAtMs)) return { reason: 'it is paused' }
   const unreached = fault === undefined ? undefined : obstacle
   if (!signal.aborted) watch.probeTroubles?.set(watch, unreached)
-  return unreached === undefined ? fault : { why: `its probes do not reach it: ${unreached}` }
+  return unreached === undefined ? fault : { reason: `its probes do not reach it: ${unreached}` }
 }
 
 async function probeWithin(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined> {

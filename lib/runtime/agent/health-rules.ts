@@ -44,18 +44,18 @@ export function probeDelayMs({ state }: Health, ageMs: number, { intervalMs, sta
 
 export interface Readiness {
   /** Why the task gets no traffic. Undefined while it is ready. */
-  readonly why: string | undefined
+  readonly reason: string | undefined
   /** Failed probes in a row. */
   readonly failures: number
 }
 
 /** @param fault Why the probe failed, or undefined if it passed. */
 export function readinessAfter(was: Readiness, fault: string | undefined, retries: number): Readiness {
-  if (fault === undefined) return { why: undefined, failures: 0 }
+  if (fault === undefined) return { reason: undefined, failures: 0 }
   const failures = was.failures + 1
-  if (was.why === undefined) return { why: failures < retries ? undefined : fault, failures }
+  if (was.reason === undefined) return { reason: failures < retries ? undefined : fault, failures }
   // Each new reason is a write to the log, and a command's output may differ every time. So reasons change ever more seldom.
-  return { why: was.why === '' || Number.isInteger(Math.log2(failures)) ? fault : was.why, failures }
+  return { reason: was.reason === '' || Number.isInteger(Math.log2(failures)) ? fault : was.reason, failures }
 }
 
 /** A task that fails is probed often, so that it leaves the traffic soon and returns soon. */

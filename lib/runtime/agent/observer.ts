@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
-import { gapWhyMax, type Observation, type ReportedGap } from '../../protocol/contract/peers/session.js'
+import { gapReasonMax, type Observation, type ReportedGap } from '../../protocol/contract/peers/session.js'
 import type { RuntimeDriver } from '../drivers/driver.js'
 import { within } from './waits.js'
 
@@ -79,9 +79,9 @@ export class Observer {
   }
 
   /** @param why Why the probe has no result. Undefined if it has one. */
-  probed(task: string, check: 'health' | 'ready', sentMs: number, why: string | undefined): void {
-    if (why === undefined) this.#close(task, check)
-    else this.#open(task, check, sentMs, why)
+  probed(task: string, check: 'health' | 'ready', sentMs: number, reason: string | undefined): void {
+    if (reason === undefined) this.#close(task, check)
+    else this.#open(task, check, sentMs, reason)
   }
 
   /** The task has outlived an earlier peer. Nobody has probed it since that peer ended. */
@@ -160,7 +160,7 @@ export class Observer {
   #open(task: string, cause: Cause, sinceMs: number, why: string): void {
     const gap = this.#gaps.get(task) ?? { sinceMs, untilMs: sinceMs, why, causes: new Set() }
     this.#gaps.set(task, gap)
-    if (gap.causes.size === 0) gap.why = why.slice(0, gapWhyMax)
+    if (gap.causes.size === 0) gap.why = why.slice(0, gapReasonMax)
     gap.sinceMs = Math.min(gap.sinceMs, sinceMs)
     gap.causes.add(cause)
   }

@@ -8,7 +8,7 @@ const settleMs = 2_000
 export class ProbeTroubles {
   /** By driver. The first reason stays while the trouble lasts, because reasons may differ with every probe. */
   readonly shown = new Map<string, string>()
-  readonly #unreached = new Map<object, { readonly driver: string; readonly why: string }>()
+  readonly #unreached = new Map<object, { readonly driver: string; readonly reason: string }>()
   readonly #clock: Clock
   readonly #stopping: AbortSignal
   readonly #changed: () => void
@@ -20,9 +20,9 @@ export class ProbeTroubles {
     this.#changed = changed
   }
 
-  /** @param why Undefined if the check's probe has reached its task, or if the check has ended. */
-  set(check: { readonly spec: { readonly driver: string } }, why: string | undefined): void {
-    if (why !== undefined) this.#unreached.set(check, { driver: check.spec.driver, why })
+  /** @param reason Undefined if the check's probe has reached its task, or if the check has ended. */
+  set(check: { readonly spec: { readonly driver: string } }, reason: string | undefined): void {
+    if (reason !== undefined) this.#unreached.set(check, { driver: check.spec.driver, reason })
     else if (!this.#unreached.delete(check)) return
     if (!this.#isSettling) void this.#settle()
   }
@@ -31,11 +31,11 @@ export class ProbeTroubles {
     this.#isSettling = true
     await pause(this.#clock, settleMs, this.#stopping)
     this.#isSettling = false
-    const now = new Map(Array.from(this.#unreached.values(), ({ driver, why }) => [driver, why]))
+    const now = new Map(Array.from(this.#unreached.values(), ({ driver, reason }) => [driver, reason]))
     const ended = [...this.shown.keys()].filter((driver) => !now.has(driver))
     const begun = [...now].filter(([driver]) => !this.shown.has(driver))
     for (const driver of ended) this.shown.delete(driver)
-    for (const [driver, why] of begun) this.shown.set(driver, `probes do not reach their tasks: ${why}`)
+    for (const [driver, reason] of begun) this.shown.set(driver, `probes do not reach their tasks: ${reason}`)
     if (ended.length + begun.length > 0) this.#changed()
   }
 }

@@ -181,8 +181,8 @@ export class TaskRunner {
   }
 
   /** Stops the task because the agent shuts down. This counts neither as a failure nor as a restart attempt. */
-  async halt(why: HaltReason): Promise<void> {
-    this.#halted ??= why
+  async halt(reason: HaltReason): Promise<void> {
+    this.#halted ??= reason
     if (this.#beginDrain()) await this.#drained
     const { clock, task } = this.#options
     const cancel = clock.after(task.spec.stopGraceMs + stopExtraMs, () => this.#overdue.abort())
@@ -203,8 +203,8 @@ export class TaskRunner {
   }
 
   /** Stops a self-fencing task permanently, by this node's own decision. */
-  async fence(why: HaltReason): Promise<void> {
-    this.#fenced ??= why
+  async fence(reason: HaltReason): Promise<void> {
+    this.#fenced ??= reason
     this.#hurry.abort()
     await this.#stopNow()
   }
@@ -376,8 +376,8 @@ export class TaskRunner {
 
   async #startUnit(lifecycle: UnitLifecycle, signal: AbortSignal): Promise<void> {
     let isStarting = true
-    const onDelay = (why: string): void => {
-      if (isStarting) this.#reportReason({ code: 'start-delayed', detail: messageOf(why) })
+    const onDelay = (reason: string): void => {
+      if (isStarting) this.#reportReason({ code: 'start-delayed', detail: messageOf(reason) })
     }
     try {
       await lifecycle.start(signal, onDelay)
@@ -454,7 +454,7 @@ export class TaskRunner {
     }
   }
 
-  #watchReadiness(unit: Unit, why: string | undefined, signal: AbortSignal, onReady?: () => void): Promise<never> {
+  #watchReadiness(unit: Unit, reason: string | undefined, signal: AbortSignal, onReady?: () => void): Promise<never> {
     const { node, clock, task, traffic, probeTroubles } = this.#options
     const onProbe = (fault: string | undefined): void => {
       this.#unready = fault
@@ -472,7 +472,7 @@ export class TaskRunner {
         onProbe,
         onReach: this.#onReach,
       },
-      why,
+      reason,
       signal,
     )
   }

@@ -47,7 +47,7 @@ export class UnitLifecycle {
   }
 
   /** Rejects as soon as the signal aborts, and the caller then stops the unit. After any other failure, it is stopped already. */
-  async start(signal: AbortSignal, onDelay: (why: string) => void): Promise<void> {
+  async start(signal: AbortSignal, onDelay: (reason: string) => void): Promise<void> {
     if (this.unit.isSelfSupervised) return await abortable(this.unit.start(signal, onDelay), signal, 'start')
     const [{ clock }, own] = [this.#options, new AbortController()]
     whenAborted(signal, () => own.abort(signal.reason))
@@ -56,10 +56,10 @@ export class UnitLifecycle {
     )
     let isExplained = false
     const started = invoke('unit.start', () =>
-      this.unit.start(own.signal, (why) => {
+      this.unit.start(own.signal, (reason) => {
         isExplained = true
         cancelLimit()
-        onDelay(why)
+        onDelay(reason)
       }),
     )
     const settled = (): void => {
@@ -171,8 +171,9 @@ export function endOfUnit(unit: Unit): Promise<UnitEnd> {
 /** A missing exit code counts as a failure. */
 function endOf(end: UnitEnd): TaskEnd {
   const code = exitCodeOf(end)
-  const why = end?.why ?? (code === undefined ? `unit.wait gave no exit code: expected { code }, got ${kindOf(end)}` : undefined)
-  return { code: code ?? 1, ...(why !== undefined && { reason: driverReason(why) }) }
+  const reason =
+    end?.why ?? (code === undefined ? `unit.wait gave no exit code: expected { code }, got ${kindOf(end)}` : undefined)
+  return { code: code ?? 1, ...(reason !== undefined && { reason: driverReason(reason) }) }
 }
 
 function exitCodeOf(end: UnitEnd | number | undefined): number | undefined {
@@ -190,6 +191,6 @@ export function checkUnit(unit: Unit, { id, spec: { driver } }: AssignedTask): U
 }
 
 /** The driver interface carries text, of any length. */
-export function driverReason(why: unknown): TaskReason {
-  return parseTaskText(messageOf(why).slice(0, messageMaxChars))
+export function driverReason(reason: unknown): TaskReason {
+  return parseTaskText(messageOf(reason).slice(0, messageMaxChars))
 }

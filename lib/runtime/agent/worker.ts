@@ -104,7 +104,7 @@ export class Worker {
     this.#fence = new Fence({
       clock: options.clock,
       tasks: () => this.#fencedTasks(),
-      stop: (id, why) => this.#stopFenced(id, why),
+      stop: (id, reason) => this.#stopFenced(id, reason),
     })
   }
 
@@ -152,9 +152,9 @@ export class Worker {
    * Stops every present and future self-fencing task for a shutdown, and waits for them. A task that cannot be stopped is
    * abandoned and not reported as ended.
    */
-  async shutFence(why: HaltReason): Promise<void> {
-    this.#fence.shut(why)
-    await Promise.all([...this.#fenced.values()].map((runner) => this.#guarded(runner.halt(why))))
+  async shutFence(reason: HaltReason): Promise<void> {
+    this.#fence.shut(reason)
+    await Promise.all([...this.#fenced.values()].map((runner) => this.#guarded(runner.halt(reason))))
   }
 
   /** States of all tasks here, by id. */
@@ -285,17 +285,17 @@ export class Worker {
   }
 
   /** Marks the start of the peer's shutdown. A task that exits from now on has not failed. */
-  end(why: HaltReason): void {
-    this.#ending.abort(why)
+  end(reason: HaltReason): void {
+    this.#ending.abort(reason)
   }
 
   /** Stops all tasks concurrently, each within its grace period. No task starts afterwards. */
-  async halt(why: HaltReason): Promise<void> {
+  async halt(reason: HaltReason): Promise<void> {
     this.#closing = true
     this.#fence.close()
     const halts: Promise<void>[] = []
     await inTurns([...this.#runners.values()], async (some) => {
-      halts.push(...some.map((runner) => this.#guarded(runner.halt(why))))
+      halts.push(...some.map((runner) => this.#guarded(runner.halt(reason))))
       for (const { task, report } of some) this.#options.witness?.saw({ ...task, desired: 'remove' }, report)
     })
     await Promise.all(halts)
@@ -315,9 +315,9 @@ export class Worker {
   }
 
   /** Detaches from all tasks and leaves them running. Only self-fencing tasks are stopped. */
-  async leave(why: HaltReason): Promise<void> {
+  async leave(reason: HaltReason): Promise<void> {
     this.#closing = true
-    await this.shutFence(why)
+    await this.shutFence(reason)
     this.#fence.close()
     await Promise.all([...this.#runners.values()].map((runner) => this.#guarded(runner.leave())))
     await this.#removed()
@@ -345,12 +345,15 @@ export class Worker {
     }
   }
 
-  #stopFenced(id: string, why: HaltReason): void {
+  #stopFenced(id: string, reason: HaltReason): void {
     const runner = this.#runners.get(id)
     if (runner === undefined) return
     const { task, report } = runner
-    this.#options.logger.warn({ task: id, why: describeTaskReason(why) }, 'stopping a task that must not run without a manager')
-    void this.#guarded(runner.fence(why))
+    this.#options.logger.warn(
+      { task: id, why: describeTaskReason(reason) },
+      'stopping a task that must not run without a manager',
+    )
+    void this.#guarded(runner.fence(reason))
     this.#options.witness?.saw({ ...task, desired: 'shutdown' }, report)
   }
 

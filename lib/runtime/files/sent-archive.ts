@@ -73,8 +73,8 @@ export class ArchiveRules {
     return true
   }
 
-  #rejection(path: string, why: string): SkeinError {
-    return new SkeinError('ERR_SKEIN_INVALID_SPEC', `${this.#name}: ${shownPath(path)} ${why}`, { path: 'files' })
+  #rejection(path: string, reason: string): SkeinError {
+    return new SkeinError('ERR_SKEIN_INVALID_SPEC', `${this.#name}: ${shownPath(path)} ${reason}`, { path: 'files' })
   }
 
   #tooLarge(most: string, size: number, limit: number): SkeinError {

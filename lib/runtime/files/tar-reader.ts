@@ -160,8 +160,8 @@ function untilNul(text: string): string {
   return end < 0 ? text : text.slice(0, end)
 }
 
-export function damaged(why: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `the archive is damaged: ${why}`, { path: 'archive' })
+export function damaged(reason: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `the archive is damaged: ${reason}`, { path: 'archive' })
 }
 
 class Source {

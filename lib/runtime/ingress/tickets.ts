@@ -42,7 +42,7 @@ export class Tickets {
     const { pool, trustedNetwork } = this.#deps
     const existing = pool.link(node)
     const link = existing ?? (await pool.dial(address, { deadlineMs, purpose: 'bulk' }))
-    const unusable = (why: string): SkeinError => new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} ${why}`, { address })
+    const unusable = (reason: string): SkeinError => new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} ${reason}`, { address })
     try {
       if (link.identity.node !== node) throw unusable(`is not node ${node} any more`)
       const ticket = readTicket(await link.call('ingress.ticket', { trustedNetwork }, { deadlineMs }), 'ticket')

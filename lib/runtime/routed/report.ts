@@ -35,7 +35,7 @@ export function clashesOf({ networks }: RoutedPlan, { ranges }: HostSurvey): Rou
     const wanted = subnetOf(subnet)
     const clash = used.find(({ parsed }) => overlaps(parsed, wanted))
     if (clash === undefined || used.some(({ network }) => network === id)) return []
-    const why = `${subnet} overlaps ${clash.subnet}, which is used by ${clash.user}; remove that, or recreate the network with another subnet`
-    return { network: id, why: why.slice(0, reportTextMax) }
+    const reason = `${subnet} overlaps ${clash.subnet}, which is used by ${clash.user}; remove that, or recreate the network with another subnet`
+    return { network: id, why: reason.slice(0, reportTextMax) }
   })
 }

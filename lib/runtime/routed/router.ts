@@ -65,8 +65,8 @@ export class Router {
     const clashes = clashesOf(this.#plan, host)
     for (const { id, name, routed } of networks) {
       const disowned = routed && !ownsAddress(this.#plan, routed.address) && `${routed.address} no longer belongs to this node`
-      const why = host.obstacle || this.#obstacle || clashes.find(({ network }) => network === id)?.why || disowned
-      if (routed && why) throw new Error(`the routed network ${name} is unavailable: ${why}`)
+      const reason = host.obstacle || this.#obstacle || clashes.find(({ network }) => network === id)?.why || disowned
+      if (routed && reason) throw new Error(`the routed network ${name} is unavailable: ${reason}`)
     }
     return { connect: (starting) => this.#connect(networks, sinceMs, starting) }
   }

@@ -126,9 +126,9 @@ t.test('a worker whose files are replaced keeps its task, asks for a restart, an
   fs.mkdirSync(join(top, 'app'))
   fs.writeFileSync(join(top, 'app/run.sh'), 'sleep 600')
   await skein('service create --name app --dir m --files app --constraint node.name==w --detach -- sh run.sh')
-  const whys = async () => (await manager.tasks.list({ service: 'app' })).items.map(({ why }) => why).join()
+  const reasons = async () => (await manager.tasks.list({ service: 'app' })).items.map(({ why }) => why).join()
   await eventually('a task that needs more code asks for a restart', async () =>
-    /files were replaced.*restart/.test(await whys()),
+    /files were replaced.*restart/.test(await reasons()),
   )
   t.same(await calm(), [before])
 

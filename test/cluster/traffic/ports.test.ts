@@ -310,10 +310,10 @@ t.test('a worker whose address does not answer opens the tunnels, and `why` name
   const [owner] = [await hide('hidden', hostB), await hide('aside', hostC)]
   await deploy(manager, { name: 'behind', placement: on(owner), ports: [{ published }] })
   await responds(hostA, published)
-  const why = (host: string) => manager.why(`tcp://${host}:${published}`)
-  await eventually('every step is good', async () => (await why(hostA)).steps.every(({ state }) => state === 'ok'))
+  const explainUrl = (host: string) => manager.why(`tcp://${host}:${published}`)
+  await eventually('every step is good', async () => (await explainUrl(hostA)).steps.every(({ state }) => state === 'ok'))
   const broken = await eventually('the tunnel is named', async () =>
-    (await why(hostC)).steps.find(({ step, state }) => step === 'tunnel' && state === 'broken'),
+    (await explainUrl(hostC)).steps.find(({ step, state }) => step === 'tunnel' && state === 'broken'),
   )
   t.match(broken.text, /^no connection passes from aside to hidden/)
 })

@@ -174,7 +174,7 @@ t.test('socket.io works on three replicas with the defaults of its server and it
   for (let round = 0; round < 8; round++) {
     const client = io(url(far))
     const faults: unknown[] = []
-    client.on('connect_error', (error: unknown) => faults.push(error)).on('disconnect', (why: unknown) => faults.push(why))
+    client.on('connect_error', (error: unknown) => faults.push(error)).on('disconnect', (reason: unknown) => faults.push(reason))
     const upgraded = once(client.io.engine, 'upgrade')
     const first = await client.emitWithAck('who')
     await upgraded

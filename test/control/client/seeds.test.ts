@@ -87,7 +87,7 @@ function ask(
     },
   } as unknown as LinkPool
   const messages: string[] = []
-  const waits = (why: string): void => void messages.push(why)
+  const waits = (reason: string): void => void messages.push(reason)
   const options = { pool, addresses, what: 'join', timeoutMs, clock, random: seededRandom(1), signal, waits }
   const response = askManagers(options, async (link) => await link.call('join.join', {}))
   const turn = setInterval(() => clock.advance(500), 1)

@@ -9,16 +9,16 @@ t.test('a task reports why its replacement fits nowhere, but only while the upda
   const [node] = cluster.nodes(2) as [string]
   const web = cluster.service('web', { replicas: 2 })
   cluster.settle()
-  const why = (): readonly (string | undefined)[] =>
+  const reasons = (): readonly (string | undefined)[] =>
     cluster
       .tasks(web)
       .map((task: Task) => (task.observed === 'running' ? heldUpdate(cluster.tables, task) : undefined))
       .map((reason) => reason && describeTaskReason(reason))
-  t.same(why(), [undefined, undefined])
+  t.same(reasons(), [undefined, undefined])
   cluster.update(web, { replicas: 2, placement: { constraints: ['node.labels.zone == nrth'] } })
   cluster.settle()
   const message = 'not replaced by the new version: no suitable node: constraint node.labels.zone == nrth not met by 2 nodes'
-  t.same(why(), [message, message])
+  t.same(reasons(), [message, message])
   cluster.apply({ op: 'node.update', id: node, labels: { zone: 'nrth' } })
-  t.same(why(), [undefined, undefined])
+  t.same(reasons(), [undefined, undefined])
 })

@@ -39,7 +39,7 @@ t.test('a new try restarts exhausted slots, keeps running tasks, and resets the 
     fail(c, web, slot)
     t.equal(exhausted(c.tables, web, slot), undefined, 'one restart again')
     fail(c, web, slot)
-    t.match(slotEnd(c.tables, web, slot), { kind: 'exhausted', why: '1 of 1 restarts used up' })
+    t.match(slotEnd(c.tables, web, slot), { kind: 'exhausted', reason: '1 of 1 restarts used up' })
   }
 })
 

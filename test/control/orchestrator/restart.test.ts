@@ -142,7 +142,7 @@ t.test('attempts are counted from the retained tasks, and the end is clear', asy
   }
   endAndRestart(cluster, web, 'failed')
   t.same(cluster.picture(web), ['1.1 shutdown failed', '1.2 shutdown failed', '1.3 shutdown failed'])
-  t.match(slotEnd(cluster.tables, web, 1), { kind: 'exhausted', why: '2 of 2 restarts used up' })
+  t.match(slotEnd(cluster.tables, web, 1), { kind: 'exhausted', reason: '2 of 2 restarts used up' })
   t.equal(exhausted(cluster.tables, web, 1)?.generation, 3)
   t.same(
     cluster.tasks(web).map((task) => isExhausted(cluster.tables, task)),

@@ -64,7 +64,7 @@ t.test('the judge lets the least missed tasks go, and keeps the last that works'
     const candidates = asked.map((slot) => taskIn(sim, slot))
     const verdict = judgeStops(new Standings(sim.tables, sim.web, sim.nowMs, instantReports), candidates, 'replace')
     t.same(slotsOf(verdict.going), going, JSON.stringify([shape, out, asked]))
-    t.equal(verdict.why === undefined, going.length === asked.length)
+    t.equal(verdict.reason === undefined, going.length === asked.length)
   }
 })
 

@@ -83,13 +83,13 @@ t.test('a move of data waits while the other task is unobserved', async (t) => {
   const id = cluster.service('db', mounting(2, ['data-{{.Task.Slot}}']))
   cluster.settle()
   const [moving, other] = cluster.running(id) as [Task, Task]
-  const whyWith = (gap: Gap) =>
-    stopObstacleOf(cluster.tables, boundVolumesOfTask(cluster.tables, moving), cluster.nowMs, reportsWith(other, gap))?.why
+  const reasonWith = (gap: Gap) =>
+    stopObstacleOf(cluster.tables, boundVolumesOfTask(cluster.tables, moving), cluster.nowMs, reportsWith(other, gap))?.reason
   t.match(
-    whyWith({ sinceMs: 0, why: 'away' }),
+    reasonWith({ sinceMs: 0, why: 'away' }),
     /^db.1 is the only task of db that works; waits until db.2 on n\d can be observed/,
   )
-  t.equal(whyWith({ sinceMs: 0, untilMs: 1, why: 'away' }), undefined)
+  t.equal(reasonWith({ sinceMs: 0, untilMs: 1, why: 'away' }), undefined)
 })
 
 t.test('a scale-down names the task whose report it awaits, and then keeps the task that is seen', async (t) => {

@@ -38,8 +38,8 @@ async function fillDisk(operator: Operator, name: string, key: string): Promise<
   await operator.insist(['namespace', 'update', name, '--quota', 'volumeBytes=2M'])
   await operator.waitUntil('the quota stops the writer', async () => {
     const { code } = await operator.probe([...shell, 'head -c 1000000 /dev/zero >> /data/uploads'], options)
-    const why = code === 0 ? 'it writes' : (await operator.skein(['task', 'why', 'shop_cache.1'], options)).stdout
-    return why.includes('volumeBytes') ? undefined : why
+    const reason = code === 0 ? 'it writes' : (await operator.skein(['task', 'why', 'shop_cache.1'], options)).stdout
+    return reason.includes('volumeBytes') ? undefined : reason
   })
   await operator.insist(['namespace', 'update', name, '--quota', 'volumeBytes=none'])
   await awaitTask(operator, key)

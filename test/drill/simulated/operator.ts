@@ -175,13 +175,13 @@ export class Operator {
   async #followAdvice(role: 'db' | 'cache'): Promise<void> {
     const { data } = this.sim.judge
     // A question that a fault cuts off is asked again.
-    const why = await this.terminal.cluster.tasks.why(`shop_${role}.1`).catch(() => undefined)
-    const [, name] = /`skein volume bind (\S+)/.exec(why?.text ?? '') ?? []
+    const explanation = await this.terminal.cluster.tasks.why(`shop_${role}.1`).catch(() => undefined)
+    const [, name] = /`skein volume bind (\S+)/.exec(explanation?.text ?? '') ?? []
     const home = data.homeOf(role)
     if (name === undefined || home === undefined) return
-    this.sim.tell(`  | ${why?.text}`)
+    this.sim.tell(`  | ${explanation?.text}`)
     if (home.isDestroyed) data.givenUp(role)
-    const [, back] = home.isDestroyed ? [] : (/`skein (volume move \S+ --back)`/.exec(why?.text ?? '') ?? [])
+    const [, back] = home.isDestroyed ? [] : (/`skein (volume move \S+ --back)`/.exec(explanation?.text ?? '') ?? [])
     const line = back ?? `volume bind ${name} ${home.host}${home.isDestroyed ? ' --empty' : ''}`
     await this.terminal.run(line)
   }

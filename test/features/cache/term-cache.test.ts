@@ -57,7 +57,7 @@ t.test('a pass serves one batch of its namespace and leader, until its deadline'
   const [used, late] = [pass(), pass()]
   t.equal(raw({ ops, pass: used }).results.length, 3)
   const rejected = { 'used up': used, 'of a namespace': pass('shop'), 'of a leader': { ...late, id: `b${late.id.slice(1)}` } }
-  for (const [why, each] of Object.entries(rejected)) t.equal(raw({ ops, pass: each }).results.length, 1, why)
+  for (const [title, each] of Object.entries(rejected)) t.equal(raw({ ops, pass: each }).results.length, 1, title)
   t.equal(raw({ ops }).results.length, 1, 'none')
   state.nowMs = 1_000
   t.equal(raw({ ops, pass: late }).results.length, 1, 'late')

@@ -9,12 +9,12 @@ import { clusterOfThree } from '../../scheduler/data-cluster.js'
 const digest = `sha256:${'a'.repeat(64)}`
 const image = 'registry.test/web:1'
 
-for (const [why, delaysMs, questions] of [
+for (const [title, delaysMs, questions] of [
   ['one engine is asked if it responds', [100], 1],
   ['the next engine is asked if a node becomes unresponsive', [600_000, 100], 2],
   ['a slow registry keeps its whole time', [18_000, 18_000, 18_000], 3],
 ] as const)
-  t.test(why, async (t) => {
+  t.test(title, async (t) => {
     const [{ cluster }, clock] = [clusterOfThree(9), new VirtualClock()]
     const view = () => cluster.tables
     let asked = 0

@@ -16,10 +16,10 @@ t.test('the next step follows from the position and the record', async (t) => {
     ['at the checkpoint', at(20), saved, 40, { type: 'apply', index: 20 }],
     ['at the end', at(30), saved, 40, { type: 'rest', index: 30 }],
     ['ahead of the tables', at(30), undefined, 29, { type: 'rest', index: 30 }],
-    ['removed', at(30), undefined, 40, { type: 'halt', why: 'removed' }],
-    ['created again, without a checkpoint', at(8, 5), bare, 40, { type: 'halt', why: 'removed' }],
+    ['removed', at(30), undefined, 40, { type: 'halt', reason: 'removed' }],
+    ['created again, without a checkpoint', at(8, 5), bare, 40, { type: 'halt', reason: 'removed' }],
     ['created again', at(8, 5), saved, 40, { type: 'restore' }],
-    ['failed with this checkpoint', { ...at(25), failed: { checkpoint: 'c' } }, saved, 40, { type: 'halt', why: 'failed' }],
+    ['failed with this checkpoint', { ...at(25), failed: { checkpoint: 'c' } }, saved, 40, { type: 'halt', reason: 'failed' }],
     ['failed with an older checkpoint', { ...at(25), failed: { checkpoint: 'b' } }, saved, 40, { type: 'restore' }],
     ['failed, and ahead of the tables', { ...at(25), failed: { checkpoint: 'd' } }, saved, 24, { type: 'halt' }],
   ]

@@ -45,7 +45,7 @@ t.test('anything else is refused with the reason', async (t) => {
     ['x'.repeat(2 ** 20), /larger than/],
     [Object.defineProperty({}, 'a', { enumerable: true, get: () => JSON.parse('') }), /getter/],
   ]
-  for (const [value, why] of cases) t.match(copyPlain(value), { ok: false, why })
+  for (const [value, reason] of cases) t.match(copyPlain(value), { ok: false, reason })
 })
 
 t.test('a result does not change with the state that it came from', async (t) => {

@@ -26,13 +26,13 @@ const mounts = [
 ]
 const specs = [{ name: 'shop_db', task: { mounts } }] as never
 
-for (const [why, removal, expected] of [
+for (const [title, removal, expected] of [
   ['labels and declarations count, names do not', { specs, isWhole: true }, 'shop_data adopted shop_slot-2 shop_former'],
   ['named services take only what they mount', { specs, isWhole: false }, 'shop_data adopted shop_slot-2'],
   ["the files' list is exact", { specs, isWhole: true, declared: ['shop_data', 'shop_shared'] }, 'shop_data'],
   ['volumes in use stay', { specs: [], isWhole: true }, 'shop_slot-2 shop_former'],
 ] as const)
-  t.test(why, async (t) => {
+  t.test(title, async (t) => {
     const { doomed } = doomedVolumes(volumes, [{ stack: 'shop', ...removal }])
     t.equal(doomed.map(({ name }) => name).join(' '), expected)
   })

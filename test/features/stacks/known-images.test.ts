@@ -11,7 +11,7 @@ const images = [
   { service: 'local', pin: { image: 'mine', localImage: { name: 'mine', ids: { h1: digest(5) } } } },
 ]
 
-for (const [why, name, image, policy, expected] of [
+for (const [title, name, image, policy, expected] of [
   ['a tag keeps its digest', 'db', 'postgres:16', {}, `postgres:16@${digest(3)}`],
   ['however it is spelled', 'db', 'docker.io/library/postgres:16', {}, `postgres:16@${digest(3)}`],
   ['another tag is resolved', 'db', 'postgres:17', {}, 'postgres:17'],
@@ -24,7 +24,7 @@ for (const [why, name, image, policy, expected] of [
   ['and shared', 'worker', 'app', {}, digest(4)],
   ['unless a build is asked for', 'app', 'app', { build: true }, 'app'],
 ] as const)
-  t.test(why, async (t) => {
+  t.test(title, async (t) => {
     const services = [{ name, task: { image } }, ...(name === 'app' ? [] : [{ name: 'app', task: { image: 'app' } }])]
     const stack = withKnownImages({ services, builds: [{ service: 'app' }] } as never, { images } as never, {
       pull: 'missing',

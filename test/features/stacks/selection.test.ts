@@ -14,14 +14,14 @@ const port = { ports: ['8080:80'] }
 const volume = { task: { mounts: [{ type: 'volume', source: 'shop_data', target: '/data' }] } }
 
 /** The service `new` is deployed alone. `old` runs with `held`, and its file says `kept`. */
-for (const [why, wanted, held, kept, rejection] of [
+for (const [title, wanted, held, kept, rejection] of [
   ['a route', route, route, {}, /shop_new would take a route or port from shop_old.*deploy old too/],
   ['a port', port, port, {}, /a route or port/],
   ['a volume', volume, volume, {}, /the volume shop_data/],
   ['a volume that the files share', volume, volume, volume, undefined],
   ['nothing in common', route, port, {}, undefined],
 ] as const)
-  t.test(why, async (t) => {
+  t.test(title, async (t) => {
     const current = [{ name: 'shop_old', spec: specOf('old', held as object) }] as never
     const check = () =>
       rejectConflicts(

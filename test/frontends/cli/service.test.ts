@@ -172,7 +172,7 @@ t.test(
 )
 
 t.test('a failing slot prints each reason once, and a replaced slot prints running again', async (t) => {
-  const follow = async (states: readonly (readonly [state: string, node: string, why: string])[]): Promise<string> => {
+  const follow = async (states: readonly (readonly [state: string, node: string, reason: string])[]): Promise<string> => {
     const deps = fakeDeps()
     deps.state.converge = async function* () {
       for (const [state, node, why] of states)

@@ -92,14 +92,14 @@ t.test('an app hangs once a ping is unanswered for hangMs, and runs again with t
 })
 
 t.test('a peer that is elected while its app hangs hands over again', async (t) => {
-  for (const whyHung of [undefined, 'it hangs']) {
+  for (const hangReason of [undefined, 'it hangs']) {
     let handOvers = 0
     const [clock, ignore] = [new ManualClock(), () => undefined]
-    const peer = new HostedPeer({ whyHung, urgent: ignore, serveCluster: ignore } as never)
+    const peer = new HostedPeer({ hangReason, urgent: ignore, serveCluster: ignore } as never)
     peer.attach({} as never, { clock, usableManager: { handOver: () => handOvers++ } } as never)
     for (const term of [2, undefined, 4]) peer.leadsIn(term)
     clock.advance(5_000)
-    t.equal(handOvers, whyHung === undefined ? 0 : 1)
+    t.equal(handOvers, hangReason === undefined ? 0 : 1)
   }
 })
 

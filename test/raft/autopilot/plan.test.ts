@@ -109,19 +109,22 @@ t.test('inside a joint configuration nothing is planned', async (t) => {
 })
 
 t.test('the plan gives a reason for each wait', async (t) => {
-  const why = (situation: Situation): readonly string[] => plan(situation).waiting.map(({ id, why }) => `${id ?? 'all'}: ${why}`)
-  t.same(why({ wanted: 3, voters: { 2: ready, 3: silent } }), ['3: unresponsive for 5000 ms; it counts as dead after 30000 ms'])
-  t.same(why({ wanted: 3, voters: { 2: ready, 3: dead } }), [
+  const reasons = (situation: Situation): readonly string[] =>
+    plan(situation).waiting.map(({ id, why }) => `${id ?? 'all'}: ${why}`)
+  t.same(reasons({ wanted: 3, voters: { 2: ready, 3: silent } }), [
+    '3: unresponsive for 5000 ms; it counts as dead after 30000 ms',
+  ])
+  t.same(reasons({ wanted: 3, voters: { 2: ready, 3: dead } }), [
     '3: unresponsive for 60000 ms: dead; it keeps its place until a stable learner takes it',
     'all: 2 of 3 wanted voters live, and there is no learner to promote',
   ])
-  t.same(why({ wanted: 5, voters: { 2: ready, 3: ready }, learners: { 4: young, 5: behind, 6: silent } }), [
+  t.same(reasons({ wanted: 5, voters: { 2: ready, 3: ready }, learners: { 4: young, 5: behind, 6: silent } }), [
     '4: it has caught up for 500 of 10000 ms',
     '5: it is catching up',
     '6: unresponsive for 5000 ms',
   ])
-  t.match(why({ wanted: 2, voters: { 2: dead } }), [/dead/, /no learner/])
-  t.same(why({ wanted: 3, voters: { 2: ready, 3: ready }, learners: { 4: behind } }), [], 'as desired')
+  t.match(reasons({ wanted: 2, voters: { 2: dead } }), [/dead/, /no learner/])
+  t.same(reasons({ wanted: 3, voters: { 2: ready, 3: ready }, learners: { 4: behind } }), [], 'as desired')
 })
 
 t.test('options out of range are refused by name', async (t) => {

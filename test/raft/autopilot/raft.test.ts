@@ -34,7 +34,7 @@ t.test('without a learner a dead voter keeps its place, and the status says why'
   const lost = [1, 2, 3].find((id) => id !== raft.id) as number
   await peers.stop(lost)
   const reasons = () => raft.status().autopilot?.waiting.map(({ why }) => why) ?? []
-  await peers.until(() => reasons().some((why) => /dead; it keeps its place/.test(why)))
+  await peers.until(() => reasons().some((reason) => /dead; it keeps its place/.test(reason)))
   t.match(reasons().join('\n'), /2 of 3 wanted voters live, and there is no learner to promote/)
   t.equal(raft.status().conf.voters.length, 3)
 })

@@ -66,7 +66,7 @@ t.test('a sector that is gone with whole records in it is corruption when a good
   t.same(offsets, [0, sector, 2 * sector])
   const lost = Buffer.from(bytes)
   lost.fill(0, sector, 2 * sector)
-  t.match(scanRecords(lost, 0, 7).tail, { state: 'corrupt', offset: sector, why: /a good one follows at offset 1024/ })
+  t.match(scanRecords(lost, 0, 7).tail, { state: 'corrupt', offset: sector, reason: /a good one follows at offset 1024/ })
 })
 
 t.test(
@@ -78,7 +78,7 @@ t.test(
     const sector = third - (third % 512)
     t.ok(second < sector && sector < third, 'they share it')
     lost.fill(0, sector, sector + 512)
-    t.match(scanRecords(lost, 0, 7).tail, { state: 'corrupt', offset: second, why: /something was written behind it/ })
+    t.match(scanRecords(lost, 0, 7).tail, { state: 'corrupt', offset: second, reason: /something was written behind it/ })
     lost.fill(0, sector)
     t.match(scanRecords(lost, 0, 7).tail, { state: 'torn', offset: second }, 'with nothing behind it, it is a write cut short')
   },

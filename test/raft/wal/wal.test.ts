@@ -199,14 +199,14 @@ t.test('damage in an earlier segment, a missing one, or one of another place in 
   damaged.put(second, bytes.subarray(0, 150))
   t.match(await rejection(open(damaged)), { code: 'ERR_SKEIN_CORRUPT', detail: { file: second } }, 'cut short')
 
-  for (const [missing, why] of [
+  for (const [missing, reason] of [
     [first, /missing/],
     [second, /is missing/],
     [last, /is missing/],
   ] as const) {
     const gap = disk.copy()
     await gap.remove(missing)
-    t.match(await rejection(open(gap)), { code: 'ERR_SKEIN_CORRUPT', message: why }, `without ${missing}`)
+    t.match(await rejection(open(gap)), { code: 'ERR_SKEIN_CORRUPT', message: reason }, `without ${missing}`)
   }
 
   const swapped = disk.copy()

@@ -130,7 +130,7 @@ const asked = (requestsPerSecond: number): UsageRow => ({ traffic: { ...noTraffi
 
 t.test('a row is written when it moves, and an idle node writes almost nothing', async (t) => {
   const write = writer()
-  for (const [nowMs, rows, expected, why] of [
+  for (const [nowMs, rows, expected, title] of [
     [0, {}, ['meter undefined'], 'a node says once that it measures'],
     [600_000, {}, [], 'and then nothing'],
     [602_000, { a: using(0) }, ['a', 'meter 30000'], 'a new row'],
@@ -142,7 +142,7 @@ t.test('a row is written when it moves, and an idle node writes almost nothing',
     [637_000, { a: asked(106) }, ['a', 'meter 2000'], 'small steps add up'],
     [638_000, {}, ['-a', 'meter undefined'], 'the end'],
   ] as const)
-    t.strictSame(write(nowMs, rows), expected, why)
+    t.strictSame(write(nowMs, rows), expected, title)
 })
 
 t.test('among many changes the largest goes first, and all follow', async (t) => {

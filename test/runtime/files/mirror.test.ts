@@ -103,9 +103,9 @@ t.test('what leads outside its directory is refused by name', async (t) => {
     [[item('h', 'hard-link', '../secret')], /leads outside/],
     [[item('a', 'link', '.'), item('b', 'link', 'a/..')], /the link "\.\/b" leads outside/],
   ] as const
-  for (const [items, why] of cases) {
+  for (const [items, reason] of cases) {
     const changes = changesOfTar([...items, archiveEnd], new RemoteIndex(), { allowsOutsideLinks: false })
-    await t.rejects(RemoteIndex.of(changes), why)
+    await t.rejects(RemoteIndex.of(changes), reason)
   }
   fs.mkdirSync(`${dir}/to`)
   fs.symlinkSync('..', `${dir}/to/l`)

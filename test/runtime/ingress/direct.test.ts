@@ -26,7 +26,7 @@ await t.test("only a service's only task is direct, and only while it is local a
     return directTaskOf({ ...deps, dialer: { holds: { has: () => isHeld } } }, 'db')
   }
   t.equal(decide([{}]), 'one')
-  for (const [why, task] of Object.entries({
+  for (const [title, task] of Object.entries({
     'no task': decide([]),
     'on another node': decide([{ id: 'far' }]),
     'a second task starts': decide([{}, { id: 'two', state: 'starting' }]),
@@ -37,7 +37,7 @@ await t.test("only a service's only task is direct, and only while it is local a
     'no address of its own': decide([{}], { ownHost: undefined }),
     held: decide([{}], {}, true),
   }))
-    t.equal(task, undefined, why)
+    t.equal(task, undefined, title)
 })
 
 await t.test('direct ports are those on which the task listens, under the numbers that the proxy gives them', async (t) => {

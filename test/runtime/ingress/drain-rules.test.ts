@@ -3,7 +3,7 @@ import { deferred } from '../../../lib/base/async/deferred.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { watchProxy } from '../../../lib/runtime/ingress/peer/watchdog.js'
 import { closesStreams, waitsFor } from '../../../lib/runtime/ingress/proxy/drain-rules.js'
-import { whyNotServing } from '../../../lib/runtime/ingress/proxy/serving.js'
+import { notServingReasons } from '../../../lib/runtime/ingress/proxy/serving.js'
 import type { StartedProxy } from '../../../lib/runtime/ingress/start-proxy.js'
 
 t.test('a drain waits for a connection by its kind, its silence and the outage', async (t) => {
@@ -48,12 +48,12 @@ t.test('in an outage pools and subscriptions get 3 s, and a transfer on a publis
 t.test('a node serves unless an HTTP port or every port has failed', async (t) => {
   const failed = { state: 'failed', why: 'taken', code: 'EADDRINUSE' } as const
   const open = { owner: 'published', status: { state: 'shared' } } as const
-  t.same(whyNotServing([], undefined), [])
-  t.same(whyNotServing([], 'port 0'), ['port 0'])
-  t.same(whyNotServing([open], 'port 0'), [])
-  t.same(whyNotServing([open, { owner: 'published', status: failed }], undefined), [])
-  t.same(whyNotServing([{ owner: 'published', status: failed }], undefined), ['taken'])
-  t.same(whyNotServing([open, { owner: 'http', status: failed }], undefined), ['taken'])
+  t.same(notServingReasons([], undefined), [])
+  t.same(notServingReasons([], 'port 0'), ['port 0'])
+  t.same(notServingReasons([open], 'port 0'), [])
+  t.same(notServingReasons([open, { owner: 'published', status: failed }], undefined), [])
+  t.same(notServingReasons([{ owner: 'published', status: failed }], undefined), ['taken'])
+  t.same(notServingReasons([open, { owner: 'http', status: failed }], undefined), ['taken'])
 })
 
 t.test('the watchdog accuses a proxy that stays silent, but not after a stall of the peer', async (t) => {

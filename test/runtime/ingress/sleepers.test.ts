@@ -37,7 +37,7 @@ await t.test('a refused call is repeated and explained, and a client that leaves
     throw new Error('no quorum')
   })
   await sleepers.wait('web', never, client)
-  t.strictSame([calls, sleepers.whyAsleep('web')], [2, 'no quorum'])
+  t.strictSame([calls, sleepers.sleepReason('web')], [2, 'no quorum'])
 })
 
 await t.test('the removal of the service ends the wait', async (t) => {

@@ -319,7 +319,7 @@ t.test('a container that cannot run says why', async (t) => {
     [{ container: { capAdd: ['FLY'] }, secrets: ['key'] }, 'rejected', /FLY/],
     [{ networks: ['outside'] }, 'rejected', /docker network create lan/],
   ]
-  await Promise.all(cases.map(async ([task, state, why], at) => t.match((await run(`bad${at}`, task, state)).why, why)))
+  await Promise.all(cases.map(async ([task, state, reason], at) => t.match((await run(`bad${at}`, task, state)).why, reason)))
   await t.rejects(a.tasks.exec('bad0.1', ['true']), { code: 'ERR_SKEIN_PRECONDITION', message: /not running/ })
 })
 

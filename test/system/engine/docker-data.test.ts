@@ -44,10 +44,10 @@ const runs = (service: string, after?: Task): Promise<Task> =>
         observed === 'running' && desired === 'running' && !away && generation > (after?.generation ?? 0),
     ),
   )
-const waits = (service: string, why: RegExp) =>
+const waits = (service: string, reason: RegExp) =>
   eventually(
-    `${service} waits with ${why}`,
-    async () => (await tasksOf(service)).length > 0 && why.test((await tasks.why(`${service}.1`)).text),
+    `${service} waits with ${reason}`,
+    async () => (await tasksOf(service)).length > 0 && reason.test((await tasks.why(`${service}.1`)).text),
   )
 const sh = (task: Task, script: string): Promise<number> => tasks.exec(task.id, ['sh', '-c', script])
 const containersOf = (engine: TestEngine, service: string) =>

@@ -26,7 +26,8 @@ t.teardown(async () => {
 const task = { image: 'busybox', command: ['sh', '-c', 'trap exit TERM; echo hello; sleep 1000 & wait'], secrets: ['key'] }
 const tasksOf = async (service: string): Promise<readonly Task[]> => (await manager.tasks.list({ service })).items
 const containers = async (): Promise<string[]> => (await engine.docker.listContainers({ all: true })).map(({ Id }) => Id)
-const nodeReports = (why: RegExp) => eventually(`the node says ${why}`, async () => why.test((await manager.nodes.get('w')).why))
+const nodeReports = (reason: RegExp) =>
+  eventually(`the node says ${reason}`, async () => reason.test((await manager.nodes.get('w')).why))
 const runsOn = (node: string, service = 'web'): Promise<Task> =>
   eventually(`${service} runs on ${node}`, async () =>
     (await tasksOf(service)).find(

@@ -70,10 +70,10 @@ function specOf(name: string, task: ServiceSpec['task'], script = 'cat /version'
 
 const on = ({ id }: { readonly id: string }) => ({ placement: { constraints: [`node.id == ${id}`] } })
 
-function tasksIn(state: Task['observed'], service: string, count = 1, why = /^/): Promise<Task[]> {
+function tasksIn(state: Task['observed'], service: string, count = 1, reason = /^/): Promise<Task[]> {
   return eventually(`${count} tasks of ${service} are ${state}`, async () => {
     const found = (await manager.tasks.list({ service })).items.filter(
-      (task) => task.observed === state && task.current && why.test(task.why),
+      (task) => task.observed === state && task.current && reason.test(task.why),
     )
     return found.length >= count && found
   })

@@ -43,8 +43,8 @@ async function containerOf(name: string): Promise<string | undefined> {
 const listed = (text: string) =>
   eventually(text, async () => (await peer.problems()).items.some(({ title }) => title.includes(text)))
 const team = peer.namespace('team')
-const waits = (task: string, why: RegExp) =>
-  eventually(`${task} waits`, async () => why.test((await team.tasks.why(task).catch(() => undefined))?.text ?? ''))
+const waits = (task: string, reason: RegExp) =>
+  eventually(`${task} waits`, async () => reason.test((await team.tasks.why(task).catch(() => undefined))?.text ?? ''))
 let quiet: string | undefined
 
 t.test('the data of an earlier namespace is named, and is given back only on request', async (t) => {

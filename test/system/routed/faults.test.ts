@@ -141,9 +141,11 @@ t.test('a later node with a clash gets no task, and says why', async (t) => {
   await team.services.remove('guest')
   const h3 = await startHost('h3', worker, { flags: [`--bip=${subnet?.replace('0/20', '1/24')}`] })
   hosts.push(h3)
-  const why = async () => (await cluster.tasks.list({ service: 'web' })).items.map((task) => task.why).join()
+  const reasons = async () => (await cluster.tasks.list({ service: 'web' })).items.map((task) => task.why).join()
   t.ok(
-    await eventually('the task says why it waits', async () => /overlaps .* the Docker network bridge; remove/.test(await why())),
+    await eventually('the task says why it waits', async () =>
+      /overlaps .* the Docker network bridge; remove/.test(await reasons()),
+    ),
   )
 })
 

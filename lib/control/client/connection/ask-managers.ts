@@ -21,7 +21,7 @@ export interface AskOptions {
   readonly random: Random
   readonly signal: AbortSignal | undefined
   /** Called once with the reason if the request has not succeeded after a few seconds. */
-  waits?(why: string): void
+  waits?(reason: string): void
 }
 
 /** When to explain the delay. A user may be waiting at a terminal. */

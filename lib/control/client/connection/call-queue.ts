@@ -86,8 +86,8 @@ export class CallQueue implements ControlCaller {
   }
 }
 
-function busy(method: UnaryMethod, why: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_BUSY', `${method} was not sent: ${why}; make fewer calls at once`, { limit: 'calls' })
+function busy(method: UnaryMethod, reason: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_BUSY', `${method} was not sent: ${reason}; make fewer calls at once`, { limit: 'calls' })
 }
 
 /** The app may reuse a buffer as soon as its call has begun. */

@@ -27,7 +27,7 @@ import {
   restsText,
   trialLeftMs,
   trialMs,
-  whyUnobserved,
+  unobservedReason,
 } from './progress.js'
 import { isAtWork } from './progress-modes.js'
 import { lastLines, lastOutput } from './rollout-end.js'
@@ -315,7 +315,7 @@ class GoalTracker {
     if (isAtWork(service, items) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     const periodMs = ownMs ?? this.#proofMs ?? Math.min(policyMs ?? trialMs, trialMs)
     // A rollout has its own reason.
-    const reason = checked.progress.reason === undefined ? whyUnobserved(checked, reports, periodMs) : undefined
+    const reason = checked.progress.reason === undefined ? unobservedReason(checked, reports, periodMs) : undefined
     const startFailure = startFailureOf(service, items, atMs)
     // The error of a failed wait or rollout has these lines already.
     const keepsWaiting = startFailure !== undefined && failure === undefined && !isUnderWay(service.rollout)

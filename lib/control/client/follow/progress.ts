@@ -103,7 +103,7 @@ export function awaitsReports(
 }
 
 /** Names the first task whose trial waits until its node can observe it. */
-export function whyUnobserved(
+export function unobservedReason(
   { onTrial }: Pick<ProgressCheck, 'onTrial'>,
   reports: Reports,
   monitorMs: number,

@@ -22,7 +22,7 @@ import type { NetworkRouting } from '../../../protocol/contract/networks.js'
 import { hasRole } from '../../../protocol/contract/principal.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
 import { rejectOverQuota } from '../../../protocol/store/resources/namespace/quotas.js'
-import { takesRoutedPlan, whyUnable } from '../../../protocol/store/resources/routed/queries.js'
+import { routingBlocker, takesRoutedPlan } from '../../../protocol/store/resources/routed/queries.js'
 import { rangesOfNetworks, rangesOfRemovedNetworks, rejectOverlap } from '../../../protocol/store/resources/routed/subnets.js'
 import { brokenTunnelsOf } from '../../../protocol/store/resources/routed/tunnels.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -101,7 +101,7 @@ export function presentRouting(view: View, network: RoutedNetwork): NetworkRouti
   return {
     mtu: mtuOf(network.engine),
     nodes: hosts.map((node) => {
-      const [port, obstacle] = [view.routedNode(node.id)?.report.port, whyUnable(view, node, network)]
+      const [port, obstacle] = [view.routedNode(node.id)?.report.port, routingBlocker(view, node, network)]
       const own = blocks.filter((block) => block.node === node.id)
       return {
         name: node.name,

@@ -24,8 +24,8 @@ export async function* accessTask(
   }
   const task = runningTask(view, visibility, ref)
   const node = task.node === undefined ? undefined : view.node(task.node)
-  const rejection = (why: string, what: string): SkeinError =>
-    new SkeinError('ERR_SKEIN_PRECONDITION', `task ${ref}: ${why}`, {
+  const rejection = (reason: string, what: string): SkeinError =>
+    new SkeinError('ERR_SKEIN_PRECONDITION', `task ${ref}: ${reason}`, {
       what,
       reason: what === 'driver' ? 'upgrade-required' : 'task-not-running',
     })

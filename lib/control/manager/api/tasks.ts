@@ -47,7 +47,8 @@ export function taskHandlers(
       }
     },
     'tasks.get': async ({ ref }, context) => presentTask(view(), findTask(within(view(), context), ref), facts()),
-    'tasks.why': async ({ ref }, context) => why(view(), taskToExplain(within(view(), context), ref), facts(), context.principal),
+    'tasks.why': async ({ ref }, context) =>
+      explainTask(view(), taskToExplain(within(view(), context), ref), facts(), context.principal),
   }
 }
 
@@ -232,7 +233,7 @@ function compare(a: string, b: string): number {
   return a < b ? -1 : 1
 }
 
-function why(view: View, record: TaskRecord, deps: ControlDeps, principal: Principal): Why {
+function explainTask(view: View, record: TaskRecord, deps: ControlDeps, principal: Principal): Why {
   const task = presentTask(view, record, deps)
   const history = [...view.tasksOfSlot(record.service, record.slot)]
     .filter((other) => other.generation < record.generation)

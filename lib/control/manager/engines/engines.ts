@@ -232,11 +232,11 @@ export class Engines {
           await abortable(this.#send(node, { method, params }, Math.ceil(withinMs), signal), signal, method),
         )
       } catch (cause) {
-        const why = overdue.aborted ? 'no response in time' : messageOf(cause)
+        const reason = overdue.aborted ? 'no response in time' : messageOf(cause)
         const name = this.#view().node(node)?.name ?? node
         throw new SkeinError(
           'ERR_SKEIN_PRECONDITION',
-          `the engine of ${name}: ${why}`,
+          `the engine of ${name}: ${reason}`,
           { what: 'engine', reason: 'engine-failed' },
           { cause },
         )

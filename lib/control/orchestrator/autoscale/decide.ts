@@ -25,7 +25,7 @@ export interface Scalable {
   /** A version has yet to prove itself, which needs a replica. */
   readonly isOnTrial: boolean
   /** Why a node could not wake the service. */
-  readonly whySleepless: string | undefined
+  readonly wakeBlocker: string | undefined
   /** Undefined if the namespace has capacity for that many replicas. */
   overQuota(replicas: number): string | undefined
 }
@@ -109,7 +109,7 @@ export function decideCount(service: Scalable, load: Load, was: History | undefi
     replicas: most,
     reason: reasonFor(service, { wanted, bounded, latest, peak }),
     obstacle: quota !== undefined || nowMs - history.found.sinceMs >= obstacleMs ? found : count.obstacle,
-    maySleep: autoscale.min === 0 && peak.replicas === 0 && !service.isOnTrial && service.whySleepless === undefined,
+    maySleep: autoscale.min === 0 && peak.replicas === 0 && !service.isOnTrial && service.wakeBlocker === undefined,
     history,
   }
 }
@@ -122,9 +122,9 @@ function historyAt(was: History | undefined, { replicas, obstacle }: Autoscaled,
   return { peaks, replicas, found, cpuHighSinceMs: undefined }
 }
 
-function decideAsleep({ isOnTrial, whySleepless, autoscale, backlog }: Scalable, history: History): Decision {
+function decideAsleep({ isOnTrial, wakeBlocker, autoscale, backlog }: Scalable, history: History): Decision {
   const byJob = (backlog?.jobs ?? 0) > 0 ? `woken by a job in queue ${autoscale.queue?.name}` : ''
-  const reason = whySleepless ?? (isOnTrial ? 'woken to prove a new version' : byJob)
+  const reason = wakeBlocker ?? (isOnTrial ? 'woken to prove a new version' : byJob)
   return { replicas: reason === '' ? 0 : 1, reason, obstacle: undefined, maySleep: false, history }
 }
 
@@ -141,7 +141,7 @@ function withinQuota({ name, count, overQuota }: Scalable, wanted: number): { mo
 }
 
 function obstacleOf(service: Scalable, missing: string | undefined, wanted: number): ScalingObstacle | undefined {
-  const { name, autoscale, running, whySleepless } = service
+  const { name, autoscale, running, wakeBlocker } = service
   // A slow start is no obstacle while its clients still wait.
   const isOverdue = (service.countAgeMs ?? 0) + obstacleMs >= (autoscale.wakeTimeoutMs ?? autoscaleDefaults.wakeTimeoutMs)
   if (autoscale.min === 0 && running === 0 && isOverdue)
@@ -152,8 +152,8 @@ function obstacleOf(service: Scalable, missing: string | undefined, wanted: numb
       kind: 'max',
       text: `the load needs more than the ${autoscale.max} replicas of max; raise it with skein service autoscale ${name} --max N`,
     }
-  return autoscale.min === 0 && whySleepless !== undefined
-    ? { kind: 'sleep', text: `${name} cannot sleep: ${whySleepless}` }
+  return autoscale.min === 0 && wakeBlocker !== undefined
+    ? { kind: 'sleep', text: `${name} cannot sleep: ${wakeBlocker}` }
     : undefined
 }
 

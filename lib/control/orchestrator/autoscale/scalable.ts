@@ -29,12 +29,12 @@ const ordinaryStartMs = 2_000
 /** For this long after growth, a rising rate of requests counts as the same surge. */
 export const surgeMs = 10_000
 
-/** @param nowMs The leader's time. @param whySleepless See `whyNoWaking`. */
+/** @param nowMs The leader's time. @param wakeBlocker See `wakeBlockerOf`. */
 export function scalableOf(
   view: View,
   service: Service,
   nowMs: number,
-  whySleepless: string | undefined,
+  wakeBlocker: string | undefined,
   reports = instantReports,
 ): Scalable | undefined {
   const { id, spec, autoscaled: count, rollout } = service
@@ -69,7 +69,7 @@ export function scalableOf(
     lacksStandIn:
       isRolling && count.replicas === 1 && autoscale.max > 1 && lacksStandIn(new Standings(view, service, nowMs, reports), nowMs),
     isOnTrial: isRolling || !isProven(service),
-    whySleepless,
+    wakeBlocker,
     overQuota(replicas) {
       try {
         admitService(view, { id, spec, resolved: withReplicas(resolved, replicas), isRescue: false })
@@ -101,7 +101,7 @@ function backlogIn({ queues }: View, key: string, nowMs: number): Backlog {
 }
 
 /** The proxy of an earlier release would answer 503 for a sleeping service. */
-export function whyNoWaking(view: View): string | undefined {
+export function wakeBlockerOf(view: View): string | undefined {
   for (const node of view.nodes())
     if (node.state !== 'down' && nodeLevelOf(node, 5) < 5)
       return `node ${node.name} runs an earlier release, which wakes no service; upgrade it`

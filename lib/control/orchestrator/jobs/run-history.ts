@@ -47,7 +47,7 @@ function currentStep(job: Service, run: Run, nowMs: number): PlanStep {
   const isOpen = last?.state === 'running' && last.specVersion === specVersion
   if (outcome.state !== 'running') {
     const { state } = outcome
-    const end = state === 'failed' ? { state, why: clipped(outcome.why), exitCode: outcome.exitCode } : { state }
+    const end = state === 'failed' ? { state, why: clipped(outcome.reason), exitCode: outcome.exitCode } : { state }
     if (isOpen) return record(end)
     // The run may have begun below level 5, or may have ended between two passes.
     const isUnrecorded =

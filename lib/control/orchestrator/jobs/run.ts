@@ -39,7 +39,7 @@ export interface Run extends RunVersion {
 export type RunOutcome =
   | { readonly state: 'running' }
   | { readonly state: 'succeeded'; readonly endedAtMs: number }
-  | { readonly state: 'failed'; readonly endedAtMs: number; readonly why: string; readonly exitCode: number }
+  | { readonly state: 'failed'; readonly endedAtMs: number; readonly reason: string; readonly exitCode: number }
 
 /**
  * A scheduled job follows the version with which its last run began, so an update takes effect at the next run. Every other
@@ -123,12 +123,12 @@ function sortedRun(view: View, version: RunVersion, all: readonly SlotState[]): 
 /** A run ends when no slot is active and no further slot will begin. */
 export function outcomeOf(run: Run): RunOutcome {
   const { service, active, succeeded, failed, overdue } = run
-  if (overdue !== undefined) return { state: 'failed', endedAtMs: overdue.endedAtMs ?? 0, why: overdue.why ?? '', exitCode: 1 }
+  if (overdue !== undefined) return { state: 'failed', endedAtMs: overdue.endedAtMs ?? 0, reason: overdue.why ?? '', exitCode: 1 }
   if (active.length > 0 || nextSlots(run).length > 0) return { state: 'running' }
   const endedAtMs = [...succeeded, ...failed].reduce((latest, task) => Math.max(latest, task.observedAtMs), service.updatedAtMs)
   const [task] = failed
   if (task === undefined) return { state: 'succeeded', endedAtMs }
-  return { state: 'failed', endedAtMs, why: taskText(task), exitCode: task.exitCode || 1 }
+  return { state: 'failed', endedAtMs, reason: taskText(task), exitCode: task.exitCode || 1 }
 }
 
 /** The slots that may begin now. After a slot has failed for good, the job cannot succeed, so only a global job continues. */

@@ -12,7 +12,7 @@ import { Freshness } from '../update.js'
 export interface Obstacle {
   /** `pinned` lasts while the spec does. `restless` ends by itself, and so does `rollout` unless it is paused. */
   readonly kind: 'pinned' | 'rollout' | 'restless' | 'budget'
-  readonly why: string
+  readonly reason: string
 }
 
 export interface Pace {
@@ -35,19 +35,20 @@ export function paceOf(view: View, service: Service, spec: ResolvedServiceSpec):
 
 export function obstacleOf(view: View, service: Service, spec: ResolvedServiceSpec): Obstacle | undefined {
   const pin = service.stopped ? 'it is stopped' : pinOf(service, spec)
-  if (pin !== undefined) return { kind: 'pinned', why: pin }
+  if (pin !== undefined) return { kind: 'pinned', reason: pin }
   const shares = [...sharesOf(view.taskCounts(service.id))].filter(({ node }) => view.node(node)?.state !== 'down')
   if (shares.length === 0) return undefined
-  if (service.rollout !== undefined && !hasEnded(service.rollout)) return { kind: 'rollout', why: 'its rollout has not finished' }
+  if (service.rollout !== undefined && !hasEnded(service.rollout))
+    return { kind: 'rollout', reason: 'its rollout has not finished' }
   const freshness = new Freshness(view, service, spec)
   const isRestless = shares.some(
     (share) =>
       share.holding > share.steady.size || view.node(share.node)?.availability === 'drain' || !freshness.isCurrent(share),
   )
-  if (isRestless) return { kind: 'restless', why: 'some of its tasks are starting, stopping or failing' }
+  if (isRestless) return { kind: 'restless', reason: 'some of its tasks are starting, stopping or failing' }
   const { policy, width } = paceOf(view, service, spec)
   if (width > 0) return undefined
-  return { kind: 'budget', why: `its tasks stop first, and availability.minRunning ${policy.minRunning} lets none stop` }
+  return { kind: 'budget', reason: `its tasks stop first, and availability.minRunning ${policy.minRunning} lets none stop` }
 }
 
 function pinOf(service: Service, spec: ResolvedServiceSpec): string | undefined {

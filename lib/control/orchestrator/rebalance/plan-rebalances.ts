@@ -76,12 +76,12 @@ function advance(pass: Pass, service: Service, spec: ResolvedServiceSpec, record
   if (wave.failure !== undefined) return end(wave.failure)
   if (record.isAutomatic && !spec.placement.rebalance) return end('placement.rebalance was switched off')
   const obstacle = obstacleOf(view, service, spec)
-  if (obstacle !== undefined && obstacle.kind !== 'restless') return end(obstacle.why)
+  if (obstacle !== undefined && obstacle.kind !== 'restless') return end(obstacle.reason)
   if (obstacle !== undefined) {
     // The time to come to rest counts from the end of the wave.
     if (record.moves.length > 0) return step([])
     const untilMs = record.atMs + policy.progressDeadlineMs
-    return nowMs < untilMs ? { ops: [], wakeAtMs: untilMs } : end(obstacle.why)
+    return nowMs < untilMs ? { ops: [], wakeAtMs: untilMs } : end(obstacle.reason)
   }
   const closed = new Set(record.isAutomatic ? pass.unsettled().keys() : [])
   const { worthOf } = new Standings(view, service, nowMs, instantReports)
@@ -98,7 +98,7 @@ export function rebalancePlanOf(view: View, service: Service, nowMs: number): Re
     const reason = { code: 'already-rebalancing' } as const
     return { name, count: 0, moves: [], order, why: legacyServiceText(reason), reason }
   }
-  const why = obstacleOf(view, service, spec)?.why
+  const why = obstacleOf(view, service, spec)?.reason
   if (why !== undefined) return { name, count: 0, moves: [], order, why }
   const { worthOf } = new Standings(view, service, nowMs, instantReports)
   const { count, moves } = new Mover(view, nowMs).movesFor(service, spec, { most: listedMax, worthOf })
@@ -112,6 +112,6 @@ export function rejectBusyRebalance(view: View, service: Service): void {
   const obstacle = obstacleOf(view, service, view.spec(service.id, service.specVersion) as ResolvedServiceSpec)
   if (obstacle === undefined || obstacle.kind === 'pinned' || service.rebalance?.state === 'moving') return
   const remedy = obstacle.kind === 'budget' ? 'lower it, or add replicas' : 'try again afterwards'
-  const message = `service ${service.spec.name} cannot be rebalanced: ${obstacle.why}; ${remedy}`
+  const message = `service ${service.spec.name} cannot be rebalanced: ${obstacle.reason}; ${remedy}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rebalance', reason: 'not-applicable' })
 }

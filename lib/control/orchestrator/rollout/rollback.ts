@@ -34,13 +34,13 @@ export function requestedRollback(view: View, service: Service, to: number | und
 export function requestedAbort(view: View, service: Service): Op {
   const { spec, rollout, kept } = service
   if (rollout === undefined || hasEnded(rollout) || rollout.rollback !== undefined) {
-    const why =
+    const reason =
       rollout === undefined
         ? 'it was never updated'
         : hasEnded(rollout)
           ? 'its last rollout has ended'
           : 'it is being rolled back already'
-    const message = `service ${spec.name} has no update to abort: ${why}; see skein rollout status ${spec.name}`
+    const message = `service ${spec.name} has no update to abort: ${reason}; see skein rollout status ${spec.name}`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no rollout', reason: 'no-rollout' })
   }
   const good = lastGood(kept)
@@ -54,8 +54,8 @@ export function promotionOps(service: Service): readonly Op[] {
   const { id, spec, rollout } = service
   if (rollout?.canary?.stage === 'promoted') return []
   if (rollout === undefined || openCanaryOf(service) === undefined) {
-    const why = rollout?.rollback?.failure === undefined ? '' : `: its update was rolled back (${rollout.rollback.failure})`
-    const message = `service ${spec.name} has no canary to promote${why}; see skein rollout status ${spec.name}`
+    const reason = rollout?.rollback?.failure === undefined ? '' : `: its update was rolled back (${rollout.rollback.failure})`
+    const message = `service ${spec.name} has no canary to promote${reason}; see skein rollout status ${spec.name}`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no canary', reason: 'no-rollout' })
   }
   return [

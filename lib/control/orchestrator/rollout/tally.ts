@@ -72,7 +72,7 @@ export class Tally implements Counts {
   /** Says which task the rollout waits for, because it is unknown whether that task works. */
   unobserved: string | undefined
   /** Why a task may not make way for its successor. */
-  whySpared: string | undefined
+  stopBlocker: string | undefined
   /** Failures that the rollout's record does not have yet, by slot. */
   readonly failures = new Map<number, Failure>()
   /** As in the record, with the new failures. */
@@ -156,9 +156,9 @@ export class Tally implements Counts {
   }
 
   /** Notes that a task may not make way for its successor. It may once an unknown task reports, or a rebooting host is back. */
-  noteSpared({ why, awaited }: StopVerdict): void {
-    this.whySpared = why
-    if (why === undefined || (awaited !== undefined && this.noteUnknown(awaited)) || this.#rebooting === undefined) return
+  noteSpared({ reason, awaited }: StopVerdict): void {
+    this.stopBlocker = reason
+    if (reason === undefined || (awaited !== undefined && this.noteUnknown(awaited)) || this.#rebooting === undefined) return
     this.wakeAtMs = earlier(this.wakeAtMs, this.#context.standings.rebootEndMs(this.#rebooting))
     this.unobserved ??= `waits for ${nameOf(this.#context, this.#rebooting)}, whose host is rebooting`
   }

@@ -145,8 +145,8 @@ function stuck(context: RolloutContext, rollout: Rollout, step: RolloutStep, { r
   const { view, service, policy, nowMs } = context
   // Data may take hours to return from a backup. A rollback would undo the change that lets it return, such as a new constraint.
   const [hold] = (view.cluster?.rebuild ? pendingTasks(view, service.id) : []).flatMap((each) => {
-    const why = rebuildHold(view, each)
-    return why === undefined ? [] : `slot ${each.slot} ${why}`
+    const reason = rebuildHold(view, each)
+    return reason === undefined ? [] : `slot ${each.slot} ${reason}`
   })
   if (hold !== undefined) return record(context, rollout, { ...step, reason: hold })
   const stuckSinceMs = rollout.stuckSinceMs ?? nowMs
@@ -217,13 +217,13 @@ function leftBehind({ view, service }: RolloutContext, slots: number): Failure {
   }
 }
 
-function obstacleOf({ view, service, policy }: RolloutContext, { serving, open, failed, whySpared }: Tally): string {
+function obstacleOf({ view, service, policy }: RolloutContext, { serving, open, failed, stopBlocker }: Tally): string {
   if (open === 0 && failed.size > 0) return 'the version has run healthy in no slot'
   const report = obstacleFor(view, service)
   const reasons = report === undefined ? absentHomeOf(view, service.id) : [summaryOf(report)]
   if (policy.minRunning > 0 && serving <= policy.minRunning)
     reasons.push(`availability.minRunning is ${policy.minRunning}, so none of the ${serving} running tasks may stop`)
-  return reasons.join('; ') || whySpared || 'no node can take the remaining slots'
+  return reasons.join('; ') || stopBlocker || 'no node can take the remaining slots'
 }
 
 /** Names a slot that cannot start because the node with its data takes no task. */

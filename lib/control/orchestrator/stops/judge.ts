@@ -16,7 +16,7 @@ export interface StopVerdict {
   readonly going: readonly Task[]
   readonly spared: readonly Task[]
   /** Why the first of them is spared. */
-  readonly why: string | undefined
+  readonly reason: string | undefined
   /** An unknown task that keeps them from going. */
   readonly awaited?: Task | undefined
   /** `availability.minRunning` does not let all candidates go, even if every unknown task works. */
@@ -31,7 +31,7 @@ export function judgeStops(standings: Standings, candidates: readonly Task[], pu
   const { spec, policy } = standings
   const ranked = inOrderOfGoing(standings, candidates)
   const best = ranked.at(-1)
-  if (best === undefined) return { going: [], spared: [], why: undefined, isOverBudget: false }
+  if (best === undefined) return { going: [], spared: [], reason: undefined, isOverBudget: false }
   const leaving = new Set(ranked.map(({ slot }) => slot))
   const isBestNeeded = purpose === 'remove' || isLastThatWorks(standings, best, leaving)
   const isReady = (task: Task): boolean => standings.works(task) === 'yes'
@@ -45,17 +45,17 @@ export function judgeStops(standings: Standings, candidates: readonly Task[], pu
     return isBusy ? `${spec.name}.${task.slot} runs a job` : undefined
   }
   const [going, spared]: [Task[], Task[]] = [[], []]
-  let why: string | undefined
+  let reason: string | undefined
   for (const task of ranked) {
     const obstacle = obstacleTo(task)
-    why ??= obstacle
+    reason ??= obstacle
     if (obstacle !== undefined) spared.push(task)
     else {
       going.push(task)
       if (isReady(task)) ready--
     }
   }
-  if (why === undefined) return { going, spared, why, isOverBudget: false }
+  if (reason === undefined) return { going, spared, reason, isOverBudget: false }
   const gone = new Set(going)
   const mayWork = (task: Task): boolean => standings.works(task) !== 'no'
   const isOverBudget =
@@ -64,9 +64,9 @@ export function judgeStops(standings: Standings, candidates: readonly Task[], pu
     const isOther = task.slot !== best.slot && isMeantToRun(task) && !isOver(task) && !gone.has(task)
     const uncertainty = isOther ? standings.uncertaintyOf(task) : undefined
     if (uncertainty !== undefined)
-      return { going, spared, why: `${why}; ${waitText(standings.view, task, uncertainty)}`, awaited: task, isOverBudget }
+      return { going, spared, reason: `${reason}; ${waitText(standings.view, task, uncertainty)}`, awaited: task, isOverBudget }
   }
-  return { going, spared, why, isOverBudget }
+  return { going, spared, reason, isOverBudget }
 }
 
 /** Such a task may stay unknown indefinitely, so it is not kept for the sake of other unknown tasks. */

@@ -115,7 +115,7 @@ function obstacleToStop(view: View, transfer: Transfer, nowMs: number, reports: 
   // A rollout would take the stop for a failure of its version.
   const updated = running.find(({ service }) => isUnderWay(view.service(service)?.rollout))
   if (updated !== undefined) return { code: 'awaiting-rollout', task: nameOfTask(view, updated) }
-  const why = stopObstacleOf(view, names, nowMs, reports)?.why
+  const why = stopObstacleOf(view, names, nowMs, reports)?.reason
   return why === undefined ? undefined : { code: 'blocked', why }
 }
 

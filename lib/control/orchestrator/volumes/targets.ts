@@ -127,7 +127,7 @@ export function stopObstacleOf(
   for (const id of new Set(stopping.map(({ service }) => service))) {
     const [service, own] = [view.service(id), stopping.filter((task) => task.service === id)]
     const verdict = service && judgeStops(new Standings(view, service, nowMs, reports), own, 'replace')
-    if (verdict?.why !== undefined) return verdict
+    if (verdict?.reason !== undefined) return verdict
   }
   return undefined
 }

@@ -88,7 +88,9 @@ export function opsAfterSetback(transfer: Transfer, { why, isFinal, errorsInARow
 }
 
 /** Lets the tasks run on the source again. */
-export function opsToResume({ id, phase, interruptions }: Transfer, why: string): readonly Op[] {
+export function opsToResume({ id, phase, interruptions }: Transfer, reason: string): readonly Op[] {
   if (interruptions + 1 < interruptionsMax) return [{ op: 'transfer.step', id, from: phase, to: 'copying' }]
-  return [{ op: 'transfer.abandon', id, as: 'failed', reason: `the last pass was interrupted ${interruptionsMax} times: ${why}` }]
+  return [
+    { op: 'transfer.abandon', id, as: 'failed', reason: `the last pass was interrupted ${interruptionsMax} times: ${reason}` },
+  ]
 }

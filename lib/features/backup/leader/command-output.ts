@@ -13,8 +13,8 @@ const emptyGzip = /^1f8b0800.{12}03000{16}$/
 const startBytes = 21
 
 /** An error after which the backup reads the volume again. */
-export function again(why: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_BUSY', why, { limit: 'backup' })
+export function again(reason: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_BUSY', reason, { limit: 'backup' })
 }
 
 /**

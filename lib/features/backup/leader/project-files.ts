@@ -26,7 +26,7 @@ import { readFiles } from '../../volumes/stacks/read-files.js'
 import { plannedIn } from '../../volumes/transfers/adopt.js'
 import { throwIfAborted } from '../off-site/target.js'
 
-const whyCharsMax = 300
+const reasonCharsMax = 300
 
 /**
  * The files that a run saves. Their mounts are also listed as left out, because a client of an earlier release ignores `files`.
@@ -106,7 +106,7 @@ export async function* archiveFiles(
     }
   } catch (error) {
     throwIfAborted(signal)
-    why = `the project path ${path} cannot be read: ${messageOf(error).slice(0, whyCharsMax).toWellFormed()}`
+    why = `the project path ${path} cannot be read: ${messageOf(error).slice(0, reasonCharsMax).toWellFormed()}`
   }
   if (why !== stackNodeOf(store.view(), of)?.unsaved.find((each) => each.path === path)?.why)
     await store.submit([{ op: 'stackNode.filesRead', ...of, path, ...(why && { why }) }], { by: 'leader', signal })

@@ -64,8 +64,8 @@ function* findProblems({ view, wallMs }: Facts): Generator<Found> {
   if (schedule === undefined) return
   const { good, running, ended, verified, pruned } = history
   const age = good?.run ? `the last successful backup is ${ageText(wallMs - good.atMs)} old` : 'there is no successful backup'
-  const problem = (subject: string, title: string, why: string, remedy: string): Found => {
-    return { id: `backup/${subject}`, kind: 'backup', severity: 'warning', title, detail: joined(why, age), remedy }
+  const problem = (subject: string, title: string, reason: string, remedy: string): Found => {
+    return { id: `backup/${subject}`, kind: 'backup', severity: 'warning', title, detail: joined(reason, age), remedy }
   }
   if (schedule.isPaused) {
     const remedy = 'run skein backups resume, unless this cluster is a test restore'

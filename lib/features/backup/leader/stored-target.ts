@@ -46,8 +46,8 @@ export function guardedTarget(deps: FeatureDeps, stored: StoredTarget): Target {
   if (!isDirectory(stored.url)) return target
   const check = async (signal: AbortSignal | undefined): Promise<void> => {
     if ((await markerOf(target, signal)) === stored.marker) return
-    const why = `${deps.status().name} does not see the schedule's ${markerKey} there; mount the directory on every manager, or unschedule first for a new disk`
-    throw targetFault(target.url, why)
+    const reason = `${deps.status().name} does not see the schedule's ${markerKey} there; mount the directory on every manager, or unschedule first for a new disk`
+    throw targetFault(target.url, reason)
   }
   return {
     ...target,
@@ -98,15 +98,15 @@ export async function markTarget(
   const { url } = target
   if (!isDirectory(url)) await proveListing(target, signal)
   for (const id of isDirectory(url) ? deps.managers().filter((each) => each !== deps.node) : []) {
-    const why = await deps.forward(id, 'backups.marker', { url }, headOf('backups.schedule', { signal })).then(
+    const reason = await deps.forward(id, 'backups.marker', { url }, headOf('backups.schedule', { signal })).then(
       (seen) => (seen === marker ? undefined : 'does not see the same directory; mount it there, or use an s3: URL'),
       (error: unknown) =>
         isInUse && !isSkeinError(error, 'ERR_SKEIN_STORAGE')
           ? undefined
           : `cannot confirm that it sees the directory: ${messageOf(error)}`,
     )
-    if (why === undefined) continue
-    const message = `${url}: any manager can become the leader, and ${deps.store.view().node(id)?.name ?? id} ${why}`
+    if (reason === undefined) continue
+    const message = `${url}: any manager can become the leader, and ${deps.store.view().node(id)?.name ?? id} ${reason}`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'marker', reason: 'misconfigured' })
   }
   return marker

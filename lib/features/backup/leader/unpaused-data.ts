@@ -168,7 +168,7 @@ export class UnpausedData {
 
   /** Looks in the task, because an image's VOLUME may cover a part of the volume. */
   async #find(node: Node, task: string, path: string, signal: AbortSignal): Promise<'present' | 'missing' | 'hidden'> {
-    const failure = (why: string) => again(`the task could not be checked for ${path}: ${why}`)
+    const failure = (reason: string) => again(`the task could not be checked for ${path}: ${reason}`)
     const code = await this.#exitCodeOf(['/bin/sh', '-c', findPath, 'sh', path], node, task, signal).catch((error: unknown) => {
       throw failure(withoutScopes(messageOf(error)))
     })

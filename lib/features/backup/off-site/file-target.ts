@@ -34,7 +34,7 @@ export function fileTarget(url: string, root: string): Target {
     } catch (error) {
       if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
       const code = codeOf(error)
-      throw (outageCodes.has(code) ? targetOutage : targetFault)(url, whyOf(code), error)
+      throw (outageCodes.has(code) ? targetOutage : targetFault)(url, reasonOf(code), error)
     }
   }
   return {
@@ -93,7 +93,7 @@ function unless(code: string): (error: unknown) => undefined {
   }
 }
 
-function whyOf(code: unknown): string {
+function reasonOf(code: unknown): string {
   if (code === 'ENOSPC' || code === 'EDQUOT') return `${targetFullMessage} (${code})`
   if (code === 'ENOENT' || code === 'ENOTDIR') return 'there is no such directory; create it, or mount it'
   return `the directory cannot be used (${String(code)}); check its mount, and that this user may read and write there`

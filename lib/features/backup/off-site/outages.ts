@@ -13,8 +13,8 @@ const retryAfterMs = 10_000
 const outages = new WeakSet<SkeinError>()
 
 /** A failure that may pass without anybody's help, unlike wrong credentials or a full disk. */
-export function targetOutage(location: string, why: string, cause?: unknown): SkeinError {
-  const error = targetFault(location, why, cause)
+export function targetOutage(location: string, reason: string, cause?: unknown): SkeinError {
+  const error = targetFault(location, reason, cause)
   outages.add(error)
   return error
 }

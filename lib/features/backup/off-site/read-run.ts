@@ -116,8 +116,8 @@ async function choose(target: Target, runs: readonly ListedRun[], o: Opener): Pr
     const lack = other?.manifest
       ? 'lacks a volume; name it with --run to use the rest'
       : 'has no manifest, so it is still running or was never finished'
-    const why = other === undefined ? 'check the URL with `skein backups ls`' : `${other.name} ${lack}`
-    const message = `${target.url}: there is no complete backup${o.run === undefined ? '' : ` ${o.run}`}; ${why}`
+    const reason = other === undefined ? 'check the URL with `skein backups ls`' : `${other.name} ${lack}`
+    const message = `${target.url}: there is no complete backup${o.run === undefined ? '' : ` ${o.run}`}; ${reason}`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'run', ref: o.run ?? 'newest' })
   }
   if (newest.length === 1) return { run: first }

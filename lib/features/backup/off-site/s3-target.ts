@@ -81,10 +81,10 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
     for (let attempt = 1; ; attempt++) {
       const response = await send(request).catch((cause: unknown) => ({ cause }))
       throwIfAborted(request.signal)
-      let why = 'the server has sent an incomplete list; check that AWS_ENDPOINT_URL names an S3 server'
+      let reason = 'the server has sent an incomplete list; check that AWS_ENDPOINT_URL names an S3 server'
       if ('cause' in response) {
-        why = `the connection to the server has failed (${String(codeOf(response.cause))}); check the network and AWS_ENDPOINT_URL`
-        if (!known.hasResponded && attempt >= firstAttempts) throw targetFault(url, why, response.cause)
+        reason = `the connection to the server has failed (${String(codeOf(response.cause))}); check the network and AWS_ENDPOINT_URL`
+        if (!known.hasResponded && attempt >= firstAttempts) throw targetFault(url, reason, response.cause)
       } else {
         known.hasResponded = true
         const value = response.status < 300 ? read(response.body) : undefined
@@ -92,13 +92,13 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
         const code = /^\w{1,64}$/.exec(textIn(response.body, 'Code'))?.[0] ?? ''
         if (response.status === 404 && code === 'NoSuchKey' && request.method !== 'PUT') return undefined
         if (response.status >= 300)
-          why = describeS3Error(response.status, code, providerMessage(textIn(response.body, 'Message'), secrets))
+          reason = describeS3Error(response.status, code, providerMessage(textIn(response.body, 'Message'), secrets))
         if (response.status >= 300 && !isPassing(response.status, code)) {
           if (learnFrom(response, code, attempt)) continue
-          throw targetFault(url, why)
+          throw targetFault(url, reason)
         }
       }
-      if (attempt >= limits.attempts) throw targetOutage(url, `after ${attempt} attempts, ${why}`)
+      if (attempt >= limits.attempts) throw targetOutage(url, `after ${attempt} attempts, ${reason}`)
       await pause(clock, backoffMs(attempt - 1, limits, systemRandom), request.signal)
     }
   }

@@ -27,8 +27,8 @@ export const objectBytesMax = 64 * 1024 * 1024
 
 export const targetFullMessage = 'the target is full; free some space there, or keep fewer backups'
 
-export function targetFault(location: string, why: string, cause?: unknown): SkeinError {
-  return new SkeinError('ERR_SKEIN_STORAGE', `${location}: ${why}`, { file: location }, { cause })
+export function targetFault(location: string, reason: string, cause?: unknown): SkeinError {
+  return new SkeinError('ERR_SKEIN_STORAGE', `${location}: ${reason}`, { file: location }, { cause })
 }
 
 export function throwIfAborted(signal: AbortSignal | undefined): void {

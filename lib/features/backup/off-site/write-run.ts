@@ -303,11 +303,11 @@ async function checkedObjects(target: Target, run: string, sizes: ReadonlyMap<st
   for (const [name, sentBytes] of sizes) {
     const storedBytes = objects.get(name)?.sizeBytes
     if (storedBytes === sentBytes) continue
-    const why =
+    const reason =
       storedBytes === undefined
         ? 'has vanished during the backup; check the mount, and what else deletes there'
         : `has ${storedBytes} bytes, but ${sentBytes} were uploaded; check the storage server, and any proxy in front of it`
-    throw targetFault(target.url, `${keyOf(run, name)} ${why}`)
+    throw targetFault(target.url, `${keyOf(run, name)} ${reason}`)
   }
   return objects
 }

@@ -26,12 +26,12 @@ export function locate(view: View, blob: StoredBlob, reader: string, openSecret:
   const live = liveHolders(view, blob)
   if (file === undefined || live.length === 0) {
     const names = blob.holders.flatMap((id) => view.node(id)?.name ?? [])
-    const why = blob.isRestored
+    const reason = blob.isRestored
       ? 'the backup did not hold it'
       : names.length > 0
         ? `${names.join(' and ')} had it`
         : 'it was lost'
-    const message = `blob ${shortDigest(digest)} is on no node that is up: ${why}; deploy or push it again`
+    const message = `blob ${shortDigest(digest)} is on no node that is up: ${reason}; deploy or push it again`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'blob', reason: 'data-unavailable' })
   }
   const turned = reader.charCodeAt(0) % 2 === 0 ? live : live.toReversed()

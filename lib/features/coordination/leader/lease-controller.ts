@@ -222,11 +222,11 @@ export class LeaseController implements Controller {
     )
   }
 
-  async #end(tracked: Tracked, why: 'expired' | 'died'): Promise<void> {
+  async #end(tracked: Tracked, reason: 'expired' | 'died'): Promise<void> {
     if (tracked.isEnding) return
     tracked.isEnding = true
     const [{ store, clock }, { id: lease, namespace }] = [this.#deps, tracked.lease]
-    const reserveMs = why === 'expired' ? await reserveMsOf(this.#deps, store.view(), lease) : undefined
+    const reserveMs = reason === 'expired' ? await reserveMsOf(this.#deps, store.view(), lease) : undefined
     const end = { op: 'lease.end', lease, ...(reserveMs !== undefined && { reserveMs }), ...inNamespace(namespace) } as const
     while (this.#tracked.has(lease)) {
       try {

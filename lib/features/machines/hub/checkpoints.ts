@@ -77,8 +77,9 @@ export class Checkpoints {
     const isDone = (): boolean => (this.#deps.store.view().machines.get(name)?.checkpoint?.index ?? 0) >= lastIndex
     await this.#writing.get(name)
     if (!isDone() && !this.#isResting(name)) await (this.#writing.get(name) ?? this.#start(copy))
-    const why = isDone() ? undefined : this.failureOf(name)
-    if (why !== undefined) throw new SkeinError('ERR_SKEIN_MACHINE_FAILED', why, { machine: plainName(name), step: 'snapshot' })
+    const reason = isDone() ? undefined : this.failureOf(name)
+    if (reason !== undefined)
+      throw new SkeinError('ERR_SKEIN_MACHINE_FAILED', reason, { machine: plainName(name), step: 'snapshot' })
   }
 
   #isResting(name: string): boolean {

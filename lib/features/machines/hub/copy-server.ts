@@ -288,9 +288,10 @@ async function checkSound(deps: MachineDeps, copy: Copy, head: CallHead, index =
   }
 }
 
-/** @param why The error of the app's snapshot. Without one, the checkpoint is on its way. */
-function notOpen(name: string, why: string | undefined): SkeinError {
-  if (why !== undefined) return new SkeinError('ERR_SKEIN_MACHINE_FAILED', why, { machine: plainName(name), step: 'snapshot' })
+/** @param reason The error of the app's snapshot. Without one, the checkpoint is on its way. */
+function notOpen(name: string, reason: string | undefined): SkeinError {
+  if (reason !== undefined)
+    return new SkeinError('ERR_SKEIN_MACHINE_FAILED', reason, { machine: plainName(name), step: 'snapshot' })
   const message = `machine ${plainName(name)}: its initial state is not stored yet, so the command was not written; try again, or allow a longer deadlineMs`
   return new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'machine checkpoint' })
 }

@@ -111,8 +111,8 @@ async function hostReports(
   node?: string,
 ): Promise<readonly HostReport[]> {
   const hosts = nodes.filter((each) => each.state === 'ready' && engineDriverOf(each) !== undefined)
-  const unchecked = (why: string, remedy: string): readonly HostReport[] =>
-    hosts.map(({ id, name }) => ({ node: id, nodeName: name, problems: uncheckedHost(why, remedy) }))
+  const unchecked = (reason: string, remedy: string): readonly HostReport[] =>
+    hosts.map(({ id, name }) => ({ node: id, nodeName: name, problems: uncheckedHost(reason, remedy) }))
   if (hosts.length === 0 || isStale) return unchecked('the cluster has no quorum', 'try again')
   return await checkHosts(flow, node).catch((error: unknown) => {
     if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) return unchecked('a manager runs an older release', 'upgrade it')

@@ -65,8 +65,8 @@ export function notesOn(
   const notes = [...groups.values()].map((group) => {
     const [first] = group as [Difference]
     const { file, ...location } = origin.locationOf(first.setting)
-    const why = shown.named(first.setting.path === 'task.env' ? describeVariables(group) : describeDifference(first))
-    return { ...location, why: `Compose ${why}`, ...(file !== shown.named(shown.files[0] ?? '') && { file }) }
+    const reason = shown.named(first.setting.path === 'task.env' ? describeVariables(group) : describeDifference(first))
+    return { ...location, why: `Compose ${reason}`, ...(file !== shown.named(shown.files[0] ?? '') && { file }) }
   })
   if (notes.length === 0 || isDeepStrictEqual(swarm.files, compose.files)) return notes
   const listed = ({ files }: ParsedFiles): string => files.map((file) => relative(origin.dir, file)).join(', ')

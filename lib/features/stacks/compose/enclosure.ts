@@ -47,10 +47,10 @@ export function enclosedBuild(
   const path = resolve(context, dockerfile)
   const data = files.get(path)
   if (dockerfileInline === undefined && data === undefined) {
-    const why = `${path} cannot be read (${notEnclosedMessage})`
+    const reason = `${path} cannot be read (${notEnclosedMessage})`
     return hasImage
-      ? warn(at, `${why}; the image is pulled instead`, findings)
-      : recordError(at, `${why}; add it, or give \`image\``, findings)
+      ? warn(at, `${reason}; the image is pulled instead`, findings)
+      : recordError(at, `${reason}; add it, or give \`image\``, findings)
   }
   const prefix = prefixOf(context)
   const inside = [...files].filter(([each]) => each.startsWith(prefix))

@@ -25,7 +25,7 @@ import { readStackNetworks, type StackNetworks } from './service/networks.js'
 import type { DesiredPayload } from './service/payloads.js'
 import { readStackVolumes, type StackVolumes } from './service/volumes.js'
 import { type Request, type Settings, settingsOf, standardInput } from './settings.js'
-import { type Content, Contents, type ReadFile, whyUnreadable } from './source/contents.js'
+import { type Content, Contents, type ReadFile, readFailureReason } from './source/contents.js'
 import { envFileBytesMax } from './source/env-file.js'
 import { textOf } from './source/services.js'
 import { entryOf } from './source/source.js'
@@ -302,7 +302,7 @@ export async function readContent(path: string, read: ReadFile): Promise<Content
   } catch (error) {
     // A directory counts as absent, because `.env` is often a Python virtual environment.
     const isAbsent = ['ENOENT', 'ENOTDIR', 'EISDIR', notEnclosed].includes(String(codeOf(error)))
-    return { why: `cannot be read (${whyUnreadable(error)})`, isAbsent }
+    return { why: `cannot be read (${readFailureReason(error)})`, isAbsent }
   }
 }
 
@@ -332,19 +332,19 @@ async function readPayloadFile(
     if (data.length <= bytesMax) return data
     findings.problems.push({ ...at, why: `${path} is larger than ${bytesMax} bytes` })
   } catch (error) {
-    findings.problems.push({ ...at, why: `${path} cannot be read (${whyUnreadable(error)})` })
+    findings.problems.push({ ...at, why: `${path} cannot be read (${readFailureReason(error)})` })
   }
   return undefined
 }
 
 async function readText(file: string, cwd: string, read: ReadFile): Promise<string> {
-  const invalid = (why: string, cause?: unknown): SkeinError =>
-    new SkeinError('ERR_SKEIN_INVALID_STACK', `${shown(file)}: ${why}; nothing was created`, { file }, { cause })
+  const invalid = (reason: string, cause?: unknown): SkeinError =>
+    new SkeinError('ERR_SKEIN_INVALID_STACK', `${shown(file)}: ${reason}; nothing was created`, { file }, { cause })
   let bytes: Uint8Array
   try {
     bytes = await read(file === standardInput ? file : resolve(cwd, file), sizeBytesMax + 1)
   } catch (error) {
-    throw invalid(`cannot be read (${whyUnreadable(error)})`, error)
+    throw invalid(`cannot be read (${readFailureReason(error)})`, error)
   }
   if (bytes.length > sizeBytesMax) throw invalid(`larger than ${sizeBytesMax} bytes`)
   const text = textOf(decodeText(bytes))

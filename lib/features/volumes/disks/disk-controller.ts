@@ -21,7 +21,7 @@ import type { Change } from '../../../protocol/store/watch/changes.js'
 import { explainOps } from '../transfers/admit.js'
 import { askWithinMs } from '../transfers/passes.js'
 import { foundOps, goneSpares, missingNotes, outdatedNotes, strayNotes } from './copies.js'
-import { holdWhy } from './holds.js'
+import { writeHoldReason } from './holds.js'
 import { bindingsByNode, measuredOps } from './sizes.js'
 
 interface DiskDeps extends ControllerDeps {
@@ -143,8 +143,8 @@ export class DiskController {
     const waiting = report.fillers.length === 0 ? [] : [...store.view().tasksOfNode(node)]
     await this.loop.submit(
       waiting.flatMap((task) => {
-        const why = task.observed === 'preparing' ? holdWhy(store.view(), task, 'disk') : undefined
-        return why === undefined ? [] : explainOps(store.view(), task, why)
+        const reason = task.observed === 'preparing' ? writeHoldReason(store.view(), task, 'disk') : undefined
+        return reason === undefined ? [] : explainOps(store.view(), task, reason)
       }),
     )
   }

@@ -32,10 +32,10 @@ export function holdsOn(view: View, { node = '', service }: Task): readonly Writ
 }
 
 /** Undefined if no hold of this cause applies. */
-export function holdWhy(view: View, task: Task, cause: WriteHold['cause']): string | undefined {
+export function writeHoldReason(view: View, task: Task, cause: WriteHold['cause']): string | undefined {
   const service = view.service(task.service)
   const isHeld = holdsOn(view, task).some((hold) => hold.cause === cause)
   if (!isHeld || service === undefined) return undefined
-  const why = cause === 'quota' ? excessOf(view, namespaceOf(service)) : "its service was filling the node's disk"
-  return why && `${why}; ${remedyOf(cause, service.spec.name)}`
+  const reason = cause === 'quota' ? excessOf(view, namespaceOf(service)) : "its service was filling the node's disk"
+  return reason && `${reason}; ${remedyOf(cause, service.spec.name)}`
 }

@@ -11,7 +11,7 @@ import { slotOf } from './facts.js'
 export interface Eviction {
   readonly spare: Spare
   /** Completes "deleted early, because". */
-  readonly why: string
+  readonly reason: string
 }
 
 const diskShare = 0.1
@@ -32,10 +32,10 @@ export function evictionsOf(view: View, nowMs: number): readonly Eviction[] {
   const evict = (
     keyOf: (spare: Spare) => unknown,
     surplusOf: (group: readonly Spare[]) => readonly Spare[],
-    why: string,
+    reason: string,
   ): void => {
     const surplus = new Set(groupsOf(left, keyOf).flatMap(surplusOf))
-    for (const spare of surplus) evictions.push({ spare, why })
+    for (const spare of surplus) evictions.push({ spare, reason })
     left = left.filter((spare) => !surplus.has(spare))
   }
   // The largest stays, so that a crash loop cannot displace the real data.

@@ -35,9 +35,9 @@ export async function rejectDroppedDatabase(deps: Deps, service: Service | undef
   if (found === undefined) return
   const declared = imagePathsOf(found.volumes ?? [])
   const dropped = bindings.filter(({ name }) => !declared.includes(pathOf(name)))
-  const why = await rejectionReason(deps, service, next, dropped)
-  if (why !== undefined)
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', `${next.name} was not updated: ${why}`, {
+  const reason = await rejectionReason(deps, service, next, dropped)
+  if (reason !== undefined)
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `${next.name} was not updated: ${reason}`, {
       what: 'volume',
       reason: 'data-would-be-hidden',
     })

@@ -35,8 +35,8 @@ export function retiredEvent(view: View, retired: Retired): Op {
   return { op: 'events.add', events: [{ ...event, ...inNamespace(namespaceOfData(view, name)) }] }
 }
 
-export function evictedEvent({ id, names: [name = ''], nodeName, namespace }: Spare, why: string): Op {
-  const detail = `${id} on ${nodeName} was deleted early, because ${why}`
+export function evictedEvent({ id, names: [name = ''], nodeName, namespace }: Spare, reason: string): Op {
+  const detail = `${id} on ${nodeName} was deleted early, because ${reason}`
   return {
     op: 'events.add',
     events: [{ kind: 'volume', action: 'evicted', name: unscopedData(name), detail, ...inNamespace(namespace) }],

@@ -46,7 +46,7 @@ export function planSlotVolumes(view: View, nowMs: number): readonly Op[] {
     return transfer === undefined ? opsOfBinding(view, { binding, automatic, node }) : opsOfTransfer(view, transfer)
   })
   const ofRetired = [...view.spares()].flatMap((spare) => opsOfRetired(view, spare))
-  const evictions = evictionsOf(view, nowMs).flatMap(({ spare, why }): Op[] => [dropOp(spare), evictedEvent(spare, why)])
+  const evictions = evictionsOf(view, nowMs).flatMap(({ spare, reason }): Op[] => [dropOp(spare), evictedEvent(spare, reason)])
   return [...ofBindings, ...ofRetired, ...evictions]
 }
 

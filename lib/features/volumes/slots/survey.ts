@@ -50,13 +50,13 @@ export function surveyOps(view: View, { node, found, before }: Survey): readonly
       usersOf(view, binding).every(({ observed }) => isTerminal(observed)),
   )
   const goneSpares = retiredOn(view, node).filter((spare) => before.has(spare) && !present.has(spare.sources[0] ?? ''))
-  const why = 'its disk ran low, or the volume was removed by hand'
+  const reason = 'its disk ran low, or the volume was removed by hand'
   const recorded = recordedBySource(view)
   return [
     ...goneBindings.map(({ name }): Op => ({ op: 'volume.forget', name })),
     ...goneSpares.flatMap((spare): Op[] => [
       { op: 'spare.forget', id: spare.id },
-      ...(spare.retired?.diskBytes === undefined ? [] : [evictedEvent(spare, why)]),
+      ...(spare.retired?.diskBytes === undefined ? [] : [evictedEvent(spare, reason)]),
     ]),
     ...found.flatMap((volume) => foundOps(view, node, volume, { found, binding: recorded.get(volume.name) })),
   ]

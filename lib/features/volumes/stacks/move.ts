@@ -42,10 +42,10 @@ export function nodeForStack(view: View, stack: StackNode, planned: readonly Tra
   const [from, names] = [view.nodeByName(stack.node), movingWith(view, stack)]
   const [best] = targetsFor(view, names, from?.id, planned, stack)
   if (best !== undefined) return best
-  const [why = 'there is no other node'] = [...view.nodes()].flatMap((node) =>
+  const [reason = 'there is no other node'] = [...view.nodes()].flatMap((node) =>
     node.id === from?.id ? [] : (absenceOf(node) ?? unsuitabilityOf(view, names, node, stack) ?? []),
   )
-  throw transferError(`no node can take stack ${stack.stack}: ${why}`)
+  throw transferError(`no node can take stack ${stack.stack}: ${reason}`)
 }
 
 /** The operation for a stack without bound data on its node. @throws {SkeinError} ERR_SKEIN_PRECONDITION */

@@ -23,7 +23,7 @@ import { occupantOf } from '../../../protocol/store/resources/transfer/queries.j
 import { dataOfTask, foldersReadBy, hasMarks, homeOf, homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { bindingsOfPath } from '../../../scheduler/index.js'
-import { holdWhy } from '../disks/holds.js'
+import { writeHoldReason } from '../disks/holds.js'
 import { admitSlotVolumes } from '../slots/admit.js'
 import { leftDataOps } from './left-data.js'
 import { displaceOps, rebindOps } from './rebind.js'
@@ -51,11 +51,11 @@ export async function admitTask(
   // The node is about to be told to stop such a task.
   if (task?.node !== ref || node === undefined || isTerminal(task.observed)) return waiting()
   if (homesOfTask(view, task).some((home) => home.node !== ref)) return waiting(displaceOps(view, [task]))
-  const occupied = occupiedWhy(view, task)
+  const occupied = occupiedData(view, task)
   if (occupied !== undefined) return waiting(explainOps(view, task, occupied.why, occupied.name))
   const { mounts = [] } = view.spec(task.service, task.specVersion)?.task ?? {}
   const mayWrite = imagePaths.length > 0 || mounts.some(({ type, readOnly }) => type !== 'tmpfs' && !readOnly)
-  const held = mayWrite ? holdWhy(view, task, 'quota') : undefined
+  const held = mayWrite ? writeHoldReason(view, task, 'quota') : undefined
   if (held !== undefined) return waiting(explainOps(view, task, held))
   const mounted = mountedBy(view, task)
   const sources = mounted.map(({ binding }) => sourceOf(binding.name))
@@ -114,7 +114,7 @@ function checkedDataOf(view: View, task: Task): readonly SlotData[] {
 }
 
 /** A task must not take for its data what a transfer is writing, or has left behind. */
-function occupiedWhy(view: View, task: Task): { readonly name: string; readonly why: string } | undefined {
+function occupiedData(view: View, task: Task): { readonly name: string; readonly why: string } | undefined {
   for (const { name, source } of checkedDataOf(view, task)) {
     const occupant = occupantOf(view, task.node ?? '', source)
     if (occupant === undefined) continue
@@ -154,12 +154,12 @@ function isCandidate(view: View, task: Task, name: string, node: Node): boolean 
 }
 
 /** Only a preparing task can show a reason. A task that was ready before its peer restarted makes way for a new one. */
-export function explainOps(view: View, task: Task, why: string, binding?: string): readonly Op[] {
+export function explainOps(view: View, task: Task, reason: string, binding?: string): readonly Op[] {
   if (task.observed === 'ready') return displaceOps(view, [task])
   const byHand = hasMarks(view) ? '' : '; until all managers are upgraded, create or free the volume by hand'
   const status = taskStatus({
     code: 'waiting-for-data',
-    detail: why + byHand,
+    detail: reason + byHand,
     ...(binding && { source: shownSourceOf(binding) }),
   })
   return task.observed === 'preparing' && task.message !== status.message

@@ -80,7 +80,7 @@ export async function movePlan(
   rejectBusy(view, names)
   // For any other reason than a budget, the move waits before it stops a task.
   const stop = stopObstacleOf(view, names, deps.store.time.now())
-  const obstacle = (await faultOfData(deps, names, from.id, true)) ?? (stop?.isOverBudget ? stop.why : undefined)
+  const obstacle = (await faultOfData(deps, names, from.id, true)) ?? (stop?.isOverBudget ? stop.reason : undefined)
   if (obstacle !== undefined) throw transferError(`the ${describeData(name)} cannot be moved: ${obstacle}`)
   const volumes = await deps.engines.ask(from.id, 'listVolumes', {}, 2 * lookUpMs)
   const parts = sourcesWithData(view, names).map((source) => {

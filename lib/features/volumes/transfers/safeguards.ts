@@ -87,8 +87,8 @@ export async function damageOf(
 ): Promise<string | undefined> {
   const node = nodeOfSpare(store.view(), spare)
   if (spare.expiresAtMs !== undefined || spare.retired || !canCheck(node)) return undefined
-  const why = await engines.ask(node.id, 'checkCopy', { places }, timerMaxMs, signal)
-  return why === null ? undefined : `the snapshot ${spare.id} on ${node.name} fails its check: ${why}`
+  const reason = await engines.ask(node.id, 'checkCopy', { places }, timerMaxMs, signal)
+  return reason === null ? undefined : `the snapshot ${spare.id} on ${node.name} fails its check: ${reason}`
 }
 
 function canCheck(node: Node | undefined): node is Node {

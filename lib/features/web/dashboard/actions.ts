@@ -64,13 +64,16 @@ export async function carryOut(cluster: Cluster, action: Action): Promise<unknow
 
 async function changeJob(cluster: Cluster, { verb, target, id }: Extract<Action, { id: string }>): Promise<void> {
   const { queues, name } = scopeOf(cluster, target)
-  const { change, whyNot } = {
-    retryJob: { change: () => queues.retry(name, { ids: [id], deadlineMs: 10_000 }), whyNot: 'is no longer dead' },
-    promoteJob: { change: () => queues.promote(name, [id]), whyNot: 'is no longer delayed, is reserved for a blocked worker' },
-    cancelJob: { change: () => queues.cancel(name, [id]), whyNot: 'has already finished' },
+  const { change, failureReason } = {
+    retryJob: { change: () => queues.retry(name, { ids: [id], deadlineMs: 10_000 }), failureReason: 'is no longer dead' },
+    promoteJob: {
+      change: () => queues.promote(name, [id]),
+      failureReason: 'is no longer delayed, is reserved for a blocked worker',
+    },
+    cancelJob: { change: () => queues.cancel(name, [id]), failureReason: 'has already finished' },
   }[verb]
   if ((await change()) > 0) return
-  const message = `Nothing was changed: job ${id} ${whyNot}, or was removed.`
+  const message = `Nothing was changed: job ${id} ${failureReason}, or was removed.`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'job', reason: 'not-applicable' })
 }
 

@@ -5,29 +5,29 @@ import { type MetricValues, prometheusText } from './prometheus.js'
 export interface Monitored {
   metrics(): Promise<MetricValues>
   /** Empty while the peer is live. */
-  whyNotLive(): readonly string[]
+  notLiveReasons(): readonly string[]
   /** Empty while the peer is ready. */
-  whyNotReady(): readonly string[]
+  notReadyReasons(): readonly string[]
   /** Empty while the node passes clients to services. */
-  whyNotServing(): Promise<readonly string[]>
+  notServingReasons(): Promise<readonly string[]>
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION */
 export function serveMonitoring(listen: string, peer: Monitored): Promise<HttpServer> {
   const probes = new Map<string, () => readonly string[] | Promise<readonly string[]>>([
-    ['/livez', () => peer.whyNotLive()],
-    ['/readyz', () => peer.whyNotReady()],
-    ['/servingz', () => peer.whyNotServing()],
+    ['/livez', () => peer.notLiveReasons()],
+    ['/readyz', () => peer.notReadyReasons()],
+    ['/servingz', () => peer.notServingReasons()],
   ])
   return serveHttp('monitoring', listen, async ({ method }, response, path) => {
     const probe = probes.get(path)
     if (method !== 'GET' && method !== 'HEAD') {
       sendJson(response.setHeader('allow', 'GET, HEAD'), 405, { error: 'use GET or HEAD' })
     } else if (path === '/metrics') {
-      const [metrics, unserved] = await Promise.all([peer.metrics(), peer.whyNotServing()])
+      const [metrics, unserved] = await Promise.all([peer.metrics(), peer.notServingReasons()])
       const text = prometheusText({
         ...metrics,
-        skein_ready: Number(peer.whyNotReady().length === 0),
+        skein_ready: Number(peer.notReadyReasons().length === 0),
         skein_serving: Number(unserved.length === 0),
       })
       response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }).end(text)

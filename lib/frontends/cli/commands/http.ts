@@ -13,7 +13,7 @@ export function addWhyCommand(program: Command, act: Act): void {
     .command('why <url>')
     .description('troubleshoot a URL: trace it to a task and report the first step that fails')
   addSharedOptions(command.option('--address <ip>', 'use this address for the host instead of resolving it through DNS')).action(
-    act(why),
+    act(explainUrl),
   )
 }
 
@@ -23,7 +23,7 @@ export function addHoldCommands(service: Command, act: Act): void {
   addSharedOptions(service.command('release <service>').description('release held requests early')).action(act(release))
 }
 
-async function why(session: Session, url: string, { address }: { readonly address?: string }): Promise<ExitCode> {
+async function explainUrl(session: Session, url: string, { address }: { readonly address?: string }): Promise<ExitCode> {
   const response = await (await session.cluster()).why(url, { ...session.call, ...(address !== undefined && { address }) })
   const { steps, broken } = response
   if (response.stale === true) session.output.printStale()

@@ -206,12 +206,12 @@ function report(
   name: string,
   ids: readonly string[],
   [verb, done, noun = 'job']: readonly [string, number, string?],
-  whyNot: string,
+  failureReason: string,
 ): ExitCode {
   output.value({ name, [verb]: done }, `queue ${name}: ${verb} ${done} ${noun}${done === 1 ? '' : 's'}`, String(done))
   const missed = new Set(ids).size - done
   if (missed <= 0) return exitCodes.done
-  output.print(`${missed} of the named ${noun}s ${missed === 1 ? 'is' : 'are'} ${whyNot}`)
+  output.print(`${missed} of the named ${noun}s ${missed === 1 ? 'is' : 'are'} ${failureReason}`)
   return exitCodes.failed
 }
 

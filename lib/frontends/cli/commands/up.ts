@@ -6,7 +6,7 @@ import type { Logger } from '../../../base/logger.js'
 import { debugLogger, logLine } from '../../../base/loggers.js'
 import { visible } from '../../../base/text/visible.js'
 import { allNamespaces } from '../../../model/tenants/namespace.js'
-import { whyNotAsRoot } from '../../../peer/directory/owner.js'
+import { rootRejectionReason } from '../../../peer/directory/owner.js'
 import type { PeerOptions } from '../../../peer/options.js'
 import { allOptions } from '../command.js'
 import type { CliDeps, CliSignal, PeerHandle } from '../deps.js'
@@ -145,7 +145,7 @@ async function up(deps: CliDeps, options: UpOptions): Promise<number> {
   })
   try {
     const dir = dataDir(deps, options)
-    const notAsRoot = await whyNotAsRoot(dir)
+    const notAsRoot = await rootRejectionReason(dir)
     if (notAsRoot !== undefined) throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', notAsRoot, { dir })
     const notifyReady = readyNotifier(deps)
     const all = {

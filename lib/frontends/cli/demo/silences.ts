@@ -27,8 +27,8 @@ export async function playSilences({ fleet, cluster, ms, check }: Stage): Promis
           await others.kv.put('behind-its-back', 'written')
           ms.newLeaderAfterSilence = since(fromMs)
           const next = await leaderOf(others, fleet)
-          const why = await polling
-          return next === leader ? `${leader.name} is cut off and still said to lead` : why
+          const reason = await polling
+          return next === leader ? `${leader.name} is cut off and still said to lead` : reason
         } finally {
           await fleet.heal(leader)
         }

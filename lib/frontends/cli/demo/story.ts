@@ -72,19 +72,19 @@ export async function playStory(
   const fleet = await Fleet.open(keep)
   const traffic = await Traffic.open(fleet)
   const check = async (name: string, claim: () => Promise<string | undefined>): Promise<void> => {
-    let why: string | undefined
+    let reason: string | undefined
     try {
       signal.throwIfAborted()
-      why = await Promise.race([claim(), interrupted])
+      reason = await Promise.race([claim(), interrupted])
     } catch (error) {
-      why = messageOf(error)
+      reason = messageOf(error)
     }
     const requests = await traffic.endChapter()
-    why ??= requests.fault
+    reason ??= requests.fault
     const counts = requests.sent === 0 ? '' : ` (${describeCounts(requests)})`
-    checks.push({ name, ok: why === undefined, why: why ?? '' })
-    print(why === undefined ? `✔ ${name}${counts}` : `✖ ${name}: ${why}`)
-    if (why !== undefined) throw new CheckFailed(name)
+    checks.push({ name, ok: reason === undefined, why: reason ?? '' })
+    print(reason === undefined ? `✔ ${name}${counts}` : `✖ ${name}: ${reason}`)
+    if (reason !== undefined) throw new CheckFailed(name)
   }
   // Measure from the start of the process, because the user also waits for the code to load.
   const startedMs = 0

@@ -47,7 +47,7 @@ const fileModes = { secret: '0400', config: '0444' } as const
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 function readLongForm(option: 'secret' | 'config', flag: string): readonly [name: string, file: File] {
-  const invalid = (why: string): SkeinError => rejection(option, flag, why)
+  const invalid = (reason: string): SkeinError => rejection(option, flag, reason)
   let source: string | undefined
   let file: File = {}
   for (const part of flag.split(',')) {
@@ -64,6 +64,6 @@ function readLongForm(option: 'secret' | 'config', flag: string): readonly [name
   return [source, file]
 }
 
-function rejection(option: string, flag: string, why: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `--${option} ${flag}: ${why}`, { option, got: flag })
+function rejection(option: string, flag: string, reason: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `--${option} ${flag}: ${reason}`, { option, got: flag })
 }

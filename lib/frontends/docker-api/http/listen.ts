@@ -132,6 +132,6 @@ function failure(option: string, address: string, cause: unknown): SkeinError {
     const message = `${address} is in use; stop the program that listens there, or choose another ${option === 'path' ? 'path' : 'port'}`
     return new SkeinError('ERR_SKEIN_PORT_IN_USE', message, { address, reason: 'address-taken' }, { cause })
   }
-  const why = code === 'ENOENT' ? `the directory ${dirname(address)} does not exist` : messageOf(cause)
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `cannot listen on ${address}: ${why}`, { option, got: address }, { cause })
+  const reason = code === 'ENOENT' ? `the directory ${dirname(address)} does not exist` : messageOf(cause)
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `cannot listen on ${address}: ${reason}`, { option, got: address }, { cause })
 }

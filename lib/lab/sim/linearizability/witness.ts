@@ -12,7 +12,7 @@ export function describeViolation(key: string, history: readonly Operation[], { 
     ...(earlier > 0 ? [`  … ${earlier} before`] : []),
     ...order.slice(earlier).map((operation) => `  ${describeOperation(operation)}`),
     `Now the key holds ${JSON.stringify(holds)}, and one of these must be next, by their times, but none fits:`,
-    ...stuck.flatMap((operation) => [`  ${describeOperation(operation)}`, `    ${why(operation, holds, history)}`]),
+    ...stuck.flatMap((operation) => [`  ${describeOperation(operation)}`, `    ${explain(operation, holds, history)}`]),
   ].join('\n')
 }
 
@@ -30,7 +30,7 @@ export function describeOperation({ client, op, from, value, ok, refused, invoke
   return `${seconds(invokeUs)}–${until} client ${client}: ${what}${outcome}`
 }
 
-function why({ op, ok, from, value }: Operation, holds: Value, history: readonly Operation[]): string {
+function explain({ op, ok, from, value }: Operation, holds: Value, history: readonly Operation[]): string {
   if (op === 'cas' && ok === false) return `it says that the key did not hold ${JSON.stringify(from)}, but it does`
   if (op === 'put') return 'it fits, but then the rest does not'
   const needed = op === 'get' ? value : (from ?? null)

@@ -221,7 +221,7 @@ export type TakenJob = readonly [
 ]
 
 /** An attempt that its worker must abort. @internal */
-export type Revocation = readonly [id: string, turn: string, why: 'cancelled' | 'replaced']
+export type Revocation = readonly [id: string, turn: string, reason: 'cancelled' | 'replaced']
 
 /**
  * Whether a job can start. `leaseMs` is set if the next job needs a longer lease than the worker's. A worker of 0.5.0 reads the

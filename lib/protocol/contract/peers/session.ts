@@ -62,7 +62,7 @@ export interface ReportedGap {
   readonly why: string
 }
 
-export const gapWhyMax = 255
+export const gapReasonMax = 255
 
 export interface SessionHello {
   readonly description: NodeDescription

@@ -137,8 +137,8 @@ export class Proposals {
   }
 
   /** Fails all proposals after a step-down or stop. Their outcome is unknown, because another leader may commit them. */
-  failAll(why: string, cause?: unknown): void {
-    for (const index of [...this.#waiting.keys()]) this.#unknown(index, why, cause)
+  failAll(reason: string, cause?: unknown): void {
+    for (const index of [...this.#waiting.keys()]) this.#unknown(index, reason, cause)
   }
 
   expire(nowMs: number): void {
@@ -152,19 +152,19 @@ export class Proposals {
     this.#size -= proposal.entryCount
   }
 
-  #unknown(index: number, why: string, cause?: unknown): void {
+  #unknown(index: number, reason: string, cause?: unknown): void {
     const waiter = this.#waiting.get(index)
     if (waiter === undefined) return
     this.#forget(index, waiter)
     this.unknown += waiter.proposal.entryCount
-    waiter.proposal.reject(outcomeUnknown(waiter.proposal.requestId ?? `${waiter.term}/${index}`, why, cause))
+    waiter.proposal.reject(outcomeUnknown(waiter.proposal.requestId ?? `${waiter.term}/${index}`, reason, cause))
   }
 }
 
-function outcomeUnknown(requestId: string, why: string, cause?: unknown): SkeinError<'ERR_SKEIN_OUTCOME_UNKNOWN'> {
+function outcomeUnknown(requestId: string, reason: string, cause?: unknown): SkeinError<'ERR_SKEIN_OUTCOME_UNKNOWN'> {
   return new SkeinError(
     'ERR_SKEIN_OUTCOME_UNKNOWN',
-    `${why}: the write may or may not have happened. Retry with the same request id`,
+    `${reason}: the write may or may not have happened. Retry with the same request id`,
     { requestId },
     cause === undefined ? undefined : { cause },
   )

@@ -48,8 +48,11 @@ export function stopped(cause?: unknown): SkeinError {
   )
 }
 
-export function confChangeRejected(reason: ConfChangeReason, why: string): SkeinError<'ERR_SKEIN_CONF_CHANGE'> {
-  return new SkeinError('ERR_SKEIN_CONF_CHANGE', `the change of members was refused: ${why}`, { what: why, reason })
+export function confChangeRejected(reason: ConfChangeReason, explanation: string): SkeinError<'ERR_SKEIN_CONF_CHANGE'> {
+  return new SkeinError('ERR_SKEIN_CONF_CHANGE', `the change of members was refused: ${explanation}`, {
+    what: explanation,
+    reason,
+  })
 }
 
 export function notLeader({ id, lead }: Pick<BasicStatus, 'id' | 'lead'>): SkeinError<'ERR_SKEIN_NOT_LEADER'> {

@@ -102,8 +102,8 @@ export class Inbox {
     if (type === 'MsgAppResp' && term === ours && !reject) return index <= last
     if (type !== 'MsgHeartbeat' || term < ours || commit <= last) return true
     if (commit > last + leapMax) return false
-    const why = `the leader says that this peer acknowledged entry ${commit}, and its log ends at ${last}`
-    throw corrupt(this.#dir, undefined, why)
+    const reason = `the leader says that this peer acknowledged entry ${commit}, and its log ends at ${last}`
+    throw corrupt(this.#dir, undefined, reason)
   }
 
   #otherHistory(cause: RaftError): SkeinError {

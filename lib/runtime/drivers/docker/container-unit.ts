@@ -84,7 +84,7 @@ export class ContainerUnit implements Unit {
   #hasExited = false
   #ending: Ending = 'cancelled'
   #forcedAfterMs: number | undefined
-  #evictedWhy: string | undefined
+  #evictionReason: string | undefined
   #usage: Unit['usage']
   #streams: UnitStreams | undefined
   readonly #attached = deferred<Attachment | undefined>()
@@ -161,9 +161,9 @@ export class ContainerUnit implements Unit {
   }
 
   /** Kills a running container without a grace period. Its task fails with this reason. */
-  async evict(why: string): Promise<void> {
+  async evict(reason: string): Promise<void> {
     if (this.#starting === undefined) return
-    this.#evictedWhy = why
+    this.#evictionReason = reason
     await this.#kill('SIGKILL')
   }
 
@@ -282,7 +282,7 @@ export class ContainerUnit implements Unit {
         if (!found.State.Running) {
           const isLost =
             lostAtMs !== undefined ||
-            (!this.#isSignalled && !this.#evictedWhy && (await this.#disk.unlessStalled(endedWithHost(engine, found.State))))
+            (!this.#isSignalled && !this.#evictionReason && (await this.#disk.unlessStalled(endedWithHost(engine, found.State))))
           if (!isLost && !this.#stopping.signal.aborted) this.#ending = 'exited'
           return isLost ? { code: found.State.ExitCode, why: engineLost } : this.#endOf(found)
         }
@@ -309,7 +309,7 @@ export class ContainerUnit implements Unit {
 
   #endOf(found: Inspected): UnitEnd {
     const { ExitCode: code, OOMKilled } = found.State
-    if (code === killedCode && this.#evictedWhy !== undefined) return { code, why: this.#evictedWhy }
+    if (code === killedCode && this.#evictionReason !== undefined) return { code, why: this.#evictionReason }
     if (code === killedCode && this.#forcedAfterMs !== undefined)
       return { code, why: `did not stop within ${this.#forcedAfterMs} ms and was killed` }
     const { memoryBytes } = this.#parts.task.spec.limit
@@ -346,7 +346,7 @@ export class ContainerUnit implements Unit {
         .copy()
         .catch((error: unknown) => logger.warn({ task: task.id, why: messageOf(error) }, "could not store a container's log"))
     this.#log.close()
-    await release(this.#evictedWhy === undefined ? this.#ending : 'evicted')
+    await release(this.#evictionReason === undefined ? this.#ending : 'evicted')
   }
 }
 

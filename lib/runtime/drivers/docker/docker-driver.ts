@@ -303,10 +303,10 @@ export class DockerDriver {
       await this.#release(task, made.id)
       if (!signal.aborted) this.#failed()
       const isGone = !signal.aborted && (await this.#engine.isGone(cause))
-      const why = isGone ? legacyTaskText({ code: 'engine-lost', detail: messageOf(cause) }) : messageOf(cause)
+      const reason = isGone ? legacyTaskText({ code: 'engine-lost', detail: messageOf(cause) }) : messageOf(cause)
       throw new SkeinError(
         'ERR_SKEIN_TASK_REJECTED',
-        task.spec.namespace === undefined ? why : withoutScopes(why),
+        task.spec.namespace === undefined ? reason : withoutScopes(reason),
         { task: task.id },
         { cause },
       )

@@ -23,7 +23,7 @@ export interface EngineInfo extends StoreInfo {
 }
 
 /** Why the peer cannot use the engine's bridges, or undefined if it can. */
-export function whyBridgesHide({ OperatingSystem, SecurityOptions, isPodman }: EngineInfo): string | undefined {
+export function hiddenBridgesReason({ OperatingSystem, SecurityOptions, isPodman }: EngineInfo): string | undefined {
   if (isPodman) return 'Podman has a network stack of its own, on which skein serves no names'
   const isApart =
     process.platform !== 'linux' || OperatingSystem === 'Docker Desktop' || SecurityOptions?.includes('name=rootless')
@@ -31,7 +31,7 @@ export function whyBridgesHide({ OperatingSystem, SecurityOptions, isPodman }: E
 }
 
 export function hidesBridges(info: EngineInfo): boolean {
-  return whyBridgesHide(info) !== undefined
+  return hiddenBridgesReason(info) !== undefined
 }
 
 /** Running containers notice a lost engine at once, so this period matters only for idle nodes, hangs and disks. */

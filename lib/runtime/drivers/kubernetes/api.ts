@@ -93,7 +93,7 @@ export class Api {
   }
 
   /** Repeats a call while its failure may pass. After an abort it throws the last failure, but first awaits a call under way. */
-  async insist<T>(method: string, path: string, { signal, ...call }: Call, onRetry: (why: string) => void): Promise<T> {
+  async insist<T>(method: string, path: string, { signal, ...call }: Call, onRetry: (reason: string) => void): Promise<T> {
     for (let attempt = 0; ; attempt++) {
       try {
         return await this.call<T>(method, path, call)

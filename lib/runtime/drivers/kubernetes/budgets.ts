@@ -19,7 +19,7 @@ const resource = 'poddisruptionbudgets'
 export class Budgets {
   readonly #api: Api
   readonly #peer: Promise<Owner>
-  readonly #troubled: (why: string | undefined) => void
+  readonly #troubled: (reason: string | undefined) => void
   #desired: ReadonlyMap<string, number> = new Map()
   #written = this.#desired
   /** The labels that are still to be written, by pod. They wait here until their service has a budget. */
@@ -29,7 +29,7 @@ export class Budgets {
   #isPeerNeeded = false
   #isWorking = false
 
-  constructor(api: Api, peer: Promise<Owner>, troubled: (why: string | undefined) => void) {
+  constructor(api: Api, peer: Promise<Owner>, troubled: (reason: string | undefined) => void) {
     this.#api = api
     this.#peer = peer
     this.#troubled = troubled

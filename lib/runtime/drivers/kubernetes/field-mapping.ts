@@ -37,6 +37,6 @@ export function gapsIn(mappings: object, value: unknown, path: string): readonly
 }
 
 /** The reason for the items that are left out, if there are any. */
-export function leftOut(items: readonly string[], why: string): string | false {
-  return items.length > 0 && `${items.join(', ')}: ${why}`
+export function leftOut(items: readonly string[], reason: string): string | false {
+  return items.length > 0 && `${items.join(', ')}: ${reason}`
 }

@@ -94,7 +94,7 @@ class Pods {
     this.#api = new Api(settings)
     this.#meter = new PodMeter(this.#api, this.#owner.promise)
     const peer = this.#owner.promise.then((uid) => ({ name: settings.pod, uid }))
-    this.budgets = new Budgets(this.#api, peer, (why) => this.#troubled('budgets', why))
+    this.budgets = new Budgets(this.#api, peer, (reason) => this.#troubled('budgets', reason))
     const endedBytesMax = host.dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
     this.#logStore = new LogStore({ dir: host.dir, bytesMax: settings.logBytesMax, filesMax: 2, endedBytesMax })
   }
@@ -118,8 +118,8 @@ class Pods {
     const payloads = payloadsOf(task)
     for (const data of task.secrets.values()) data.fill(0)
     if (task.spec.container?.privileged && !this.#settings.allowPrivileged) {
-      const why = 'privileged containers are not allowed; start the peer with --allow-privileged'
-      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', why, { task: task.id })
+      const reason = 'privileged containers are not allowed; start the peer with --allow-privileged'
+      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', reason, { task: task.id })
     }
     for (const { path, why } of podGapsOf(task.spec)) {
       if (path in rejections) throw new SkeinError('ERR_SKEIN_TASK_REJECTED', `${path}: ${rejections[path]}`, { task: task.id })
@@ -168,7 +168,7 @@ class Pods {
   #watch(): void {
     this.#watching ??= watchPods(this.#api, this.#settings.pod, {
       foundOwner: this.#owner.resolve,
-      troubled: (why) => this.#troubled('watch', why),
+      troubled: (reason) => this.#troubled('watch', reason),
       changed: (pod, isGone) => this.#changed(pod, isGone),
       listing: () => {
         const missing = new Map([...this.#units].filter(([, unit]) => unit.isCreated))
@@ -240,7 +240,7 @@ class Pods {
     return unit
   }
 
-  async #createPod(name: string, body: object, owner: string, signal: AbortSignal, onRetry: (why: string) => void) {
+  async #createPod(name: string, body: object, owner: string, signal: AbortSignal, onRetry: (reason: string) => void) {
     try {
       return await this.#api.insist<LivePod>('POST', 'pods', { query: strict, body, signal }, onRetry)
     } catch (error) {

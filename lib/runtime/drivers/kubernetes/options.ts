@@ -71,6 +71,6 @@ export function resolveKubernetesOptions(options: KubernetesDriverOptions) {
 function serverOfPod(): string {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = '443' } = process.env
   if (host) return `https://${host.includes(':') ? `[${host}]` : host}:${port}`
-  const why = 'the kubernetes driver needs a peer that runs in a pod, but KUBERNETES_SERVICE_HOST is not set'
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', why, { option: 'server' })
+  const reason = 'the kubernetes driver needs a peer that runs in a pod, but KUBERNETES_SERVICE_HOST is not set'
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', reason, { option: 'server' })
 }

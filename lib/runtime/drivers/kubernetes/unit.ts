@@ -20,7 +20,7 @@ export interface PodParts {
   readonly startTimeoutMs: number
   usage(exited: AbortSignal): () => Promise<UnitUsage | undefined>
   /** Creates the pod and its Secret. */
-  create(signal: AbortSignal, onRetry: (why: string) => void): Promise<LivePod>
+  create(signal: AbortSignal, onRetry: (reason: string) => void): Promise<LivePod>
   /** Repeats the request until it is accepted. Resolves with false if there is no such pod. Never rejects. */
   delete(graceSeconds: number): Promise<boolean>
   setServing(isServing: boolean): void
@@ -78,7 +78,7 @@ export class PodUnit implements Unit {
       void this.#finish({ code: killedCode, why })
     }, startTimeoutMs).unref()
     const releases = [signal, this.#exited.signal, api.closed].map((each) => whenAborted(each, () => this.#stopping.abort()))
-    this.#creating = create(this.#stopping.signal, (why) => this.#waits(why)).then(
+    this.#creating = create(this.#stopping.signal, (reason) => this.#waits(reason)).then(
       ({ metadata }) => {
         this.isCreated = true
         void this.#readEvents(metadata.uid)
@@ -164,9 +164,9 @@ export class PodUnit implements Unit {
     if (this.isCreated && !this.#exited.signal.aborted) this.#parts.setServing(isServing)
   }
 
-  #waits(why: string | undefined): void {
-    this.#waitsFor = why
-    if (why !== undefined) this.#onDelay?.(why)
+  #waits(reason: string | undefined): void {
+    this.#waitsFor = reason
+    if (reason !== undefined) this.#onDelay?.(reason)
   }
 
   async #readEvents(uid: string): Promise<void> {

@@ -13,7 +13,7 @@ export interface Watcher {
   listing(): (pods: readonly LivePod[]) => void
   changed(pod: LivePod, isGone: boolean): void
   /** Called with undefined when the watch works. */
-  troubled(why: string | undefined): void
+  troubled(reason: string | undefined): void
 }
 
 /** The server ends a watch after this time. A connection that has died silently goes unnoticed for a little longer. */

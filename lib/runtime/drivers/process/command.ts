@@ -122,6 +122,6 @@ async function isExecutable(file: string): Promise<boolean> {
   }
 }
 
-function rejected(task: Assigned, why: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_TASK_REJECTED', why, { task: task.id })
+function rejected(task: Assigned, reason: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_TASK_REJECTED', reason, { task: task.id })
 }

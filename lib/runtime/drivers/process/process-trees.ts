@@ -75,8 +75,11 @@ export class ProcessTrees {
     if (before !== undefined) await sleep(statsMs, undefined, { signal })
     const tree = this.#treeOf(root)
     if (before === undefined || tree === undefined) {
-      const why = process.platform === 'linux' ? '/proc does not show its process' : 'processes are measured on Linux only'
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', `the task has no figures: ${why}`, { what: 'driver', reason: 'unsupported' })
+      const reason = process.platform === 'linux' ? '/proc does not show its process' : 'processes are measured on Linux only'
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', `the task has no figures: ${reason}`, {
+        what: 'driver',
+        reason: 'unsupported',
+      })
     }
     const counts = tree.pids.map((pid) => this.#files.read(`${pid}/io`))
     const sum = (name: string) => counts.map((text) => numberAfter(name, text)).reduce(addKnown, undefined)

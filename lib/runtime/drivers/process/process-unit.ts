@@ -99,9 +99,9 @@ export class ProcessUnit implements Unit {
       })
     } catch (error) {
       await this.#host.notSpawned()
-      const why = explained(error, this.#command, this.#env)
-      this.#end({ code: 127, why: messageOf(why) })
-      throw why
+      const failure = explained(error, this.#command, this.#env)
+      this.#end({ code: 127, why: messageOf(failure) })
+      throw failure
     }
     this.#attached.resolve(this.#streams && started)
     void this.#watch(started)

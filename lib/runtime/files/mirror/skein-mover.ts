@@ -54,9 +54,9 @@ async function* respond(command: MoverCommand, socket: Socket): AsyncGenerator<B
     if (!(error instanceof PermanentMirrorError) && (code === undefined || socket.destroyed)) throw error
     const isFull = code === 'ENOSPC' || code === 'EDQUOT'
     // Managers recognise "the disk is full"; see `model/legacy-text/transfer`, which the mover cannot import.
-    const why = isFull ? 'the disk is full; free some space there' : message
+    const reason = isFull ? 'the disk is full; free some space there' : message
     // The receiver passes a sender's rejection on.
-    yield frameOf({ type: 'refusal', why: command.type === 'send' ? `${command.node}: ${why}` : why })
+    yield frameOf({ type: 'refusal', why: command.type === 'send' ? `${command.node}: ${reason}` : reason })
     // Closing with unread input would reset the connection before the peer has read the refusal.
     socket.resume()
   }

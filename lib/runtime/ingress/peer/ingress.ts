@@ -264,7 +264,7 @@ export class Ingress implements TaskTraffic {
   }
 
   /** Empty while this node passes clients to the services that it knows. */
-  async whyNotServing(): Promise<readonly string[]> {
+  async notServingReasons(): Promise<readonly string[]> {
     if (!this.catalog.services().some(isPublic) && this.#proxy === undefined) return []
     if (this.#proxy === undefined) return ['the proxy is being started again']
     return (await this.#atMost(servingMs, this.#proxy.call('whyNotServing'))) ?? ['the proxy does not respond']
@@ -416,7 +416,7 @@ export class Ingress implements TaskTraffic {
   #watch(proxy: StartedProxy, { isStarting = false } = {}): void {
     this.#started.add(proxy)
     let frozen: string | undefined
-    void proxy.ended.then((why) => this.#proxyEnded(proxy, frozen ?? why))
+    void proxy.ended.then((reason) => this.#proxyEnded(proxy, frozen ?? reason))
     const kill = (): void => {
       frozen = 'it no longer responded, so the peer killed it'
       proxy.kill()

@@ -77,12 +77,12 @@ export class Dialer {
     if (wakeMs !== undefined) sleepers.noteUse(to.service, beganMs)
     const untilMs = beganMs + (wakeMs ?? holdMs)
     let tried: Set<string> | undefined
-    let why = noneReady
+    let reason = noneReady
     for (let nowMs = beganMs; nowMs < untilMs && client?.destroyed !== true; nowMs = performance.now()) {
       const task = wakeMs !== undefined && sleepers.isHeld(to.service) ? undefined : this.#pick(to, nowMs, tried)
       if (task === undefined) {
         const service = catalog.service(to.service)
-        if (service?.isStopped) why = 'the service is stopped'
+        if (service?.isStopped) reason = 'the service is stopped'
         if (service === undefined || service.isStopped) break
         // The wait hides a restart. A failed ready check may last long, and waiting clients would pile up.
         if (tried === undefined && catalog.tasksOf(to.service).some(({ isUnready }) => isUnready)) break
@@ -98,10 +98,10 @@ export class Dialer {
         if (wakeMs !== undefined) sleepers.release(to.service)
         return { task: task.id, stream }
       } catch (error) {
-        const isFirst = why === noneReady
-        why = messageOf(error)
+        const isFirst = reason === noneReady
+        reason = messageOf(error)
         // This is Node's text. A tunnel passes on the message of a socket's error, but not its code.
-        if (isFirst && to.carries === 'http' && why.includes('ECONNREFUSED')) this.canaries.refused(task.id)
+        if (isFirst && to.carries === 'http' && reason.includes('ECONNREFUSED')) this.canaries.refused(task.id)
         tried = (tried ?? new Set<string>()).add(task.id)
         counters.add('retries')
       }
@@ -111,8 +111,8 @@ export class Dialer {
     counters.add('unserved')
     throw new Error(
       wakeMs === undefined || performance.now() < untilMs
-        ? why
-        : `the service did not wake within ${wakeMs} ms: ${sleepers.whyAsleep(to.service) ?? why}`,
+        ? reason
+        : `the service did not wake within ${wakeMs} ms: ${sleepers.sleepReason(to.service) ?? reason}`,
     )
   }
 

@@ -36,7 +36,7 @@ import { NetworkIsolation } from './names/isolation.js'
 import { VirtualNetworks } from './names/virtual-networks.js'
 import { OpenConnections } from './open-connections.js'
 import { type Obstacle, PublishedPorts } from './published-ports.js'
-import { closedPortsOf, whyNotServing } from './serving.js'
+import { closedPortsOf, notServingReasons } from './serving.js'
 import { Sleepers } from './sleepers.js'
 import { Sockets } from './sockets.js'
 import { ignore, spliceOnConnect } from './splice.js'
@@ -207,7 +207,7 @@ export class NodeProxy {
 
   /** Empty while clients outside the cluster can use this node. */
   whyNotServing(): readonly string[] {
-    return whyNotServing(this.#context.listeners.shared(), this.#http.whyUnserved())
+    return notServingReasons(this.#context.listeners.shared(), this.#http.unservedReason())
   }
 
   findObstacle(service: string): Promise<Obstacle | undefined> {

@@ -7,7 +7,7 @@ import type { SharedPort } from './listeners.js'
  * process may run on every node, and the balancer would then have no node left.
  * @param unserved Why the node has no port for the cluster's HTTP routes, if it has none.
  */
-export function whyNotServing(ports: readonly Omit<SharedPort, 'claim'>[], unserved: string | undefined): readonly string[] {
+export function notServingReasons(ports: readonly Omit<SharedPort, 'claim'>[], unserved: string | undefined): readonly string[] {
   const closed = ports.filter(({ status }) => status.state === 'failed' || status.state === 'closed')
   const isNoneOpen = closed.length === ports.length
   const reasons = closed

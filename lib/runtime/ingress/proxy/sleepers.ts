@@ -113,7 +113,7 @@ export class Sleepers {
   }
 
   /** Why the service still sleeps. Undefined if it is awake. */
-  whyAsleep(service: string): string | undefined {
+  sleepReason(service: string): string | undefined {
     if (!this.#catalog.service(service)?.isAsleep) return undefined
     return this.#rejections.get(service) ?? 'the leader has not answered'
   }

@@ -79,7 +79,7 @@ export function skeinScaler(): Scaler {
       count,
       running,
       isGrowing: nowMs - grewAtMs < surgeMs,
-      whySleepless: undefined,
+      wakeBlocker: undefined,
       overQuota: () => undefined,
     }
     const decision = decideCount(service, { requestsPerSecond: rate(measuredAtMs - 2 * reportMs, measuredAtMs) }, history, nowMs)

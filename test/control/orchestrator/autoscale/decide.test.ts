@@ -183,7 +183,7 @@ t.test(
             ...facts,
             count: { replicas, atMs: 0, reason: '' },
             running: replicas,
-            whySleepless: undefined,
+            wakeBlocker: undefined,
             overQuota: () => undefined,
           }
           ;({ replicas, history } = decideCount(service, load, history, at * 1_000))

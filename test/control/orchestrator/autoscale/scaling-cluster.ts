@@ -6,7 +6,7 @@ import {
   type History,
   type Load,
   scalableOf,
-  whyNoWaking,
+  wakeBlockerOf,
 } from '../../../../lib/control/orchestrator/index.js'
 import type { Autoscale } from '../../../../lib/model/spec/autoscale.js'
 import type { Service, ServiceSpec } from '../../../../lib/model/spec/service.js'
@@ -55,7 +55,7 @@ export class ScalingCluster extends TenantCluster {
   /** Returns the count after that time. @param load It gets the number of running tasks. */
   run(seconds: number, load: (tasks: number) => Partial<Load>): number {
     for (let second = 0; second < seconds; second++) {
-      const scalable = scalableOf(this.tables, this.record, this.nowMs, whyNoWaking(this.tables))
+      const scalable = scalableOf(this.tables, this.record, this.nowMs, wakeBlockerOf(this.tables))
       if (scalable === undefined) throw new Error('the service does not scale')
       const figures = { requestsPerSecond: 0, ...load(scalable.running) }
       const { replicas, reason, obstacle, maySleep, history } = decideCount(scalable, figures, this.history, this.nowMs)

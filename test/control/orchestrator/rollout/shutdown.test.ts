@@ -116,12 +116,12 @@ t.test("a task with an image's VOLUME waits for the boot, unless the node is dra
     t.strictSame([sim.drainMs(), sim.run().runningNodes, sim.powerOff().runningNodes], [0, ['n1'], []])
     return sim
   }
-  const why = (sim: Hosts) => parkedText(sim.tables, sim.tasks(sim.id).at(-1) as Task)
-  t.match(why(off('active')), /^waits for n1 to boot.*drain that node/)
+  const reasonFor = (sim: Hosts) => parkedText(sim.tables, sim.tasks(sim.id).at(-1) as Task)
+  t.match(reasonFor(off('active')), /^waits for n1 to boot.*drain that node/)
   t.strictSame(off('active').boot().runningNodes, ['n1'])
   t.strictSame(off('active').drain('n1').run().runningNodes, ['n2'])
   const paused = off('pause').boot()
-  t.match(why(paused), /^waits for n1 to be activated/)
+  t.match(reasonFor(paused), /^waits for n1 to be activated/)
   t.strictSame(paused.setTo('active').run().runningNodes, ['n1'])
 })
 

@@ -6,7 +6,7 @@ import type { Mount } from '../../../../lib/model/data/mount.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 
 t.test('every writable mount is saved, or else named with its reason', async (t) => {
-  const cases: readonly (readonly [mount: object, why?: RegExp])[] = [
+  const cases: readonly (readonly [mount: object, reason?: RegExp])[] = [
     [{ type: 'volume', source: 'rows' }],
     [{ type: 'bind', source: '/srv/made', createSource: true }],
     [{ type: 'bind', source: '/etc', readOnly: true }, /^\/etc is a path of the host/],

@@ -14,7 +14,7 @@ import type { GroupItem } from '../../../../lib/protocol/contract/data/off-site.
 import { bindingOf, groupOf, key, memoryTarget, write } from './support.js'
 
 const rows = Buffer.from('rows')
-const rejected = (why: string) => new SkeinError('ERR_SKEIN_PRECONDITION', why, { what: 'transfer' })
+const rejected = (reason: string) => new SkeinError('ERR_SKEIN_PRECONDITION', reason, { what: 'transfer' })
 const failing = () => {
   throw rejected('its backup command exited with code 1')
 }

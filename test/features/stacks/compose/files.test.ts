@@ -117,7 +117,7 @@ t.test('env_file: one, several, optional and raw ones; a later one wins, and env
 })
 
 t.test('an env_file that is wrong refuses the stack by file and line', async (t) => {
-  const cases: readonly (readonly [envFile: string, why: RegExp])[] = [
+  const cases: readonly (readonly [envFile: string, reason: RegExp])[] = [
     ['none.env', /services\.a\.env_file: .*none\.env cannot be read \(there is no such file\)/],
     ['[bad.env]', /services\.a\.env_file\[0\]: bad\.env:2: expected KEY=VALUE, got "no line"/],
     ['old.env', /old\.env:1: A: its value is not UTF-8; save the file as UTF-8/],
@@ -182,7 +182,7 @@ t.test('an include that is wrong is named', async (t) => {
     'self.yml': 'include: [self.yml, self.yml]\nservices: {a: {command: x}}\n',
     'bad.yml': 'services:\n  b: {comand: x}\n',
   })
-  const cases: readonly (readonly [include: string, why: RegExp])[] = [
+  const cases: readonly (readonly [include: string, reason: RegExp])[] = [
     ['none.yml', /include\[0\]: .*none\.yml cannot be read \(there is no such file\)/],
     ['[other.yml, third.yml]', /include\[1\]: services\.web is defined differently there and in an earlier included file/],
     ['self.yml', /include each other in a circle/],

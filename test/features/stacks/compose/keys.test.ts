@@ -31,9 +31,9 @@ function fileWith([key = '', ...rest]: readonly string[], parent = ''): object {
 function classOf(keys: readonly string[]): string {
   const { findings } = parseStack(JSON.stringify(fileWith(keys)), { stack: 's', dir: '/', env: {} })
   const isHere = ({ path }: { readonly path: string }): boolean => path.replace(/\.a(?=\.)|\[0\]/g, '') === keys.join('.')
-  const why = findings.problems.find(isHere)?.why ?? ''
-  if (why.startsWith('unknown key')) return 'unknown'
-  if (/only whole|stores \w+ itself|as they are|move it there/.test(why)) return 'refused'
+  const reason = findings.problems.find(isHere)?.why ?? ''
+  if (reason.startsWith('unknown key')) return 'unknown'
+  if (/only whole|stores \w+ itself|as they are|move it there/.test(reason)) return 'refused'
   return findings.notHonoured.some(isHere) ? 'reported' : 'read'
 }
 

@@ -45,18 +45,21 @@ services:
     command: node web.mjs
     secrets: [{source: e, target: ../up}, {source: e, mode: 256}]
 `)
-  const why = (path: string): string | undefined => findings.problems.find((problem) => problem.path === path)?.why
-  t.equal(why('secrets.a.file'), undefined)
-  t.match(why('secrets.b'), /set `file`, `content` or `external: true`/)
-  t.match(why('secrets.c'), /set `file`, `content` or `external: true`/)
-  t.match(why('secrets.d.extrenal'), /did you mean `external`/)
-  t.match(why('secrets.f.environment'), /the variable F is not set/)
-  t.equal(why('secrets.e'), undefined)
-  t.match(why('services.web.secrets[0]'), /no secret nobody at the top level; add `secrets: \{nobody: \{external: true\}\}`/)
-  t.match(why('services.web.secrets[1].source'), /missing/)
-  t.match(why('services.web.secrets[3]'), /expected a text, got 7/)
-  t.match(why('services.other.secrets'), /expected a list of secrets, got a map/)
-  t.match(why('services.third.secrets[0].target'), /expected a file name/)
+  const reasonFor = (path: string): string | undefined => findings.problems.find((problem) => problem.path === path)?.why
+  t.equal(reasonFor('secrets.a.file'), undefined)
+  t.match(reasonFor('secrets.b'), /set `file`, `content` or `external: true`/)
+  t.match(reasonFor('secrets.c'), /set `file`, `content` or `external: true`/)
+  t.match(reasonFor('secrets.d.extrenal'), /did you mean `external`/)
+  t.match(reasonFor('secrets.f.environment'), /the variable F is not set/)
+  t.equal(reasonFor('secrets.e'), undefined)
+  t.match(
+    reasonFor('services.web.secrets[0]'),
+    /no secret nobody at the top level; add `secrets: \{nobody: \{external: true\}\}`/,
+  )
+  t.match(reasonFor('services.web.secrets[1].source'), /missing/)
+  t.match(reasonFor('services.web.secrets[3]'), /expected a text, got 7/)
+  t.match(reasonFor('services.other.secrets'), /expected a list of secrets, got a map/)
+  t.match(reasonFor('services.third.secrets[0].target'), /expected a file name/)
   t.match(findings.notHonoured, [{ path: 'services.third.secrets[1].mode' }])
   t.match(read('services: {web: {command: x}}\nsecrets: [a]\n').findings.problems, [{ path: 'secrets', why: /a map of secrets/ }])
 })

@@ -150,7 +150,7 @@ volumes: {}
 const service = (body: string): string => `services:\n  web:\n    command: x\n${body.replace(/^/gm, '    ')}`
 
 t.test('each mistake is refused with its line, its key path and what to do', (t) => {
-  const cases: readonly (readonly [name: string, text: string, line: number, path: string, why: RegExp])[] = [
+  const cases: readonly (readonly [name: string, text: string, line: number, path: string, reason: RegExp])[] = [
     ['empty file', '', 1, 'services', /the file is empty; it needs `services`/],
     ['only a comment', '# nothing', 1, 'services', /empty/],
     ['a list', '- a', 1, '', /expected a map, got a list/],

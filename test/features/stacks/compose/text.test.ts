@@ -58,9 +58,9 @@ t.test('a text reads only the files that come with it, and a missing one is refu
     for (const path of [file, join(dir, file), `../../../../../../../..${join(dir, file)}`, `~/${file}`]) {
       for (const more of [{}, { dir, env: { HOME: dir } }]) {
         const problems = await problemsOf(load(text(path), more))
-        const why = new RegExp(`${file} cannot be read \\(it is not among the \`files\``)
+        const reason = new RegExp(`${file} cannot be read \\(it is not among the \`files\``)
         t.ok(
-          problems.some((each) => each.file === 'compose.yaml' && each.line === 3 && why.test(each.why)),
+          problems.some((each) => each.file === 'compose.yaml' && each.line === 3 && reason.test(each.why)),
           shown(problems),
         )
         t.notMatch(shown(problems), /leak|\(stack\)/)

@@ -30,7 +30,7 @@ async function setUp(t: Test, options: Partial<KubernetesDriverOptions> = {}) {
   async function start(spec: Partial<Assigned['spec']> = {}): Promise<Unit> {
     const unit = await driver.prepare(assigned({ image: 'web:1', ...spec }, { id: `web.${++tasks}.1` }), never)
     await eventually('the watch works or fails', () => api.watches.size > 0 || driver.status?.().trouble)
-    await unit.start(never, (why) => reasons.push(why))
+    await unit.start(never, (reason) => reasons.push(reason))
     return unit
   }
   const trouble = (form: RegExp) => eventually(`the node reports ${form}`, () => form.test(driver.status?.().trouble ?? 'none'))
@@ -97,13 +97,13 @@ t.test('an expired token is reported, and its successor is read from the file', 
 
 t.test('a refused pod or Secret fails the task with the reason, and leaves nothing', async (t) => {
   const { api, start } = await setUp(t)
-  for (const [status, why] of [
+  for (const [status, reason] of [
     [403, 'exceeded quota: small, requested: pods=1'],
     [400, 'admission webhook "images" denied the request'],
     [422, 'spec.containers[0].image: Invalid value'],
   ] as const) {
-    api.reject('POST pods', status, why, 1)
-    await t.rejects(start(), { message: `Kubernetes returned ${status}: ${why}` })
+    api.reject('POST pods', status, reason, 1)
+    await t.rejects(start(), { message: `Kubernetes returned ${status}: ${reason}` })
   }
   api.born = {}
   api.reject('POST secrets', 403, forbidden('create', 'secrets'))
@@ -213,7 +213,7 @@ t.test('a probe that does not reach its pod has no result', async (t) => {
   const { api, start } = await setUp(t)
   const unit = await start()
   let delay: string | undefined
-  const probe = async (signal = never) => unit.exec?.(['true'], { signal, isProbe: true, onDelay: (why) => (delay = why) })
+  const probe = async (signal = never) => unit.exec?.(['true'], { signal, isProbe: true, onDelay: (reason) => (delay = reason) })
   for (const status of [400, 403, 429, 500]) {
     api.reject('GET pods/exec', status, 'the reason')
     await t.rejects(probe(), { code: 'ERR_SKEIN_UNREACHABLE', message: /the reason/ })

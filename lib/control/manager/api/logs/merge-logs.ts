@@ -145,8 +145,14 @@ export async function sorted(
   return [...bySource.values()].flat().sort((a, b) => a.at.getTime() - b.at.getTime())
 }
 
-export function unavailableLine(task: string, node: string, why: string): LogLine {
-  return { stream: 'stderr', at: new Date(), text: `[skein] the lines of ${task} on ${node} are unavailable: ${why}`, task, node }
+export function unavailableLine(task: string, node: string, reason: string): LogLine {
+  return {
+    stream: 'stderr',
+    at: new Date(),
+    text: `[skein] the lines of ${task} on ${node} are unavailable: ${reason}`,
+    task,
+    node,
+  }
 }
 
 export function noticeLine(notice: LogLine['notice'] & string, node: string, message: string): LogLine {

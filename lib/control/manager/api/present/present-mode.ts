@@ -39,7 +39,7 @@ function presentRun(view: View, service: ServiceRecord, gate: Gate): Pick<Servic
   if (gate.state === 'failed') return { job: { state: 'failed', ...facts, exitCode: 1 } }
   const outcome = outcomeOf(run)
   const { state } = outcome
-  if (state === 'failed') return { job: { state, ...facts, exitCode: outcome.exitCode }, why: outcome.why }
+  if (state === 'failed') return { job: { state, ...facts, exitCode: outcome.exitCode }, why: outcome.reason }
   return { job: { state, ...facts, ...(state === 'succeeded' && { exitCode: 0 }) } }
 }
 

@@ -22,8 +22,8 @@ export function presentRollout(view: View, service: ServiceRecord, record: Rollo
   const isFrozen = isUnderWay(record) && service.stopped !== undefined
   const phase = isPending || isFrozen ? 'pending' : record.phase
   const latest = isFrozen ? 'waits until the service is started' : isUntried ? describeServiceReason(cause) : record.reason
-  const whyPromoted = record.canary?.stage === 'promoted' ? record.canary.reason : undefined
-  const reason = [rollback?.failure ?? whyPromoted ?? '', latest].filter((text) => text !== '').join('; then ')
+  const promotionReason = record.canary?.stage === 'promoted' ? record.canary.reason : undefined
+  const reason = [rollback?.failure ?? promotionReason ?? '', latest].filter((text) => text !== '').join('; then ')
   const warnings = rollback && record.startedAtMs >= service.updatedAtMs ? guardWarnings(service.previous, service.spec) : []
   const rollout: Rollout = {
     specVersion,

@@ -39,8 +39,8 @@ export function readBackup(field: Field, findings: Findings): FileBackup | undef
   if (modes === undefined) return recordError(field, 'missing `cron`, as "0 3 * * *"', findings)
   if (unlessEmpty(rest) === undefined) return { modes, timeoutMs }
   const keys = Object.keys(rest).map((key) => `\`${key}\``)
-  const why = `missing \`cron\`, which schedules snapshots that pause the tasks; for off-site backups alone, remove ${keys.join(' and ')}`
-  return recordError(field, why, findings)
+  const reason = `missing \`cron\`, which schedules snapshots that pause the tasks; for off-site backups alone, remove ${keys.join(' and ')}`
+  return recordError(field, reason, findings)
 }
 
 /** Sorted, so that another order in the file is no change. */

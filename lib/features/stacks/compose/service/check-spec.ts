@@ -102,7 +102,7 @@ export function checkSpec(spec: ServiceSpec, service: Field, findings: Findings,
     rest = without(rest, part, key)
     const keyPath = inDeployIfThere(inSnapshotsIfThere(specPath, service), service)
     const path = keyPath === '' ? service.path : pathTo(service.path, keyPath)
-    const why = whyOf(error, spec)
+    const why = reasonOf(error, spec)
     if (named.some((each) => path.startsWith(each.path) || each.path.startsWith(path))) continue
     findings.problems.push({ path, line: fieldAt(service, ...keyPath.split(/[.[]/)).line, why })
   }
@@ -124,7 +124,7 @@ function inDeployIfThere(keyPath: string, service: Field): string {
     : keyPath
 }
 
-function whyOf(error: SkeinError<'ERR_SKEIN_INVALID_SPEC'>, { name }: ServiceSpec): string {
+function reasonOf(error: SkeinError<'ERR_SKEIN_INVALID_SPEC'>, { name }: ServiceSpec): string {
   if (error.detail.path === 'name' && name.length > nameCharsMax)
     return `with the stack's name it is called ${name}, which has ${name.length} characters, at most ${nameCharsMax}; deploy under a shorter stack name, or shorten the service's name`
   return problemOf(error)

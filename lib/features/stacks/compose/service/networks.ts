@@ -105,8 +105,8 @@ export function networkUsesOf(
       if (key === undefined) return undefined
       const name = key === 'default' ? defaultNetworkOf(networks, stack, driver) : networks.get(key)?.name
       if (name !== undefined) return { name, aliases }
-      const why = `no network ${key} at the top level; add \`networks: {${key}: {}}\`, or \`{external: true}\` if the cluster has it`
-      return recordError(at, why, findings)
+      const reason = `no network ${key} at the top level; add \`networks: {${key}: {}}\`, or \`{external: true}\` if the cluster has it`
+      return recordError(at, reason, findings)
     }
     if (field.source.kind === 'list') return listOf((item) => useOf(readText(item, findings), item))(field, findings)
     if (field.source.kind !== 'map') return wrong(field, 'a list or a map of networks', findings)

@@ -187,8 +187,8 @@ function restartOf({ given, driver, field }: FileService, findings: Findings): R
   const delayMs = policy?.delayMs ?? specFields.restart.fields.delayMs.default
   if (!driver.runsContainer || windowMs === 0 || windowMs > attemptsMax * delayMs) return policy
   // The cluster refuses such a policy. Swarm accepts it, and never reaches the limit.
-  const why = `${attemptsMax} restarts and their delays never fit into \`window\`, so restarts are not limited`
-  report(fieldAt(field, 'deploy', 'restart_policy', 'max_attempts'), why, findings)
+  const reason = `${attemptsMax} restarts and their delays never fit into \`window\`, so restarts are not limited`
+  report(fieldAt(field, 'deploy', 'restart_policy', 'max_attempts'), reason, findings)
   return unlimited
 }
 
@@ -212,9 +212,9 @@ function checkTemplates({ env = {}, command = [] }: TaskTemplate, { field }: Fil
     if (unknown === undefined) continue
     recordError(fieldAt(field, 'environment', name), `${unknown} is not filled in by this version; ${templateAdvice}`, findings)
   }
-  const why =
+  const reason =
     'templates are filled in in `environment`, `hostname` and `volumes`, as by Docker; the command gets this text as it is'
-  if (command.some(hasTemplate)) warn(fieldAt(field, 'command'), why, findings)
+  if (command.some(hasTemplate)) warn(fieldAt(field, 'command'), reason, findings)
 }
 
 /** An awaited service is not restarted. So `restart: "no"` holds even for a process, whose reader has reported that key. */

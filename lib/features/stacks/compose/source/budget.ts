@@ -16,8 +16,8 @@ export const depthMax = 64
 export class OverBudget extends Error {
   readonly location: Place
 
-  constructor({ path, line }: Place, why: string) {
-    super(why)
+  constructor({ path, line }: Place, reason: string) {
+    super(reason)
     this.location = { path, line }
   }
 }

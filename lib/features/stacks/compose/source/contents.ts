@@ -38,7 +38,7 @@ export function checkedRead(read: ReadFile): ReadFile {
 }
 
 /** For people: why a file could not be read. */
-export function whyUnreadable(error: unknown): string {
+export function readFailureReason(error: unknown): string {
   switch (codeOf(error)) {
     case 'ENOENT':
       return 'there is no such file'

@@ -1,15 +1,15 @@
 /** Reads the file of an option `--env-file`. Unlike `.env`, it must exist, and all its lines must be valid. */
 import { SkeinError } from '../../../../base/errors.js'
 import { type DecodedText, decodeText } from '../../../../base/text/decode-text.js'
-import { type ReadFile, whyUnreadable } from './contents.js'
+import { type ReadFile, readFailureReason } from './contents.js'
 import { type EnvNote, type EnvText, envFileBytesMax, problemsOf } from './env-file.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION with the file and the first line that is wrong */
 export async function readEnvOption(file: string, read: ReadFile, parse: (text: DecodedText) => EnvText): Promise<EnvText> {
-  const invalid = (why: string, cause?: unknown): SkeinError =>
-    new SkeinError('ERR_SKEIN_INVALID_OPTION', `--env-file ${file}: ${why}`, { option: 'env-file', got: file }, { cause })
+  const invalid = (reason: string, cause?: unknown): SkeinError =>
+    new SkeinError('ERR_SKEIN_INVALID_OPTION', `--env-file ${file}: ${reason}`, { option: 'env-file', got: file }, { cause })
   const bytes = await read(file, envFileBytesMax + 1).catch((error: unknown) => {
-    throw invalid(`cannot be read (${whyUnreadable(error)})`, error)
+    throw invalid(`cannot be read (${readFailureReason(error)})`, error)
   })
   if (bytes.length > envFileBytesMax) throw invalid(`larger than ${envFileBytesMax} bytes`)
   const found = parse(decodeText(bytes))

@@ -15,7 +15,7 @@ const fileBytes = 32 * 1024
 const mergeTags: Readonly<Record<string, SourceEntry['merge']>> = { '!reset': 'reset', '!override': 'override' }
 
 /** Common editing and pasting mistakes that the YAML parser's own messages do not explain. */
-const usualMistakes: readonly (readonly [line: RegExp, why: string])[] = [
+const usualMistakes: readonly (readonly [line: RegExp, reason: string])[] = [
   [/^ *\t/, 'tabs cannot indent YAML; use spaces'],
   [/^[^"'#]*(?:^|[:\s-])[\u00A0\u202F\u3000]/, 'a no-break space stands in this line; write a plain space'],
   [/^\s*```/, 'a Markdown fence is not YAML; remove this line'],

@@ -111,8 +111,8 @@ function includedIn(root: SourceMap, dir: string, reading: Reading, includedBy: 
     all = joined(all, included, at, reading, (path, first, second) => {
       if (reading.dialect === 'compose' || isNothing(first.value) || isNothing(second.value))
         return { ...first, value: mergeServices(second.value, first.value, reading.dialect) }
-      const why = `${path} is defined differently there and in an earlier included file; give one of them another name`
-      return recordError(at, why, reading.findings) ?? first
+      const reason = `${path} is defined differently there and in an earlier included file; give one of them another name`
+      return recordError(at, reason, reading.findings) ?? first
     })
   }
   return all

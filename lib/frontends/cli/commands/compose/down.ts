@@ -80,8 +80,8 @@ async function remove(session: Session, stack: string, o: RemoveStackOptions): P
   })
 }
 
-function nothing({ output }: Session, why: string): ExitCode {
-  output.print(why)
+function nothing({ output }: Session, reason: string): ExitCode {
+  output.print(reason)
   if (output.options.format !== 'table') output.value({ removed: [], configsRemoved: [], networksRemoved: [] }, [], [])
   return exitCodes.done
 }

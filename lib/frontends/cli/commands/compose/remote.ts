@@ -24,8 +24,8 @@ export async function confirmRemote(session: Session, action: string, { yes }: {
   if (context === undefined) return
   output.print(`this will ${action} on the cluster of context ${context}`)
   if (yes || (deps.isTyped && (await isConfirmed(session, 'Continue?')))) return
-  const why = deps.isTyped ? 'not confirmed' : `there is no terminal to ask on; add --yes or --context ${context}`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${why}; nothing was changed`, { option: 'yes' })
+  const reason = deps.isTyped ? 'not confirmed' : `there is no terminal to ask on; add --yes or --context ${context}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${reason}; nothing was changed`, { option: 'yes' })
 }
 
 export async function isConfirmed({ deps }: Session, question: string): Promise<boolean> {

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
-import { whyUnreadable } from '../../../../features/stacks/compose/source/contents.js'
+import { readFailureReason } from '../../../../features/stacks/compose/source/contents.js'
 import type { Call } from '../../../../protocol/contract/call.js'
 import type { Cluster } from '../../../../protocol/contract/cluster.js'
 import type { Config, PayloadSpec, Secret } from '../../../../protocol/contract/data/payloads.js'
@@ -101,7 +101,7 @@ async function contentOf(session: Session, file: string): Promise<Uint8Array> {
   try {
     return await fileReader(session)(resolve(session.deps.cwd, file), readMaxBytes)
   } catch (error) {
-    const message = `file: ${file} cannot be read (${whyUnreadable(error)}); the value comes from a file, or with - from stdin`
+    const message = `file: ${file} cannot be read (${readFailureReason(error)}); the value comes from a file, or with - from stdin`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'file', got: file }, { cause: error })
   }
 }

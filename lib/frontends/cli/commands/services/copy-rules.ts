@@ -56,6 +56,6 @@ export function missing(path: string): SkeinError {
   return new SkeinError('ERR_SKEIN_NOT_FOUND', `cp: ${path} does not exist`, { kind: 'path', ref: path })
 }
 
-export function copyError(why: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `cp: ${why}`, { what: 'files', reason: 'task-access-failed' })
+export function copyError(reason: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `cp: ${reason}`, { what: 'files', reason: 'task-access-failed' })
 }

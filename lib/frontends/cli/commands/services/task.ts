@@ -17,7 +17,9 @@ export function addTaskCommands(program: Command, act: Act): void {
     .option('--service <service>', 'only list tasks of this service')
     .option('--node <node>', 'only list tasks on this node')
     .action(act(list))
-  add('why <task>', "explain the state and placement of a task, or of a service's first task that has a problem").action(act(why))
+  add('why <task>', "explain the state and placement of a task, or of a service's first task that has a problem").action(
+    act(explainTask),
+  )
   add('inspect <task>', 'show details of a task as JSON').action(act(inspect))
   addLogOptions(add('logs <task>', 'show the logs of a task')).action(act(logs))
   addTaskAccessCommands(task, act)
@@ -42,15 +44,15 @@ export function taskColumns(nowMs: number, tasks: readonly Task[]): readonly Col
     { head: 'STATE', text: (task) => `${signOf(task)} ${task.observed}`, tone: toneOf },
     { head: 'SINCE', text: ({ updatedAt }) => age(updatedAt, nowMs) },
     { head: 'EXIT', text: ({ exitCode }) => (exitCode === undefined ? '-' : String(exitCode)) },
-    { head: 'WHY', text: whyOf },
+    { head: 'WHY', text: reasonOf },
   ]
 }
 
-function whyOf(task: Task): string {
+function reasonOf(task: Task): string {
   const { why: reason, observed, away, canary } = task
-  const why = away ? 'its node is down' : observed === 'running' && toneOf(task) === 'good' ? '' : reason
-  if (!canary) return why
-  return why === '' ? 'canary' : `canary; ${why}`
+  const explanation = away ? 'its node is down' : observed === 'running' && toneOf(task) === 'good' ? '' : reason
+  if (!canary) return explanation
+  return explanation === '' ? 'canary' : `canary; ${explanation}`
 }
 
 /** By service, then slot, the newest attempt first. */
@@ -92,14 +94,14 @@ async function list(session: Session, options: { readonly service?: string; read
   return exitCodes.done
 }
 
-async function why(session: Session, ref: string): Promise<ExitCode> {
+async function explainTask(session: Session, ref: string): Promise<ExitCode> {
   const response = await (await session.cluster()).tasks.why(ref, session.call)
   if (response.stale === true) session.output.printStale()
-  session.output.value(response, whyText(response, session.deps.clock.wallMs()), response.text)
+  session.output.value(response, explanationLines(response, session.deps.clock.wallMs()), response.text)
   return exitCodes.done
 }
 
-function whyText({ task, text, placement, history }: Why, nowMs: number): readonly string[] {
+function explanationLines({ task, text, placement, history }: Why, nowMs: number): readonly string[] {
   const reasons = placement?.reasons.map(({ reason }) => reason) ?? []
   // Strip the reasons from the manager's summary, because they are printed on separate lines below.
   const summary = `: ${reasons.join('; ')}`

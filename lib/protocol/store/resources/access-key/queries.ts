@@ -27,8 +27,8 @@ export function keysCreatedBy(view: Pick<View, 'accessKeys'>, key: AccessKey, wa
 }
 
 export function unknownKey(): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> {
-  const why = 'it was revoked long ago, or made after the backup that the cluster was restored from'
-  const message = `this access key is unknown: ${why}; an admin can make another with skein access create`
+  const reason = 'it was revoked long ago, or made after the backup that the cluster was restored from'
+  const message = `this access key is unknown: ${reason}; an admin can make another with skein access create`
   return new SkeinError('ERR_SKEIN_BAD_ACCESS_KEY', message, { reason: 'unknown' })
 }
 

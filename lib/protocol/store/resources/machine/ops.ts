@@ -143,16 +143,16 @@ export const machineOps = {
   }),
 }
 
-/** @param why The error of the app's last snapshot, which only the leader knows. Without one, a checkpoint is on its way. */
-export function fullTailRejection({ name, tailBytes }: Machine, data: Uint8Array, why?: string): SkeinError | undefined {
+/** @param reason The error of the app's last snapshot, which only the leader knows. Without one, a checkpoint is on its way. */
+export function fullTailRejection({ name, tailBytes }: Machine, data: Uint8Array, reason?: string): SkeinError | undefined {
   const size = tailBytes + data.length + commandExtraBytes
   if (size <= tailBytesMax) return undefined
   const full = `the commands since the last checkpoint fill ${tailBytesMax} bytes`
-  if (why === undefined)
+  if (reason === undefined)
     return new SkeinError('ERR_SKEIN_BUSY', `machine ${plainName(name)}: ${full}; try again after the next one`, {
       limit: 'machine tail',
     })
-  const message = `${full}, and no new one can be taken: ${why}`
+  const message = `${full}, and no new one can be taken: ${reason}`
   return new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'commands since the checkpoint', size, limit: tailBytesMax })
 }
 

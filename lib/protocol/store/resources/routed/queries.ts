@@ -54,7 +54,7 @@ export function lastWithdrawal(blocks: readonly Block[]): number {
 }
 
 /** Why the node cannot run containers on the network, with the remedy. Undefined if it can. */
-export function whyUnable(view: View, node: Node, network: RoutedNetwork): string | undefined {
+export function routingBlocker(view: View, node: Node, network: RoutedNetwork): string | undefined {
   if (nodeLevelOf(node) < routedLevel) return `it needs skein ${firstReleaseOf(routedLevel)} or later; upgrade the node`
   if (engineDriverOf(node) === undefined) return 'it needs a Docker engine'
   const report = view.routedNode(node.id)?.report
@@ -84,16 +84,16 @@ export class RoutedPlacement {
   /** @param released By network id, the addresses of a task on this node that ends first. */
   obstacle(node: Node, released: Readonly<Record<string, string>> = {}): string | undefined {
     for (const [network, space] of this.#networks) {
-      const why = whyUnable(this.#view, node, network)
-      if (why !== undefined) return `the routed network ${network.name} is unavailable: ${why}`
+      const reason = routingBlocker(this.#view, node, network)
+      if (reason !== undefined) return `the routed network ${network.name} is unavailable: ${reason}`
       if (network.id in released || capacityOf(space, node.id) > 0) continue
-      return `the routed network ${network.name} has no free address: ${whyFull(this.#view, network, space)}`
+      return `the routed network ${network.name} has no free address: ${exhaustionReason(this.#view, network, space)}`
     }
     return undefined
   }
 }
 
-function whyFull(view: View, { routedSubnet }: RoutedNetwork, { subnet, blocks, isFrozen }: AddressSpace): string {
+function exhaustionReason(view: View, { routedSubnet }: RoutedNetwork, { subnet, blocks, isFrozen }: AddressSpace): string {
   const awaited = isFrozen ? namesOf(view, view.routedNodes().filter(awaitsRecovery)) : unconfirmedNodes(view, blocks)
   if (awaited.length > 0) return awaitedNodesText(awaited)
   const size = `${blockCountOf(subnet)} blocks of ${blockSizeOf(subnet)} addresses`

@@ -71,8 +71,8 @@ function describeRuns(was: Service, { spec: { name }, runs = [], skipped }: Serv
 
 function rolloutDetail({ specVersion, phase, reason, rollback }: Rollout): string {
   const versions = rollback === undefined ? `version ${specVersion}` : `version ${rollback.from} back to ${rollback.to}`
-  const why = phase === 'paused' ? reason : rollback?.failure
-  return why ? `${versions}: ${why}` : versions
+  const explanation = phase === 'paused' ? reason : rollback?.failure
+  return explanation ? `${versions}: ${explanation}` : versions
 }
 
 function changedFields({ task: oldTask, ...was }: ServiceSpec, { task, ...now }: ServiceSpec): readonly string[] {

@@ -28,7 +28,11 @@ export const stopOps = {
     const { atMs, version } = draft
     const record = { ...was, ...cancelledRun(was, atMs), ...frozenRollout(draft, was), stopped: { by, atMs }, version }
     const cancels = levelOf(draft.tables.cluster) >= cancelledRunLevel && isUnfinishedMigration(draft.tables, was)
-    draft.write({ kind: 'service', key: id, record: cancels ? asCancelled(record, whyCancelled(was, 'a stop'), atMs) : record })
+    draft.write({
+      kind: 'service',
+      key: id,
+      record: cancels ? asCancelled(record, cancellationReason(was, 'a stop'), atMs) : record,
+    })
     cancelPreDeploy(draft, was)
   }),
   /** Cancels a migration whose release has failed. Skips one that has changed or begun meanwhile. */
@@ -43,7 +47,7 @@ export const stopOps = {
         draft.write({
           kind: 'service',
           key: id,
-          record: asCancelled(was, whyCancelled(was, 'the failure of its deploy'), draft.atMs),
+          record: asCancelled(was, cancellationReason(was, 'the failure of its deploy'), draft.atMs),
         })
     },
   ),
@@ -92,11 +96,11 @@ function cancelPreDeploy(draft: Draft, service: Service): void {
   if (job === undefined) return
   const tasks = [...tables.tasksOfService(job.id)]
   if (!tasks.some((task) => task.node !== undefined && isMeantToRun(task) && !isTerminal(task.observed))) return
-  const why = 'the pre-deploy task was cancelled by a stop; to run it, deploy or update the service again'
-  draft.write({ kind: 'service', key: job.id, record: asCancelled(job, why, atMs) })
+  const reason = 'the pre-deploy task was cancelled by a stop; to run it, deploy or update the service again'
+  draft.write({ kind: 'service', key: job.id, record: asCancelled(job, reason, atMs) })
 }
 
-function whyCancelled({ spec }: Service, cause: string): string {
+function cancellationReason({ spec }: Service, cause: string): string {
   return `the migration was cancelled by ${cause}; to run it, deploy again or use skein service restart ${spec.name}`
 }
 

@@ -171,10 +171,10 @@ class Build {
         if (id === undefined) this.#print(status)
       }
     } catch (error) {
-      const why = transferFailureMessage(error, registry, logins[registry])
+      const reason = transferFailureMessage(error, registry, logins[registry])
       digest = pushed.map(readImage).find((each) => each?.registry === registry && each.repository === repository)?.digest
-      if (digest === undefined || failureOf(error).type !== 'unreachable') throw new Error(`the push failed: ${why}`)
-      this.#print(`warning: ${why}; the image is unchanged since its last push`)
+      if (digest === undefined || failureOf(error).type !== 'unreachable') throw new Error(`the push failed: ${reason}`)
+      this.#print(`warning: ${reason}; the image is unchanged since its last push`)
     }
     if (digest === undefined) throw new Error('the push ended without a digest')
     return digest

@@ -11,7 +11,7 @@ import { liesElsewhere, type Tree } from './sizes.js'
 export interface WatchedUnit {
   /** Undefined until the container has started. */
   readonly pid: number | undefined
-  evict(why: string): Promise<void>
+  evict(reason: string): Promise<void>
 }
 
 export interface Writer {

@@ -10,7 +10,7 @@ import { driverProblemOf, legacyDriverText } from '../../../../model/legacy-text
 import { type HostProblem, hostProblem, uncheckedHost } from '../../../../model/nodes/host-problem.js'
 import { capabilitiesIn, capabilityNumbers } from '../../capabilities.js'
 import type { DriverHost } from '../../driver.js'
-import { type EngineInfo, whyBridgesHide } from '../engine-watch.js'
+import { type EngineInfo, hiddenBridgesReason } from '../engine-watch.js'
 import { findSuspects, forwardRemedy, inputRemedy, type Suspects } from './nftables.js'
 import { outsideName, type ProbeDeps, type ProbeResult, probe } from './probe.js'
 
@@ -114,7 +114,7 @@ export class HostCheck {
         ...unchecked('no container can start'),
       ]
     }
-    const hidden = whyBridgesHide(info)
+    const hidden = hiddenBridgesReason(info)
     if (hidden !== undefined) return [...rights, ...onlyLocalNames(hidden, 'use Docker Engine, run by root on Linux')]
     try {
       const asksOutside = await canQueryOutside()
@@ -157,8 +157,8 @@ function onlyLocalNames(why: string, remedy: string): readonly HostProblem[] {
   ]
 }
 
-function unchecked(why: string): readonly HostProblem[] {
-  return uncheckedHost(why, 'fix the cause, and ask again').filter(({ check }) => check !== 'rights')
+function unchecked(reason: string): readonly HostProblem[] {
+  return uncheckedHost(reason, 'fix the cause, and ask again').filter(({ check }) => check !== 'rights')
 }
 
 async function missingRights(): Promise<readonly HostProblem[]> {

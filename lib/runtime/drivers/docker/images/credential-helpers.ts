@@ -21,8 +21,8 @@ export async function askHelper(
   const name = Object.entries(helpers).find(([host]) => parseRegistry(host) === registry)?.[1]
   if (name === undefined) return undefined
   const program = `docker-credential-${name}`
-  const failed = (why: string): Error =>
-    new Error(`the credential helper ${program} ${why}; the node's operator can fix that, or leave out --credential-helper`)
+  const failed = (reason: string): Error =>
+    new Error(`the credential helper ${program} ${reason}; the node's operator can fix that, or leave out --credential-helper`)
   const { error, stdout, stderr } = await new Promise<{ error: Error | null; stdout: string; stderr: string }>((resolve) => {
     const options = { signal, timeout: helperMs, killSignal: 'SIGKILL', maxBuffer: 64 * 1024 } as const
     const child = execFile(program, ['get'], options, (error, stdout, stderr) => resolve({ error, stdout, stderr }))

@@ -109,8 +109,11 @@ export function failureOf(
   error: unknown,
   login?: Credentials,
 ): { readonly type: (typeof failureForms)[number][0] | 'other'; readonly why: string } {
-  const why = messageOf(error).replace(/\s+/g, ' ').trim()
-  return { type: failureForms.find(([, form]) => form.test(why))?.[0] ?? 'other', why: login ? withoutLogin(why, login) : why }
+  const reason = messageOf(error).replace(/\s+/g, ' ').trim()
+  return {
+    type: failureForms.find(([, form]) => form.test(reason))?.[0] ?? 'other',
+    why: login ? withoutLogin(reason, login) : reason,
+  }
 }
 
 function withoutLogin(text: string, { username, password }: Credentials): string {

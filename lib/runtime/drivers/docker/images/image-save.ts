@@ -131,8 +131,8 @@ async function* gathered(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, 
   if (heldBytes > 0) yield Buffer.concat(held)
 }
 
-function unusable(why: string, remedy = 'build or pull it again'): SkeinError {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `the engine does not hand out all of the image: ${why}; ${remedy}`, {
+function unusable(reason: string, remedy = 'build or pull it again'): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `the engine does not hand out all of the image: ${reason}; ${remedy}`, {
     what: 'image',
     reason: 'image-unavailable',
   })

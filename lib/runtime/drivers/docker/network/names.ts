@@ -5,7 +5,7 @@ import { dnsAddressOf, type NamedContainer } from '../../container-names.js'
 import type { DriverHost } from '../../driver.js'
 import type { ContainerPhase } from '../container-unit.js'
 import type { Attachment, NetworkUser } from '../create-body.js'
-import { type EngineInfo, whyBridgesHide } from '../engine-watch.js'
+import { type EngineInfo, hiddenBridgesReason } from '../engine-watch.js'
 import { hostDns, planOptions, planServers } from './host-dns.js'
 
 export interface Naming {
@@ -38,7 +38,7 @@ export class Names {
       : planServers(servers, isInternal, host)
     const container = { service: task.service, bridges, forwardTo }
     try {
-      const hidden = whyBridgesHide(info)
+      const hidden = hiddenBridgesReason(info)
       if (hidden !== undefined) throw new Error(hidden)
       await names.setContainer(task.id, container)
     } catch (cause) {

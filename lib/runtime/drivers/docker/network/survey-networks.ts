@@ -7,7 +7,7 @@ import { bridgeNameOption, isRoutedBridge, type UsedRange } from '../../../../mo
 import { formatSubnet, parseSubnet } from '../../../../model/traffic/subnet.js'
 import type { EngineCalls } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
-import { type EngineInfo, engineTimeoutMs, whyBridgesHide } from '../engine-watch.js'
+import { type EngineInfo, engineTimeoutMs, hiddenBridgesReason } from '../engine-watch.js'
 import { label } from '../labels.js'
 import { hostDns } from './host-dns.js'
 import { routedSubnets } from './subnets.js'
@@ -49,7 +49,7 @@ export async function surveyNetworks(
   const isOwn = ({ Id, Labels }: Listed): boolean => Labels?.[label.node] === node || !inUse.has(Id)
   const routed = new Set(listed.filter(({ Options }) => isRoutedBridge(Options?.[bridgeNameOption] ?? '')).map(({ Id }) => Id))
   const own = containers.filter(({ Labels }) => Labels?.[label.node] === node).flatMap(endpointsOf)
-  const obstacle = whyBridgesHide(info) ?? firewallObstacle(info)
+  const obstacle = hiddenBridgesReason(info) ?? firewallObstacle(info)
   return {
     ranges: [
       ...(await usedRanges(listed, isOwn)),

@@ -66,7 +66,7 @@ export class HttpRoutes implements ProxyPart {
     const services = this.#context.catalog.services().filter(({ routes }) => routes !== undefined)
     if (services.length !== this.#services.length || services.some((each, at) => each !== this.#services[at]))
       this.#read(services)
-    const served = this.#schemes.filter((scheme) => this.whyClosed(scheme) === undefined)
+    const served = this.#schemes.filter((scheme) => this.closedReason(scheme) === undefined)
     this.#context.listeners.want(
       'http',
       served.map((scheme) => this.#wanted(scheme)),
@@ -90,7 +90,7 @@ export class HttpRoutes implements ProxyPart {
   }
 
   /** Why this node does not try to listen. A service that takes the port wins, so a stack can bring its own proxy. */
-  whyClosed(scheme: Scheme): string | undefined {
+  closedReason(scheme: Scheme): string | undefined {
     const claim = this.claimOf(scheme)
     if (claim.port === 0) return `its --${scheme}-port is 0`
     if (!this.#schemes.includes(scheme))
@@ -104,14 +104,14 @@ export class HttpRoutes implements ProxyPart {
   /** The ports that routes need, and that this node does not try to open. */
   unopened(): readonly ClosedPort[] {
     return this.#schemes.flatMap((name) => {
-      const why = this.whyClosed(name)
+      const why = this.closedReason(name)
       return why === undefined ? [] : { name, why, isIntended: true }
     })
   }
 
   /** Why this node has no port for the routes. Undefined if it has one, or if there are no routes. */
-  whyUnserved(): string | undefined {
-    const reasons = this.#schemes.map((scheme) => this.whyClosed(scheme))
+  unservedReason(): string | undefined {
+    const reasons = this.#schemes.map((scheme) => this.closedReason(scheme))
     return reasons.length === 0 || reasons.includes(undefined) ? undefined : `the node serves no HTTP routes: ${reasons[0]}`
   }
 

@@ -62,7 +62,7 @@ async function checkListener(context: ProxyContext, http: HttpRoutes, request: R
   if (status.state === 'failed') return { addresses, problem: status.why }
   if (status.state !== 'closed' && (published || http.ports[scheme] === port)) return { addresses }
   if (published) return { addresses, problem: 'the peer is stopping' }
-  return { addresses, problem: http.whyClosed(scheme) ?? `it serves ${scheme} routes on port ${http.ports[scheme]}` }
+  return { addresses, problem: http.closedReason(scheme) ?? `it serves ${scheme} routes on port ${http.ports[scheme]}` }
 }
 
 async function checkRoutes(context: ProxyContext, http: HttpRoutes, { services }: RequestOf<'routes'>): Promise<ProxyResponse> {
@@ -72,7 +72,7 @@ async function checkRoutes(context: ProxyContext, http: HttpRoutes, { services }
     return { problem: 'its proxy has not received the routes' }
   const hasTls = services.some(({ id }) => catalog.service(id)?.routes?.some(({ tls }) => tls))
   for (const scheme of hasTls ? (['http', 'https'] as const) : (['http'] as const)) {
-    if (http.whyClosed(scheme) !== undefined) continue
+    if (http.closedReason(scheme) !== undefined) continue
     const status = await listeners.status('http', http.claimOf(scheme))
     if (status.state === 'failed') return { problem: status.why }
     if (status.state === 'closed') return { problem: `its proxy does not listen on port ${http.ports[scheme]}` }

@@ -64,15 +64,15 @@ services:
     command: node web.mjs
     networks: [default, default]
 `)
-  const why = (path: string): string | undefined => findings.problems.find((problem) => problem.path === path)?.why
-  t.match(why('networks.a.external'), /expected true or false/)
-  t.match(why('networks.b.extrenal'), /did you mean `external`/)
-  t.match(why('networks.c'), /expected a map, got 7/)
-  t.match(why('services.web.networks[0]'), /no network nobody at the top level; add `networks: \{nobody: \{\}\}`/)
+  const reasonFor = (path: string): string | undefined => findings.problems.find((problem) => problem.path === path)?.why
+  t.match(reasonFor('networks.a.external'), /expected true or false/)
+  t.match(reasonFor('networks.b.extrenal'), /did you mean `external`/)
+  t.match(reasonFor('networks.c'), /expected a map, got 7/)
+  t.match(reasonFor('services.web.networks[0]'), /no network nobody at the top level; add `networks: \{nobody: \{\}\}`/)
   t.equal(findings.problems.find(({ path }) => path === 'services.web.networks[0]')?.line, 10)
-  t.match(why('services.other.networks'), /expected a list or a map of networks, got 7/)
-  t.match(why('services.third.networks[0]'), /1 to 63 letters/)
-  t.match(why('services.fourth.networks[1]'), /named twice/)
+  t.match(reasonFor('services.other.networks'), /expected a list or a map of networks, got 7/)
+  t.match(reasonFor('services.third.networks[0]'), /1 to 63 letters/)
+  t.match(reasonFor('services.fourth.networks[1]'), /named twice/)
   t.match(read('services: {web: {command: x}}\nnetworks: [a]\n').findings.problems, [
     { path: 'networks', why: /a map of networks/ },
   ])

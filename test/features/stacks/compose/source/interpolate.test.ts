@@ -51,7 +51,7 @@ t.test('braces in a default pair up, and an unpaired one is text', async (t) => 
 })
 
 t.test('what is malformed or required and missing is refused with words that name it', (t) => {
-  const cases: readonly (readonly [text: string, why: RegExp])[] = [
+  const cases: readonly (readonly [text: string, reason: RegExp])[] = [
     ['${', /name must follow/],
     ['${}', /name must follow/],
     ['${1A}', /name must follow/],

@@ -72,6 +72,6 @@ export function basicAuth({ basicAuth: given }: RouteOptions, service: CatalogSe
   }
 }
 
-function unavailable(request: RequestContext, why: string): void {
-  request.respond(503, { cause: `basic auth failed: ${why}`, body: 'the password cannot be checked\n' })
+function unavailable(request: RequestContext, reason: string): void {
+  request.respond(503, { cause: `basic auth failed: ${reason}`, body: 'the password cannot be checked\n' })
 }

@@ -39,8 +39,8 @@ export function forwardAuth({ forwardAuth: given }: RouteOptions, service: Catal
   if (given === undefined) return undefined
   const url = new URL(given.url)
   return async (request) => {
-    const fail = (why: string): void =>
-      request.respond(503, { cause: `forward auth failed: ${why}`, body: 'the request cannot be authorized now\n' })
+    const fail = (reason: string): void =>
+      request.respond(503, { cause: `forward auth failed: ${reason}`, body: 'the request cannot be authorized now\n' })
     if (request.header(marker) !== undefined) return fail(`${url.host} leads to a route with forward auth; name the service`)
     for (const name of given.responseHeaders ?? [])
       if (!ofProxy.test(name)) replaceHeader(request.headers, name, ownValues(request, name))
