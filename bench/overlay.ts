@@ -45,20 +45,20 @@ function note(what: string, result: object): void {
   process.stderr.write(`${what}: ${parts.join(', ')}\n`)
 }
 
-const given = parseOrExit(process.argv.slice(2))
+const options = parseOrExit(process.argv.slice(2))
 const before = machine()
 const rows: Row[] = []
 const add = async (part: Part, act: () => readonly Row[] | Promise<readonly Row[]>): Promise<void> => {
-  if (given.only.has(part)) rows.push(...(await rowsOrFault(part, act)))
+  if (options.only.has(part)) rows.push(...(await rowsOrFault(part, act)))
 }
-await add('simulator', () => simulatorRows(given, note))
+await add('simulator', () => simulatorRows(options, note))
 // Install handlers only now: the synchronous simulator would block them, and needs no cleanup. 'exit' listeners stop the
 // processes started below.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => process.exit(1))
-rows.push(...(await processRows(given, note)))
+rows.push(...(await processRows(options, note)))
 await add('leader-idle', () => leaderIdleRows())
-await add('peers-formed', () => peersFormedRows(given.members))
-print({ machine: before, rows }, given.format, [
+await add('peers-formed', () => peersFormedRows(options.members))
+print({ machine: before, rows }, options.format, [
   "The simulator's times are virtual: what the protocol takes, not what this machine takes.",
   `Members that are processes run with ${nodeFlags.join(' ')} (docs/reference/tuning.md).`,
   'T17: failed by refusals, or by two accusers. The scheduler acts on a refusal at once; where nobody refused, after 7.5 s of silence: who is cut off for 4 s loses nothing.',

@@ -37,8 +37,8 @@ let isMeasuring = true
 /** While the switch is off, the units report nothing. The peer then has no rows to compare, send or keep. */
 function switchable(driver: RuntimeDriver): RuntimeDriver {
   const prepare = driver.prepare.bind(driver)
-  driver.prepare = async (...given) => {
-    const unit = await prepare(...given)
+  driver.prepare = async (...args) => {
+    const unit = await prepare(...args)
     const usage = unit.usage?.bind(unit)
     unit.usage = async () => (isMeasuring ? await usage?.() : undefined)
     return unit

@@ -10,9 +10,9 @@ import { hostMs, jobsPerSecond, type QueueTarget, targetOf } from './queue-loads
 
 process.on('disconnect', () => process.exit())
 createServer((_request, response) => response.end('ok')).listen(0, '127.0.0.1')
-const given = JSON.parse(process.argv[2]!)
-const { entry = new URL('../../npm/index.js', import.meta.url).href, ...options } = given ?? {}
-const peer: Peer = given && (await (await import(entry)).createPeer(options))
+const settings = JSON.parse(process.argv[2]!)
+const { entry = new URL('../../npm/index.js', import.meta.url).href, ...options } = settings ?? {}
+const peer: Peer = settings && (await (await import(entry)).createPeer(options))
 const queues = (): Promise<typeof import('../../lib/features/queues/index.js')> => import(new URL('queue.js', entry).href)
 
 let target: QueueTarget | undefined

@@ -5,16 +5,16 @@ import { peacefulCells } from './peaceful.js'
 import { timedCells } from './timed.js'
 
 /** Each cell that was asked for, with the seeds it takes. */
-export function cellsToRun(given: Wanted): { readonly cell: Cell; readonly seeds: readonly number[] }[] {
-  return chosenOf([...timedCells(), ...peacefulCells()], given)
-    .map((cell) => ({ cell, seeds: seedsOf(cell, given) }))
+export function cellsToRun(input: Wanted): { readonly cell: Cell; readonly seeds: readonly number[] }[] {
+  return chosenOf([...timedCells(), ...peacefulCells()], input)
+    .map((cell) => ({ cell, seeds: seedsOf(cell, input) }))
     .filter(({ seeds }) => seeds.length > 0)
 }
 
-export function simulatorRows(given: Wanted, note: Note): Row[] {
+export function simulatorRows(input: Wanted, note: Note): Row[] {
   // Report progress per seed, because the full form can take hours.
-  const noteSeed: Note = given.form === 'full' || given.seeds !== undefined ? note : () => undefined
-  return cellsToRun(given).flatMap(({ cell, seeds }) => {
+  const noteSeed: Note = input.form === 'full' || input.seeds !== undefined ? note : () => undefined
+  return cellsToRun(input).flatMap(({ cell, seeds }) => {
     const done = cell.rows(seeds, noteSeed)
     for (const { figure, skein, bar } of done) note(figure, { skein, bar })
     return done

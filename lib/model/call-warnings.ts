@@ -50,11 +50,11 @@ export function withoutRepeats(listener: WarningListener): WarningListener {
 
 /** Runs an exported function on a copy of its options, and passes on the warnings in its result. */
 export async function runWithOptions<Options extends WarningOptions, T>(
-  given: Options,
+  inputOptions: Options,
   code: WarningCode,
   run: (o: Options) => Promise<T>,
 ): Promise<T> {
-  const o = copyInput(given)
+  const o = copyInput(inputOptions)
   checkWarningListener(o?.onWarning)
   const result = await run(o)
   passWarnings(o, code, result)

@@ -46,9 +46,9 @@ export const dashboardOptionsSchema = v.strictObject({
 })
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION; the message never shows a private key */
-export function checkDashboardOptions(given: DashboardOptions): DashboardOptions {
-  const { success, issues } = v.safeParse(dashboardOptionsSchema, given)
-  if (success) return given
+export function checkDashboardOptions(inputOptions: DashboardOptions): DashboardOptions {
+  const { success, issues } = v.safeParse(dashboardOptionsSchema, inputOptions)
+  if (success) return inputOptions
   const [issue] = issues
   const option = v.getDotPath(issue) ?? 'options'
   const got = option.startsWith('tls') ? '' : `, got ${issue.received}`

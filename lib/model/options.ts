@@ -10,15 +10,15 @@ import { nearest } from './validate.js'
  */
 export function rejectUnknownOptions(
   call: string,
-  given: unknown,
+  input: unknown,
   known: readonly string[],
   ignored: readonly string[] = [],
 ): void {
   // `names.map(services.get)` passes the array index as the options.
-  if (given === undefined || given === null || typeof given === 'number') return
-  if (typeof given !== 'object' || Array.isArray(given) || given instanceof AbortSignal)
+  if (input === undefined || input === null || typeof input === 'number') return
+  if (typeof input !== 'object' || Array.isArray(input) || input instanceof AbortSignal)
     throw invalidOption('options', `${call}: expected its options as an object with ${known.join(', ')}`, undefined)
-  for (const [option, value] of Object.entries(given)) {
+  for (const [option, value] of Object.entries(input)) {
     if (option === 'signal' && value instanceof AbortController)
       throw invalidOption(option, `${call}: signal: expected an AbortSignal; pass the controller's signal`, undefined)
     if (option === 'onWarning') checkWarningListener(value)
@@ -30,9 +30,9 @@ export function rejectUnknownOptions(
 }
 
 /** As `rejectUnknownOptions`, for an option that holds options. A number is a mistake there. */
-export function rejectUnknownOptionsIn(option: string, given: unknown, known: readonly string[]): void {
-  if (typeof given === 'number') throw invalidOption(option, `${option}: expected an object with ${known.join(', ')}`, undefined)
-  rejectUnknownOptions(option, given, known)
+export function rejectUnknownOptionsIn(option: string, input: unknown, known: readonly string[]): void {
+  if (typeof input === 'number') throw invalidOption(option, `${option}: expected an object with ${known.join(', ')}`, undefined)
+  rejectUnknownOptions(option, input, known)
 }
 
 export function checkWarningListener(listener: unknown): void {

@@ -140,7 +140,7 @@ export interface ResolvedPeerOptions {
   readonly genericResources: GenericIds
   readonly availability: Availability
   /** False if `availability` was not given. */
-  readonly isAvailabilityGiven: boolean
+  readonly isAvailabilityExplicit: boolean
   readonly votersWanted: number | undefined
   readonly drivers: readonly RuntimeDriver[]
   readonly machines: ReadonlyMap<string, AnyMachine | MachineMaker>
@@ -312,7 +312,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     labels: options.labels ?? {},
     genericResources: checkedAs('genericResources', options.genericResources ?? {}, declaredIds),
     availability: options.availability ?? 'active',
-    isAvailabilityGiven: options.availability !== undefined,
+    isAvailabilityExplicit: options.availability !== undefined,
     votersWanted: options.managers,
     drivers,
     machines: checkMachines(options.machines === undefined ? {} : options.machines),

@@ -110,8 +110,10 @@ export async function createPeerOver(network: PeerNetwork, options: PeerOptions)
 }
 
 /** @internal */
-export async function startPeer(network: PeerNetwork, given: PeerOptions, remote?: RemoteApp): Promise<Peer> {
-  const options = isModule(given?.drivers) ? { ...given, drivers: await loadDrivers(given.drivers) } : given
+export async function startPeer(network: PeerNetwork, inputOptions: PeerOptions, remote?: RemoteApp): Promise<Peer> {
+  const options = isModule(inputOptions?.drivers)
+    ? { ...inputOptions, drivers: await loadDrivers(inputOptions.drivers) }
+    : inputOptions
   const peer = new RunningPeer(network, resolvePeerOptions(options, hostname(), systemRandom), remote)
   try {
     await peer.start()
@@ -160,9 +162,9 @@ class RunningPeer extends ClusterMembers implements Peer {
   #leaving: { obstacle: unknown } | undefined
   #undraining: Undraining | undefined
 
-  constructor(network: PeerNetwork, given: ResolvedPeerOptions, remote: RemoteApp | undefined) {
+  constructor(network: PeerNetwork, inputOptions: ResolvedPeerOptions, remote: RemoteApp | undefined) {
     super(() => this.#app)
-    this.#state = new PeerState(network, given)
+    this.#state = new PeerState(network, inputOptions)
     const { options } = this.#state
     const [clock, random, stopping, choice] = [this.#state.clock, systemRandom, this.#state.stopping.signal, this.#choice]
     const linked = new LinkCaller({ clock, random, stopping, choice })

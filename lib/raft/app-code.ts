@@ -84,14 +84,14 @@ export class AppCode<C, R> implements CommandMachine<R> {
     await stopping.finally(this.#member.clock.after(restoreStopMs, () => this.#abandonRestore?.()))
   }
 
-  transport(given: RaftTransport): RaftTransport {
-    if (typeof given?.send !== 'function') return given // the runner refuses it
+  transport(input: RaftTransport): RaftTransport {
+    if (typeof input?.send !== 'function') return input // the runner refuses it
     const failing = new Set<RaftId>()
     return {
-      send: (to, frame, lane) => this.orStop('transport.send', () => given.send(to, frame, lane)),
+      send: (to, frame, lane) => this.orStop('transport.send', () => input.send(to, frame, lane)),
       sendSnapshotPiece: async (to, piece, signal) => {
         try {
-          const response: unknown = await given.sendSnapshotPiece(to, piece, signal)
+          const response: unknown = await input.sendSnapshotPiece(to, piece, signal)
           const bytes = bytesOf(response)
           if (bytes === undefined) throw new TypeError(`expected the bytes from receiveSnapshotPiece, got ${kindOf(response)}`)
           failing.delete(to)

@@ -14,12 +14,12 @@ const balanceWeight = 1 / 3
 const lopsided = 64
 
 /**
- * Returns the function that fills `table.given` for `count` tasks among `rows`. Nodes without tasks come last. Without
+ * Returns the function that fills `table.assigned` for `count` tasks among `rows`. Nodes without tasks come last. Without
  * reservations, the node with the most tasks is the fullest.
  */
 export function packer({ cpuNanos, memoryBytes }: Resources) {
   return (table: NodeTable, rows: Int32Array, count: number): void => {
-    const { headroom, given, total, freeCpuNanos, freeMemoryBytes, capacity } = table
+    const { headroom, assigned, total, freeCpuNanos, freeMemoryBytes, capacity } = table
     // As parts of the cluster's capacity, processors and memory are comparable, and large nodes are kept for large tasks.
     const [cpuPart, memoryPart] = [cpuNanos / (capacity.cpuNanos || 1), memoryBytes / (capacity.memoryBytes || 1)]
     const left = (row: number): number => {
@@ -42,8 +42,8 @@ export function packer({ cpuNanos, memoryBytes }: Resources) {
     // Most groups are small, and need no sort.
     for (const at of best !== -1 && headroom[rows[best]!]! >= count ? [best] : open.sort(fullestFirst)) {
       const row = rows[at]!
-      given[row] = Math.min(headroom[row]!, rest)
-      rest -= given[row]
+      assigned[row] = Math.min(headroom[row]!, rest)
+      rest -= assigned[row]
       if (rest === 0) return
     }
   }

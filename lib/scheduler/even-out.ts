@@ -122,28 +122,28 @@ function pour(layout: Layout, rows: Int32Array, [values, ...deeper]: readonly In
   const headroom = Int32Array.from(parts, ({ part, own }) => Math.min(count, own + sumOver(part, table.headroom)))
   const level = Int32Array.from(parts, ({ present, own }) => present - own)
   // With the level as tie-breaker, the order of the parts decides at the water line.
-  const given =
+  const assigned =
     values === undefined && layout.isPacked
       ? keepPacked(parts, headroom, count)
       : waterFill({ level, headroom, tie: level }, count)
   for (const [at, { part }] of parts.entries()) {
-    if (values === undefined) target[part[0]!] = given[at]!
-    else pour(layout, part, deeper, given[at]!)
+    if (values === undefined) target[part[0]!] = assigned[at]!
+    else pour(layout, part, deeper, assigned[at]!)
   }
 }
 
 /** Packed tasks move only between the values of a spread preference. The nodes with the most tasks keep theirs, and take more. */
 function keepPacked(nodes: readonly { readonly own: number }[], headroom: Int32Array, count: number): Int32Array {
-  const given = new Int32Array(nodes.length)
+  const assigned = new Int32Array(nodes.length)
   let left = count
   for (const bounds of [nodes.map(({ own }) => own), headroom]) {
     for (const [at, bound] of bounds.entries()) {
-      const more = Math.min(left, bound - given[at]!)
-      given[at]! += more
+      const more = Math.min(left, bound - assigned[at]!)
+      assigned[at]! += more
       left -= more
     }
   }
-  return given
+  return assigned
 }
 
 /** A row for each task that a node takes (1) or gives (-1). The tasks that matter most come first. */

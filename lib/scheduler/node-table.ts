@@ -40,7 +40,7 @@ export class NodeTable {
   /** Scratch for the group being placed: how many of its tasks still fit. */
   readonly headroom: Int32Array
   /** Scratch of the kernel: how many of the group's tasks each node gets. */
-  readonly given: Int32Array
+  readonly assigned: Int32Array
 
   /** The resources of the nodes that are neither down nor drained. */
   readonly capacity = { cpuNanos: 0, memoryBytes: 0 }
@@ -76,7 +76,7 @@ export class NodeTable {
     this.ofService = new Int32Array(rows)
     this.penalty = new Int32Array(rows)
     this.headroom = new Int32Array(rows)
-    this.given = new Int32Array(rows)
+    this.assigned = new Int32Array(rows)
     for (const [row, node] of this.nodes.entries()) {
       this.#rows.set(node.id, row)
       this.status[row] = statusOf(node)

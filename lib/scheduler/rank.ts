@@ -85,9 +85,9 @@ export interface Candidates {
 }
 
 /** Picks the first `count` positions at the water line, ordered by (tie + given, position). */
-export function firstInLine(line: readonly number[], { tie }: Candidates, given: Int32Array, count: number): number[] {
+export function firstInLine(line: readonly number[], { tie }: Candidates, assigned: Int32Array, count: number): number[] {
   const keys = new Int32Array(line.length)
-  for (let index = 0; index < line.length; index++) keys[index] = tie[line[index]!]! + given[line[index]!]!
+  for (let index = 0; index < line.length; index++) keys[index] = tie[line[index]!]! + assigned[line[index]!]!
   const bound = keyOf(keys, count)
   const first: number[] = []
   const atBound: number[] = []

@@ -196,13 +196,13 @@ function placeAnywhere(table: NodeTable, group: Group, view: View, nowMs: number
 }
 
 /**
- * Commits `table.given` to the table and returns a node for each task, round-robin so that adjacent slots get different nodes.
+ * Commits `table.assigned` to the table and returns a node for each task, round-robin so that adjacent slots get different nodes.
  */
 function handOut(table: NodeTable, group: Group): string[] {
   const ids: string[] = []
   let open: { readonly row: number; left: number }[] = []
-  for (let row = 0; row < table.given.length; row++) {
-    const left = table.given[row]!
+  for (let row = 0; row < table.assigned.length; row++) {
+    const left = table.assigned[row]!
     if (left === 0) continue
     open.push({ row, left })
     table.give(row, group.spec, left)

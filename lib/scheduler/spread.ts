@@ -11,21 +11,21 @@ import { type Candidates, firstInLine } from './rank.js'
  */
 export function waterFill(candidates: Candidates, count: number): Int32Array {
   const { level, headroom } = candidates
-  const given = new Int32Array(level.length)
+  const assigned = new Int32Array(level.length)
   const line = waterLine(candidates, count)
   let left = count
-  for (let position = 0; position < given.length; position++) {
-    given[position] = Math.min(headroom[position]!, Math.max(0, line - level[position]!))
-    left -= given[position]!
+  for (let position = 0; position < assigned.length; position++) {
+    assigned[position] = Math.min(headroom[position]!, Math.max(0, line - level[position]!))
+    left -= assigned[position]!
   }
-  if (left === 0) return given
+  if (left === 0) return assigned
   // The remainder is too small to raise every candidate at the line, so the best-ranked candidates get it.
   const atLine: number[] = []
-  for (let position = 0; position < given.length; position++) {
-    if (level[position]! + given[position]! === line && given[position]! < headroom[position]!) atLine.push(position)
+  for (let position = 0; position < assigned.length; position++) {
+    if (level[position]! + assigned[position]! === line && assigned[position]! < headroom[position]!) atLine.push(position)
   }
-  for (const position of firstInLine(atLine, candidates, given, left)) given[position]! += 1
-  return given
+  for (const position of firstInLine(atLine, candidates, assigned, left)) assigned[position]! += 1
+  return assigned
 }
 
 /** The highest level to which `count` tasks can raise all candidates, each within its headroom. */
@@ -54,14 +54,14 @@ function needed({ level, headroom }: Pick<Candidates, 'level' | 'headroom'>, lin
 }
 
 /**
- * Fills `table.given` for `count` tasks, from `table.headroom`, `ofService`, `total` and `penalty`. Penalised nodes get tasks only
+ * Fills `table.assigned` for `count` tasks, from `table.headroom`, `ofService`, `total` and `penalty`. Penalised nodes get tasks only
  * when the others are full, regardless of preferences. Otherwise a rack whose only node rejects the task would be chosen every
  * time.
  * @param preferences Per spread preference the column of value ranks, outermost first.
  * @param leaf Distributes tasks among the nodes that agree in all preferences.
  */
 export function spread(table: NodeTable, preferences: readonly Int32Array[], count: number, leaf = fillLeaf): void {
-  table.given.fill(0)
+  table.assigned.fill(0)
   const penalties = penaltiesWithHeadroom(table)
   if (penalties.length <= 1) {
     fillBranch(table, table.rows, preferences, count, leaf)
@@ -73,7 +73,7 @@ export function spread(table: NodeTable, preferences: readonly Int32Array[], cou
     if (left === 0) break
     for (let row = 0; row < headroom.length; row++) table.headroom[row] = table.penalty[row] === penalty ? headroom[row]! : 0
     fillBranch(table, table.rows, preferences, left, leaf)
-    left = count - sumOver(table.rows, table.given)
+    left = count - sumOver(table.rows, table.assigned)
   }
   table.headroom.set(headroom)
 }
@@ -99,12 +99,12 @@ function fillBranch(
   const branches = branchesOf(rows, values)
   // As in Swarm, a branch's level includes tasks on nodes that are full or ineligible.
   // It also includes the tasks just given to nodes with a lower penalty.
-  const level = Int32Array.from(branches, (branch) => sumOver(branch, table.ofService) + sumOver(branch, table.given))
+  const level = Int32Array.from(branches, (branch) => sumOver(branch, table.ofService) + sumOver(branch, table.assigned))
   const headroom = Int32Array.from(branches, (branch) => Math.min(count, sumOver(branch, table.headroom)))
   // Using the level as tie-breaker makes all branches at the water line equal, so the first label value wins.
-  const given = waterFill({ level, headroom, tie: level }, count)
+  const assigned = waterFill({ level, headroom, tie: level }, count)
   for (const [index, branch] of branches.entries()) {
-    if (given[index]! > 0) fillBranch(table, branch, deeper, given[index]!, leaf)
+    if (assigned[index]! > 0) fillBranch(table, branch, deeper, assigned[index]!, leaf)
   }
 }
 
@@ -131,7 +131,7 @@ function fillLeaf(table: NodeTable, rows: Int32Array, count: number): void {
     { level: pick(table.ofService, open), headroom: pick(table.headroom, open), tie: pick(table.total, open) },
     count,
   )
-  for (let position = 0; position < open.length; position++) table.given[open[position]!] = shares[position]!
+  for (let position = 0; position < open.length; position++) table.assigned[open[position]!] = shares[position]!
 }
 
 function pick(column: Int32Array, rows: Int32Array): Int32Array {

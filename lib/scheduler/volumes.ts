@@ -44,10 +44,10 @@ export class VolumePlacer {
     this.#place = place
   }
 
-  *place(given: Group): Generator<PlacementStep, void> {
+  *place(inputGroup: Group): Generator<PlacementStep, void> {
     const isDue = (task: Task | undefined): boolean => task === undefined || placementHold(this.#view, task) === undefined
-    const mayBeHeld = this.#view.cluster?.rebuild !== undefined || modeOfService(given.spec) === 'compose'
-    const all = mayBeHeld ? { ...given, tasks: given.tasks.filter((each) => isDue(this.#view.task(each))) } : given
+    const mayBeHeld = this.#view.cluster?.rebuild !== undefined || modeOfService(inputGroup.spec) === 'compose'
+    const all = mayBeHeld ? { ...inputGroup, tasks: inputGroup.tasks.filter((each) => isDue(this.#view.task(each))) } : inputGroup
     if (all.tasks.length === 0) return
     if (!followsData(this.#view, all.service, all.spec)) return yield this.#place(all)
     const isFree = (task: Task | undefined): boolean => task === undefined || transferHolding(this.#view, task) === undefined

@@ -47,9 +47,12 @@ t.test('a warning to a closed stderr does not crash the app', async (t) => {
 
 t.test('a restart applies changed labels and names the ignored options', (t) => {
   t.strictSame(missingLabels({ zone: 'eu', disk: 'ssd' }, { labels: { zone: 'us', disk: 'ssd', own: 'x' } }), { zone: 'eu' })
-  const given = { name: 'm2', isNamed: true, labels: {}, availability: 'drain', isAvailabilityGiven: true } as const
-  t.match(unheeded(given, { name: 'm1', availability: 'pause' }).join('; '), /name: it stays m1; availability: it is pause; use/)
-  t.strictSame(unheeded(given, { name: 'm2', availability: 'drain' }), [])
-  t.strictSame(unheeded({ ...given, isNamed: false, isAvailabilityGiven: false }, { name: 'm1', availability: 'pause' }), [])
+  const options = { name: 'm2', isNamed: true, labels: {}, availability: 'drain', isAvailabilityExplicit: true } as const
+  t.match(
+    unheeded(options, { name: 'm1', availability: 'pause' }).join('; '),
+    /name: it stays m1; availability: it is pause; use/,
+  )
+  t.strictSame(unheeded(options, { name: 'm2', availability: 'drain' }), [])
+  t.strictSame(unheeded({ ...options, isNamed: false, isAvailabilityExplicit: false }, { name: 'm1', availability: 'pause' }), [])
   t.end()
 })

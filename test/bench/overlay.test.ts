@@ -72,8 +72,8 @@ t.test('packets, bytes and processor time are the median of the seeds', async (t
 })
 
 t.test('each timed figure reports its spread, with a bar of 1.5 where that applies', async (t) => {
-  const given = { ...short, sizes: new Set([3]), targets: new Set(['T1', 'T7', 'T14']) }
-  const rows = simulatorRows({ ...given, seeds: [1, 2, 3] }, () => undefined)
+  const options = { ...short, sizes: new Set([3]), targets: new Set(['T1', 'T7', 'T14']) }
+  const rows = simulatorRows({ ...options, seeds: [1, 2, 3] }, () => undefined)
   const spread = rows.filter(({ figure }) => figure.endsWith('p99 / median'))
   t.equal(spread.length * 2, rows.length)
   for (const { figure, skein, bar, ok } of spread) {
@@ -81,7 +81,7 @@ t.test('each timed figure reports its spread, with a bar of 1.5 where that appli
     if (/^T(7|14) /.test(figure)) t.match(bar, /^– \(.+\)$/, 'the reason stands in the place of the bar')
     else t.match({ bar, ok }, { bar: '≤ 1.5 (3 seeds)', ok: (skein ?? 0) <= 1.5 })
   }
-  const ofOne = simulatorRows({ ...given, seeds: [1] }, () => undefined)
+  const ofOne = simulatorRows({ ...options, seeds: [1] }, () => undefined)
   for (const { figure, ok } of ofOne) if (figure.endsWith('p99 / median')) t.equal(ok, null, 'one seed says nothing of a spread')
 })
 

@@ -15,8 +15,8 @@ for (const order of ['leader first', 'leader last'] as const) {
       const yard = new ReleaseYard('0.1.0')
       t.teardown(() => yard.close())
       const peers = new Map<string, ReleasePeer>()
-      const begin = async (...given: Parameters<ReleaseYard['start']>): Promise<ReleasePeer> => {
-        const peer = await yard.start(...given)
+      const begin = async (...args: Parameters<ReleaseYard['start']>): Promise<ReleasePeer> => {
+        const peer = await yard.start(...args)
         peers.set(peer.name, peer)
         return peer
       }

@@ -41,11 +41,11 @@ export function readArguments(args: readonly string[], cwd: string, drawnSeed: n
   if (misplaced !== undefined) throw new Error(`--${misplaced} ${isSimulated ? 'cannot be used with' : 'needs'} --simulated`)
   if (values.steps !== undefined && values.minutes !== undefined) throw new Error('give --minutes or --steps, not both')
   const number = (name: 'seed' | 'seeds' | 'minutes', fallback: number, form: RegExp, expected: string): number => {
-    const given = values[name]
-    if (given !== undefined && !form.test(given)) throw new Error(`--${name}: expected ${expected}, got "${given}"`)
-    return given === undefined ? fallback : Number(given)
+    const input = values[name]
+    if (input !== undefined && !form.test(input)) throw new Error(`--${name}: expected ${expected}, got "${input}"`)
+    return input === undefined ? fallback : Number(input)
   }
-  const path = (given: string | undefined): string | undefined => given && resolve(cwd, given)
+  const path = (input: string | undefined): string | undefined => input && resolve(cwd, input)
   for (const name of ['release', 'engine'] as const)
     if (!existsSync(path(values[name]) ?? '.')) throw new Error(`--${name}: ${values[name]} does not exist`)
   const stepsFile = path(values.steps) || undefined

@@ -125,14 +125,15 @@ const commands: readonly DrillException[] = [
     name: 'a version that cannot work is rejected',
     why: 'The drill has built it to fail. A renamed service has no version to roll back to.',
     covers: {
-      command: ({ code, given }) =>
-        (given === 'bad version' && code === 'ROLLED_BACK') || (given === 'bad first version' && code === 'NOT_CONVERGED'),
+      command: ({ code, precondition }) =>
+        (precondition === 'bad version' && code === 'ROLLED_BACK') ||
+        (precondition === 'bad first version' && code === 'NOT_CONVERGED'),
     },
   },
   {
     name: 'there is no version to roll back to',
     why: 'The service has had one good version, or its last update was rolled back already.',
-    covers: { command: ({ code, given }) => given === 'no earlier version' && code === 'PRECONDITION/no-rollback' },
+    covers: { command: ({ code, precondition }) => precondition === 'no earlier version' && code === 'PRECONDITION/no-rollback' },
   },
   {
     name: 'a deploy is refused while the registry is away',

@@ -10,9 +10,9 @@ export function comparingStepper(scope: Scope, other: typeof planServices): { st
   const differences = new Map<string, { readonly count: number; readonly history: string }>()
   let plans = 0
   let historyOf = (): string => ''
-  const stepper = new Stepper(scope, function* (...given) {
-    const steps = [...planServices(...given)]
-    const [ours, theirs] = [decisionsIn(steps), decisionsIn([...other(...given)])]
+  const stepper = new Stepper(scope, function* (...args) {
+    const steps = [...planServices(...args)]
+    const [ours, theirs] = [decisionsIn(steps), decisionsIn([...other(...args)])]
     plans++
     if (!isDeepStrictEqual(ours, theirs)) {
       const kind = `${kindOf(ours)} in place of ${kindOf(theirs)}`

@@ -71,8 +71,8 @@ function readFlags() {
   }
 }
 
-function listOf(flag: string, given: string | undefined, known: readonly string[]): readonly string[] | undefined {
-  const names = given?.split(',').map((name) => name.trim())
+function listOf(flag: string, input: string | undefined, known: readonly string[]): readonly string[] | undefined {
+  const names = input?.split(',').map((name) => name.trim())
   const unknown = names?.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new UsageError(`${flag}: expected some of ${known.join(', ')}, got '${unknown}'`)
   return names

@@ -46,8 +46,8 @@ const options = {
 /** @throws an error whose message is for the user */
 export function readArguments(args: readonly string[], cwd: string): Asked {
   const { values, tokens } = parseArgs({ args: [...args], options, tokens: true })
-  const given = tokens.flatMap((token) => (token.kind === 'option' && token.name !== 'case' ? token.name : []))
-  const repeated = given.find((name, at) => given.indexOf(name) < at)
+  const input = tokens.flatMap((token) => (token.kind === 'option' && token.name !== 'case' ? token.name : []))
+  const repeated = input.find((name, at) => input.indexOf(name) < at)
   if (repeated !== undefined) throw new Error(`--${repeated} is given twice`)
   const { seed, minutes, story, ...rest } = values
   if (seed !== undefined && !/^\d+$/.test(seed)) throw new Error(`--seed: expected a whole number, got "${seed}"`)
@@ -104,7 +104,7 @@ function choose(
     .filter((_, at) => at % parts === part - 1)
 }
 
-function positive(name: string, given: string): number {
-  if (!(Number(given) > 0)) throw new Error(`--${name}: expected a number above 0, got "${given}"`)
-  return Number(given)
+function positive(name: string, input: string): number {
+  if (!(Number(input) > 0)) throw new Error(`--${name}: expected a number above 0, got "${input}"`)
+  return Number(input)
 }

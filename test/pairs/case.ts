@@ -16,8 +16,8 @@ export function formatCase({ shape, groups, seed }: Case): string {
   return `${shape}: ${groups.map((group) => group.join(' + ')).join('; ')}${seed === undefined ? '' : ` @${seed}`}`
 }
 
-export function seedOf(given: Case): number {
-  return given.seed ?? hashText(formatCase(given)) >>> 0
+export function seedOf(testCase: Case): number {
+  return testCase.seed ?? hashText(formatCase(testCase)) >>> 0
 }
 
 export function appliesTo(shape: Shape, name: StepName): boolean {

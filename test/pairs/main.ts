@@ -32,12 +32,14 @@ function readOrExit(): Asked {
 async function playAll({ cases, minutes, output }: Asked): Promise<void> {
   const [report, beganMs] = [new Report(), performance.now()]
   let file: string | undefined
-  for (const given of cases) {
-    const played = await play(given)
+  for (const testCase of cases) {
+    const played = await play(testCase)
     const { broken, story } = played
-    if (output === 'story') console.log([formatCase(given), ...story, ''].join('\n'))
+    if (output === 'story') console.log([formatCase(testCase), ...story, ''].join('\n'))
     const shortest =
-      broken && minutes ? await shrink(given, async (simpler) => (await play(simpler)).broken?.promise === broken.promise) : given
+      broken && minutes
+        ? await shrink(testCase, async (simpler) => (await play(simpler)).broken?.promise === broken.promise)
+        : testCase
     report.add(played)
     if (broken !== undefined) {
       const line = `${formatCase(shortest)}  # ${broken.promise}: ${broken.text.split('\n')[0]}`

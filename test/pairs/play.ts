@@ -29,12 +29,12 @@ const holdMs = 20_000
 const seededLagMs = 4_000
 
 /** Only one case may be under way in a process. */
-export async function play(given: Case): Promise<Played> {
-  const names = given.groups.flat()
+export async function play(testCase: Case): Promise<Played> {
+  const names = testCase.groups.flat()
   const needs = new Set(names.flatMap((name) => steps[name].needs ?? []))
   // Without a fault there is only one election, so Raft's heartbeats can be rare.
   const tickMs = names.some((name) => faultNames.includes(name)) ? 333 : 1_500
-  const sim = new PairSimulation(seedOf(given), { shape: given.shape, needs }, tickMs)
+  const sim = new PairSimulation(seedOf(testCase), { shape: testCase.shape, needs }, tickMs)
   const { judge, time, story } = sim
   for (const keys of await clusterKeys(1)) found(sim, keys, seededRandom(1))
   const escaped = (error: unknown): void => judge.escaped(error)
@@ -42,7 +42,7 @@ export async function play(given: Case): Promise<Played> {
   process.on('unhandledRejection', escaped)
   try {
     const broken = await withCollectableSignals(() =>
-      time.run(Promise.race([judge.broken.promise, playGroups(sim, given)])),
+      time.run(Promise.race([judge.broken.promise, playGroups(sim, testCase)])),
     ).catch((error: unknown) => {
       escaped(error)
       return judge.broken.promise

@@ -67,8 +67,8 @@ t.test('any host name yields a valid node name', async (t) => {
 
 t.test('a passphrase function that returns nothing is refused, so that keys are not left unsealed', async (t) => {
   const dir = t.testdir()
-  for (const given of [undefined, '', 20240131]) {
-    const passphrase = async () => given as string
+  for (const input of [undefined, '', 20240131]) {
+    const passphrase = async () => input as string
     const rejection = await createPeer({ dir, passphrase }).then(
       async (peer) => await peer.stop(),
       (error: unknown) => error,

@@ -25,10 +25,10 @@ const row = fc.record({
 
 /** The reference implementation: places one task at a time on the best candidate. */
 function greedy(rows: readonly Row[], count: number, preferences: readonly ('zone' | 'rack')[]): number[] {
-  const given = rows.map(() => 0)
-  const isOpen = (index: number): boolean => (rows[index] as Row).headroom > (given[index] as number)
+  const assigned = rows.map(() => 0)
+  const isOpen = (index: number): boolean => (rows[index] as Row).headroom > (assigned[index] as number)
   const leastPenalty = (): number => Math.min(...rows.filter((_, index) => isOpen(index)).map(({ penalty }) => penalty))
-  const ofService = (index: number): number => (rows[index] as Row).level + (given[index] as number)
+  const ofService = (index: number): number => (rows[index] as Row).level + (assigned[index] as number)
   for (let left = count; left > 0; left--) {
     const penalty = leastPenalty()
     const hasCapacity = (index: number): boolean => isOpen(index) && (rows[index] as Row).penalty === penalty
@@ -42,13 +42,13 @@ function greedy(rows: readonly Row[], count: number, preferences: readonly ('zon
     }
     const better = (a: number, b: number): number =>
       ofService(a) - ofService(b) ||
-      (rows[a] as Row).total + (given[a] as number) - (rows[b] as Row).total - (given[b] as number) ||
+      (rows[a] as Row).total + (assigned[a] as number) - (rows[b] as Row).total - (assigned[b] as number) ||
       a - b
     const [best] = branch.filter(hasCapacity).sort(better)
-    if (best === undefined) return given
-    given[best] = (given[best] as number) + 1
+    if (best === undefined) return assigned
+    assigned[best] = (assigned[best] as number) + 1
   }
-  return given
+  return assigned
 }
 
 function tableOf(rows: readonly Row[]): NodeTable {
@@ -68,7 +68,7 @@ t.test('water-filling gives every candidate what picking the least one by one wo
   fc.assert(
     fc.property(fc.array(row, { maxLength: 12 }), fc.nat(60), (rows, count) => {
       const plain = rows.map((each) => ({ ...each, penalty: 0 }))
-      const given = waterFill(
+      const assigned = waterFill(
         {
           level: Int32Array.from(plain, ({ level }) => level),
           headroom: Int32Array.from(plain, ({ headroom }) => headroom),
@@ -79,7 +79,7 @@ t.test('water-filling gives every candidate what picking the least one by one wo
           plain.reduce((sum, { headroom }) => sum + headroom, 0),
         ),
       )
-      assert.deepEqual([...given], greedy(plain, count, []))
+      assert.deepEqual([...assigned], greedy(plain, count, []))
     }),
     { numRuns: 2_000 },
   )
@@ -96,7 +96,7 @@ for (const preferences of [[], ['zone'], ['zone', 'rack']] as const) {
           rows.reduce((sum, { headroom }) => sum + headroom, 0),
         )
         spread(table, columns, placeable)
-        assert.deepEqual([...table.given], greedy(rows, count, preferences))
+        assert.deepEqual([...table.assigned], greedy(rows, count, preferences))
       }),
       { numRuns: 400 },
     )

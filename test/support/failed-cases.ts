@@ -8,9 +8,9 @@ import type { Test } from 'tap'
 /** Runs the pairs with these arguments for Node, and resolves with their output. */
 export async function watchPairs(t: Test, args: readonly string[]): Promise<string> {
   const { output, errors, code } = await runByLine(args, (line) => {
-    const [, given, reason] = /^FAILED (.*?) {2}# (.*)/s.exec(line) ?? []
-    if (given !== undefined)
-      t.fail(given, { story: reason, replay: `npm run pairs -- --case '${given.replaceAll("'", "'\\''")}'` })
+    const [, testCase, reason] = /^FAILED (.*?) {2}# (.*)/s.exec(line) ?? []
+    if (testCase !== undefined)
+      t.fail(testCase, { story: reason, replay: `npm run pairs -- --case '${testCase.replaceAll("'", "'\\''")}'` })
   })
   // The cases stand above, and the runner deletes the file that the last line names.
   const rest = output.replace(/^(FAILED .* {2}# |Replay: ).*\n/gm, '')

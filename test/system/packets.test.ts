@@ -34,8 +34,8 @@ t.test('peers whose packets are lost', { skip: namespaceSkipReason() ?? packetFi
     await network.close()
   })
   const start = async (number: number, options: PeerOptions): Promise<Ready> => {
-    const given = JSON.stringify({ name: `p${number}`, listen: network.listen(number), ...options })
-    const [file, args] = network.command(number, process.execPath, [program, given])
+    const input = JSON.stringify({ name: `p${number}`, listen: network.listen(number), ...options })
+    const [file, args] = network.command(number, process.execPath, [program, input])
     const child = spawn(file, args, { stdio: ['pipe', 'pipe', 'ignore'] })
     processes.push(child)
     return JSON.parse(String((await once(child.stdout, 'data'))[0])) as Ready

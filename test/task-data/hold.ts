@@ -7,10 +7,10 @@ export function holdInvariants(cases: readonly Case[]): void {
   t.setTimeout(timeout)
   t.test('the invariants of task data hold', { timeout }, async (t) => {
     const pattern = new RegExp(process.env.SKEIN_DATA_CASES ?? '')
-    for (const given of cases.filter((each) => pattern.test(nameOf(each)))) {
-      const name = nameOf(given)
+    for (const testCase of cases.filter((each) => pattern.test(nameOf(each)))) {
+      const name = nameOf(testCase)
       const replay = `SKEIN_DATA_CASES='^${name}$' node dist/test/task-data/all.test.js`
-      const story = await check(given).catch((error: Error) => error.message)
+      const story = await check(testCase).catch((error: Error) => error.message)
       t.equal(story, undefined, name, { story, replay })
     }
   })

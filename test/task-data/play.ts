@@ -53,24 +53,24 @@ export function nameOf({ kind, operation, variant }: Case): string {
 const failoverMs = 20_000
 
 /** Rejects with the story if an invariant breaks. Only one case may be under way in a process. */
-export async function check(given: Case): Promise<void> {
-  const isKept = await play(given, (scene) => judge(given, scene))
-  if (isKept || given.variant !== 'plain') return
-  const wasKept = await play({ ...given, variant: 'old-cluster' }, async (scene) => {
-    await operations[given.operation](scene)
+export async function check(testCase: Case): Promise<void> {
+  const isKept = await play(testCase, (scene) => judge(testCase, scene))
+  if (isKept || testCase.variant !== 'plain') return
+  const wasKept = await play({ ...testCase, variant: 'old-cluster' }, async (scene) => {
+    await operations[testCase.operation](scene)
     await scene.site.sleep(30_000)
   })
   assert(!wasKept, 'invariant 5: a cluster of 0.7.0 keeps the token')
 }
 
 /** Resolves with true if some volume or path holds the token in the end. */
-export async function play(given: Case, act: (scene: Scene) => Promise<void>): Promise<boolean> {
+export async function play(testCase: Case, act: (scene: Scene) => Promise<void>): Promise<boolean> {
   const hasFault =
-    given.variant === 'election' || given.variant === 'old-worker' || ['failover', 'reboot'].includes(given.operation)
-  const site = new DataSite(hashText(nameOf(given)), { engines: 0.25, tickMs: hasFault ? 333 : 1_500 })
+    testCase.variant === 'election' || testCase.variant === 'old-worker' || ['failover', 'reboot'].includes(testCase.operation)
+  const site = new DataSite(hashText(nameOf(testCase)), { engines: 0.25, tickMs: hasFault ? 333 : 1_500 })
   for (const keys of await clusterKeys(1)) found(site, keys, seededRandom(1))
   try {
-    await withCollectableSignals(() => site.time.run(setUp(site, given).then(act)))
+    await withCollectableSignals(() => site.time.run(setUp(site, testCase).then(act)))
     assert.deepEqual(site.errors, [])
     return site.holders().length > 0
   } catch (cause) {
@@ -112,8 +112,8 @@ async function setUp(site: DataSite, { kind, operation, variant }: Case): Promis
   return { site, cluster: cluster as Scene['cluster'], host, container }
 }
 
-async function judge(given: Case, scene: Scene): Promise<void> {
-  const { kind, operation, variant } = given
+async function judge(testCase: Case, scene: Scene): Promise<void> {
+  const { kind, operation, variant } = testCase
   const { site, cluster, host, container } = scene
   const plan = await cluster.volumes.plan(operation, { services: ['db'] })
   const planned = plan.find(({ slot }) => slot === container.slot)?.fate ?? 'kept'
@@ -142,9 +142,9 @@ async function judge(given: Case, scene: Scene): Promise<void> {
   await site.sleep(10_000)
   const actual = isWaiting ? 'waits' : await actualFate(scene, operation, seenOn)
   site.tell(`planned ${planned}, actual ${actual}`)
-  assert(agree(given, planned, actual), `invariant 3: planned ${planned}, but the token is ${actual}`)
+  assert(agree(testCase, planned, actual), `invariant 3: planned ${planned}, but the token is ${actual}`)
   if (isWaiting) assert(await site.within(30_000, () => site.seenOn() === host), 'invariant 2: the wait ends with the data')
-  else if (actual === 'named' || actual === 'retired') await recover(scene, given)
+  else if (actual === 'named' || actual === 'retired') await recover(scene, testCase)
   await site.sleep(2_000)
   const tables = site.hosts.map(({ peer }) => {
     const view = peer?.manager.store.view()

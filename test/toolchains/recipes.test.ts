@@ -67,12 +67,12 @@ for (const { file, scaffold, prints } of recipes)
 t.test('the TypeScript blocks compile, and the NestJS app runs', slow, async (t) => {
   const dir = await install(t, 'nest.ts', `${nest} typescript @types/node socket.io-client`)
   cpSync(join(root, 'test/data/toolchains/nest/src/database.module.ts'), join(dir, 'database.module.ts'))
-  const given = "export declare const peer: import('skein').Peer, cluster: import('skein').Cluster\n"
+  const input = "export declare const peer: import('skein').Peer, cluster: import('skein').Cluster\n"
   const files = {
     'skein.module.ts': blockOf('from-redis', 'class SkeinModule'),
     'invoice-worker.module.ts': blockOf('from-redis', 'class InvoiceWorkerModule'),
-    'events.ts': given + blockOf('events', 'peer.watch({ kinds'),
-    'namespaces.ts': given + blockOf('namespaces', "shop.singleton('poller'"),
+    'events.ts': input + blockOf('events', 'peer.watch({ kinds'),
+    'namespaces.ts': input + blockOf('namespaces', "shop.singleton('poller'"),
   }
   for (const [name, code] of Object.entries(files)) writeFileSync(join(dir, name), code)
   const flags =

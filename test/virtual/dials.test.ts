@@ -13,7 +13,7 @@ async function behindFirewalls(t: Teardown) {
   const closed = new Set<string>()
   const counts = { dials: 0 }
   const transport: Transport = {
-    listen: (...given) => network.transport.listen(...given),
+    listen: (...args) => network.transport.listen(...args),
     async dial(address, credentials, signal) {
       counts.dials++
       while (closed.has(address) && !signal.aborted) await pause(clock, 1_000, signal)

@@ -28,7 +28,7 @@ function delayed(transport: Transport, oneWayMs: (to: string) => number): Transp
   }
 }
 
-async function start(t: Test, given: readonly string[], { discover = false, leaderTripMs = tripMs } = {}) {
+async function start(t: Test, input: readonly string[], { discover = false, leaderTripMs = tripMs } = {}) {
   const board = new Switchboard(clock)
   const at = (host: string) =>
     delayed(board.host(host), (to) => ([host, to].sort().join() === [leader, app].join() ? leaderTripMs : tripMs) / 2)
@@ -62,7 +62,7 @@ async function start(t: Test, given: readonly string[], { discover = false, lead
       return at(app).dial(address, ...rest)
     },
   }
-  const url = `${join?.replace(/@.*/, '')}@${given.map((host) => `${host}:${port}`).join(',')}`
+  const url = `${join?.replace(/@.*/, '')}@${input.map((host) => `${host}:${port}`).join(',')}`
   const cluster = await connectOver({ clock, transport }, url, { discover, logger: silentLogger })
   client = cluster
   /** The round trips of the last of these puts. */

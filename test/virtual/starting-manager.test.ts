@@ -22,8 +22,8 @@ t.test("an access key's watch waits for a manager whose port opens long before i
 
   const transport = manager.network.transport as Transport
   const listen = transport.listen.bind(transport)
-  transport.listen = async (...given) => {
-    const listener = await listen(...given)
+  transport.listen = async (...args) => {
+    const listener = await listen(...args)
     await pass(10_000)
     return listener
   }

@@ -88,8 +88,8 @@ t.test("Swarm's labels are found in a mounted directory", async (t) => {
   writeFileSync(`${cwd}/compose.yaml`, textOf({ a: { ...app, volumes: ['./conf:/conf', './missing:/missing'] } }))
   const stack = await loadStack('compose.yaml', { stack: 'shop', cwd, env: {} })
   t.match(swarmDifferencesOf(stack, await configTextsOf(stack, stack.services), []), [{ text: /with skein.node.id$/ }])
-  const given = await loadStackText(textOf({ a: { ...app, volumes: [`${cwd}/conf:/conf`] } }), { stack: 'shop' })
-  t.same((await configTextsOf(given, given.services)).get('shop_a'), [], 'a stack given as text reads no file of this machine')
+  const input = await loadStackText(textOf({ a: { ...app, volumes: [`${cwd}/conf:/conf`] } }), { stack: 'shop' })
+  t.same((await configTextsOf(input, input.services)).get('shop_a'), [], 'a stack given as text reads no file of this machine')
 })
 
 t.test('an unsupported template is refused with its place and an alternative', async (t) => {

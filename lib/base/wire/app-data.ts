@@ -55,8 +55,8 @@ class Copier {
     this.#bytesMax = bytesMax
   }
 
-  copy(given: unknown): unknown {
-    const value = this.#openConversions > 0 ? asCodecWrites(given) : given
+  copy(input: unknown): unknown {
+    const value = this.#openConversions > 0 ? asCodecWrites(input) : input
     this.#count(typeof value === 'string' ? 1 + value.length : 1)
     if (typeof value === 'string') return value.toWellFormed()
     if (value === undefined || value === null) return null

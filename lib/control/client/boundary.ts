@@ -65,13 +65,13 @@ function mapMembers<T extends object>(object: T, map: (member: unknown, name: st
 }
 
 function wrapMethod(method: Method, code: WarningCode | undefined): Method {
-  return (...given) => {
+  return (...callArgs) => {
     // `specs.map(services.create)` passes the index and the whole array too.
-    const isMapped = typeof given[1] === 'number' && Array.isArray(given[2])
-    const args = given.map((each, at) => (isMapped && at === 2 ? each : copyInput(each)))
+    const isMapped = typeof callArgs[1] === 'number' && Array.isArray(callArgs[2])
+    const args = callArgs.map((each, at) => (isMapped && at === 2 ? each : copyInput(each)))
     const o = args.findLast((each) => each !== undefined) as WarningOptions | null | undefined
     if (typeof o?.onWarning !== 'function') return method(...args)
-    if (!given.includes(o)) Object.assign(o, { onWarning: withoutRepeats(o.onWarning) })
+    if (!callArgs.includes(o)) Object.assign(o, { onWarning: withoutRepeats(o.onWarning) })
     const result = method(...args)
     // The promise of a job's run is also iterable, which a derived promise would not be.
     if (code === undefined || !(result instanceof Promise) || Symbol.asyncIterator in result) return result

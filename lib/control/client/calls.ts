@@ -143,16 +143,16 @@ export function checkLongDeadline(call: string, deadlineMs: number | undefined):
 }
 
 /** A list accepts the call options in its filter too. Those in `o` take precedence. */
-export function splitFilter<T extends Call>(given: T, o: Call | undefined) {
-  const { signal, deadlineMs, requestId, onWarning, ...filter } = { ...given }
+export function splitFilter<T extends Call>(input: T, o: Call | undefined) {
+  const { signal, deadlineMs, requestId, onWarning, ...filter } = { ...input }
   const options = withoutUndefined({ signal, deadlineMs, requestId, onWarning })
   return [withoutUndefined(filter), Object.keys(options).length === 0 ? o : { ...options, ...o, ...signalOf(o) }] as const
 }
 
 /** The parameters and options of a list by name and labels. */
-export function byFilter(call: string, given: Filter & Call, o: Call | undefined) {
-  rejectUnknownOptions(call, given, ['name', 'labels', ...sharedOptions])
-  const [filter, options] = splitFilter(given, o)
+export function byFilter(call: string, input: Filter & Call, o: Call | undefined) {
+  rejectUnknownOptions(call, input, ['name', 'labels', ...sharedOptions])
+  const [filter, options] = splitFilter(input, o)
   return [{ filter }, options] as const
 }
 

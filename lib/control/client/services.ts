@@ -25,7 +25,7 @@ export type PlainServices = Omit<Services, 'wait' | 'run' | 'addresses' | 'stop'
 export interface SpecFiles {
   readFilesOf(spec: ServiceSpec, signal: AbortSignal | undefined): Promise<{ readonly spec: ServiceSpec }>
   sendFilesOf(calls: Calls, spec: ServiceSpec, o?: SendOptions): Promise<ServiceSpec>
-  withPathsOf(given: ServiceSpec | undefined, planned: ServiceSpec): ServiceSpec
+  withPathsOf(inputSpec: ServiceSpec | undefined, planned: ServiceSpec): ServiceSpec
 }
 
 /** A spec that is no object is refused by the call that takes it. */
@@ -40,17 +40,17 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
   }
   /** A plan sends nothing. Its spec keeps the caller's paths, so that `apply` sends them. */
   const planned = async (
-    given: readonly ServiceSpec[],
+    input: readonly ServiceSpec[],
     o: WaitingCall | undefined,
     plan: (specs: readonly ServiceSpec[]) => Promise<{ readonly items: readonly ServicePlan[] }>,
   ) => {
-    if (!(Array.isArray(given) && given.some(hasUnsent))) return (await plan(given)).items
+    if (!(Array.isArray(input) && input.some(hasUnsent))) return (await plan(input)).items
     const { readFilesOf, withPathsOf } = await loadFiles()
-    const { items } = await plan(await Promise.all(given.map(async (spec) => (await readFilesOf(spec, o?.signal)).spec)))
+    const { items } = await plan(await Promise.all(input.map(async (spec) => (await readFilesOf(spec, o?.signal)).spec)))
     return items.map((item) => ({
       ...item,
       spec: withPathsOf(
-        given.find(({ name }) => name === item.name),
+        input.find(({ name }) => name === item.name),
         item.spec,
       ),
     }))
@@ -178,8 +178,8 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
       (
         await planned([spec], o, (specs) => call('rollouts.plan', { specs, missing: 'refuse' }, o, { name: 'services.plan' }))
       )[0] as ServicePlan,
-    planAll: (given, o) =>
-      planned(given, o, (specs) =>
+    planAll: (input, o) =>
+      planned(input, o, (specs) =>
         call('rollouts.plan', { specs, missing: 'assume', ...(o?.removed && { removed: Array.from(o.removed, nameOfRef) }) }, o, {
           own: ['removed'],
           name: 'services.planAll',

@@ -58,8 +58,8 @@ async function feed({ caller }: ChannelCalls, ref: string, id: string, input: In
     signal.throwIfAborted()
     for await (const _ of caller.stream('tasks.exec', { ref, request: { type: 'input', id, item } }, signal));
   }
-  for await (const given of input) {
-    const item = typeof given === 'string' ? Buffer.from(given) : given
+  for await (const provided of input) {
+    const item = typeof provided === 'string' ? Buffer.from(provided) : provided
     for (const each of item instanceof Uint8Array ? piecesOf(item) : [item]) await send(each)
   }
   await send(null)
@@ -101,8 +101,8 @@ async function explained(
 }
 
 function checked(name: string, request: object): TaskRequest {
-  const given = Object.fromEntries(Object.entries(request).filter(([, value]) => value !== undefined))
-  const { success, output, issues } = v.safeParse(taskRequestSchema, given)
+  const input = Object.fromEntries(Object.entries(request).filter(([, value]) => value !== undefined))
+  const { success, output, issues } = v.safeParse(taskRequestSchema, input)
   if (success) return output
   const option = v.getDotPath(issues[0]) ?? 'command'
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${name}: ${option}: ${issues[0].message}`, { option })

@@ -11,10 +11,10 @@ import { taskAccess } from './task-access.js'
 export function tasksOver({ caller, call, logs }: Calls): Tasks {
   return {
     get: (ref, o) => call('tasks.get', { ref }, o),
-    async list(given = {}, options) {
-      const [filter, o] = splitFilter(withServiceRef(given), options)
+    async list(input = {}, options) {
+      const [filter, o] = splitFilter(withServiceRef(input), options)
       headOf('tasks.list', o)
-      rejectUnknownOptions('tasks.list', given, ['service', 'node', ...sharedOptions])
+      rejectUnknownOptions('tasks.list', input, ['service', 'node', ...sharedOptions])
       const { items, version, stale } = await readTasks(caller, readParams('tasks.list', filter), () =>
         headOf('tasks.list', withoutRequestId(o)),
       )

@@ -18,17 +18,17 @@ const conflictsMax = 10
 export async function updateService(
   read: () => Promise<Service>,
   write: (service: Service, requestId: string) => Promise<Service>,
-  givenId: string | undefined,
+  providedId: string | undefined,
 ): Promise<Service> {
   let skipped = 0
   for (let conflicts = 0; ; ) {
-    const [service, callId] = [await read(), givenId ?? nanoid()]
+    const [service, callId] = [await read(), providedId ?? nanoid()]
     try {
       return await write(service, createHash('sha256').update(`${service.id} ${skipped} ${callId}`).digest('base64url'))
     } catch (error) {
       if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) throw unknownOutcome('services.replace', callId, error)
       if (!isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) throw error
-      const isRemembered = givenId !== undefined && error.detail.expected < service.version
+      const isRemembered = providedId !== undefined && error.detail.expected < service.version
       if ((isRemembered ? ++skipped : ++conflicts) === conflictsMax) throw error
     }
   }

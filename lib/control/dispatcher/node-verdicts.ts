@@ -174,8 +174,8 @@ function sinceBegun(signs: Signs, settings: HeartbeatSettings): Signs {
   return { ...signs, member: { ...member, sinceMs: isFreshProof ? heardMs : silentFromMs + graceMs(settings) } }
 }
 
-function findingOf(given: Signs, settings: HeartbeatSettings, nowMs: number, listenUntilMs: number): Finding {
-  const signs = sinceBegun(given, settings)
+function findingOf(input: Signs, settings: HeartbeatSettings, nowMs: number, listenUntilMs: number): Finding {
+  const signs = sinceBegun(input, settings)
   const { session, heardMs, silentFromMs, member } = signs
   const isHeardSince = (atMs: number): boolean => Math.max(heardMs, member?.heardMs ?? heardMs) > atMs
   if (member?.state === 'left' && heardMs <= member.sinceMs) {
@@ -187,7 +187,7 @@ function findingOf(given: Signs, settings: HeartbeatSettings, nowMs: number, lis
   }
   if (nowMs < listenUntilMs) return { state: 'same', isSilence: false, nextMs: listenUntilMs }
   const deadAtMs = deathAtMs(signs, settings, isHeardSince)
-  if (deadAtMs !== undefined && nowMs >= deadAtMs) return certain('down', deathReason(given, nowMs))
+  if (deadAtMs !== undefined && nowMs >= deadAtMs) return certain('down', deathReason(input, nowMs))
   const quiet = silenceOf(signs, settings, nowMs)
   const nextMs = earlier(deadAtMs, quiet.nextMs)
   if (member?.state === 'failed' && !isHeardSince(member.sinceMs)) {

@@ -94,8 +94,8 @@ export function* planService(
   if (stopOf(view, service) !== undefined) return yield* planStopped(view, service)
   if (cancellationOf(service) !== undefined) return yield* planCancelled(view, service, spec, nowMs)
   if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
-  const { reports: given = instantReports } = silence
-  const reports = wasUnobserved(service) ? withoutAssumptions(given) : given
+  const { reports: allReports = instantReports } = silence
+  const reports = wasUnobserved(service) ? withoutAssumptions(allReports) : allReports
   const standings = new Standings(view, service, nowMs, reports)
   const gate = gateAt(gateOf(view, service, spec), nowMs)
   const facts: RolloutContext = {

@@ -98,10 +98,10 @@ function dependenciesGate(view: View, service: Service, spec: ResolvedServiceSpe
     const nearest = (gate.state === 'wait' && gate.canaryOf) || dependency.service
     const blockedBy = [nearest, ...(gate.blockedBy ?? [])]
     if (gate.state === 'failed') return { ...gate, blockedBy }
-    const { progressDeadlineMs, isDeadlineGiven } = policyOf(view, service, spec)
+    const { progressDeadlineMs, isDeadlineExplicit } = policyOf(view, service, spec)
     // At its deadline a stuck rollout fails, which would return a stack rollback to the version that it is meant to replace.
     if (isRerun) return { ...gate, blockedBy, untilMs: (service.rollout?.phaseAtMs ?? service.updatedAtMs) + progressDeadlineMs }
-    return { ...gate, blockedBy, ...(gate.previousRunOf !== undefined && isDeadlineGiven && { isStuck: true }) }
+    return { ...gate, blockedBy, ...(gate.previousRunOf !== undefined && isDeadlineExplicit && { isStuck: true }) }
   })
   return gates.find(({ state }) => state === 'failed') ?? gates.find(({ state }) => state === 'wait') ?? open
 }

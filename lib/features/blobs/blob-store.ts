@@ -23,14 +23,14 @@ const spareBytes = 256 * 1024 * 1024
 /** The directory in which a node holds encrypted blobs. The node has no keys, and the leader decides what stays. */
 export class BlobStore {
   /** Undefined for a peer without a directory, which uses a temporary one. */
-  readonly #given: string | undefined
+  readonly #configuredDir: string | undefined
   readonly #bulk: Pick<Bulk, 'read'>
   /** A copy for a former leader may still run. */
   readonly #copies = new Map<string, Promise<void>>()
   #made: Promise<string> | undefined
 
   constructor(path: string | undefined, bulk: Pick<Bulk, 'read'>) {
-    this.#given = path
+    this.#configuredDir = path
     this.#bulk = bulk
   }
 
@@ -78,13 +78,14 @@ export class BlobStore {
   async close(): Promise<void> {
     await Promise.allSettled(this.#copies.values())
     const made = await this.#made?.catch(() => undefined) // its users got the error
-    if (made !== undefined) await rm(this.#given === undefined ? made : join(made, 'scratch'), { recursive: true, force: true })
+    if (made !== undefined)
+      await rm(this.#configuredDir === undefined ? made : join(made, 'scratch'), { recursive: true, force: true })
   }
 
   /** A peer that never holds a blob gets no directory for them. */
   #dir(): Promise<string> {
     this.#made ??= (async () => {
-      const path = this.#given ?? (await mkdtemp(join(tmpdir(), 'skein-blobs-')))
+      const path = this.#configuredDir ?? (await mkdtemp(join(tmpdir(), 'skein-blobs-')))
       await rm(join(path, 'scratch'), { recursive: true, force: true })
       await mkdir(join(path, 'scratch'), { recursive: true, mode: 0o700 })
       return path
@@ -96,7 +97,7 @@ export class BlobStore {
   }
 
   async #list(): Promise<readonly string[]> {
-    const path = this.#given ?? (await this.#made)
+    const path = this.#configuredDir ?? (await this.#made)
     const names = path === undefined ? [] : await readdir(path).catch(ifMissing([]))
     return names.filter((name) => v.is(blobResponseSchema.item, name))
   }

@@ -14,10 +14,10 @@ export const stepMs = 300_000
 
 export function blobsClient(calls: Calls): Pick<Cluster, 'blobs'> {
   const blobs: Blobs = {
-    async put(given, o = {}) {
+    async put(input, o = {}) {
       rejectUnknownOptions('blobs.put', o, ['what', 'onProgress'], sharedOptions)
-      const source = await sourceOf(given, o.signal)
-      const what = o.what ?? (typeof given === 'string' ? given : `blob ${shortDigest(source.digest)}`)
+      const source = await sourceOf(input, o.signal)
+      const what = o.what ?? (typeof input === 'string' ? input : `blob ${shortDigest(source.digest)}`)
       return { digest: source.digest, sizeBytes: source.sizeBytes, sentBytes: await send(calls, what, [source], o) }
     },
     async missing(digests, o) {
@@ -49,11 +49,11 @@ export function failureOf(what: string): (cause: unknown) => never {
   }
 }
 
-async function sourceOf(given: string | Uint8Array, signal: AbortSignal | undefined): Promise<BlobSource> {
-  if (ArrayBuffer.isView(given)) return sourceOfBytes(given)
+async function sourceOf(input: string | Uint8Array, signal: AbortSignal | undefined): Promise<BlobSource> {
+  if (ArrayBuffer.isView(input)) return sourceOfBytes(input)
   try {
-    if (!(await stat(given)).isFile()) throw new Error(`${given} is not a file`)
-    return await sourceOfFile(given, signal)
+    if (!(await stat(input)).isFile()) throw new Error(`${input} is not a file`)
+    return await sourceOfFile(input, signal)
   } catch (cause) {
     if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'blobs.put was aborted', { what: 'blobs.put' }, { cause })
     throw invalidOption('source', `blobs.put: expected bytes, or the path of a readable file (${messageOf(cause)})`, undefined)

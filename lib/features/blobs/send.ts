@@ -37,8 +37,8 @@ const writeMs = 500
  * Sends what the cluster lacks, and waits for the second copies. Resolves with the bytes that were sent.
  * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ABORTED
  */
-export async function sendBlobs(port: BlobPort, clock: Clock, given: readonly Source[], o: TransferOptions): Promise<number> {
-  const sources = new Map(given.map((source) => [source.digest, source]))
+export async function sendBlobs(port: BlobPort, clock: Clock, input: readonly Source[], o: TransferOptions): Promise<number> {
+  const sources = new Map(input.map((source) => [source.digest, source]))
   const blobs = [...sources.values()].map(({ digest, sizeBytes }) => ({ digest, sizeBytes }))
   /** The offsets of the blobs that were missing. */
   const offsets = new Map<Source, number>()

@@ -18,10 +18,10 @@ export const ignoreRemedy = `list what the task does not need in ${ignoreFile}`
 
 /** Sends nothing. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, and as `readUpload` */
 export async function readFilesOf(
-  given: ServiceSpec,
+  inputSpec: ServiceSpec,
   signal: AbortSignal | undefined,
 ): Promise<{ readonly spec: ServiceSpec; readonly uploads: readonly Upload[] }> {
-  const { spec } = resolveServiceSpec(given)
+  const { spec } = resolveServiceSpec(inputSpec)
   const uploads: Upload[] = []
   const read = async (where: string, name: string, use: 'code' | 'mount'): Promise<Upload> => {
     const upload = await readUpload(resolve(name), { name, use }, signal).catch((error: unknown) => {
@@ -47,27 +47,27 @@ export async function readFilesOf(
 }
 
 /** An absolute working directory inside the folder becomes a relative one. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function withCode({ workingDir: given, ...task }: TaskTemplate, path: string, upload: Upload): TaskTemplate {
+export function withCode({ workingDir: input, ...task }: TaskTemplate, path: string, upload: Upload): TaskTemplate {
   if (!upload.isDirectory) throw invalid('task.files', `${upload.folder.name} is a file; name the folder that holds it`, path)
-  const workingDir = given !== undefined && isAbsolute(given) ? relative(path, given) : given
+  const workingDir = input !== undefined && isAbsolute(input) ? relative(path, input) : input
   if (workingDir?.split('/')[0] === '..')
-    throw invalid('task.workingDir', `${given} is outside ${upload.folder.name}, in which the task starts; leave it out`, given)
+    throw invalid('task.workingDir', `${input} is outside ${upload.folder.name}, in which the task starts; leave it out`, input)
   return { ...task, files: upload.digest, ...(workingDir && { workingDir }) }
 }
 
 /** Undoes `readFilesOf` in a spec that the leader has returned. */
-export function withPathsOf(given: ServiceSpec | undefined, spec: ServiceSpec): ServiceSpec {
-  const { files, workingDir, mounts } = given?.task ?? {}
+export function withPathsOf(inputSpec: ServiceSpec | undefined, spec: ServiceSpec): ServiceSpec {
+  const { files, workingDir, mounts } = inputSpec?.task ?? {}
   return {
     ...spec,
     task: { ...spec.task, ...(files && { files }), ...(workingDir && { workingDir }), ...(mounts && { mounts }) },
   }
 }
 
-export async function sendFilesOf(calls: Calls, given: ServiceSpec, o: SendOptions = {}): Promise<ServiceSpec> {
+export async function sendFilesOf(calls: Calls, inputSpec: ServiceSpec, o: SendOptions = {}): Promise<ServiceSpec> {
   const { signal } = o
   const { blobs } = blobsClient(calls)
-  const { spec, uploads } = await readFilesOf(given, signal)
+  const { spec, uploads } = await readFilesOf(inputSpec, signal)
   for (const upload of uploads) {
     const isStored = await reserveUpload(calls, upload, signal ? { signal } : {}).catch((error: unknown) => {
       // A worker's key may confirm a service, and uploads nothing. The write refuses whatever else the caller may not do.

@@ -89,8 +89,8 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime:
     return unlessAborted(Promise.all(results), patience)
   }
   const read = (bytes: Uint8Array | null) => unpackData(bytes ?? undefined) as Value | undefined
-  async function* keys(given: string, o: CacheCall | undefined): AsyncGenerator<string> {
-    const prefix = scope + checkedKey('cache.keys', given)
+  async function* keys(input: string, o: CacheCall | undefined): AsyncGenerator<string> {
+    const prefix = scope + checkedKey('cache.keys', input)
     let cursor: KeyCursor | undefined
     do {
       const page = await send({ op: 'keys', prefix, ...(cursor && { cursor }) }, patienceOf('cache.keys', o))
@@ -103,17 +103,17 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime:
     name,
     get: async (key, o) => read(await send({ op: 'get', key: scope + checkedKey('cache.get', key) }, patienceOf('cache.get', o))),
     getMany: async (keys, o) => (await sendEach('get', keys, o)).map(read),
-    async set(given, data, o) {
-      const [key, patience] = [scope + checkedKey('cache.set', given), patienceOf('cache.set', o, writeOptions)]
+    async set(input, data, o) {
+      const [key, patience] = [scope + checkedKey('cache.set', input), patienceOf('cache.set', o, writeOptions)]
       const lifetime = { ...usualLifetime, ...lifetimeOf('cache.set', o) }
       const value = packed('cache.set', data)
       if (value !== undefined) return (await send({ op: 'set', key, value, ...lifetime }, patience)) === true
       await send({ op: 'delete', key }, patience)
       return false
     },
-    async getOrSet(given, load, o) {
+    async getOrSet(input, load, o) {
       const call = 'cache.getOrSet'
-      const [key, patience] = [scope + checkedKey(call, given), patienceOf(call, o, writeOptions)]
+      const [key, patience] = [scope + checkedKey(call, input), patienceOf(call, o, writeOptions)]
       const lifetime = { ...usualLifetime, ...lifetimeOf(call, o) }
       if (typeof load !== 'function') throw invalidOption('load', `${call}: expected a function that loads the value`, undefined)
       const deadlineMs = o?.deadlineMs
@@ -143,11 +143,11 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime:
       return (await send({ op: 'delete', key: scope + checkedKey('cache.delete', key) }, patienceOf('cache.delete', o))) === true
     },
     deleteMany: async (keys, o) => (await sendEach('delete', keys, o)).filter(Boolean).length,
-    async clear(given = '', o = undefined) {
-      const [prefix, patience] = [scope + checkedKey('cache.clear', given), patienceOf('cache.clear', o)]
+    async clear(input = '', o = undefined) {
+      const [prefix, patience] = [scope + checkedKey('cache.clear', input), patienceOf('cache.clear', o)]
       for (let hasMore = true; hasMore; ) hasMore = (await send({ op: 'clear', prefix }, patience)) === true
     },
-    keys: (given = '', o = undefined) => keys(given, copyInput(o)),
+    keys: (input = '', o = undefined) => keys(input, copyInput(o)),
   }
 }
 

@@ -115,9 +115,9 @@ export function durableBackend(kv: KV, scope: string, call: CacheCall): Backend 
       else await inOrder([key], 'set', () => kv.put(scope + key, value, { ...call, ttlMs }))
       return value !== undefined
     },
-    async setMany(given) {
+    async setMany(input) {
       // An invalid entry must fail the call before anything is written.
-      const [entries, keys] = [given.map(encoded), given.map(({ key }) => key)]
+      const [entries, keys] = [input.map(encoded), input.map(({ key }) => key)]
       return await inOrder(keys, 'batch', () => inTransactions('setMany', entries, writeTogether, bytesOf))
     },
     delete: (key) => inOrder([key], 'delete', () => remove(key)),

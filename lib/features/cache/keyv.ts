@@ -118,10 +118,10 @@ function storeOver(backend: Backend, usualTtlMs: number | undefined, slot: Retur
   }
   const keyOf = (key: string): string => prefix() + (isPlain(key) ? `=${key}` : digestOf(key))
   const unwrap = (key: string, stored: unknown) => (isPlain(key) ? stored : (stored as [string, unknown] | undefined)?.[1])
-  const entryOf = (key: string, value: unknown, given: number | undefined): Entry & { readonly isExpired?: true } => {
+  const entryOf = (key: string, value: unknown, input: number | undefined): Entry & { readonly isExpired?: true } => {
     // Keyv 5 passes on text, such as a variable of the environment, and does not enforce it.
-    const ttlMs = Number(given) || usualTtlMs
-    if (given && Number.isNaN(Number(given))) throw invalidOption('ttl', 'keyvStore: ttl: expected milliseconds', given)
+    const ttlMs = Number(input) || usualTtlMs
+    if (input && Number.isNaN(Number(input))) throw invalidOption('ttl', 'keyvStore: ttl: expected milliseconds', input)
     if (ttlMs !== undefined && ttlMs < 0) return { key: keyOf(key), value: undefined, ttlMs: undefined, isExpired: true }
     // Keyv itself enforces a lifetime that is too long for skein.
     const storedTtlMs = ttlMs !== undefined && ttlMs <= ttlMsMax ? Math.ceil(ttlMs) : undefined
@@ -147,8 +147,8 @@ function storeOver(backend: Backend, usualTtlMs: number | undefined, slot: Retur
       const entry = entryOf(key, value, ttl)
       return (await backend.set(entry)) || entry.isExpired === true
     },
-    async setMany(given) {
-      const entries = given.map(({ key, value, ttl }) => entryOf(key, value, ttl))
+    async setMany(input) {
+      const entries = input.map(({ key, value, ttl }) => entryOf(key, value, ttl))
       return (await backend.setMany(entries)).map((isSet, at) => isSet || entries[at]?.isExpired === true)
     },
     delete: async (key) => await backend.delete(keyOf(key)),

@@ -66,10 +66,10 @@ async function treeOnDisk(root: string): Promise<Tree> {
 }
 
 /** Files in memory have no modes. All are executable, as in a context that Docker packs on Windows, so that scripts can run. */
-function treeInMemory(given: Files): Tree {
-  if (typeof given !== 'object' || given === null)
+function treeInMemory(input: Files): Tree {
+  if (typeof input !== 'object' || input === null)
     throw invalid('build.context', 'expected a directory, or files by their paths', undefined)
-  const files = new Map(Object.entries(given).map(([path, data]) => [posix.normalize(path), Buffer.from(toBytes(data))]))
+  const files = new Map(Object.entries(input).map(([path, data]) => [posix.normalize(path), Buffer.from(toBytes(data))]))
   const outside = [...files.keys()].find((path) => /^(?:\/|\.\.?(?:\/|$))|\/$|\0/.test(path))
   if (outside !== undefined) throw invalid('build.context', `${outside} is not the path of a file inside the context`, outside)
   const header = (path: string, type: 'file' | 'directory', sizeBytes: number): Buffer =>

@@ -26,9 +26,9 @@ export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Wri
       rejectPlatform(name, platform, engines.nodes())
       return null
     },
-    'images.store': async ({ name: given, digest, isBuilt }, context) => {
+    'images.store': async ({ name: inputName, digest, isBuilt }, context) => {
       const { namespace, signal = deps.term() } = context
-      const name = tagName(given)
+      const name = tagName(inputName)
       const config = store.view().blob(digest, namespace)
       if (config?.file === undefined) throw missingBlob(digest)
       if (config.sizeBytes > imageConfigBytesMax) throw invalid('image', 'its configuration is too large', digest)
@@ -47,9 +47,9 @@ export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Wri
       const earlier = earlierImages(view, seesAll ? view.services() : view.servicesIn(namespace))
       return { items: [...Array.from(tags, (tag) => shown(view, tag)), ...earlier], version: view.version, stale: false }
     },
-    'images.remove': ({ name: given, force }, context) =>
+    'images.remove': ({ name: inputName, force }, context) =>
       once(context, async () => {
-        const name = tagName(given)
+        const name = tagName(inputName)
         const tag = store.view().imageTag(name, context.namespace)
         const users = tag === undefined || force ? [] : usersOf(store.view(), tag)
         if (users.length > 0) {

@@ -182,14 +182,14 @@ function checkOf(check: KeyCheck, at: number): unknown {
 
 function writeOf(write: KeyWrite, at: number): WireWrite {
   const path = `writes.${at}`
-  const given: { key: string; value?: Uint8Array | string; delete?: boolean } & KeyLifetime = { ...write }
-  const { key, value, ttlMs, ephemeral = false } = given
+  const input: { key: string; value?: Uint8Array | string; delete?: boolean } & KeyLifetime = { ...write }
+  const { key, value, ttlMs, ephemeral = false } = input
   rejectUnknownOptions(
     `kv.transaction: ${path}`,
     write,
-    given.delete === true ? ['key', 'delete'] : ['key', 'value', 'delete', 'ttlMs', 'ephemeral'],
+    input.delete === true ? ['key', 'delete'] : ['key', 'value', 'delete', 'ttlMs', 'ephemeral'],
   )
-  if (given.delete === true) return { key }
+  if (input.delete === true) return { key }
   if (value === undefined)
     throw invalidOption(path, `kv.transaction: ${path}: expected { key, value } or { key, delete: true }`, undefined)
   if (typeof ephemeral !== 'boolean')

@@ -31,8 +31,8 @@ export function namespaceHandlers(
     name === defaultNamespace ? defaultOf(view()) : findNamespace(view(), name)
   const shown = (name: string): NamespaceDetail => ({ ...present(recordOf(name)), usage: usageOf(view(), name) })
   return {
-    'namespaces.create': async ({ name, labels, settings: given = {}, adopt }, context) => {
-      const settings = checkSettings(given, quotas)
+    'namespaces.create': async ({ name, labels, settings: input = {}, adopt }, context) => {
+      const settings = checkSettings(input, quotas)
       const id = adopt ?? idFrom(context.requestId)
       const create = {
         op: 'namespace.create',

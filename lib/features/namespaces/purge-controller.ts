@@ -10,7 +10,7 @@ import { scopeOf } from '../../model/tenants/scope.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { Store } from '../../protocol/store/store.js'
 import { listWithinMs } from '../volumes/handlers.js'
-import { awaitedNodes, isDataGivenUp, nextPurgeOps, volumeHolders } from './purge-plan.js'
+import { awaitedNodes, isDataAbandoned, nextPurgeOps, volumeHolders } from './purge-plan.js'
 
 interface PurgeDeps extends ControllerDeps {
   readonly store: Store
@@ -94,7 +94,7 @@ export class PurgeController {
     const failures: unknown[] = results.flatMap((response) => (response.status === 'rejected' ? response.reason : []))
     for (const { name, node = '' } of (await control.carryOut('volumes.list', {}, head())).items) {
       if (!this.#isDue(namespace)) return
-      const force = isDataGivenUp(store.view(), node, store.time.now())
+      const force = isDataAbandoned(store.view(), node, store.time.now())
       await control.carryOut('volumes.remove', { name, force }, head()).catch((error: unknown) => failures.push(error))
     }
     await this.#removeSlotVolumes(namespace).catch((error: unknown) => failures.push(error))

@@ -123,7 +123,7 @@ export function nextPurgeOps(view: View, namespace: string, wallMs: number): Ret
 const dataAwaitedMs = 24 * 3_600_000
 
 /** True if a purge forgets the data on this node, because no engine will delete it. */
-export function isDataGivenUp(view: View, id: string, nowMs: number): boolean {
+export function isDataAbandoned(view: View, id: string, nowMs: number): boolean {
   const node = view.node(id)
   if (node === undefined) return true
   return node.state === 'down'
@@ -141,7 +141,7 @@ export function awaitedNodes(view: View, namespace: string, nowMs: number): read
     .flatMap((spare) => (spare.isDropped && spare.names.some(isOwn) && nodeOfSpare(view, spare)) || [])
     .filter(({ state }) => state === 'ready')
   const away = volumeHolders(view, namespace, nowMs).filter(({ state }) => state !== 'ready')
-  return [...new Set([...deleting, ...away])].filter(({ id }) => !isDataGivenUp(view, id, nowMs))
+  return [...new Set([...deleting, ...away])].filter(({ id }) => !isDataAbandoned(view, id, nowMs))
 }
 
 /** The nodes on which volumes of the namespace were measured, unless their data is given up. */
@@ -149,7 +149,7 @@ export function volumeHolders(view: View, namespace: string, nowMs: number): rea
   return [...view.disks()]
     .filter(
       ({ node, sizes }) =>
-        !isDataGivenUp(view, node, nowMs) && sizes.some(({ name }) => namespaceOfData(view, name) === namespace),
+        !isDataAbandoned(view, node, nowMs) && sizes.some(({ name }) => namespaceOfData(view, name) === namespace),
     )
     .flatMap(({ node }) => view.node(node) ?? [])
 }

@@ -61,9 +61,9 @@ export function queuesClient({ call }: Calls): Pick<Cluster, 'queues'> {
     },
     pause: (queue, o) => configure('queues.pause', { queue, isPaused: true, settings: {} }, o),
     resume: (queue, o) => configure('queues.resume', { queue, isPaused: false, settings: {} }, o),
-    async configure(queue, given, o) {
-      rejectUnknownOptions('queues.configure', given, settingNames)
-      const settings = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
+    async configure(queue, input, o) {
+      rejectUnknownOptions('queues.configure', input, settingNames)
+      const settings = Object.fromEntries(Object.entries(input).filter(([, value]) => value !== undefined))
       await configure('queues.configure', { queue, settings }, o)
     },
     async schedules(queue, o) {

@@ -32,8 +32,8 @@ export function certificateHandlers(
       version: deps.store.view().version,
       stale: false,
     }),
-    'certificates.renew': async ({ host: given }, context) => {
-      const host = plainHost(given)
+    'certificates.renew': async ({ host: input }, context) => {
+      const host = plainHost(input)
       const all = list(context).filter((each) => each.host === host)
       const found = all.find(({ source }) => source === 'acme')
       if (all.length === 0) {

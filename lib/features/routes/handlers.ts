@@ -44,9 +44,9 @@ export function routeHandlers(
       const withoutPeer = [...view.nodes()].filter(mayServeWithoutPeer).map(({ name }) => name)
       return { problems, ...(withoutPeer.length > 0 && { withoutPeer }) }
     },
-    'routes.why': async ({ url, addresses }, given) => {
+    'routes.why': async ({ url, addresses }, baseContext) => {
       // A URL names no namespace, so the cluster's admin follows it into any.
-      const context: CallContext = given.isClusterWide ? { ...given, seesAll: true } : given
+      const context: CallContext = baseContext.isClusterWide ? { ...baseContext, seesAll: true } : baseContext
       const { walkUrl } = await import('./walk-url.js')
       const explain = async (task: Task): Promise<string> => (await tasks['tasks.why']({ ref: taskId(task) }, context)).text
       const steps = await walkUrl(

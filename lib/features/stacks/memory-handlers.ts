@@ -23,7 +23,9 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps)
     'stacks.memory': async ({ stack }, context) => memoryOf(view(), stackIn(stack, context), store.time.peek()),
     'stacks.prepareImages': ({ stack, specs, forget }, context) =>
       once(context, () => {
-        const prepared = specs.map((given) => newServiceSpec(given)).map((spec) => ({ name: spec.name, pin: pinOf(spec) }))
+        const prepared = specs
+          .map((inputSpec) => newServiceSpec(inputSpec))
+          .map((spec) => ({ name: spec.name, pin: pinOf(spec) }))
         const images = [...forget.map((name) => ({ name })), ...prepared.flatMap(({ name, pin }) => (pin ? { name, pin } : []))]
         return submit([{ op: 'keptService.prepare', ...stackIn(stack, context), images }], context)
       }),

@@ -79,14 +79,18 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
       const restorePoints = restorePointsOf(view(), volume.name)
       return { ...shown(volume), ...(restorePoints.length > 0 && { restorePoints }) }
     },
-    'volumes.remove': async ({ name: given, force }, context) => {
+    'volumes.remove': async ({ name: inputName, force }, context) => {
       let nodes: readonly string[] = []
       await once(context, async () => {
-        const volume = await findVolume(deps, bindingNamed(view(), context, given))
+        const volume = await findVolume(deps, bindingNamed(view(), context, inputName))
         const { name } = volume
-        if (isRelative(given)) {
-          const message = `${given} may be another stack's folder; to remove it, give its full name ${shellName(name)}`
-          throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'volume', ref: given, candidates: [unscopedData(name)] })
+        if (isRelative(inputName)) {
+          const message = `${inputName} may be another stack's folder; to remove it, give its full name ${shellName(name)}`
+          throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, {
+            kind: 'volume',
+            ref: inputName,
+            candidates: [unscopedData(name)],
+          })
         }
         rejectBusy(view(), [name])
         const isReached = !(await isLost(deps, volume))
@@ -118,14 +122,14 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
       return { items: names.map((name) => describeData(unscopedData(name))) }
     },
     'volumes.checkRemoval': async ({ names, isEverywhere }, context) => {
-      const bindings = names.map((given) => bindingNamed(view(), context, given))
+      const bindings = names.map((inputName) => bindingNamed(view(), context, inputName))
       const transfer = activeTransferOf(view(), bindings)
       if (transfer !== undefined) throw busy(transfer)
       await rejectOfflineNodes(deps, bindings, isEverywhere)
       return null
     },
-    'volumes.bind': async ({ name: given, node, empty }, context) => {
-      const name = bindingNamed(view(), context, given)
+    'volumes.bind': async ({ name: inputName, node, empty }, context) => {
+      const name = bindingNamed(view(), context, inputName)
       await once(context, async () => {
         const isCounted = view().volume(name) !== undefined || unboundVolumesIn(view(), context.namespace).has(name)
         rejectOverQuota(view(), context.namespace, 'volumes', { subject: describeData(name), more: Number(!isCounted) })
@@ -142,7 +146,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
     'volumes.holdDatabase': async ({ names }, context) => {
       const meant = (binding: string): boolean =>
         namespaceOfData(view(), binding) === context.namespace &&
-        names.some((given) => unscopedData(binding) === given || isCalled(binding, given))
+        names.some((inputName) => unscopedData(binding) === inputName || isCalled(binding, inputName))
       const bindings = Array.from(view().volumes(), ({ name }) => name).filter(meant)
       return (await Promise.all(bindings.map((name) => holdsDatabase(deps, name)))).includes(true)
     },
@@ -176,9 +180,9 @@ export async function bindingsFor(
   namespace: string,
 ): Promise<readonly Op[]> {
   const planned: Planned[] = []
-  for (const given of specs) {
-    const was = store.view().serviceByName(given.name, namespace)
-    const spec = newServiceSpec(given, was?.spec)
+  for (const inputSpec of specs) {
+    const was = store.view().serviceByName(inputSpec.name, namespace)
+    const spec = newServiceSpec(inputSpec, was?.spec)
     await rejectHiddenDatabase({ store, engines }, was, spec)
     planned.push(plannedIn(store.view(), namespace, was?.id ?? '', spec))
   }
@@ -190,20 +194,22 @@ export async function bindingsFor(
  * The name of the binding that the caller means. A path alone stands for its binding, if it has only one.
  * @throws {SkeinError} ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_NOT_FOUND
  */
-export function bindingNamed(view: View, { namespace }: Visibility, given: string): string {
-  const name = scopedData(scopedIn(view, namespace), given)
+export function bindingNamed(view: View, { namespace }: Visibility, inputName: string): string {
+  const name = scopedData(scopedIn(view, namespace), inputName)
   const isOwn = (each: string): boolean => namespaceOfData(view, each) === namespace
   // The engine's name in such a binding is never the caller's choice.
-  if (isSlotVolume(name) && view.volume(name) === undefined) throw noSuchVolume(given, given)
-  const ofSlot = slotBindingNamed(view, namespace, name, given)
+  if (isSlotVolume(name) && view.volume(name) === undefined) throw noSuchVolume(inputName, inputName)
+  const ofSlot = slotBindingNamed(view, namespace, name, inputName)
   if (ofSlot !== undefined && isOwn(ofSlot)) return ofSlot
-  const isExact = !(isPath(given) || isRelative(given)) || view.volume(name) !== undefined
-  const bound = isExact ? [] : [...view.volumes()].map((each) => each.name).filter((each) => isCalled(each, given) && isOwn(each))
-  if (!isOwn(bound[0] ?? name)) throw noSuchVolume(given, given)
+  const isExact = !(isPath(inputName) || isRelative(inputName)) || view.volume(name) !== undefined
+  const bound = isExact
+    ? []
+    : [...view.volumes()].map((each) => each.name).filter((each) => isCalled(each, inputName) && isOwn(each))
+  if (!isOwn(bound[0] ?? name)) throw noSuchVolume(inputName, inputName)
   if (bound.length <= 1) return bound[0] ?? name
   const names = bound.map(unscopedData)
-  const message = `${given} is bound for several slots; name one of ${names.slice(0, 10).join(', ')}`
-  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'volume', ref: given, candidates: names.slice(0, 10) })
+  const message = `${inputName} is bound for several slots; name one of ${names.slice(0, 10).join(', ')}`
+  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'volume', ref: inputName, candidates: names.slice(0, 10) })
 }
 
 /** Until here a volume has the name of its binding. */

@@ -99,12 +99,12 @@ function resultFor(limiters: readonly Limiter[], all: readonly (Hits | undefined
 }
 
 /** Two windows cannot share a count, because it would end with the shorter one. */
-function claimPrefix(kv: object, given: string | undefined, limit: number, windowMs: number): string {
-  const prefix = given ?? `rate-limit/${limit}-in-${windowMs}/`
+function claimPrefix(kv: object, input: string | undefined, limit: number, windowMs: number): string {
+  const prefix = input ?? `rate-limit/${limit}-in-${windowMs}/`
   const windows = prefixesInUse.get(kv) ?? new Map<string, number>()
   const firstMs = windows.get(prefix)
   prefixesInUse.set(kv, windows.set(prefix, firstMs ?? windowMs))
-  if (firstMs !== undefined && given === undefined)
+  if (firstMs !== undefined && input === undefined)
     warn('rateLimitStore', `two stores have the prefix ${prefix}, so their limiters share their counts; give each its own prefix`)
   return (firstMs ?? windowMs) === windowMs ? prefix : `${prefix}in-${windowMs}/`
 }

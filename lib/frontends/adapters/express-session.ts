@@ -62,13 +62,13 @@ class SkeinSessionStore extends expressSession.Store {
 
   set(id: string, session: SessionData, callback?: Callback): void {
     callBack(async () => {
-      const [given, known] = [this.#sessions.recordOf(id, session), this.#knownAs(id, session)]
+      const [incoming, known] = [this.#sessions.recordOf(id, session), this.#knownAs(id, session)]
       // With `resave`, express-session saves unchanged sessions too.
-      if (known !== undefined && hasSameData(known, given)) return await this.#renew(given, known)
+      if (known !== undefined && hasSameData(known, incoming)) return await this.#renew(incoming, known)
       // A request that was in flight during a logout must not bring the session back.
-      const saving = this.#sessions.save(id, (stored) => (stored === undefined && known !== undefined ? undefined : given))
+      const saving = this.#sessions.save(id, (stored) => (stored === undefined && known !== undefined ? undefined : incoming))
       await this.#responses.holdOwn(id, (session as { readonly req?: object }).req, saving)
-      if (session instanceof expressSession.Session) this.#known.set(session, given)
+      if (session instanceof expressSession.Session) this.#known.set(session, incoming)
     }, callback)
   }
 
@@ -101,9 +101,9 @@ class SkeinSessionStore extends expressSession.Store {
   }
 
   /** Keeps the stored data, which another request may have changed. Most requests end here without a call. */
-  async #renew(given: SessionRecord, known: SessionRecord | undefined): Promise<void> {
-    if (known !== undefined && nextRecord(known, { ...given, data: known.data }) === undefined) return
-    await this.#sessions.save(given.id, (stored) => stored && { ...given, data: stored.data })
+  async #renew(incoming: SessionRecord, known: SessionRecord | undefined): Promise<void> {
+    if (known !== undefined && nextRecord(known, { ...incoming, data: known.data }) === undefined) return
+    await this.#sessions.save(incoming.id, (stored) => stored && { ...incoming, data: stored.data })
   }
 
   #knownAs(id: string, session: object): SessionRecord | undefined {

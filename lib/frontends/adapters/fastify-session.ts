@@ -37,22 +37,23 @@ export function sessionStore(cluster: Pick<Cluster, 'kv'>, options: SessionStore
     },
     set(id, session, callback) {
       callBack(async () => {
-        const given = sessions.recordOf(id, session)
-        if (!isWarned && 'isModified' in session && !('__fastifySessionMetadata' in given.data)) {
+        const incoming = sessions.recordOf(id, session)
+        if (!isWarned && 'isModified' in session && !('__fastifySessionMetadata' in incoming.data)) {
           isWarned = true
           warn('sessionStore', 'with this release of @fastify/session, a request in flight can undo a logout; upgrade to 11.2.2')
         }
-        await sessions.save(id, () => given)
+        await sessions.save(id, () => incoming)
       }, callback)
     },
     // Every request of a rolling session ends here, also if it changed nothing.
     compareAndSet(id, generation, session, callback) {
       callBack(async () => {
-        const given = sessions.recordOf(id, session)
-        const isRenewal = generationOf(given) === generation && (session as { isModified?(): boolean }).isModified?.() === false
+        const incoming = sessions.recordOf(id, session)
+        const isRenewal =
+          generationOf(incoming) === generation && (session as { isModified?(): boolean }).isModified?.() === false
         const isSaved = await sessions.save(id, (stored) => {
           if (stored === undefined || generationOf(stored) !== generation) return undefined
-          return isRenewal ? { ...given, data: stored.data } : given
+          return isRenewal ? { ...incoming, data: stored.data } : incoming
         })
         // The plugin knows this code, and clears the cookie.
         if (!isSaved) throw Object.assign(new Error('the session has ended, or was regenerated'), { code: 'ENOENT' })

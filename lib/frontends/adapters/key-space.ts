@@ -27,8 +27,8 @@ export class KeySpace {
    * Clients choose these texts, so any length and any character must work. Unusual text is replaced by its digest. No result has
    * a slash after the prefix, so it cannot reach a store under a longer prefix such as `session/admin/`.
    */
-  keyOf(given: unknown): string {
-    const text = String(given)
+  keyOf(input: unknown): string {
+    const text = String(input)
     if (/^[\w.:@=+-]{1,128}$/.test(text)) return this.prefix + text
     return `${this.prefix}#${createHash('sha256').update(text, 'utf16le').digest('base64url')}`
   }

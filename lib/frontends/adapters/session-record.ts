@@ -34,14 +34,14 @@ export function hasSameData(a: SessionRecord, b: SessionRecord): boolean {
 }
 
 /** The record that replaces `stored`, or undefined if only the end has moved, by less than a tenth of the lifetime. */
-export function nextRecord(stored: SessionRecord, given: SessionRecord): SessionRecord | undefined {
+export function nextRecord(stored: SessionRecord, incoming: SessionRecord): SessionRecord | undefined {
   // express-session derives the lifetime from two readings of the clock, so it is not compared exactly.
-  const isShortened = given.lifetimeMs < 0.9 * stored.lifetimeMs && given.endMs < stored.endMs
-  if (isShortened || given.endMs - stored.endMs >= given.lifetimeMs / 10) return given
-  if (hasSameData(stored, given) && isDeepStrictEqual(settingsOf(stored), settingsOf(given))) return undefined
-  if (given.endMs >= stored.endMs) return given
+  const isShortened = incoming.lifetimeMs < 0.9 * stored.lifetimeMs && incoming.endMs < stored.endMs
+  if (isShortened || incoming.endMs - stored.endMs >= incoming.lifetimeMs / 10) return incoming
+  if (hasSameData(stored, incoming) && isDeepStrictEqual(settingsOf(stored), settingsOf(incoming))) return undefined
+  if (incoming.endMs >= stored.endMs) return incoming
   // A slow request must not undo the renewal by a later request.
-  return { ...given, endMs: stored.endMs, cookie: given.cookie && { ...given.cookie, expires: stored.cookie?.expires } }
+  return { ...incoming, endMs: stored.endMs, cookie: incoming.cookie && { ...incoming.cookie, expires: stored.cookie?.expires } }
 }
 
 function settingsOf({ cookie }: SessionRecord): Fields {

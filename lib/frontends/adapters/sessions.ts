@@ -43,9 +43,9 @@ export class Sessions {
       for (;;) {
         const entry = await kv.get(key, remaining())
         const stored = liveRecord(key, entry)
-        const given = revise(stored)
-        if (given === undefined) return false
-        const next = stored === undefined ? given : nextRecord(stored, given)
+        const revised = revise(stored)
+        if (revised === undefined) return false
+        const next = stored === undefined ? revised : nextRecord(stored, revised)
         if (next === undefined) return true
         const ttlMs = Math.min(Math.ceil(next.endMs - Date.now()), ttlMsMax)
         try {

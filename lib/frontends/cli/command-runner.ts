@@ -2,10 +2,10 @@ import { Command, type ParseOptionsResult } from 'commander'
 
 /** Reads `[flags] TARGET [flags] [--] COMMAND…`. From the first word of the command on, no word is a flag of skein. */
 class CommandRunner extends Command {
-  override parseOptions(given: string[]): ParseOptionsResult {
-    const first = super.parseOptions(given)
+  override parseOptions(input: string[]): ParseOptionsResult {
+    const first = super.parseOptions(input)
     const [target, ...rest] = first.operands
-    const isLiteral = given[given.length - first.operands.length - 1] === '--'
+    const isLiteral = input[input.length - first.operands.length - 1] === '--'
     if (target === undefined || isLiteral || first.unknown.length > 0) return first
     const { operands, unknown } = super.parseOptions(rest)
     return { operands: [target, ...operands], unknown }

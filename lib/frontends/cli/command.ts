@@ -7,15 +7,15 @@ import { Session, type SharedOptions } from './session.js'
 /** Makes a command's action: opens a session from the shared flags, does the work, closes, and reports the exit code. */
 export type Act = <Args extends readonly unknown[]>(
   work: (session: Session, ...args: Args) => Promise<ExitCode>,
-) => (...given: unknown[]) => Promise<void>
+) => (...args: unknown[]) => Promise<void>
 
 export function actIn(deps: CliDeps, finish: (code: ExitCode) => void): Act {
   return <Args extends readonly unknown[]>(work: (session: Session, ...args: Args) => Promise<ExitCode>) =>
-    async (...given: unknown[]): Promise<void> => {
-      const command = given.at(-1) as Command
+    async (...callArgs: unknown[]): Promise<void> => {
+      const command = callArgs.at(-1) as Command
       await using session = new Session(deps, allOptions(command))
       // commander hands over the arguments as declared, then the options; `Args` is written beside that declaration.
-      const args = given.slice(0, -1) as unknown as Args
+      const args = callArgs.slice(0, -1) as unknown as Args
       finish(await session.untilStopped(work(session, ...args)))
     }
 }

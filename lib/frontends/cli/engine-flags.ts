@@ -86,9 +86,9 @@ function warnOfMissingHelper({ env, stderr }: CliDeps, [registry, name]: readonl
     stderr.write(`warning: ${program} is not on the PATH; this node cannot pull from ${registry} until you install it\n`)
 }
 
-function helperOf(given: string): readonly [string, string] {
-  const [, registry, name] = /^([^=]+)=(?:docker-credential-)?(.+)$/.exec(given) ?? []
+function helperOf(input: string): readonly [string, string] {
+  const [, registry, name] = /^([^=]+)=(?:docker-credential-)?(.+)$/.exec(input) ?? []
   if (registry !== undefined && name !== undefined) return [registry, name]
-  const message = `--credential-helper: expected REGISTRY=NAME, such as 123.dkr.ecr.eu-west-1.amazonaws.com=ecr-login, got ${given}`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: '--credential-helper', got: given })
+  const message = `--credential-helper: expected REGISTRY=NAME, such as 123.dkr.ecr.eu-west-1.amazonaws.com=ecr-login, got ${input}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: '--credential-helper', got: input })
 }

@@ -29,8 +29,8 @@ export async function runCli(argv: readonly string[], deps: CliDeps): Promise<nu
 
 async function runCommand(argv: readonly string[], deps: CliDeps, isUnread: () => boolean): Promise<number> {
   let code: number = exitCodes.done
-  const finish = (given: number): void => {
-    code = given
+  const finish = (input: number): void => {
+    code = input
   }
   let isJson = wantsJson(argv)
   let namespace: string | undefined

@@ -220,8 +220,8 @@ function namespaceIn({ env }: Pick<CliDeps, 'env'>): string | undefined {
 
 /** Finds the cluster's URL where no context is chosen, in this order: `--connect`, `--dir`, SKEIN_CONNECT, SKEIN_DIR, ./.skein. */
 async function controlUrl(deps: CliDeps, options: SharedOptions): Promise<{ readonly url: string; readonly dir?: string }> {
-  const given = options.connect ?? (options.dir === undefined ? nonEmpty(deps.env.SKEIN_CONNECT) : undefined)
-  if (given !== undefined) return { url: given }
+  const input = options.connect ?? (options.dir === undefined ? nonEmpty(deps.env.SKEIN_CONNECT) : undefined)
+  if (input !== undefined) return { url: input }
   const dir = dataDir(deps, options)
   const file = join(dir, controlFile)
   let text: string

@@ -12,9 +12,9 @@ export class Filters<Term extends string = string> {
    * @throws {DockerError} 400 for malformed JSON and for a term that is not `known`
    */
   constructor(text: string, known: readonly Term[]) {
-    for (const [term, given] of Object.entries(termsIn(text))) {
+    for (const [term, input] of Object.entries(termsIn(text))) {
       if (!known.includes(term as Term)) throw badRequest(`invalid filter '${term}'`)
-      this.#terms.set(term, valuesIn(given))
+      this.#terms.set(term, valuesIn(input))
     }
   }
 
@@ -71,11 +71,11 @@ function termsIn(text: string): object {
   throw badRequest(malformed)
 }
 
-function valuesIn(given: unknown): readonly string[] {
-  if (given === null) return []
-  if (Array.isArray(given)) {
-    if (given.every((value) => typeof value === 'string')) return given
-  } else if (typeof given === 'object' && Object.values(given).every((value) => typeof value === 'boolean'))
-    return Object.keys(given)
+function valuesIn(input: unknown): readonly string[] {
+  if (input === null) return []
+  if (Array.isArray(input)) {
+    if (input.every((value) => typeof value === 'string')) return input
+  } else if (typeof input === 'object' && Object.values(input).every((value) => typeof value === 'boolean'))
+    return Object.keys(input)
   throw badRequest(malformed)
 }

@@ -93,8 +93,8 @@ export function nodeRoutes(deps: DockerApiDeps): readonly Route[] {
   ]
 }
 
-function oneOf<const Choice extends string>(what: string, given: string, choices: readonly Choice[]): Choice {
-  const choice = choices.find((each) => each === given.toLowerCase())
+function oneOf<const Choice extends string>(what: string, input: string, choices: readonly Choice[]): Choice {
+  const choice = choices.find((each) => each === input.toLowerCase())
   if (choice !== undefined) return choice
-  throw badRequest(`invalid ${what}: ${JSON.stringify(given)}`)
+  throw badRequest(`invalid ${what}: ${JSON.stringify(input)}`)
 }

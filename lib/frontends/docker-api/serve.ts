@@ -51,8 +51,8 @@ export interface DockerApi extends AsyncDisposable {
  * console.log(`DOCKER_HOST=${api.host}`)
  * await api.stop()
  */
-export async function serveDockerApi(cluster: Cluster, given: DockerApiOptions): Promise<DockerApi> {
-  const o = copyInput(given, ['logger'])
+export async function serveDockerApi(cluster: Cluster, inputOptions: DockerApiOptions): Promise<DockerApi> {
+  const o = copyInput(inputOptions, ['logger'])
   if (typeof cluster?.clusterStatus !== 'function')
     throw invalidOption('cluster', 'serveDockerApi: expected a peer or a client as the first argument', undefined)
   rejectUnknownOptions('serveDockerApi', o, ['path', 'listen', 'tls', 'node', 'logger'])
@@ -83,9 +83,9 @@ export async function serveDockerApi(cluster: Cluster, given: DockerApiOptions):
 }
 
 /** @internal */
-export function dockerApiDeps(given: Pick<DockerApiDeps, 'cluster' | 'node' | 'clock' | 'logger' | 'stopping'>): DockerApiDeps {
-  const { cluster, clock, stopping } = given
-  return { ...given, reads: new SharedReads(clock, stopping), rights: rightsOf(cluster), addresses: new TaskAddresses(given) }
+export function dockerApiDeps(input: Pick<DockerApiDeps, 'cluster' | 'node' | 'clock' | 'logger' | 'stopping'>): DockerApiDeps {
+  const { cluster, clock, stopping } = input
+  return { ...input, reads: new SharedReads(clock, stopping), rights: rightsOf(cluster), addresses: new TaskAddresses(input) }
 }
 
 function listenAt({ path, listen, tls }: DockerApiOptions, serve: (server: Server) => void): Promise<Listener> {

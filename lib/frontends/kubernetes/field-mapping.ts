@@ -160,6 +160,6 @@ const spec: FieldMapping<Omit<ServiceSpec, 'task'>> = {
   availability: { minRunning: true },
 }
 
-export function specGapsOf(given: ServiceSpec): readonly Gap[] {
-  return [...gapsIn(task, given.task, 'task'), ...gapsIn(spec, given, '')]
+export function specGapsOf(inputSpec: ServiceSpec): readonly Gap[] {
+  return [...gapsIn(task, inputSpec.task, 'task'), ...gapsIn(spec, inputSpec, '')]
 }

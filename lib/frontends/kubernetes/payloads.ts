@@ -122,14 +122,14 @@ export class Payloads {
     return Buffer.from(data).includes('PRIVATE KEY-----') || this.#draft.input.holdsSecret?.(data) === true
   }
 
-  #secret(kind: PayloadKind, given: string): PayloadLocation {
+  #secret(kind: PayloadKind, input: string): PayloadLocation {
     const draft = this.#draft
-    const [name, key] = [draft.take('Secret', draft.short(given)), keyOf(draft.short(given))]
-    const origin = draft.input.origins?.[kind].get(given)
+    const [name, key] = [draft.take('Secret', draft.short(input)), keyOf(draft.short(input))]
+    const origin = draft.input.origins?.[kind].get(input)
     const source =
       origin !== undefined && 'variable' in origin
         ? fromVariable(key, origin.variable)
-        : fromFiles([{ key, file: this.#fileOf(kind, given) }])
+        : fromFiles([{ key, file: this.#fileOf(kind, input) }])
     draft.commands.push(`kubectl create secret generic ${name} ${source}`)
     return { kind: 'Secret', name, key }
   }
@@ -139,15 +139,15 @@ export class Payloads {
     return origin !== undefined && 'file' in origin ? origin.file : `path/to/${this.#draft.short(name)}`
   }
 
-  #config(app: App, given: string, target: string): PayloadLocation {
+  #config(app: App, input: string, target: string): PayloadLocation {
     const draft = this.#draft
-    const data = draft.input.configs.get(given)
+    const data = draft.input.configs.get(input)
     if (data !== undefined && this.#isSecret(data)) {
-      draft.note(app, 'task.configs', `${given} holds a private key or a secret, so it becomes a Secret that you create`)
-      return this.#secret('config', given)
+      draft.note(app, 'task.configs', `${input} holds a private key or a secret, so it becomes a Secret that you create`)
+      return this.#secret('config', input)
     }
-    const [name, key] = [draft.take('ConfigMap', draft.short(given)), keyOf(posix.basename(target))]
-    if (data === undefined) draft.commands.push(`kubectl create configmap ${name} --from-file=${key}=path/to/${given}`)
+    const [name, key] = [draft.take('ConfigMap', draft.short(input)), keyOf(posix.basename(target))]
+    if (data === undefined) draft.commands.push(`kubectl create configmap ${name} --from-file=${key}=path/to/${input}`)
     else this.#addMap(app, 'task.configs', name, [{ key, data }])
     return { kind: 'ConfigMap', name, key }
   }

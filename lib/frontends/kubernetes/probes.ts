@@ -34,8 +34,10 @@ function timesOf({ intervalMs, timeoutMs, retries }: { intervalMs: number; timeo
 
 function actionOf({ resolved }: App, { command, http, tcp }: HealthCheck): object | undefined {
   if (command !== undefined) return { exec: { command: command.map(literal) } }
-  const given = (http ?? tcp)?.port
-  const listed = resolved.ports?.find(({ name, protocol }) => protocol === 'tcp' && (given === undefined || name === given))
-  const port = typeof given === 'number' ? given : listed?.target
+  const declaredPort = (http ?? tcp)?.port
+  const listed = resolved.ports?.find(
+    ({ name, protocol }) => protocol === 'tcp' && (declaredPort === undefined || name === declaredPort),
+  )
+  const port = typeof declaredPort === 'number' ? declaredPort : listed?.target
   return http ? { httpGet: { path: http.path, port } } : tcp && { tcpSocket: { port } }
 }

@@ -107,12 +107,12 @@ export class Services {
     )
   }
 
-  #addOne(app: App, name: string, settings: object, given: readonly ServicePort[], comment?: string): void {
+  #addOne(app: App, name: string, settings: object, input: readonly ServicePort[], comment?: string): void {
     const { routes = [], ports: declared = [] } = app.resolved
     const h2c = new Set(routes.filter((route) => route.h2c).map(({ portIndex }) => declared[portIndex]?.target))
     const ports = new Map<string, object>()
     const names = new Set<string>()
-    for (const { port, protocol, target = port, name: own } of given) {
+    for (const { port, protocol, target = port, name: own } of input) {
       const key = `${protocol}-${port}`
       if (ports.has(key)) continue
       const portName = own === undefined || names.has(plainName(own)) ? key : plainName(own)

@@ -18,7 +18,7 @@ export function usesSlot({ resolved }: App): boolean {
   return Object.values(resolved.task.env).some((value) => fillTemplates(value, { 'Task.Slot': '' }) !== value)
 }
 
-export function variablesOf(draft: Draft, payloads: Payloads, app: App, given: readonly EnvVar[] = []): readonly EnvVar[] {
+export function variablesOf(draft: Draft, payloads: Payloads, app: App, input: readonly EnvVar[] = []): readonly EnvVar[] {
   const facts = {
     'Service.ID': app.spec.name,
     'Service.Name': app.spec.name,
@@ -31,14 +31,14 @@ export function variablesOf(draft: Draft, payloads: Payloads, app: App, given: r
   }
   const { env } = app.resolved.task
   const isHidden = (name: string) => [env[name] ?? '', `${name}=${env[name]}`].some((text) => draft.input.holdsSecret?.(text))
-  const hidden = given.map(({ name }) => name).filter(isHidden)
+  const hidden = input.map(({ name }) => name).filter(isHidden)
   if (hidden.length > 0)
     draft.note(app, 'task.env', `${hidden.join(', ')}: the values hold a secret, so they come from a Secret that you create`)
   const references = hidden.map((name) => ({
     name,
     valueFrom: { secretKeyRef: { name: payloads.variables(app, hidden), key: keyOf(name) } },
   }))
-  const filled = given
+  const filled = input
     .filter(({ name }) => !hidden.includes(name))
     .map(({ name, value = '' }) => ({
       name,

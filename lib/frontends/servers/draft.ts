@@ -135,13 +135,13 @@ function hasExpired({ identity }: Facts, { cluster, wallMs }: Situation): boolea
 function settingsOf(
   facts: Facts,
   fresh: { identity: NodeIdentity; model: Facts | undefined } | undefined,
-  given: ServerSettings,
+  input: ServerSettings,
 ) {
   const { unit, hostname, files } = facts
   const shared = inherited(fresh?.model?.unit?.expanded.flags ?? [], fresh?.model?.unit?.expanded.env ?? {})
   const own = fresh === undefined ? (unit?.flags ?? []) : firstFlags(facts, fresh.identity)
-  const flags = changeFlags(changeFlags(own, shared.flags ?? {}), given.flags ?? {})
-  const envText = changeEnv(files[paths.env] ?? '', { ...shared.env, ...given.env, ...(fresh && { SKEIN_JOIN: null }) })
+  const flags = changeFlags(changeFlags(own, shared.flags ?? {}), input.flags ?? {})
+  const envText = changeEnv(files[paths.env] ?? '', { ...shared.env, ...input.env, ...(fresh && { SKEIN_JOIN: null }) })
   const env = { ...unit?.expanded.env, ...readEnv(envText) }
   const expanded = expand(flags, hostname, env)
   const isChanged = flags.join('\n') !== unit?.flags.join('\n') || envText !== files[paths.env]
@@ -164,13 +164,13 @@ function newIdentity(
   model: Facts | undefined,
   names: ReadonlySet<string>,
 ): NodeIdentity {
-  const given = chosen[facts.target]
+  const input = chosen[facts.target]
   const flag = (name: string) => flagValue(facts.unit?.expanded.flags ?? [], name)
   // An interrupted join may have been admitted already.
   const admitted = cluster?.nodes?.find(({ id }) => id === facts.identity?.node)
-  const name = admitted?.name ?? given?.name ?? freeName(facts.hostname, names)
+  const name = admitted?.name ?? input?.name ?? freeName(facts.hostname, names)
   const port = parseHostPort(flag('listen') ?? model?.identity?.address ?? '')?.port || defaultPort
-  const address = given?.address ?? flag('advertise') ?? facts.addresses[0]
+  const address = input?.address ?? flag('advertise') ?? facts.addresses[0]
   return { name, address: address === undefined ? undefined : (parseHostPort(address) ?? { host: address, port }) }
 }
 

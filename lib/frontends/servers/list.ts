@@ -32,8 +32,10 @@ export interface ListedServer {
 }
 
 /** Asks each server and the cluster. It also responds while servers or the cluster are down. */
-export async function listServers(given: SshOptions & { readonly context: ServerContext }): Promise<readonly ListedServer[]> {
-  const o = copyInput(given)
+export async function listServers(
+  inputOptions: SshOptions & { readonly context: ServerContext },
+): Promise<readonly ListedServer[]> {
+  const o = copyInput(inputOptions)
   await using opened = await openServers(o.context.targets, o)
   const responsive = opened.servers.map(({ facts }) => facts.target)
   let [nodes, trouble] = [[] as readonly Node[], '']

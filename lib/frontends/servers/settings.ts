@@ -27,10 +27,10 @@ export function checkSettings({ flags = {}, env = {} }: ServerSettings): void {
   for (const name of Object.keys(env))
     if (!/^[A-Za-z_]\w*$/.test(name) || ownVariables.includes(name))
       throw invalid('env', `expected the name of a variable, without a value, and none of ${ownVariables.join(', ')}`)
-  for (const [name, given] of [...Object.entries(flags), ...Object.entries(env)]) {
+  for (const [name, input] of [...Object.entries(flags), ...Object.entries(env)]) {
     const isText = (value: unknown) =>
       typeof value === 'string' && value.length <= valueLengthMax && !/[\p{Cc}\p{Zl}\p{Zp}]/u.test(value)
-    if (given !== null && !(switches.includes(name) ? given === true : [given].flat().every(isText)))
+    if (input !== null && !(switches.includes(name) ? input === true : [input].flat().every(isText)))
       throw invalid(
         name,
         switches.includes(name) ? 'expected true or null' : `expected one line of at most ${valueLengthMax} characters`,
@@ -82,8 +82,8 @@ export function changeFlags(flags: readonly string[], changes: NonNullable<Serve
   // Without its authority, no other flag of ACME is valid.
   const dropsAcme = changes['acme-directory'] === null
   let groups = groupsOf(flags).filter(({ name }) => !(dropsAcme && name.startsWith('acme-')))
-  for (const [name, given] of Object.entries(changes)) {
-    const values = given === null ? [] : [given].flat().map((value) => (value === true ? undefined : literal(value)))
+  for (const [name, input] of Object.entries(changes)) {
+    const values = input === null ? [] : [input].flat().map((value) => (value === true ? undefined : literal(value)))
     const present = groups.filter((group) => group.name === name)
     if (present.length === values.length && present.every(({ value }, at) => value === values[at])) continue
     const argsOf = (value?: string) =>

@@ -214,12 +214,12 @@ function inTurn(jobs: readonly Job[], nodes: readonly Node[]): Job[] {
   return jobs.toSorted((a, b) => turn(a) - turn(b))
 }
 
-async function backUp(client: Client, { backup, passphrase: given, signal, onProgress }: UpgradeOptions): Promise<void> {
-  const passphrase = given ?? randomBytes(24).toString('base64url')
+async function backUp(client: Client, { backup, passphrase: input, signal, onProgress }: UpgradeOptions): Promise<void> {
+  const passphrase = input ?? randomBytes(24).toString('base64url')
   await mkdir(dirname(backup), { recursive: true, mode: 0o700 })
   // An upgrade changes only the cluster's state, so the file need not hold volumes or images.
   await writeBackup(backup, client.backup({ passphrase, signal, onWarning: () => undefined }))
-  if (given === undefined) await writeWhole(`${backup}.passphrase`, `${passphrase}\n`)
+  if (input === undefined) await writeWhole(`${backup}.passphrase`, `${passphrase}\n`)
   notify('onProgress', onProgress, `the backup is in ${backup}`)
 }
 

@@ -32,6 +32,6 @@ export function suiteTestOf(runner: SuiteTest | SuiteRunner): SuiteTest {
 }
 
 function canAssert(value: unknown): value is SuiteTest {
-  const given = value as Partial<Assertions> | undefined
-  return typeof given?.equal === 'function' && typeof given.ok === 'function'
+  const input = value as Partial<Assertions> | undefined
+  return typeof input?.equal === 'function' && typeof input.ok === 'function'
 }

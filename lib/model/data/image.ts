@@ -92,15 +92,15 @@ export function canonicalImage({ registry, repository, tag, digest }: ImageRefer
 }
 
 /** Accepts a host, or a URL as `docker login` does. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function parseRegistry(given: string): string {
-  const host = canonicalHost(given.replace(/^https?:\/\//, '').replace(/\/[^@]*$/, ''))
+export function parseRegistry(input: string): string {
+  const host = canonicalHost(input.replace(/^https?:\/\//, '').replace(/\/[^@]*$/, ''))
   if (hostForm.test(host)) return host
   // The text is not echoed, because a URL may contain a password.
   throw invalid('registry', 'expected a host such as ghcr.io or registry.example.com:5000', undefined)
 }
 
-function canonicalHost(given: string): string {
-  const host = given.toLowerCase()
+function canonicalHost(input: string): string {
+  const host = input.toLowerCase()
   return hubAliases.has(host) ? dockerHub : host
 }
 

@@ -91,14 +91,14 @@ const lateMs = 60_000
 const heldMs = 3_600_000
 
 /** An empty variable counts as unset. */
-export function s3From(env: Readonly<Record<string, string | undefined>>, given: S3Access = {}): S3Access {
-  const keys = given.accessKeyId === undefined ? env : {}
+export function s3From(env: Readonly<Record<string, string | undefined>>, input: S3Access = {}): S3Access {
+  const keys = input.accessKeyId === undefined ? env : {}
   return {
-    accessKeyId: given.accessKeyId || keys.AWS_ACCESS_KEY_ID || undefined,
-    secretAccessKey: given.secretAccessKey || keys.AWS_SECRET_ACCESS_KEY || undefined,
-    sessionToken: given.sessionToken || keys.AWS_SESSION_TOKEN || undefined,
-    region: given.region || env.AWS_REGION || env.AWS_DEFAULT_REGION || undefined,
-    endpoint: given.endpoint || env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL || undefined,
+    accessKeyId: input.accessKeyId || keys.AWS_ACCESS_KEY_ID || undefined,
+    secretAccessKey: input.secretAccessKey || keys.AWS_SECRET_ACCESS_KEY || undefined,
+    sessionToken: input.sessionToken || keys.AWS_SESSION_TOKEN || undefined,
+    region: input.region || env.AWS_REGION || env.AWS_DEFAULT_REGION || undefined,
+    endpoint: input.endpoint || env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL || undefined,
   }
 }
 

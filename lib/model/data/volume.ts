@@ -138,14 +138,14 @@ export function namedSourceOf(binding: string): string {
   return isPath(name) && name.includes('@') ? name.slice(0, name.lastIndexOf('@')) : name
 }
 
-export function isRelative(given: string): boolean {
-  return /^\.\.?(?:\/|$)/.test(given)
+export function isRelative(input: string): boolean {
+  return /^\.\.?(?:\/|$)/.test(input)
 }
 
 /** A sent folder is also known by the path that its stack file gives. */
-export function isCalled(binding: string, given: string): boolean {
+export function isCalled(binding: string, input: string): boolean {
   const source = namedSourceOf(binding)
-  return source === (isRelative(given) ? copyPathOf(copyNameOf(source.split('/')[2] ?? '', given)) : given)
+  return source === (isRelative(input) ? copyPathOf(copyNameOf(source.split('/')[2] ?? '', input)) : input)
 }
 
 /** Where a node has a binding's data: a volume of its engine, or a path. A copy of sent files and a slot's own volume are bound as paths, but are volumes. */

@@ -43,9 +43,9 @@ const declaredSchema = refine(
 export function declaredIds(value: unknown, path: string): GenericIds {
   const declared = Object.entries(check(declaredSchema, plainData(value, path), path))
   return Object.fromEntries(
-    declared.map(([name, given]) => [
+    declared.map(([name, input]) => [
       name,
-      typeof given === 'number' ? Array.from({ length: given }, (_, at) => `${at}`) : given,
+      typeof input === 'number' ? Array.from({ length: input }, (_, at) => `${at}`) : input,
     ]),
   )
 }

@@ -1,7 +1,7 @@
 /** Decides what `services.ensure` does. Specs carry no order, so a service remembers digests of the specs it has had. Pure. */
 import { createHash } from 'node:crypto'
 import type { Ensured, Service, ServiceSpec } from './service.js'
-import { givenReplicas } from './service.js'
+import { declaredReplicas } from './service.js'
 
 /** A process whose spec is older than this many others would count as new. Each digest costs about 20 bytes in the record. */
 const digestsMax = 200
@@ -13,8 +13,8 @@ export function remembered(was: Ensured | undefined, { digests, replicas }: Ensu
 
 /** A rollback may restore the earlier count. That is not a scale, so the next new spec may still set the count. */
 export function ensuredAfterRollback({ spec, ensured }: Service, restored: ServiceSpec): Ensured | undefined {
-  if (ensured === undefined || ensured.replicas !== givenReplicas(spec)) return ensured
-  return { ...ensured, replicas: givenReplicas(restored) ?? 0 }
+  if (ensured === undefined || ensured.replicas !== declaredReplicas(spec)) return ensured
+  return { ...ensured, replicas: declaredReplicas(restored) ?? 0 }
 }
 
 export type EnsurePlan =
@@ -25,15 +25,15 @@ export type EnsurePlan =
   | { readonly type: 'write'; readonly spec: ServiceSpec; readonly ensured: Ensured }
 
 /**
- * @param given The caller's spec, before its image is pinned. A tag that has moved therefore does not make a spec new.
+ * @param inputSpec The caller's spec, before its image is pinned. A tag that has moved therefore does not make a spec new.
  * @param earlier The earlier specs that the store still holds for this service.
  */
 export function planEnsure(
-  given: ServiceSpec,
+  inputSpec: ServiceSpec,
   service: Pick<Service, 'spec' | 'ensured'> | undefined,
   earlier: readonly ServiceSpec[],
 ): EnsurePlan {
-  const [shape, replicas] = [shapeOf(given), givenReplicas(given)]
+  const [shape, replicas] = [shapeOf(inputSpec), declaredReplicas(inputSpec)]
   const digest = `${shape}/${replicas ?? ''}`
   const known = service?.ensured?.digests ?? []
   if (known.includes(digest)) return { type: 'leave' }
@@ -43,26 +43,29 @@ export function planEnsure(
   if (!isCurrent && (isKnown(shape) || past.includes(shape))) return { type: 'leave' }
   const digests = [...new Set([...past, ...current].filter((each) => !isKnown(each))), digest]
   const ensured = { digests, replicas: replicas ?? 0 }
-  if (service === undefined) return { type: 'write', spec: given, ensured }
-  const running = givenReplicas(service.spec)
+  if (service === undefined) return { type: 'write', spec: inputSpec, ensured }
+  const running = declaredReplicas(service.spec)
   // Without an earlier ensure, any change of the service may have been a scale.
   const isScaled = service.ensured === undefined ? earlier.length > 0 : running !== service.ensured.replicas
   const count = isScaled && replicas !== undefined ? (running ?? replicas) : replicas
   if (isCurrent && count === running) return { type: 'remember', ensured }
   // If only the count changes, keep the stored spec with its pinned image.
-  const spec = isCurrent ? service.spec : given
+  const spec = isCurrent ? service.spec : inputSpec
   return {
     type: 'write',
-    spec: count === undefined || count === givenReplicas(spec) ? spec : { ...spec, mode: { replicas: count } },
+    spec: count === undefined || count === declaredReplicas(spec) ? spec : { ...spec, mode: { replicas: count } },
     ensured,
   }
 }
 
 /** For a spec that `planEnsure` has left alone. A scale or a suspended schedule is an operator's choice, and no difference. */
-export function ignoredSpecWarnings(given: ServiceSpec, { spec, ensured }: Pick<Service, 'spec' | 'ensured'>): readonly string[] {
-  const [asked, running] = [givenReplicas(given), givenReplicas(spec)]
+export function ignoredSpecWarnings(
+  inputSpec: ServiceSpec,
+  { spec, ensured }: Pick<Service, 'spec' | 'ensured'>,
+): readonly string[] {
+  const [asked, running] = [declaredReplicas(inputSpec), declaredReplicas(spec)]
   const hasOtherCount = asked !== undefined && asked !== running && running === ensured?.replicas
-  if (!hasOtherCount && shapesOf(unsuspended(spec)).includes(shapeOf(unsuspended(given)))) return []
+  if (!hasOtherCount && shapesOf(unsuspended(spec)).includes(shapeOf(unsuspended(inputSpec)))) return []
   return [
     `services.ensure changed nothing: ${spec.name} has had this spec before, and now has another; to return to it, call services.update('${spec.name}', () => spec)`,
   ]
@@ -85,7 +88,7 @@ function shapesOf(stored: ServiceSpec): readonly string[] {
 function shapeOf(spec: ServiceSpec): string {
   const task = { ...spec.task, image: spec.task.image?.replace(/:latest$/, ''), localImage: undefined }
   const text = JSON.stringify(
-    { ...spec, note: undefined, task, mode: givenReplicas(spec) === undefined ? spec.mode : undefined },
+    { ...spec, note: undefined, task, mode: declaredReplicas(spec) === undefined ? spec.mode : undefined },
     sortKeys,
   )
   return createHash('sha256').update(text).digest('base64url').slice(0, 16)

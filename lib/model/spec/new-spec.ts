@@ -16,8 +16,8 @@ import type { ConfigUse, ResolvedServiceSpec, SecretUse, ServiceSpec } from './s
  * @param was The service's current spec, if any. An unchanged restart policy is not checked again.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
-export function newServiceSpec(given: unknown, was?: ServiceSpec): ServiceSpec {
-  const { spec: whole, resolved } = resolveServiceSpec(given)
+export function newServiceSpec(input: unknown, was?: ServiceSpec): ServiceSpec {
+  const { spec: whole, resolved } = resolveServiceSpec(input)
   const { mode: _ignored, ...withoutReplicas } = whole
   const spec = whole.autoscale === undefined ? whole : withoutReplicas
   if (was !== undefined) rejectModeChange(was, spec)

@@ -25,8 +25,8 @@ export interface PreDeploy {
 
 export const defaultDependency = { condition: 'service_started', required: true } as const
 
-export function resolveDependency(given: string | Dependency): Required<Dependency> {
-  const dependency: Dependency = typeof given === 'string' ? { service: given } : given
+export function resolveDependency(input: string | Dependency): Required<Dependency> {
+  const dependency: Dependency = typeof input === 'string' ? { service: input } : input
   const { service, condition = defaultDependency.condition, required = defaultDependency.required } = dependency
   return { service, condition, required }
 }

@@ -30,7 +30,7 @@ import { fileName, filePath, labelsSchema, nameSchema, proxyLabelsSchema } from 
 
 const specSchema = schemaOf(specFields)
 /** Proxies get `drainMs` from the resolved spec, and `spec-change` compares resolved specs. */
-const resolvedAsGiven = new Set(
+const resolvedUnchanged = new Set(
   Object.entries(specFields).flatMap(([name, { change }]) =>
     name === 'drainMs' || change === 'replace' || change === 'version' ? name : [],
   ),
@@ -111,7 +111,7 @@ function fillDefaults(spec: ServiceSpec, idOf: IdFinder, namespace: string | und
   const { name, labels, task, mode, placement = {}, restart = {} } = withDefaults(specFields, spec)
   return {
     // Readers take every other field from the spec as the user gave it.
-    ...(Object.fromEntries(Object.entries(spec).filter(([key]) => resolvedAsGiven.has(key))) as Pick<ServiceSpec, 'drainMs'>),
+    ...(Object.fromEntries(Object.entries(spec).filter(([key]) => resolvedUnchanged.has(key))) as Pick<ServiceSpec, 'drainMs'>),
     name,
     labels,
     task: { ...findTask(task, idOf), ...scopeFields(idOf, namespace) },
@@ -150,16 +150,16 @@ function findTask(task: TaskTemplate, idOf: IdFinder): ResolvedServiceSpec['task
 
 type PayloadUse = FileAccess & { readonly name: string; readonly target?: string }
 
-function useOf(given: string | SecretUse | ConfigUse): PayloadUse {
-  if (typeof given === 'string') return { name: given }
-  const { secret, config, ...rest }: Partial<SecretUse & ConfigUse> = given
+function useOf(input: string | SecretUse | ConfigUse): PayloadUse {
+  if (typeof input === 'string') return { name: input }
+  const { secret, config, ...rest }: Partial<SecretUse & ConfigUse> = input
   return { ...rest, name: secret ?? (config as string) }
 }
 
 function payloadRefs(kind: PayloadKind, uses: readonly PayloadUse[], idOf: IdFinder): readonly PayloadRef[] {
   const taken = new Set<string>()
-  return uses.map(({ name, target: given = name, ...access }, index) => {
-    const target = given.replace(kind === 'secret' ? /^\/run\/secrets\// : /^\//, '')
+  return uses.map(({ name, target: input = name, ...access }, index) => {
+    const target = input.replace(kind === 'secret' ? /^\/run\/secrets\// : /^\//, '')
     const inTheWay = [...taken].find((each) => each === target || each.startsWith(`${target}/`) || target.startsWith(`${each}/`))
     if (inTheWay !== undefined) {
       const message = `another ${kind} is found under ${inTheWay} already; give this one a target of its own`

@@ -368,7 +368,7 @@ export function isScaledOrRelabelled(was: ServiceSpec, spec: ServiceSpec): boole
 }
 
 /** Undefined for global services and jobs. */
-export function givenReplicas({ mode }: ServiceSpec): number | undefined {
+export function declaredReplicas({ mode }: ServiceSpec): number | undefined {
   if (mode === undefined) return 1
   return typeof mode === 'object' && 'replicas' in mode ? mode.replicas : undefined
 }

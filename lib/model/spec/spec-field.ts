@@ -68,18 +68,18 @@ export function schemaOf(fields: Fields): Schema {
 
 type OfLevelOne<Rows> = { [Name in keyof Rows]: Rows[Name] extends { readonly level: 1 } ? Name : never }[keyof Rows]
 
-type Defaulted<Rows, Given> = Omit<Given, OfLevelOne<Rows>> & {
+type Defaulted<Rows, Input> = Omit<Input, OfLevelOne<Rows>> & {
   readonly [Name in OfLevelOne<Rows>]: Rows[Name] extends { readonly default: unknown }
-    ? NonNullable<Given[Name & keyof Given]>
-    : Given[Name & keyof Given]
+    ? NonNullable<Input[Name & keyof Input]>
+    : Input[Name & keyof Input]
 }
 
 /**
  * Gives every field of level 1 its default, or `undefined`. A later field stays absent where it is unused, and its reader applies
  * the default. Otherwise an upgrade would change every task, and raise the level that the task needs.
  */
-export function withDefaults<Rows extends Fields, Given extends object>(rows: Rows, given: Given): Defaulted<Rows, Given> {
-  const filled = { ...given } as Record<string, unknown>
+export function withDefaults<Rows extends Fields, Input extends object>(rows: Rows, input: Input): Defaulted<Rows, Input> {
+  const filled = { ...input } as Record<string, unknown>
   for (const [name, row] of Object.entries(rows)) if (row.level === 1 && filled[name] === undefined) filled[name] = row.default
-  return filled as Defaulted<Rows, Given>
+  return filled as Defaulted<Rows, Input>
 }

@@ -178,7 +178,7 @@ export class ReleasePlanner {
   }
 
   /** The routes that the service had, and that other services want. */
-  routesGivenBy(name: string) {
+  routesYieldedBy(name: string) {
     const found = this.found.get(name)
     return found ? routesWanted(found.spec, this.wantedBesides(name)) : []
   }

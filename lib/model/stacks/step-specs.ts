@@ -28,7 +28,7 @@ export function specOfStep(
   const final = planner.specs.get(name)
   switch (step.type) {
     case 'write': {
-      const spec = final && step.lends ? lending(final, planner.routesGivenBy(name)) : final
+      const spec = final && step.lends ? lending(final, planner.routesYieldedBy(name)) : final
       if (spec === undefined || step.awaits === undefined) return spec
       return awaiting(spec, [
         ...step.awaits.routes.map((holder) => ({ ...planner.held(holder), published: [], bound: [] })),

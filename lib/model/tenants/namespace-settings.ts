@@ -96,7 +96,7 @@ const defaults: Readonly<Record<keyof ResourceDefaults, Schema>> = {
  * @param quotas The known quotas by name.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
-export function checkSettings(given: unknown, quotas: Readonly<Record<string, Pick<QuotaUse, 'unit'>>>): SettingsChange {
+export function checkSettings(input: unknown, quotas: Readonly<Record<string, Pick<QuotaUse, 'unit'>>>): SettingsChange {
   const schema = object({
     quota: removable(Object.entries(quotas).map(([name, { unit }]) => [name, amounts[unit]])),
     defaults: removable(Object.entries(defaults)),
@@ -107,7 +107,7 @@ export function checkSettings(given: unknown, quotas: Readonly<Record<string, Pi
     weight: optional(number(0.001, 1_000, 'relative to other namespaces')),
     blockMetadata: optional(flag()),
   })
-  const change = plainData(given, '') as SettingsChange
+  const change = plainData(input, '') as SettingsChange
   check(schema, change, '')
   const { allow, hosts, ports } = change
   return {
@@ -118,10 +118,10 @@ export function checkSettings(given: unknown, quotas: Readonly<Record<string, Pi
   }
 }
 
-function checkRange(given: unknown, index: number): string {
-  const range = typeof given === 'string' || typeof given === 'number' ? readPortRange(String(given)) : undefined
+function checkRange(input: unknown, index: number): string {
+  const range = typeof input === 'string' || typeof input === 'number' ? readPortRange(String(input)) : undefined
   if (range !== undefined) return [...new Set(range)].join('-')
-  throw invalid(`ports[${index}]`, 'expected a port from 1 to 65535, or a range such as 8000-8099', given)
+  throw invalid(`ports[${index}]`, 'expected a port from 1 to 65535, or a range such as 8000-8099', input)
 }
 
 /** Lists are replaced, and maps are merged. @param change From `checkSettings`. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */

@@ -20,18 +20,18 @@ import { parsePorts, portsMax } from './short-ports.js'
 const { fields } = specFields.ports
 const portSchema = schemaOf(fields)
 
-function checkPort(given: unknown, path: string): Port {
-  const port = check(portSchema, given, path) as Port
+function checkPort(input: unknown, path: string): Port {
+  const port = check(portSchema, input, path) as Port
   if (port.address === undefined || isIP(port.address) !== 0) return port
   throw invalid(`${path}.address`, `expected an IP address, got "${port.address}"`, port.address)
 }
 
 /** Adds the ports to a resolved spec and to its task template. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function resolvePorts(resolved: ResolvedServiceSpec, given: ServiceSpec['ports'] = []): ResolvedServiceSpec {
-  if (given.length === 0) return resolved
+export function resolvePorts(resolved: ResolvedServiceSpec, input: ServiceSpec['ports'] = []): ResolvedServiceSpec {
+  if (input.length === 0) return resolved
   const ports: ResolvedPort[] = []
   const claims: PortClaim[] = []
-  for (const [index, item] of given.entries()) {
+  for (const [index, item] of input.entries()) {
     const path = `ports[${index}]`
     for (const each of typeof item === 'string' || typeof item === 'number' ? parsePorts(item, path) : [checkPort(item, path)]) {
       const port = withDefaults(each, resolved.task)

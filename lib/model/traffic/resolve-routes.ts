@@ -11,11 +11,11 @@ import { withPorts } from './resolve-ports.js'
 const { fields } = specFields.routes
 
 /** A port that only a route names is added to the spec, unpublished. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function resolveRoutes(spec: ResolvedServiceSpec, given: readonly Route[] = []): ResolvedServiceSpec {
-  if (given.length === 0) return spec
+export function resolveRoutes(spec: ResolvedServiceSpec, input: readonly Route[] = []): ResolvedServiceSpec {
+  if (input.length === 0) return spec
   const ports = [...(spec.ports ?? [])]
   const routes: ResolvedRoute[] = []
-  for (const [index, { port, host = fields.host.default, path = fields.path.default, ...settings }] of given.entries()) {
+  for (const [index, { port, host = fields.host.default, path = fields.path.default, ...settings }] of input.entries()) {
     const at = `routes[${index}]`
     const found = findDeclared(ports, port) ?? impliedPort(spec, port, at)
     if (!ports.includes(found)) ports.push(found)

@@ -38,7 +38,7 @@ const mediaTypes = listOf(text(/^[-\w.+]{1,64}\/[-\w.+]{1,128}$/, 'a media type 
 const requests = wholeNumber(1, 1_000_000, 'requests')
 const lifeMs = wholeNumber(0, 400 * dayMs, 'milliseconds')
 const url = (form: RegExp, expected: string) =>
-  refine(text(form, expected), (given) => URL.canParse(given.includes('://') ? given : `http://${given}`), expected)
+  refine(text(form, expected), (input) => URL.canParse(input.includes('://') ? input : `http://${input}`), expected)
 
 export const routeOptionFields = {
   allow: { ...option, schema: refine(ranges, (list) => list.length > 0, 'at least one address; leave it out to allow all') },

@@ -13,8 +13,8 @@ const shortForm = /^(?:(?:\[?([0-9a-f.:]{0,45})\]?:)?(\d{1,9}(?:-\d{1,9})?)?:)?(
  * Reads `[[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL]`, where both ports may be ranges.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
-export function parsePorts(given: string | number, path = 'ports'): readonly Port[] {
-  const got = String(given).slice(0, 128)
+export function parsePorts(input: string | number, path = 'ports'): readonly Port[] {
+  const got = String(input).slice(0, 128)
   const expected = (what: string): SkeinError => specError(`expected ${what}, got ${JSON.stringify(got)}`, { path, got })
   const rangeOf = (range: string, lowest: number): readonly number[] => {
     const [from = 0, to = from] = range.split('-').map(Number)

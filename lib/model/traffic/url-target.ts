@@ -12,10 +12,10 @@ export interface UrlTarget {
 const urlCharsMax = 8_192
 
 /** The scheme may be left out. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function targetOf(given: string): UrlTarget {
-  const url = /^\w+:\/\//.test(given) ? given.replace(/^ws(?=s?:)|^tcp(?=:)/i, 'http') : `http://${given}`
-  if (typeof given !== 'string' || url.length > urlCharsMax || !/^https?:/i.test(url) || !URL.canParse(url)) {
-    const got = String(given).slice(0, 80)
+export function targetOf(input: string): UrlTarget {
+  const url = /^\w+:\/\//.test(input) ? input.replace(/^ws(?=s?:)|^tcp(?=:)/i, 'http') : `http://${input}`
+  if (typeof input !== 'string' || url.length > urlCharsMax || !/^https?:/i.test(url) || !URL.canParse(url)) {
+    const got = String(input).slice(0, 80)
     const message = `expected a URL such as https://example.com/api or tcp://10.0.0.1:5432, got ${JSON.stringify(got)}`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'url', got })
   }

@@ -145,7 +145,7 @@ export class Sync {
   onBriefs(from: NodeId, count: number, buckets: readonly number[], briefs: readonly (Brief | MemberRecord)[]): void {
     if (!isBucketing(count, finestCount) || !this.#takesFrom(from, buckets.length / count)) return
     const { table } = this.#local
-    const [wanted, given]: [NodeId[], MemberRecord[]] = [[], []]
+    const [wanted, offered]: [NodeId[], MemberRecord[]] = [[], []]
     let known = 0
     let byId: ReadonlyMap<NodeId, Brief | MemberRecord> | undefined
     // Lookups dominate the cost of a large sync. Try the same position first, since both tables mostly have the same order.
@@ -160,21 +160,21 @@ export class Sync {
         told = byId.get(record.id)
       }
       if (told === undefined) {
-        if (isHere(record)) given.push(record)
+        if (isHere(record)) offered.push(record)
         continue
       }
       known++
       const brief = briefOf(told)
       const ourVersion = heldVersion(record)
       if (isNewer(brief, brief.profileVersion, record, ourVersion) && !this.#leavesToAccused(brief, record)) wanted.push(brief.id)
-      if (isNewer(record, ourVersion, brief, brief.profileVersion) && !this.#leavesToAccused(record, brief)) given.push(record)
+      if (isNewer(record, ourVersion, brief, brief.profileVersion) && !this.#leavesToAccused(record, brief)) offered.push(record)
     }
     // Do not pull unknown members that are dead or have left. Their tombstones would return each time they expired.
     if (known < briefs.length)
       for (const brief of briefs) if (isHere(brief) && table.get(brief.id) === undefined) wanted.push(brief.id)
     const asked = wanted.slice(0, pullMax)
     for (let at = 0; at < asked.length; at += idsPerPull) this.#pull(from, asked.slice(at, at + idsPerPull))
-    this.#share(from, given.slice(0, pullMax))
+    this.#share(from, offered.slice(0, pullMax))
   }
 
   /** Accepts only as many briefs as we requested, so that a peer cannot force table scans. */

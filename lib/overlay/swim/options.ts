@@ -61,8 +61,8 @@ const lan: ResolvedSwimOptions = {
 }
 
 /** Fills in the defaults (a LAN's) and checks. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function resolveSwimOptions(given: SwimOptions = {}): ResolvedSwimOptions {
-  const options = { ...lan, ...given }
+export function resolveSwimOptions(inputOptions: SwimOptions = {}): ResolvedSwimOptions {
+  const options = { ...lan, ...inputOptions }
   for (const [name, value] of Object.entries(options)) {
     if (!Object.hasOwn(lan, name)) throw invalid(name, 'is not an option', value)
     if (name === 'lanes') continue

@@ -66,8 +66,8 @@ export class Outbox {
   readonly #ordered = new Queue()
   #capacityFreed: Deferred<void> | undefined
   /** Total bytes handed to the connection. */
-  #givenBytes = 0
-  /** The end offsets, in `#givenBytes`, of control replies that may still be buffered. */
+  #writtenBytes = 0
+  /** The end offsets, in `#writtenBytes`, of control replies that may still be buffered. */
   #responses: readonly number[] = []
   #closed = false
   /** Lossy messages dropped because the link was congested. */
@@ -113,11 +113,11 @@ export class Outbox {
 
   /** Replies to a control message ahead of all queues. Returns false if closed or if `responsesMax` replies are still buffered. */
   sendResponse(channel: Channel, message: Uint8Array): boolean {
-    const goneBytes = this.#givenBytes - this.#connection.bufferedBytes
+    const goneBytes = this.#writtenBytes - this.#connection.bufferedBytes
     this.#responses = this.#responses.filter((upToBytes) => upToBytes > goneBytes)
     if (this.#closed || this.#responses.length >= responsesMax) return false
     this.sendAtOnce(channel, message)
-    this.#responses = [...this.#responses, this.#givenBytes]
+    this.#responses = [...this.#responses, this.#writtenBytes]
     return true
   }
 
@@ -199,7 +199,7 @@ export class Outbox {
   }
 
   #give(frame: Uint8Array): void {
-    this.#givenBytes += frame.length
+    this.#writtenBytes += frame.length
     this.#connection.send(frame)
   }
 

@@ -31,8 +31,8 @@ export const nowhere = 'none'
  * Opens a link pool that accepts connections at `listen`.
  * @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION (a manager that listens nowhere)
  */
-export async function openPool(listen: string, role: NodeRole, host: LinkHost, given: LinkOptions): Promise<LinkPool> {
-  const options = { lastingCalls: new Set([trustCall]), ...given }
+export async function openPool(listen: string, role: NodeRole, host: LinkHost, inputOptions: LinkOptions): Promise<LinkPool> {
+  const options = { lastingCalls: new Set([trustCall]), ...inputOptions }
   if (listen !== nowhere)
     return await LinkPool.listen(host, { ...options, listen }).catch((error: Error) => {
       // `[::]` means both families, which on a kernel without IPv6 leaves IPv4.

@@ -41,11 +41,11 @@ export class Announcements {
   }
 
   /** See `Peer.announce`. */
-  announce(name: string, given: Addresses): Disposable {
+  announce(name: string, input: Addresses): Disposable {
     if (!v.is(nameSchema, name))
       throw invalidOption('name', 'announce: expected a name of 1 to 63 letters, digits, dots, dashes or underscores', name)
-    const { success, output: addresses } = v.safeParse(addressesSchema, given)
-    if (!success || Array.isArray(given)) {
+    const { success, output: addresses } = v.safeParse(addressesSchema, input)
+    if (!success || Array.isArray(input)) {
       const message = `announce ${name}: expected named addresses that others can connect to, such as { http: '10.0.0.5:8080' }; a wildcard host or port 0 is not reachable`
       throw invalidOption('addresses', message, undefined)
     }

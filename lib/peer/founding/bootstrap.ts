@@ -176,8 +176,8 @@ export class Bootstrap {
    * Handles `join.meet` during the founding.
    * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ALREADY_EXISTS
    */
-  async asked(given: unknown): Promise<MeetResponse> {
-    const request = readMeetRequest(given)
+  async asked(input: unknown): Promise<MeetResponse> {
+    const request = readMeetRequest(input)
     if (!secretsEqual(request.secret, this.#deps.token.secret)) throw wrongSecret()
     // Contact the sender even if its request is refused, so that both sides learn the reason.
     this.#hearOf([request.from.address])
@@ -370,9 +370,9 @@ export function meetingCredentials(token: FoundingToken, id: string, keys: KeyPa
  * Handles `join.meet` when this peer is not, or no longer, founding.
  * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_BAD_MESSAGE
  */
-export function handleLateMeet(given: unknown, beginning: Beginning | undefined): MeetResponse {
+export function handleLateMeet(input: unknown, beginning: Beginning | undefined): MeetResponse {
   if (beginning === undefined) return { from: undefined, known: [], answer: { type: 'founded' } }
-  const { secret } = readMeetRequest(given)
+  const { secret } = readMeetRequest(input)
   const { cluster, dataKey, access, members } = beginning
   const wrong = checkSecret(access, { cluster, dataKey }, 'manager', secret)
   if (wrong !== undefined) throw wrong

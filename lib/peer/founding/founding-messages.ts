@@ -129,13 +129,13 @@ const beginningSchema = v.object({
 const memorySchema = v.object({ root: v.string(), promised: ballot, accepted: v.nullish(accepted), decided: v.boolean() })
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readMeetRequest(given: unknown): MeetRequest {
-  return read('join.meet', requestSchema, given)
+export function readMeetRequest(input: unknown): MeetRequest {
+  return read('join.meet', requestSchema, input)
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readMeetResponse(given: unknown): MeetResponse {
-  const { from, known, answer } = read('the answer to join.meet', responseSchema, given)
+export function readMeetResponse(input: unknown): MeetResponse {
+  const { from, known, answer } = read('the answer to join.meet', responseSchema, input)
   const whole = answer.type === 'promised' ? { ...answer, accepted: answer.accepted ?? undefined } : answer
   return { from: from ?? undefined, known, answer: whole }
 }
@@ -168,8 +168,8 @@ export function readDecided(packed: Uint8Array): Beginning | undefined {
   return decided && accepted ? readBeginning(accepted.value) : undefined
 }
 
-function read<S extends v.GenericSchema>(what: string, schema: S, given: unknown): v.InferOutput<S> {
-  const result = v.safeParse(schema, given)
+function read<S extends v.GenericSchema>(what: string, schema: S, input: unknown): v.InferOutput<S> {
+  const result = v.safeParse(schema, input)
   if (result.success) return result.output
   const path = v.getDotPath(result.issues[0]) ?? what
   throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `${what}: ${path}: ${result.issues[0].message}`, { path })

@@ -6,7 +6,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { ResolvedPeerOptions } from '../options.js'
 
-type Given = Pick<ResolvedPeerOptions, 'name' | 'isNamed' | 'labels' | 'availability' | 'isAvailabilityGiven'>
+type RestartOptions = Pick<ResolvedPeerOptions, 'name' | 'isNamed' | 'labels' | 'availability' | 'isAvailabilityExplicit'>
 
 /** The wanted labels that are missing or different in the record. Extra labels in the record stay: an operator set them. */
 export function missingLabels(wanted: Node['labels'], { labels }: Pick<Node, 'labels'>): Node['labels'] {
@@ -14,23 +14,28 @@ export function missingLabels(wanted: Node['labels'], { labels }: Pick<Node, 'la
 }
 
 /** Describes the options that have no effect, and what to use instead. */
-export function unheeded(given: Given, node: Pick<Node, 'name' | 'availability'>): readonly string[] {
+export function unheeded(options: RestartOptions, node: Pick<Node, 'name' | 'availability'>): readonly string[] {
   return [
-    ...(given.isNamed && given.name !== node.name ? [`name: it stays ${node.name}`] : []),
-    ...(given.isAvailabilityGiven && given.availability !== node.availability
+    ...(options.isNamed && options.name !== node.name ? [`name: it stays ${node.name}`] : []),
+    ...(options.isAvailabilityExplicit && options.availability !== node.availability
       ? [`availability: it is ${node.availability}; use \`skein node drain\`, \`pause\` or \`activate\``]
       : []),
   ]
 }
 
 /** Applies the given labels and warns about ignored options. Never rejects. */
-export async function applyRestartOptions(id: string, given: Given, nodes: Cluster['nodes'], logger: Logger): Promise<void> {
-  if (!given.isNamed && !given.isAvailabilityGiven && Object.keys(given.labels).length === 0) return
+export async function applyRestartOptions(
+  id: string,
+  options: RestartOptions,
+  nodes: Cluster['nodes'],
+  logger: Logger,
+): Promise<void> {
+  if (!options.isNamed && !options.isAvailabilityExplicit && Object.keys(options.labels).length === 0) return
   const ignored: string[] = []
   try {
     const node = await nodes.get(id)
-    ignored.push(...unheeded(given, node))
-    const labels = missingLabels(given.labels, node)
+    ignored.push(...unheeded(options, node))
+    const labels = missingLabels(options.labels, node)
     if (Object.keys(labels).length > 0) await nodes.label(id, labels)
   } catch (error) {
     // Labels decide where tasks and their secrets go, so a worker's key, which may be stolen, cannot set them.

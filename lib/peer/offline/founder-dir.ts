@@ -77,8 +77,8 @@ export async function rejectUsedDir(dir: string): Promise<void> {
  * @param tablesOf Called after the last copy, because a backup ends with rows.
  * @throws {SkeinError} as `rejectUsedDir`, and ERR_SKEIN_STORAGE
  */
-export function writeFounder(...given: Parameters<typeof writeFiles>): Promise<void> {
-  return forOwner(given[0], () => writeFiles(...given))
+export function writeFounder(...args: Parameters<typeof writeFiles>): Promise<void> {
+  return forOwner(args[0], () => writeFiles(...args))
 }
 
 async function writeFiles(

@@ -64,9 +64,9 @@ export class PeerBulk implements Bulk {
     }
   }
 
-  async write(offer: Offer, params: unknown, given: Parameters<Bulk['write']>[2], signal: AbortSignal, hops = 0) {
+  async write(offer: Offer, params: unknown, input: Parameters<Bulk['write']>[2], signal: AbortSignal, hops = 0) {
     const chunks = (async function* () {
-      yield* given
+      yield* input
     })()
     if (offer.node === this.#deps.self().node) return await this.#served(offer, 'write')(params, chunks, signal)
     const { link, release } = await this.#wayTo(offer, hops, signal)

@@ -112,13 +112,13 @@ export class BeatRelay {
       const options = { deadlineMs: relayMs, channel: 'session' } as const
       const responses = read(responsesSchema, await this.#deps.pool().call(leader, 'relay.beats', { beats: told }, options))
       for (const [at, { response }] of beats.entries()) {
-        const given = responses[at]
-        if (given === undefined) response.reject(missingResponseError())
-        else if ('refusal' in given) {
-          const { code, message, detail } = given.refusal
+        const reply = responses[at]
+        if (reply === undefined) response.reject(missingResponseError())
+        else if ('refusal' in reply) {
+          const { code, message, detail } = reply.refusal
           response.reject(errorFromWire(code, message, detail, 'relay.beats'))
         } else {
-          const { ledAgoMs, ...rest } = given
+          const { ledAgoMs, ...rest } = reply
           response.resolve({ ...rest, ...(ledAgoMs !== undefined && { ledAgoMs }) })
         }
       }

@@ -388,7 +388,7 @@ function addressOf(manager: KnownManager, node: string): ManagerAddress {
 function localSession(manager: Pick<Manager, 'sessions'>): SessionApi {
   return {
     open: async (node, hello) => await manager.sessions().open(node, hello),
-    beat: async (...given) => await manager.sessions().beat(...given),
+    beat: async (...args) => await manager.sessions().beat(...args),
     assignments: (node, session, signal) => manager.sessions().assignments(node, session, signal),
     report: async (node, session, reports) => await manager.sessions().report(node, session, reports),
     leave: async (node, session, tasks) => await manager.sessions().leave(node, session, tasks),

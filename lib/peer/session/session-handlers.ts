@@ -110,9 +110,9 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: 
   }
 
   for (const act of ['open', 'report', 'leave'] as const) {
-    handlers.set(`session.${act}`, async (given, { identity, signal }) => {
+    handlers.set(`session.${act}`, async (input, { identity, signal }) => {
       // Validate before forwarding: input that breaks a decoder would otherwise break the link between managers.
-      const params = parseParams(act, given)
+      const params = parseParams(act, input)
       if (act === 'open') await manager().servingWithin(leaderWaitMs, signal)
       const leader = relayTo(manager())
       const response =
@@ -136,8 +136,8 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: 
     return await passedOn(beats.beat(leader, identity.node, session, observation))
   })
   handlers.set('relay.beats', async (value) => await handleBeats(manager().sessions(), value))
-  handlers.set('session.assignments', (given, { identity, signal }) => {
-    const params = read(listenSchema, given)
+  handlers.set('session.assignments', (input, { identity, signal }) => {
+    const params = read(listenSchema, input)
     const leader = relayTo(manager())
     if (leader === undefined) return listen(identity.node, params, signal)
     return relayed(pool().stream(leader, 'relay.assignments', { node: identity.node, params }, { signal }))

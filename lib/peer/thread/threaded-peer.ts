@@ -25,12 +25,12 @@ import { responseMsMax, Thread } from './thread.js'
 const factsWithinMs = 20
 
 /** @param network For tests: the URL of a module whose export `network` is a `PeerNetwork`. */
-export async function createPeerInThread(given: PeerOptions, hangMs: number, network?: string): Promise<Peer> {
-  const { drivers, logger, signal, machines: _, ...plain } = given
+export async function createPeerInThread(inputOptions: PeerOptions, hangMs: number, network?: string): Promise<Peer> {
+  const { drivers, logger, signal, machines: _, ...plain } = inputOptions
   const isEmpty = Array.isArray(drivers) && drivers.length === 0
   if (drivers !== undefined && !isModule(drivers) && !isEmpty)
     throw invalidOption('drivers', `drivers: functions cannot cross into a thread; ${driverModuleMessage}`, undefined)
-  const resolved = resolvePeerOptions({ ...given, drivers: [] }, hostname(), systemRandom)
+  const resolved = resolvePeerOptions({ ...inputOptions, drivers: [] }, hostname(), systemRandom)
   if (resolved.machines.size > 0) throw invalidOption('machines', `machines: ${noThreadMessage}`, undefined)
   const thread = new Thread(resolved.logger, { hangMs, hasLogger: logger !== undefined })
   const options = { ...plain, dir: resolved.dir, drivers: isModule(drivers) ? String(drivers) : drivers }
@@ -39,7 +39,7 @@ export async function createPeerInThread(given: PeerOptions, hangMs: number, net
   thread.channel.serve({
     async run(name) {
       try {
-        return await (given[name as 'join' | 'passphrase'] as () => Promise<string>)()
+        return await (inputOptions[name as 'join' | 'passphrase'] as () => Promise<string>)()
       } catch (error) {
         thrown = error
         throw error

@@ -35,9 +35,9 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
   if (secret !== undefined && store?.seals === false) await store.setPassphrase(secret)
   if (secret !== undefined && dir !== undefined) await removeOpenControlFile({ path: dir })
   const joinString = await askedJoin(join, stored !== undefined, signal)
-  const given = joinString === undefined ? undefined : parseJoinString(joinString)
-  peer.token = given?.token
-  peer.seeds = given && new Seeds(given.addresses, systemLookup, peer.clock)
+  const input = joinString === undefined ? undefined : parseJoinString(joinString)
+  peer.token = input?.token
+  peer.seeds = input && new Seeds(input.addresses, systemLookup, peer.clock)
   const [nowMs, random] = [peer.clock.wallMs(), systemRandom]
   const plan = await planPeer({ dir, name, isNamed, joinString, stored, keys, nowMs, random })
   if (stored === undefined && joinString === undefined && isProduction()) warnOfLoneBootstrap(peer.options)

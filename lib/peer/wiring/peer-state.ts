@@ -79,11 +79,11 @@ export class PeerState {
   usableSinceMs: number | undefined
   eventSources: EventSources | undefined
 
-  constructor(network: PeerNetwork, given: ResolvedPeerOptions) {
+  constructor(network: PeerNetwork, inputOptions: ResolvedPeerOptions) {
     this.network = network
     this.clock = network.clock ?? systemClock
-    this.recentLog = new RecentLog(given.logger, this.clock)
-    const options = { ...given, logger: this.recentLog.logger }
+    this.recentLog = new RecentLog(inputOptions.logger, this.clock)
+    const options = { ...inputOptions, logger: this.recentLog.logger }
     this.options = options
     this.identity = new OwnIdentity(
       () => this.dir,

@@ -43,8 +43,8 @@ export function formatAccessString({ anchor, secret, addresses }: AccessString):
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING; the message never shows the key */
-export function parseAccessString(given: string): AccessString {
-  const { token, addresses } = splitJoinString(given)
+export function parseAccessString(input: string): AccessString {
+  const { token, addresses } = splitJoinString(input)
   const text = inItsCase(token)
   const [anchor, secret] = (form.exec(text) ?? []).slice(1).map(hex)
   if (!form.test(text)) {

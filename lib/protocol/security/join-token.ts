@@ -69,8 +69,8 @@ export function formatToken({ role, root, secret, seed }: JoinToken): string {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING; `detail.part` is what is wrong: prefix, version, root, role, secret, seed, checksum */
-export function parseToken(given: string): JoinToken {
-  const text = inItsCase(given)
+export function parseToken(input: string): JoinToken {
+  const text = inItsCase(input)
   const [prefix, version, root = '', last = '', ...rest] = text.split('-')
   if (prefix !== 'SKN') throw badPart('prefix', 'a token begins with SKN-1- or SKN-F1-')
   if (version === 'F1') return parseFoundingToken(text, root, [last, ...rest].join(''))
@@ -159,8 +159,8 @@ export function formatJoinString({ token, addresses }: Invitation): string {
  * Reads `skein://TOKEN@host:port[,host:port]`; IPv6 hosts stand in brackets.
  * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING; `detail.part`: scheme, address, or a part of the token. The message never shows the secret.
  */
-export function parseJoinString(given: string): Invitation {
-  const parts = splitJoinString(given)
+export function parseJoinString(input: string): Invitation {
+  const parts = splitJoinString(input)
   const token = parseToken(parts.token)
   const addresses = parts.addresses()
   const twice = addresses.find((address, index) => addresses.indexOf(address) !== index)
@@ -171,8 +171,8 @@ export function parseJoinString(given: string): Invitation {
 }
 
 /** The addresses are parsed on demand, so that an error in the token is reported first. */
-export function splitJoinString(given: string): { readonly token: string; addresses(): readonly string[] } {
-  const text = unquoted(given)
+export function splitJoinString(input: string): { readonly token: string; addresses(): readonly string[] } {
+  const text = unquoted(input)
   if (text.slice(0, scheme.length).toLowerCase() !== scheme) {
     const got = text === '' ? 'nothing' : `something that begins with "${text.slice(0, 8)}"`
     throw badPart('scheme', `expected ${scheme}TOKEN@host:port[,host:port], got ${got}`)
@@ -189,8 +189,8 @@ export function splitJoinString(given: string): { readonly token: string; addres
 }
 
 /** Strips the white space, byte-order mark or quotes that files and chats add. */
-export function unquoted(given: string): string {
-  const text = given.trim()
+export function unquoted(input: string): string {
+  const text = input.trim()
   return /^(["']).*\1$/s.test(text) ? text.slice(1, -1).trim() : text
 }
 

@@ -72,9 +72,9 @@ async function probeCommand(
   return `the ${kind} command exited with code ${code}${text === '' ? '' : ` (${text})`}`
 }
 
-export function addressOf(given: number | string | undefined, { unit, spec }: ProbeTarget): Address {
-  const listed = spec.ports?.find(({ name, protocol }) => protocol === 'tcp' && (given === undefined || name === given))
-  const port = typeof given === 'number' ? given : listed?.target
+export function addressOf(input: number | string | undefined, { unit, spec }: ProbeTarget): Address {
+  const listed = spec.ports?.find(({ name, protocol }) => protocol === 'tcp' && (input === undefined || name === input))
+  const port = typeof input === 'number' ? input : listed?.target
   if (port === undefined) throw new Error('the task has no port to probe')
   const forwarded = unit.forwardedPorts?.[`${port}/tcp`]
   if (forwarded !== undefined) return { host: '127.0.0.1', port: forwarded }

@@ -39,9 +39,9 @@ export class TaskFolders {
   #isSweepDue = false
   #isClosed = false
 
-  constructor(given: TaskFoldersParts) {
-    this.#parts = given
-    this.#root = given.dir
+  constructor(input: TaskFoldersParts) {
+    this.#parts = input
+    this.#root = input.dir
   }
 
   /** Takes over the folders of the last start. One that was not synced may have lost data in a power cut. Never rejects. */

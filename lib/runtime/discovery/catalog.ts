@@ -14,11 +14,11 @@ export class Catalog {
   /** Caches `named`. */
   #byName: Map<string, CatalogService> | undefined
 
-  apply(given: CatalogUpdate): void {
-    const services = given.services
+  apply(input: CatalogUpdate): void {
+    const services = input.services
       .filter(({ isStandIn }) => !isStandIn)
       .map((each) => (each.tenant || each.guarded ? { ...each, ...each.tenant, ...each.guarded } : each))
-    const update = { ...given, services }
+    const update = { ...input, services }
     const removed = update.isComplete ? this.#missingFrom(update) : update.removed
     if (update.services.length > 0 || removed.some((id) => this.#services.has(id))) this.#byName = undefined
     for (const id of removed) this.#remove(id)

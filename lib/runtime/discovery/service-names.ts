@@ -26,8 +26,8 @@ export function namesOn(network: string, services: readonly CatalogService[]): R
     domain = joined.name.toLowerCase()
     const { aliases = {}, hostname } = service
     if (hostname !== undefined) byHostname.set(hostname, [...(byHostname.get(hostname) ?? []), service])
-    const given = (Object.hasOwn(aliases, joined.name) && aliases[joined.name]) || []
-    for (const name of new Set([...fullNamesOf(service), shortNameOf(service), ...given].map((each) => each.toLowerCase())))
+    const ownAliases = (Object.hasOwn(aliases, joined.name) && aliases[joined.name]) || []
+    for (const name of new Set([...fullNamesOf(service), shortNameOf(service), ...ownAliases].map((each) => each.toLowerCase())))
       byName.set(name, [...(byName.get(name) ?? []), service])
   }
   // A worker often copies the settings of a web service, and must not get a share of its clients.

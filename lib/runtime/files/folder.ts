@@ -97,18 +97,18 @@ function withModesByContent(entries: readonly TarEntry[], onDisk: (path: string)
 }
 
 /** Files in memory have no modes or owners. Everybody may read them, and a script with `#!` may be run. */
-export function folderInMemory(given: Uint8Array | Readonly<Record<string, Uint8Array>>, { name, use }: FolderOptions): Folder {
+export function folderInMemory(input: Uint8Array | Readonly<Record<string, Uint8Array>>, { name, use }: FolderOptions): Folder {
   const files = new Map<string, Uint8Array>()
   const list = new EntryList(name, filesLimits[use])
   const addFile = (path: string, data: Uint8Array): void => {
     files.set(path, data)
     list.add(entryOf(path, 'file', data[0] === 0x23 && data[1] === 0x21 ? 0o755 : 0o644, data.length), { isExcluded: false })
   }
-  if (ArrayBuffer.isView(given)) addFile(rootName, given)
+  if (ArrayBuffer.isView(input)) addFile(rootName, input)
   else {
-    const rules = rulesOf(given[ignoreFile])
+    const rules = rulesOf(input[ignoreFile])
     list.add(entryOf(rootName, 'directory', 0o755, 0), { isExcluded: false })
-    for (const [path, data] of Object.entries(given).sort(([a], [b]) => (a < b ? -1 : 1)))
+    for (const [path, data] of Object.entries(input).sort(([a], [b]) => (a < b ? -1 : 1)))
       if (!rules.excludes(path)) addFile(`${rootName}/${Buffer.from(path).toString('latin1')}`, data)
   }
   return { name, entries: list.end(), read: async ({ path }) => files.get(path) ?? new Uint8Array() }

@@ -49,8 +49,8 @@ export function openChannel<Remote>(port: Port, local: (method: string) => objec
     port.on(event, () => {
       for (const each of waiting.values()) each.reject(new Error('the other process has exited'))
     })
-  return async (method, ...given) => {
-    const args: unknown[] = given
+  return async (method, ...input) => {
+    const args: unknown[] = input
     const socket = args.at(-1) instanceof Socket ? (args.pop() as Socket) : undefined
     const handle = isHandle(args.at(-1)) ? (args.pop() as Handle) : undefined
     // Node would make the socket's server ask the child before it closes, and that question fails once the child is gone.

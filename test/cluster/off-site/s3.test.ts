@@ -15,8 +15,8 @@ const body = [randomBytes(100_000), randomBytes(5)]
 
 async function start(t: Test) {
   const server = await S3StandIn.start(t)
-  const open = (more: Partial<Bucket> = {}, given = limits) =>
-    s3Target({ url: 's3://vault/shop', bucket: 'vault', prefix: 'shop/', ...server.s3, ...more }, systemClock, given)
+  const open = (more: Partial<Bucket> = {}, input = limits) =>
+    s3Target({ url: 's3://vault/shop', bucket: 'vault', prefix: 'shop/', ...server.s3, ...more }, systemClock, input)
   return { server, open, target: open() }
 }
 

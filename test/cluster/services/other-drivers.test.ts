@@ -17,14 +17,14 @@ const mounts = [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data'
 const digest = `sha256:${'a'.repeat(64)}`
 
 /** A driver whose tasks only wait, and the tasks that it was given. */
-function waiting(name: string, abilities?: readonly DriverAbility[]): RuntimeDriver & { readonly given: Assigned[] } {
+function waiting(name: string, abilities?: readonly DriverAbility[]): RuntimeDriver & { readonly prepared: Assigned[] } {
   const inline = inlineDriver({ functions: { wait: async ({ signal }) => void (await once(signal, 'abort')) } })
-  const given: Assigned[] = []
+  const prepared: Assigned[] = []
   const prepare: RuntimeDriver['prepare'] = (task, signal) => {
-    given.push(task)
+    prepared.push(task)
     return inline.prepare({ ...task, spec: { ...task.spec, command: ['wait'] } }, signal)
   }
-  return { name, ...(abilities && { abilities }), describe: () => inline.describe(), prepare, given }
+  return { name, ...(abilities && { abilities }), describe: () => inline.describe(), prepare, prepared }
 }
 
 /** Resolves when the first task of the service has an explanation that matches. */
@@ -45,13 +45,13 @@ t.test('a declaration decides where a task runs, and whether its tag is pinned',
   const update = { monitorMs: 1 }
 
   await manager.services.create({ name: 'web', task: { driver: 'pods', image }, update }, wait)
-  t.equal(poor.given[0]?.spec.image, `${image}@${digest}`)
+  t.equal(poor.prepared[0]?.spec.image, `${image}@${digest}`)
   await manager.services.create({ name: 'old', task: { driver: 'silent', image }, update }, wait)
-  t.equal(silent.given[0]?.spec.image, image, 'a driver that declares nothing gets the image as it was given')
+  t.equal(silent.prepared[0]?.spec.image, image, 'a driver that declares nothing gets the image as it was given')
 
   const text = `services: {app: {image: '${image}', x-skein-driver: pods, deploy: {update_config: {monitor: 1ms}}}}`
   await manager.stacks.deploy({ name: 'shop', text })
-  t.match(poor.given.at(-1), { serviceName: 'shop_app', spec: { image: `${image}@${digest}` } }, 'also from a stack file')
+  t.match(poor.prepared.at(-1), { serviceName: 'shop_app', spec: { image: `${image}@${digest}` } }, 'also from a stack file')
 
   await manager.services.create({ name: 'none', task: { driver: 'plain', image } })
   await explained(manager, 'none', /on 1 node \(poor\) the plain driver runs no image/)
@@ -60,7 +60,7 @@ t.test('a declaration decides where a task runs, and whether its tag is pinned',
 
   await startPeer(t, { name: 'rich', listen, join: await manager.invite('worker'), drivers: [rich] })
   await eventually('db runs', async () => (await manager.services.get('db')).running === 1)
-  t.match(rich.given[0]?.spec.mounts, [{ source: 'data-1' }])
+  t.match(rich.prepared[0]?.spec.mounts, [{ source: 'data-1' }])
   t.match((await manager.volumes.list()).items, [{ name: 'data-1', nodeName: 'rich' }], 'the volume holds the task on its node')
   await t.rejects(manager.volumes.remove('data-1', { force: true }), /is used by db/)
   await manager.services.remove('db')
@@ -132,9 +132,9 @@ t.test('a driver of an earlier release that is named kubernetes gets what it got
   const text =
     'services: {app: {image: web, command: serve, x-skein-driver: kubernetes, deploy: {update_config: {monitor: 1ms}}}}'
   await peer.stacks.deploy({ name: 'shop', text })
-  t.strictSame([own.given[0]?.spec.image, own.given[0]?.spec.command], [undefined, ['serve']])
+  t.strictSame([own.prepared[0]?.spec.image, own.prepared[0]?.spec.command], [undefined, ['serve']])
   await peer.services.create({ name: 'db', task, update: { monitorMs: 1 } }, { wait: true })
-  t.match(own.given[1]?.spec, { image: 'web', mounts: [{ source: 'data-1' }] })
+  t.match(own.prepared[1]?.spec, { image: 'web', mounts: [{ source: 'data-1' }] })
 })
 
 t.test('an unknown ability is refused with the known ones', async (t) => {

@@ -87,8 +87,8 @@ await t.test('a route moves in one write, so no request finds it missing', async
     if (change.type === 'set') written.push(`${change.object.id} ${Math.ceil(change.version)}`)
   }
   const versionsOf = (id: string, all: string[]) => all.filter((each) => each.startsWith(id)).map((each) => each.split(' ')[1])
-  const [given] = versionsOf(green.id, written)
-  t.ok(given !== undefined && versionsOf(next.id, written).includes(given), written.join())
+  const [input] = versionsOf(green.id, written)
+  t.ok(input !== undefined && versionsOf(next.id, written).includes(input), written.join())
 })
 
 await t.test('a pruned service whose port the successor needs is stopped, and returns if the successor fails', async (t) => {

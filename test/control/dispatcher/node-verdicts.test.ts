@@ -8,7 +8,7 @@ import type { Evidence } from '../../../lib/overlay/transport/transport.js'
 
 const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 30_000 }
 
-interface Given {
+interface NodeInput {
   readonly state?: NodeState
   readonly message?: string
   readonly session?: Signs['session']
@@ -23,12 +23,12 @@ interface Given {
 }
 
 /** Nodes named a, b, c …, all of them judged at `nowMs`. */
-function judge(nowMs: number, given: readonly Given[], listenUntilMs = 0): Verdicts {
-  const ids = given.map((_each, at) => `n${String(at).padStart(4, '0')}`)
+function judge(nowMs: number, input: readonly NodeInput[], listenUntilMs = 0): Verdicts {
+  const ids = input.map((_each, at) => `n${String(at).padStart(4, '0')}`)
   return judgeNodes({
-    nodes: given.map(({ state = 'ready', message = '' }, at) => ({ id: ids[at] as string, state, message })),
+    nodes: input.map(({ state = 'ready', message = '' }, at) => ({ id: ids[at] as string, state, message })),
     signs: (node) => {
-      const its = given[ids.indexOf(node)]
+      const its = input[ids.indexOf(node)]
       if (its === undefined) return undefined
       const {
         session = 'registered',
@@ -57,10 +57,10 @@ function judge(nowMs: number, given: readonly Given[], listenUntilMs = 0): Verdi
 const heldMessage = judge(4_000, [{ heardMs: 0 }, { heardMs: 0 }, {}]).changes[0]?.message ?? ''
 
 /** The verdict on one node in a cluster whose other nodes are healthy. */
-function one(nowMs: number, given: Given, listenUntilMs = 0): string {
-  const well = Array.from({ length: 9 }, (): Given => ({}))
-  const { changes } = judge(nowMs, [given, ...well], listenUntilMs)
-  return changes[0]?.state ?? given.state ?? 'ready'
+function one(nowMs: number, input: NodeInput, listenUntilMs = 0): string {
+  const well = Array.from({ length: 9 }, (): NodeInput => ({}))
+  const { changes } = judge(nowMs, [input, ...well], listenUntilMs)
+  return changes[0]?.state ?? input.state ?? 'ready'
 }
 
 t.test('a stall of the leader does not count as contact from a node reported as failed', async (t) => {
@@ -137,7 +137,7 @@ t.test('a paused process is degraded at once, and its tasks are not moved before
 })
 
 t.test('a live member without a session is degraded rather than down', async (t) => {
-  const heard = (heardMs: number): Given => ({ session: 'expected', heardMs: 0, member: { heardMs } })
+  const heard = (heardMs: number): NodeInput => ({ session: 'expected', heardMs: 0, member: { heardMs } })
   t.equal(one(2_000, heard(1_900)), 'ready', 'a new leader waits for it')
   t.equal(one(5_000, heard(4_900)), 'degraded')
   t.equal(one(200_000, heard(199_900)), 'degraded')
@@ -173,7 +173,7 @@ t.test('a node reported as failed or left stays up while it sends heartbeats', a
 })
 
 t.test('after a stall the leader waits for heartbeats before judging nodes', async (t) => {
-  const silent: Given = { heardMs: 0 }
+  const silent: NodeInput = { heardMs: 0 }
   t.equal(one(40_000, silent, 41_000), 'ready')
   t.equal(one(40_000, { heardMs: 0, ended: 'reset', endedMs: 100 }, 41_000), 'ready')
   t.equal(judge(40_000, [silent], 41_000).wakeAtMs, 41_000)
@@ -181,7 +181,7 @@ t.test('after a stall the leader waits for heartbeats before judging nodes', asy
 })
 
 t.test('when a third of the nodes fall silent together none of them is down for a minute; then all are', async (t) => {
-  const well = Array.from({ length: 6 }, (): Given => ({}))
+  const well = Array.from({ length: 6 }, (): NodeInput => ({}))
   const silent = [{ heardMs: 0 }, { heardMs: 300 }, { heardMs: 600 }]
   const { changes, held } = judge(31_000, [...silent, ...well])
   t.same(
@@ -215,12 +215,12 @@ t.test('the brake counts silent nodes that are not down yet, so it also holds th
 })
 
 t.test('the brake holds nodes reported as silent, but not nodes whose machines refuse connections', async (t) => {
-  const failed: Given = { heardMs: 0, member: { state: 'failed', accusers: 3, sinceMs: 6_000, heardMs: 0 } }
+  const failed: NodeInput = { heardMs: 0, member: { state: 'failed', accusers: 3, sinceMs: 6_000, heardMs: 0 } }
   t.same(
     judge(8_000, [failed, failed, failed, {}, {}]).changes.map(({ state }) => state),
     ['degraded', 'degraded', 'degraded'],
   )
-  const dead: Given = { heardMs: 0, ended: 'reset', endedMs: 500 }
+  const dead: NodeInput = { heardMs: 0, ended: 'reset', endedMs: 500 }
   t.same(
     judge(2_000, [dead, dead, dead, {}, {}]).changes.map(({ state }) => state),
     ['down', 'down', 'down'],
@@ -228,12 +228,12 @@ t.test('the brake holds nodes reported as silent, but not nodes whose machines r
 })
 
 t.test('held nodes stay held while others return, until the hold expires', async (t) => {
-  const well = Array.from({ length: 4 }, (): Given => ({}))
-  const silent: Given[] = [{ heardMs: 0 }, { heardMs: 300 }, { heardMs: 600 }]
+  const well = Array.from({ length: 4 }, (): NodeInput => ({}))
+  const silent: NodeInput[] = [{ heardMs: 0 }, { heardMs: 300 }, { heardMs: 600 }]
   const { changes, held } = judge(4_000, [...silent, ...well])
   t.equal(held.length, 0, 'none would be down yet')
   t.same(new Set(changes.map(({ message }) => message)), new Set([heldMessage]), 'the hold is already recorded')
-  const recorded = silent.map((its): Given => ({ ...its, state: 'degraded', message: heldMessage }))
+  const recorded = silent.map((its): NodeInput => ({ ...its, state: 'degraded', message: heldMessage }))
   const oneIsBack = (nowMs: number): Verdicts =>
     judge(nowMs, [...recorded.slice(0, 2), { ...recorded[2], heardMs: nowMs }, ...well])
   for (const nowMs of [31_000, 63_299])
@@ -245,11 +245,11 @@ t.test('held nodes stay held while others return, until the hold expires', async
 })
 
 t.test('a silent session counts towards the brake even while membership reports the node alive', async (t) => {
-  const believed: Given = { heardMs: 0, member: { heardMs: 29_000 } }
-  const well = Array.from({ length: 4 }, (): Given => ({}))
+  const believed: NodeInput = { heardMs: 0, member: { heardMs: 29_000 } }
+  const well = Array.from({ length: 4 }, (): NodeInput => ({}))
   const together = judge(30_000, [{ heardMs: 0 }, believed, believed, ...well])
   t.same(together.held, ['n0000'])
-  const waiting: Given = { ...believed, session: 'expected' }
+  const waiting: NodeInput = { ...believed, session: 'expected' }
   t.match(judge(30_000, [{ heardMs: 0 }, waiting, waiting, ...well]).changes[0], { node: 'n0000', state: 'down' })
 })
 
@@ -261,7 +261,7 @@ t.test('a single silent worker in a small cluster does not engage the brake', as
 })
 
 t.test('nodes that are down already count neither as nodes nor as losses', async (t) => {
-  const old = Array.from({ length: 5 }, (): Given => ({ state: 'down', heardMs: -1_000_000 }))
+  const old = Array.from({ length: 5 }, (): NodeInput => ({ state: 'down', heardMs: -1_000_000 }))
   t.same(
     judge(30_000, [...old, { heardMs: 0 }, {}, {}]).changes.map(({ node, state }) => [node, state]),
     [['n0005', 'down']],
@@ -284,18 +284,18 @@ t.test("containers are awaited for 5 s in all, also if a new leader's grace peri
 t.test('a failure report from before the term counts once the node has had time to register', async (t) => {
   for (const state of ['left', 'failed'] as const) {
     const member = { state, accusers: 2, isRefused: true, sinceMs: 9_000, heardMs: 8_000 }
-    const given: Given = { state: 'unknown', session: 'expected', heardMs: 10_000, member }
-    t.equal(one(12_900, given), 'unknown')
-    t.equal(one(14_000, given), 'down', state)
+    const input: NodeInput = { state: 'unknown', session: 'expected', heardMs: 10_000, member }
+    t.equal(one(12_900, input), 'unknown')
+    t.equal(one(14_000, input), 'down', state)
   }
 })
 
 t.test('a death that was proved during the election counts at once, unless the node was heard since', async (t) => {
   const member = { state: 'failed', accusers: 2, isRefused: true, sinceMs: 9_900, heardMs: 9_000 } as const
-  const given: Given = { state: 'unknown', session: 'expected', heardMs: 10_000, member }
-  t.equal(one(10_020, given), 'down')
-  t.equal(one(10_020, { ...given, member: { ...member, heardMs: 9_950 } }), 'unknown')
-  t.equal(one(10_020, { ...given, member: { ...member, isRefused: false } }), 'unknown')
+  const input: NodeInput = { state: 'unknown', session: 'expected', heardMs: 10_000, member }
+  t.equal(one(10_020, input), 'down')
+  t.equal(one(10_020, { ...input, member: { ...member, heardMs: 9_950 } }), 'unknown')
+  t.equal(one(10_020, { ...input, member: { ...member, isRefused: false } }), 'unknown')
 })
 
 t.test(
@@ -309,7 +309,7 @@ t.test(
       sinceMs: time,
       heardMs: time,
     })
-    const given: fc.Arbitrary<Given> = fc.record(
+    const input: fc.Arbitrary<NodeInput> = fc.record(
       {
         state: fc.constantFrom<NodeState>('ready', 'degraded', 'unknown', 'down'),
         message: fc.constantFrom('', heldMessage),
@@ -323,13 +323,13 @@ t.test(
       { requiredKeys: ['state', 'heardMs', 'session'] },
     )
     fc.assert(
-      fc.property(fc.array(given, { minLength: 1, maxLength: 12 }), (all) => {
+      fc.property(fc.array(input, { minLength: 1, maxLength: 12 }), (all) => {
         const nowMs = 100_000
         const first = judge(nowMs, all)
         const stateOf = new Map(first.changes.map(({ node, state }) => [node, state]))
         const messageByNode = new Map(first.changes.map(({ node, message }) => [node, message]))
         if (first.held.some((node) => stateOf.get(node) === 'down')) return false
-        const after = all.map((its, at): Given => {
+        const after = all.map((its, at): NodeInput => {
           const id = `n${String(at).padStart(4, '0')}`
           return { ...its, state: stateOf.get(id) ?? its.state ?? 'ready', message: messageByNode.get(id) ?? its.message ?? '' }
         })

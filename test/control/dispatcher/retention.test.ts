@@ -13,9 +13,9 @@ const specOf = (version: number, task = {}, more = {}): ServiceSpec => ({
 })
 
 /** The service is at version 2, and each version has its own image. */
-function retentionWith(service: object, given: readonly object[]) {
+function retentionWith(service: object, input: readonly object[]) {
   const running = { service: 'db', slot: 1, specVersion: 2, node: 'a', desired: 'running', observed: 'running', message: '' }
-  const tasks = given.map((task, at) => ({ ...running, generation: at + 1, ...task }))
+  const tasks = input.map((task, at) => ({ ...running, generation: at + 1, ...task }))
   const view = {
     spec: (_id: string, version: number) => resolveServiceSpec(specOf(version)).resolved,
     routedNetwork: () => undefined,

@@ -47,14 +47,14 @@ await t.test("`service_started` does not wait for an image's health check", asyn
 })
 
 await t.test("an image's health check extends the default deadline of a rollout, but not a given deadline", async (t) => {
-  for (const [given, allowedMs] of [
+  for (const [input, allowedMs] of [
     [{}, 405_000],
     [{ progressDeadlineMs: 20_000 }, 20_000],
   ] as const) {
     const cluster = new JobCluster()
     const db = cluster.service('db')
     cluster.settleWithin()
-    cluster.update(db, { task: { command: ['new'] }, update: { order: 'start-first', ...given } })
+    cluster.update(db, { task: { command: ['new'] }, update: { order: 'start-first', ...input } })
     startSlowly(cluster, db)
     t.equal(cluster.tables.service(db)?.rollout?.deadlineAtMs, cluster.nowMs + allowedMs)
   }

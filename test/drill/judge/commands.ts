@@ -5,7 +5,7 @@ import type { Journal } from './journal.js'
 /** From the start of a command or the last repair. Five replicas that each drain for 30 s fit into it. */
 const commandMs = 300_000
 
-export interface Typed extends Pick<FailedCommand, 'startMs' | 'given'> {
+export interface Typed extends Pick<FailedCommand, 'startMs' | 'precondition'> {
   /** The arguments after `skein`. */
   readonly line: string
 }

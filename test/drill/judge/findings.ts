@@ -68,7 +68,7 @@ export interface FailedCommand {
   readonly code: string
   readonly startMs: number
   /** What the operator knows in advance. */
-  readonly given?: 'bad version' | 'bad first version' | 'no earlier version' | undefined
+  readonly precondition?: 'bad version' | 'bad first version' | 'no earlier version' | undefined
   /** The store whose data the command transfers. */
   readonly store?: Store | undefined
 }

@@ -194,8 +194,8 @@ async function rename(operator: Operator, { service, version }: Change & { kind:
 
 async function rollBack(operator: Operator, scene: Scene): Promise<FollowUp> {
   const { shop, earlierApps } = operator
-  const given = earlierApps.length === 0 || operator.mayBeRolledBack ? 'no earlier version' : undefined
-  const output = await operator.skein(['service', 'rollback', `shop_${shop.names.app}`], undefined, given)
+  const precondition = earlierApps.length === 0 || operator.mayBeRolledBack ? 'no earlier version' : undefined
+  const output = await operator.skein(['service', 'rollback', `shop_${shop.names.app}`], undefined, precondition)
   if (output.stderr.includes('ERR_SKEIN_PRECONDITION')) return undefined
   if (output.code !== 0) return conclude(operator, shop, output, scene)
   return conclude(operator, { ...shop, app: earlierApps.at(-1) ?? shop.app }, output, scene)

@@ -85,21 +85,21 @@ export class Operator {
     this.shop = shop
   }
 
-  async deploy(shop: Shop, flags: readonly string[] = [], given?: Typed['given']): Promise<Output> {
+  async deploy(shop: Shop, flags: readonly string[] = [], precondition?: Typed['precondition']): Promise<Output> {
     const { image, build } = shop.app
     const isBuilding = build !== undefined && !this.built.has(image)
     checkOut(shop, this.desk)
     if (isBuilding) await writeSources(shop.app.release, build, this.desk.pathOf(shopDir))
     const args = ['stack', 'deploy', '-c', 'compose.yaml', ...(isBuilding ? [] : ['--no-build']), ...flags, 'shop']
-    const output = await this.skein(args, { env: { SHOP_IMAGE: image, SHOP_HOST: shopHost }, cwd: shopDir }, given)
+    const output = await this.skein(args, { env: { SHOP_IMAGE: image, SHOP_HOST: shopHost }, cwd: shopDir }, precondition)
     if (output.code === 0) this.built.add(image)
     return output
   }
 
   /** Runs a command that must end, and may fail only with a code that an exception lists. */
-  async skein(args: readonly string[], options?: HostRunOptions, given?: Typed['given']): Promise<Output> {
+  async skein(args: readonly string[], options?: HostRunOptions, precondition?: Typed['precondition']): Promise<Output> {
     const { journal, openCommands } = this.judge
-    const typed = { line: args.join(' '), given, startMs: performance.now() }
+    const typed = { line: args.join(' '), precondition, startMs: performance.now() }
     openCommands.add(typed)
     const needsReason = withReasons.test(typed.line) || (this.needsRegistry && typed.line.startsWith('stack deploy'))
     const output = await this.probe(needsReason ? [...args, '--format', 'json'] : args, options)

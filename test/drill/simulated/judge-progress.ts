@@ -21,12 +21,12 @@ export class JudgedTerminal extends Terminal {
     })
   }
 
-  override run(line: string, given?: Typed['given']): Promise<Outcome> {
-    return this.#judge(line, () => super.run(line), given)
+  override run(line: string, precondition?: Typed['precondition']): Promise<Outcome> {
+    return this.#judge(line, () => super.run(line), precondition)
   }
 
-  override deploy(stack: Stack, flags: DeployFlags, given?: Typed['given']): Promise<Outcome> {
-    return this.#judge('stack deploy', () => super.deploy(stack, flags), given)
+  override deploy(stack: Stack, flags: DeployFlags, precondition?: Typed['precondition']): Promise<Outcome> {
+    return this.#judge('stack deploy', () => super.deploy(stack, flags), precondition)
   }
 
   /**
@@ -45,9 +45,9 @@ export class JudgedTerminal extends Terminal {
     })
   }
 
-  async #judge(line: string, command: () => Promise<Outcome>, given?: Typed['given']): Promise<Outcome> {
+  async #judge(line: string, command: () => Promise<Outcome>, precondition?: Typed['precondition']): Promise<Outcome> {
     const { judge, time } = this.#sim
-    const typed = { line, given, startMs: time.nowMs }
+    const typed = { line, precondition, startMs: time.nowMs }
     this.#open.add(typed)
     const outcome = await command().finally(() => this.#open.delete(typed))
     const unexpected = judgeExit(typed, outcome.isDone ? undefined : codeOf(outcome.error), judge.journal)

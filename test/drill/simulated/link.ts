@@ -80,8 +80,8 @@ export class Link<Far> {
     const [served, items] = [new AbortController(), [] as T[]]
     let arrival = deferred()
     let end: { readonly error?: unknown } | undefined
-    const finish = (given: NonNullable<typeof end>): void => {
-      end ??= given
+    const finish = (input: NonNullable<typeof end>): void => {
+      end ??= input
       arrival.resolve()
     }
     const reader = { reject: (error: unknown) => finish({ error }) }

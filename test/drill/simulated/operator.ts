@@ -88,8 +88,9 @@ export class Operator {
 
   async deploy(files: Files): Promise<void> {
     const bad = Object.values(files).find(isBad)
-    const given = bad && (Object.values(this.files).some(({ name }) => name === bad.name) ? 'bad version' : 'bad first version')
-    const command = () => this.terminal.deploy(stackOf(files), { prune: true }, given)
+    const precondition =
+      bad && (Object.values(this.files).some(({ name }) => name === bad.name) ? 'bad version' : 'bad first version')
+    const command = () => this.terminal.deploy(stackOf(files), { prune: true }, precondition)
     const isDone = await judgeCommand(this.sim, command, Object.values(files))
     this.hasEarlierVersion = isDone && files.app.name === this.files.app.name && files.app !== this.files.app
     if (bad === undefined) this.files = files

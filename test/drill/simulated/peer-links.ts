@@ -101,10 +101,10 @@ export class PeerLinks implements Socket<Far> {
     const link = this.links.get(leader ?? '') as Link<Peer> | undefined
     if (link === undefined) throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known yet', { leader: undefined })
     const api: SessionApi = {
-      open: (...given) => link.call(({ manager }) => manager.sessions().open(...given)),
-      beat: (...given) => link.call(({ manager }) => manager.sessions().beat(...given)),
-      report: (...given) => link.call(({ manager }) => manager.sessions().report(...given)),
-      leave: (...given) => link.call(({ manager }) => manager.sessions().leave(...given)),
+      open: (...args) => link.call(({ manager }) => manager.sessions().open(...args)),
+      beat: (...args) => link.call(({ manager }) => manager.sessions().beat(...args)),
+      report: (...args) => link.call(({ manager }) => manager.sessions().report(...args)),
+      leave: (...args) => link.call(({ manager }) => manager.sessions().leave(...args)),
       assignments: (node, session, signal) =>
         link.stream(({ manager }, over) => manager.sessions().assignments(node, session, over), signal),
     }

@@ -29,7 +29,7 @@ t.test('references are normalized, and malformed ones are refused', async (t) =>
     '[::1]:5000/a/b__c': '[::1]:5000/a/b__c:latest',
     [`r.test/app:1@${digest}`]: `r.test/app@${digest}`,
   }
-  for (const [given, canonical] of Object.entries(cases)) t.equal(canonicalImage(parseImage(given)), canonical)
+  for (const [input, canonical] of Object.entries(cases)) t.equal(canonicalImage(parseImage(input)), canonical)
   for (const bad of ['', 'App', 'a:', 'a/../b', 'a@sha256:1', 'a?b', 'a'.repeat(300)]) t.equal(readImage(bad), undefined, bad)
   t.equal(parseRegistry('https://index.docker.io/v1/'), 'docker.io')
   t.throws(() => parseRegistry('user:secret@r.test'), /expected a host/)

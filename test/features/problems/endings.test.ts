@@ -202,8 +202,8 @@ t.test('a service without ports that exits with 0 at every start never counts as
 })
 
 t.test('a site is listed when no task serves, or no node listens', async (t) => {
-  const titles = (...given: Parameters<typeof lastingList>) =>
-    lastingList(...given).map((each) => `${each.severity}: ${each.title}`)
+  const titles = (...args: Parameters<typeof lastingList>) =>
+    lastingList(...args).map((each) => `${each.severity}: ${each.title}`)
   t.same(titles(web('exits', { ...site, restart: { when: 'on-failure' } })), ['critical: web has no task serving traffic'])
   const sim = web('v1', site)
   const { id } = sim.named('n1')

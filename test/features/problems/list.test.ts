@@ -13,7 +13,7 @@ function listOf(cluster: BenchCluster, more?: Partial<Facts>, audience: Audience
   return listFor(dated(findAll(factsOf(cluster, more)), new Map(), cluster.nowMs).problems, audience)
 }
 
-const titlesOf = (...given: Parameters<typeof listOf>) => listOf(...given).map(({ severity, title }) => `${severity}: ${title}`)
+const titlesOf = (...args: Parameters<typeof listOf>) => listOf(...args).map(({ severity, title }) => `${severity}: ${title}`)
 const five = { level: 5 }
 const web = (replicas: number, first = 'v1', shape = {}) => new RolloutSimulation({ replicas, ...shape }, { ...five, first })
 

@@ -43,7 +43,7 @@ function site({ level = 7, keep = 24 } = {}) {
     )
     return tables.transfer(id) as Transfer
   }
-  const snapshot = (...given: Parameters<typeof begin>) => cluster.apply(finish(begin(...given).id))
+  const snapshot = (...args: Parameters<typeof begin>) => cluster.apply(finish(begin(...args).id))
   const backUp = (run: string, names: readonly string[], more: Partial<KnownBackup> = {}): void => {
     cluster.nowMs += 1_000
     const saved = names.map((binding) => checksumOf({ binding }))

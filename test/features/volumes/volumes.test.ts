@@ -114,8 +114,8 @@ t.test('a deploy takes one of several copies only if a constraint chooses it, or
 t.test('a stack reserves one node for data that a chain of services ties together', async (t) => {
   const { cluster, nodes } = clusterOfThree(5)
   const chain = [planned('a', ['aa']), planned('b', ['bb', '/srv/x']), planned('c', ['aa', 'bb']), planned('alone', ['zz'])]
-  const nodesOf = (...given: Parameters<typeof reserveOps> extends [unknown, ...infer Rest] ? Rest : never) =>
-    reserveOps(cluster.tables, ...given).map((op) => (op.op === 'volume.bind' ? `${op.name} ${op.node}` : op.op))
+  const nodesOf = (...args: Parameters<typeof reserveOps> extends [unknown, ...infer Rest] ? Rest : never) =>
+    reserveOps(cluster.tables, ...args).map((op) => (op.op === 'volume.bind' ? `${op.name} ${op.node}` : op.op))
   t.same(
     nodesOf([...chain, planned('d', ['/srv/x'], [`node.id == ${nodes[2]}`])], []),
     ['aa', 'bb', '/srv/x@b.1', '/srv/x@d.1'].map((name) => `${name} ${nodes[2]}`),

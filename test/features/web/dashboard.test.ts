@@ -88,8 +88,8 @@ t.test('restarts count the failures of one version, and not its rollouts or move
 })
 
 function rowOf({ spec, ...state }: Omit<Partial<Service>, 'spec' | 'rollout'> & { spec?: object; rollout?: object }, wallMs = 0) {
-  const given = { id: state.name ?? 'web', name: 'web', desired: 2, running: 2, spec: { task: {}, ...spec }, ...state }
-  return serviceRow(given as Service, wallMs)
+  const input = { id: state.name ?? 'web', name: 'web', desired: 2, running: 2, spec: { task: {}, ...spec }, ...state }
+  return serviceRow(input as Service, wallMs)
 }
 
 t.test('a service shows its present state, and offers only what the cluster would accept', async (t) => {

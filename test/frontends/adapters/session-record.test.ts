@@ -19,7 +19,7 @@ t.test('a stored session is rewritten only for a change, or after a tenth of its
     ['a shorter lifetime', at(10_000, 100), 10_100],
     ['no lifetime left', at(10_000, 0), 10_000],
   ] as const
-  for (const [name, given, endMs] of cases) t.equal(nextRecord(stored, given)?.endMs, endMs, name)
+  for (const [name, input, endMs] of cases) t.equal(nextRecord(stored, input)?.endMs, endMs, name)
 })
 
 t.test('the end comes from the cookie or from the default, and is at most a year away', async (t) => {

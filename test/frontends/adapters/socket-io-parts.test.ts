@@ -27,8 +27,8 @@ t.test('a message arrives as JSON would, and binary values arrive as buffers', a
     runs,
   )
   const view = new Uint16Array(new Uint8Array([1, 2, 3, 4]).buffer, 2)
-  const given = [view, new ArrayBuffer(1), { toJSON: () => Buffer.from('x') }, new Date(0), '\ud800']
-  t.strictSame(roundTrip(given), [Buffer.from([3, 4]), Buffer.from([0]), Buffer.from('x'), new Date(0).toJSON(), '\ud800'])
+  const input = [view, new ArrayBuffer(1), { toJSON: () => Buffer.from('x') }, new Date(0), '\ud800']
+  t.strictSame(roundTrip(input), [Buffer.from([3, 4]), Buffer.from([0]), Buffer.from('x'), new Date(0).toJSON(), '\ud800'])
   t.throws(() => encodeMessage([Buffer.alloc(100)], 100, 'a message'), { code: 'ERR_SKEIN_TOO_LARGE', message: /at most 100;/ })
 })
 

@@ -145,8 +145,8 @@ t.test('--yes accepts a stack that changes meanwhile, and a typed yes does not',
   const accepted: unknown[] = []
   for (const line of ['deploy --yes', 'deploy']) {
     const deps = answering(cwd, 'y\n')
-    const connect: FakeDeps['connect'] = async (...given) => {
-      const client = await deps.connect(...given)
+    const connect: FakeDeps['connect'] = async (...args) => {
+      const client = await deps.connect(...args)
       const deploy: typeof client.stacks.deploy = (source, o) => {
         accepted.push(o?.acceptsAny)
         return client.stacks.deploy(source, o)

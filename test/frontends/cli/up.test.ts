@@ -41,8 +41,8 @@ function fakePeer(more: Partial<PeerHandle> = {}, moreDeps: Parameters<typeof fa
   const deps = fakeDeps({
     env: {},
     cwd: '/srv',
-    createPeer: async (given) => {
-      options.push(given)
+    createPeer: async (input) => {
+      options.push(input)
       return peer
     },
     ...moreDeps,
@@ -246,8 +246,8 @@ t.test('demo hands over its flags and its exit code', async (t) => {
   for (const [line, options] of cases) {
     const seen: DemoOptions[] = []
     const deps = fakeDeps({
-      runDemo: async (given) => {
-        seen.push(given)
+      runDemo: async (input) => {
+        seen.push(input)
         return 7
       },
     })
@@ -320,7 +320,7 @@ t.test('up tells its peer whether the host is shutting down, before anything els
   for (const shutdownTimeoutMs of [undefined, 90_000]) {
     const [stops, watching] = [[] as unknown[], deferred()]
     const { deps, options } = fakePeer(
-      { stop: async (given) => void stops.push(given), on: () => watching.resolve() },
+      { stop: async (input) => void stops.push(input), on: () => watching.resolve() },
       { shutdownTimeoutMs: async () => shutdownTimeoutMs },
     )
     const code = run(deps, 'up')

@@ -160,9 +160,9 @@ t.test('a peer that was killed is named, with how to start it again', async (t) 
   const deps = fakeDeps({ cwd, env: {}, connect })
   t.equal(await run(deps, 'node ls --dir gone'), 5)
   t.match(deps.err(), /ECONNREFUSED; the peer of .*gone appears to have stopped: start it again with `skein up --dir .*gone`/)
-  const given = fakeDeps({ cwd, env: {}, connect })
-  await run(given, 'node ls --connect skein://x')
-  t.notMatch(given.err(), /start it again/)
+  const fixture = fakeDeps({ cwd, env: {}, connect })
+  await run(fixture, 'node ls --connect skein://x')
+  t.notMatch(fixture.err(), /start it again/)
 })
 
 t.test('logs lead to the files of a node whose peer cannot be asked', async (t) => {

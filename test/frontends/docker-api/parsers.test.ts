@@ -119,7 +119,7 @@ t.test('any JSON is read or refused with 400 or 501, as filters and as a body', 
   fc.assert(
     fc.property(value, fc.nat(40), (each, cut) => {
       const text = JSON.stringify(each)
-      for (const given of [text, text.slice(0, cut)]) seen.add(statusOf(() => new Filters(given, ['name'])))
+      for (const input of [text, text.slice(0, cut)]) seen.add(statusOf(() => new Filters(input, ['name'])))
       seen.add(statusOf(() => networkSpecOf(networkCreate(JSON.parse(text), ''))))
     }),
     runs,

@@ -71,8 +71,8 @@ function flattened(schema: Schema): Schema {
   return Object.assign({}, ...parts, fields.length > 0 && { properties: Object.fromEntries(fields) })
 }
 
-function check(given: Schema, value: unknown, path: string): readonly string[] {
-  const schema = flattened(given)
+function check(input: Schema, value: unknown, path: string): readonly string[] {
+  const schema = flattened(input)
   const { type = schema.properties && 'object', properties, additionalProperties: others, required = [] } = schema
   // Go writes an empty list or map as null.
   if (value === null) return type === 'array' || type === 'object' || schema['x-nullable'] ? [] : [`${path} is null`]

@@ -50,8 +50,8 @@ export function requestsTo(socketPath: string): TestApi['open'] {
 export function apiAt(t: Test, socketPath: string): TestApi {
   if (needsDefinition.skip) t.pass("the responses follow Docker's definition", needsDefinition)
   const open = requestsTo(socketPath)
-  const ask: TestApi['ask'] = async (line, sent, given) => {
-    const response = await open(line, sent, given)
+  const ask: TestApi['ask'] = async (line, sent, input) => {
+    const response = await open(line, sent, input)
     const { statusCode: status = 0, headers } = response
     const responseText = await text(response)
     const isJson = headers['content-type'] === 'application/json' && responseText !== ''

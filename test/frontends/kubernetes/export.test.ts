@@ -191,12 +191,12 @@ t.test('texts survive YAML, the expansion of variables, and the rules for names'
     maxLength: 5,
   })
   const property = fc.property(text, (parts) => {
-    const given = parts.join('')
-    const object = { apiVersion: 'v1', kind: 'X', metadata: { name: 'x', labels: {} }, args: [given], value: given }
-    const printed = printManifests({ stack: 's', manifests: [{ object }], commands: [given], notes: [] })
+    const input = parts.join('')
+    const object = { apiVersion: 'v1', kind: 'X', metadata: { name: 'x', labels: {} }, args: [input], value: input }
+    const printed = printManifests({ stack: 's', manifests: [{ object }], commands: [input], notes: [] })
     const read = parseAllDocuments(printed, { version: '1.1' }).map((document) => document.toJS())
-    const expanded = literal(given).replace(/\$\$|\$\([^)]*\)/g, (found) => (found === '$$' ? '$' : 'expanded'))
-    return JSON.stringify(read) === JSON.stringify([object]) && expanded === given && isDnsLabel(uniqueName(given.repeat(9)))
+    const expanded = literal(input).replace(/\$\$|\$\([^)]*\)/g, (found) => (found === '$$' ? '$' : 'expanded'))
+    return JSON.stringify(read) === JSON.stringify([object]) && expanded === input && isDnsLabel(uniqueName(input.repeat(9)))
   })
   t.doesNotThrow(() => fc.assert(property, { numRuns: 200, seed: 1 }))
 })

@@ -26,7 +26,7 @@ t.test('undefined stands for an absent key, and for the return of an unknown out
 })
 
 t.test('simulate refuses what it would ignore', async (t) => {
-  for (const [given, option] of [
+  for (const [input, option] of [
     [{ hooks: { cary: () => undefined } }, 'hooks'],
     [{ hooks: { diskAnswers: 'never' } }, 'hooks.diskAnswers'],
     [{ hooks: { carry: true } }, 'hooks.carry'],
@@ -36,15 +36,15 @@ t.test('simulate refuses what it would ignore', async (t) => {
     [{ carry: () => undefined }, 'options'],
     [{ seed: '1' }, 'seed'],
   ] as const)
-    t.throws(() => simulate({ seed: 1, ...given } as never), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } })
+    t.throws(() => simulate({ seed: 1, ...input } as never), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } })
 })
 
 t.test('simulateFailover refuses a misspelled hook or incident', async (t) => {
-  for (const [given, option] of [
+  for (const [input, option] of [
     [{ hooks: { cary: () => undefined } }, 'hooks'],
     [{ incident: 'leader-die' }, 'incident'],
   ] as const) {
-    const options = { seed: 1, incident: 'leader-dies', ...given } as never
+    const options = { seed: 1, incident: 'leader-dies', ...input } as never
     t.throws(() => simulateFailover(options), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } })
   }
 })

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { planEnsure, remembered } from '../../../lib/model/spec/ensure.js'
-import { givenReplicas, type Service, type ServiceSpec } from '../../../lib/model/spec/service.js'
+import { declaredReplicas, type Service, type ServiceSpec } from '../../../lib/model/spec/service.js'
 
 /** Steps are `ensure` or `set` (any other write), with an image tag and a count. Each write of a bare tag pins a new digest. */
 function play(steps: string): string {
@@ -8,12 +8,12 @@ function play(steps: string): string {
   let earlier: ServiceSpec[] = []
   for (const [at, step] of steps.split(', ').entries()) {
     const [action, tag, count] = step.split(' ')
-    const given: ServiceSpec = {
+    const input: ServiceSpec = {
       name: 'web',
       task: { image: `app:${tag}` },
       mode: count === 'global' ? count : { replicas: Number(count) },
     }
-    const plan = action === 'ensure' ? planEnsure(given, service, earlier) : { spec: given }
+    const plan = action === 'ensure' ? planEnsure(input, service, earlier) : { spec: input }
     if ('spec' in plan) {
       const { image = '' } = plan.spec.task
       earlier = service === undefined ? [] : [service.spec]
@@ -21,7 +21,7 @@ function play(steps: string): string {
     }
     if ('ensured' in plan && service !== undefined) service = { ...service, ensured: remembered(service.ensured, plan.ensured) }
   }
-  return `${service?.spec.task.image} ${service && (givenReplicas(service.spec) ?? 'global')}`
+  return `${service?.spec.task.image} ${service && (declaredReplicas(service.spec) ?? 'global')}`
 }
 
 for (const [claim, steps, result] of [

@@ -34,8 +34,8 @@ function stepsOf(services: readonly IntendedService[], more: Partial<ReleaseInte
   return new ReleasePlanner({ ...intent, ...more }).steps()
 }
 
-const outline = (...given: Parameters<typeof stepsOf>): string =>
-  stepsOf(...given)
+const outline = (...args: Parameters<typeof stepsOf>): string =>
+  stepsOf(...args)
     .flatMap((step) => ('name' in step ? step.name : isMigrationStep(step) ? `[${step.names}]` : []))
     .join(' ')
 

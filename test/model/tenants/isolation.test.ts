@@ -107,6 +107,6 @@ t.test('bad settings are refused by their path', async (t) => {
     [{ ports: [80, '9-1'] }, /ports\[1\]: expected a port/],
     [{ weight: 0 }, /weight: expected a number/],
   ] as const
-  for (const [given, message] of cases) t.throws(() => checkSettings(given, quotas), { message })
+  for (const [input, message] of cases) t.throws(() => checkSettings(input, quotas), { message })
   t.strictSame(checkSettings({ hosts: ['A.test', 'a.test'], ports: [80, '80-80'] }, quotas), { hosts: ['a.test'], ports: ['80'] })
 })

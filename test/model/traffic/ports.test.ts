@@ -18,7 +18,7 @@ t.test('short forms expand to ports', async (t) => {
     ['90-91:70-71', [70, 71].map((target) => ({ target, published: target + 20 }))],
     ['90-91:70', [90, 91].map((published) => ({ target: 70, published }))],
   ] as const
-  for (const [given, ports] of cases) t.strictSame(parsePorts(given), ports, String(given))
+  for (const [input, ports] of cases) t.strictSame(parsePorts(input), ports, String(input))
 })
 
 t.test('a bad port is refused with its path', async (t) => {

@@ -179,14 +179,14 @@ t.test('unsolicited and excess briefs are ignored', async (t) => {
   const size = 1_000
   const one = new Lonely(size)
   const all = { type: 'briefs', count: 1, buckets: [0], briefs: [] } as const
-  const given = (): number => of(one.receive(2, all), 'share').flatMap(({ records }) => records).length
-  t.equal(given(), 0)
+  const offered = (): number => of(one.receive(2, all), 'share').flatMap(({ records }) => records).length
+  t.equal(offered(), 0)
   one.ask(2)
-  t.equal(given(), size, 'once for each time it was asked')
-  t.equal(given(), 0)
+  t.equal(offered(), size, 'once for each time it was asked')
+  t.equal(offered(), 0)
   one.ask(2)
   one.pass(11_000)
-  t.equal(given(), 0, 'and not much later')
+  t.equal(offered(), 0, 'and not much later')
 })
 
 t.test('pings with a differing digest are not answered with old rumours forever', async (t) => {

@@ -328,7 +328,7 @@ t.test('a snapshot is plain data and restores a table with the same digest, with
 })
 
 t.test('options that cannot work are refused by name', async (t) => {
-  for (const [given, message] of [
+  for (const [input, message] of [
     [{ probeIntervalMs: 0 }, /swim\.probeIntervalMs: must be a number from 1, got 0/],
     [{ pingTimeoutMinMs: 600 }, /pingTimeoutMinMs/],
     [{ probeIntervalMs: 900 }, /twice pingTimeoutMaxMs/],
@@ -336,7 +336,7 @@ t.test('options that cannot work are refused by name', async (t) => {
     [{ lanes: 'udp' }, /lanes/],
     [{ speed: 1 }, /swim\.speed: is not an option/],
   ] as const)
-    t.throws(() => resolveSwimOptions(given as never), { code: 'ERR_SKEIN_INVALID_OPTION', message })
+    t.throws(() => resolveSwimOptions(input as never), { code: 'ERR_SKEIN_INVALID_OPTION', message })
 })
 
 t.test('meta over 512 bytes is refused', async (t) => {

@@ -187,17 +187,17 @@ t.test('anti-entropy: every bucket is sent complete and within the packet limit,
 
     // The receiver pulls the records it lacks and sends those the peer lacks, which here is only its own.
     const newcomer = new Lonely(1)
-    const [wanted, given] = [new Set<NodeId>(), new Set<NodeId>()]
+    const [wanted, offered] = [new Set<NodeId>(), new Set<NodeId>()]
     newcomer.receive(2, { type: 'gossip' }, [alive(2)])
     newcomer.receive(2, { type: 'gossip' }, [alive(size + 1)])
     newcomer.ask(2)
     for (const { message } of response)
       for (const packet of newcomer.receive(2, message)) {
         if (packet.message.type === 'pull') for (const id of packet.message.ids) wanted.add(id)
-        if (packet.message.type === 'share') for (const { id } of packet.records) given.add(id)
+        if (packet.message.type === 'share') for (const { id } of packet.records) offered.add(id)
       }
     t.equal(wanted.size, size - 2)
-    t.strictSame([...given], [nodeId(size + 1)])
+    t.strictSame([...offered], [nodeId(size + 1)])
   }
 })
 
@@ -215,12 +215,12 @@ t.test('anti-entropy: after a partition the sides probe the accused instead of e
   }
   const numbersOf = (ids: Iterable<NodeId>): number[] => [...ids].map(Number)
   const wanted = (sent: ReturnType<typeof meet>): number[] => numbersOf(of(sent, 'pull').flatMap(({ message }) => message.ids))
-  const given = (sent: ReturnType<typeof meet>): number[] =>
+  const offered = (sent: ReturnType<typeof meet>): number[] =>
     numbersOf(of(sent, 'share').flatMap(({ records }) => records.map(({ id }) => id)))
 
   const [usual, reunion] = [meet(false), meet(true)]
-  t.ok(wanted(usual).includes(20) && given(usual).includes(25), 'verdicts are synced like other records')
-  t.notOk(wanted(reunion).includes(20) || given(reunion).includes(25))
+  t.ok(wanted(usual).includes(20) && offered(usual).includes(25), 'verdicts are synced like other records')
+  t.notOk(wanted(reunion).includes(20) || offered(reunion).includes(25))
   for (const number of [20, 25]) {
     const told = reunion.filter(({ to, records }) => Number(to) === number && records.some(({ state }) => state === 'dead'))
     t.ok(told.length > 0, `${number} is asked, and told what is said of it`)

@@ -134,9 +134,9 @@ t.test('endless small requests are answered without using the budget reserved fo
   const hear = (nowMs: number, at: number, message: Packet['message']): number =>
     bytesOf(core.receive(nowMs, { to: idAt(0), from: idAt(at), epoch: 1, incarnation: 1, message, records: [] }, 'link'))
   const few = Array.from({ length: 8 }, (_, at) => idAt(at + 10))
-  let given = 0
-  for (let round = 0; round < 50_000; round++) given += hear(0, 1, { type: 'pull', ids: few })
-  t.ok(given > 16 * 2 ** 20, 'that was much')
+  let offered = 0
+  for (let round = 0; round < 50_000; round++) offered += hear(0, 1, { type: 'pull', ids: few })
+  t.ok(offered > 16 * 2 ** 20, 'that was much')
   const everything = { type: 'sync', buckets: new Uint32Array(256) } as const
   t.ok(hear(0, 2, everything) > 3_000 * 21, 'another one is answered at once')
 })

@@ -64,9 +64,9 @@ t.test('the whole budget is used, with one requester or many', (t) => {
 t.test('a heavily served requester waits behind a requester that got nothing', (t) => {
   const budget = new SyncBudget()
   const [first, second] = [idOf(1), idOf(2)]
-  let given = 0
-  while (ask(budget, first, 0, 100_000)) given += 100_000
-  t.ok(given > 3.9 * megabyte, 'alone it may have all')
+  let offered = 0
+  while (ask(budget, first, 0, 100_000)) offered += 100_000
+  t.ok(offered > 3.9 * megabyte, 'alone it may have all')
   t.notOk(ask(budget, second, 0, 100_000), 'then there is nothing left')
   t.notOk(ask(budget, first, 20, 100_000), 'and of what comes')
   t.ok(ask(budget, second, 20, 100_000), 'the other one is given first')

@@ -2,7 +2,7 @@
 import type { SkeinError } from '../../../lib/base/errors.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { type Attempt, type ExpectedRejection, findRejection, reasonOf } from '../rejections.js'
-import type { Given } from '../simulation/operator.js'
+import type { IssuedCommand } from '../simulation/operator.js'
 import { isGood, versionOf } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 
@@ -15,7 +15,7 @@ export interface Rollout {
   /** `open` also stands for a wait that an expected pause or canary has ended. `failed` may have been applied. */
   outcome: 'open' | 'succeeded' | 'refused' | 'failed'
   /** Set for a deploy. */
-  readonly repeat?: (() => Promise<Given>) | undefined
+  readonly repeat?: (() => Promise<IssuedCommand>) | undefined
 }
 
 export class ProgressJudge {

@@ -86,7 +86,7 @@ function scaleTo(replicas: number): Operation {
     methods: ['services.scale'],
     async play(sim, meanwhile) {
       const { operator, ledger, cluster } = sim
-      const given = await operator.give({
+      const issued = await operator.give({
         label: `scale ${replicas}`,
         sets: { mode: { replicas } },
         async write(before) {
@@ -106,7 +106,7 @@ function scaleTo(replicas: number): Operation {
                 text: `${sim.running().length} containers run`,
               },
       })
-      await follow(sim, given, meanwhile)
+      await follow(sim, issued, meanwhile)
     },
   }
 }

@@ -1,5 +1,5 @@
 import type { UnaryMethod } from '../../../lib/protocol/contract/control.js'
-import type { Given } from '../simulation/operator.js'
+import type { IssuedCommand } from '../simulation/operator.js'
 import type { Need, Shape } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 
@@ -21,7 +21,7 @@ export interface Operation {
 const beginMs = 1_500
 
 /** Resolves once an accepted command has started or ended a container. */
-export async function underWay(sim: PairSimulation, { isAccepted }: Given): Promise<void> {
+export async function underWay(sim: PairSimulation, { isAccepted }: IssuedCommand): Promise<void> {
   const before = sim.running()
   const hasChanged = (): boolean =>
     sim.running().some((each) => each.state === 'stopping' || !before.includes(each)) || sim.running().length < before.length
@@ -29,8 +29,8 @@ export async function underWay(sim: PairSimulation, { isAccepted }: Given): Prom
 }
 
 /** The usual course of an operation that is one command. */
-export async function follow(sim: PairSimulation, given: Given, meanwhile: Meanwhile): Promise<void> {
-  await underWay(sim, given)
+export async function follow(sim: PairSimulation, issued: IssuedCommand, meanwhile: Meanwhile): Promise<void> {
+  await underWay(sim, issued)
   await meanwhile()
-  await given.ended
+  await issued.ended
 }

@@ -22,8 +22,8 @@ export const relocations = {
         firstHost: { name, engine },
       } = sim
       const end = outages.begin(name, 'drain')
-      const given = await operator.give({ label: `drain ${name}`, replacesTasks: true, write: () => cluster.nodes.drain(name) })
-      await follow(sim, given, meanwhile)
+      const issued = await operator.give({ label: `drain ${name}`, replacesTasks: true, write: () => cluster.nodes.drain(name) })
+      await follow(sim, issued, meanwhile)
       await sim.within(10_000, () => engine.containers.size === 0)
       // An overlapping drain of the same host activates it.
       const isOver = async (): Promise<boolean> =>

@@ -2,7 +2,7 @@
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { SpareCopy, TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
 import { archiveOf } from '../../drill/simulated/uploads.js'
-import type { Given } from '../simulation/operator.js'
+import type { IssuedCommand } from '../simulation/operator.js'
 import { names } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import { follow, type Operation } from './operation.js'
@@ -57,18 +57,18 @@ export const restores = {
 /** An enclosing operation may hold the task up until this operation has ended. */
 const patienceMs = 20_000
 
-function waitBriefly(sim: PairSimulation, { ended }: Given): Promise<unknown> {
+function waitBriefly(sim: PairSimulation, { ended }: IssuedCommand): Promise<unknown> {
   return Promise.race([ended, sim.sleep(patienceMs)])
 }
 
-function importArchive(sim: PairSimulation): Promise<Given> {
+function importArchive(sim: PairSimulation): Promise<IssuedCommand> {
   const content = sim.serial()
   return replace(sim, 'import', content, (call) =>
     sim.cluster.volumes.import(names.volume, archiveOf(content), { ...call, force: true }),
   )
 }
 
-async function restoreNewest(sim: PairSimulation, kind: SpareCopy['kind']): Promise<Given> {
+async function restoreNewest(sim: PairSimulation, kind: SpareCopy['kind']): Promise<IssuedCommand> {
   const { volumes } = sim.cluster
   const copy = (await sim.operator.insist(() => volumes.copies())).items.find(
     (each) => each.kind === kind && each.volumes.includes(names.volume),
@@ -85,7 +85,7 @@ function replace(
   label: string,
   content: number,
   run: (call: TransferCall) => Promise<VolumeTransfer>,
-): Promise<Given> {
+): Promise<IssuedCommand> {
   const { restored } = sim.judge.data
   restored.add(content)
   sim.ledger.replacedDataAtMs = sim.time.nowMs

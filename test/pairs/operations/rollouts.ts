@@ -4,7 +4,7 @@ import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { judgePause } from '../judges/pause.js'
 import { deployWithDocker } from '../simulation/docker-client.js'
-import { type Given, isRolling } from '../simulation/operator.js'
+import { type IssuedCommand, isRolling } from '../simulation/operator.js'
 import { names, type Quality, versionOf, withVersion } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import { follow, type Operation, underWay } from './operation.js'
@@ -34,15 +34,15 @@ export const rollouts = {
     methods: ['services.replace'],
     async play(sim, meanwhile) {
       const version = sim.operator.newVersion('good')
-      const given = await deploy(sim, version)
-      await Promise.all([freezeUnder(sim, version, given), follow(sim, given, meanwhile)])
+      const issued = await deploy(sim, version)
+      await Promise.all([freezeUnder(sim, version, issued), follow(sim, issued, meanwhile)])
     },
   },
   'docker-deploy': {
     methods: ['services.replace'],
     async play(sim, meanwhile) {
       const version = sim.operator.newVersion('good')
-      const given = await roll(
+      const issued = await roll(
         sim,
         `docker stack deploy ${version}`,
         (before) => {
@@ -52,7 +52,7 @@ export const rollouts = {
         },
         version,
       )
-      await follow(sim, given, meanwhile)
+      await follow(sim, issued, meanwhile)
     },
   },
   'canary-promote': canaryOf('promote'),
@@ -93,7 +93,7 @@ function deployOf(quality: Quality, canary?: CanaryPolicy): Operation {
   }
 }
 
-async function freezeUnder(sim: PairSimulation, version: string, { ended }: Given): Promise<void> {
+async function freezeUnder(sim: PairSimulation, version: string, { ended }: IssuedCommand): Promise<void> {
   let hasEnded = false
   void ended.finally(() => (hasEnded = true))
   const first = () => sim.running().find(({ program, state }) => program.version === version && state === 'healthy')
@@ -130,7 +130,7 @@ export async function decide(sim: PairSimulation, decision: 'promote' | 'abort',
   await (await roll(sim, decision, () => sim.cluster.services[`${decision}Rollout`](names.service))).ended
 }
 
-export function deploy(sim: PairSimulation, version: string, canary?: CanaryPolicy): Promise<Given> {
+export function deploy(sim: PairSimulation, version: string, canary?: CanaryPolicy): Promise<IssuedCommand> {
   const { cluster, setting, ledger } = sim
   const write = () => {
     if (canary !== undefined) ledger.deploysCanary(version, canary)
@@ -145,7 +145,7 @@ export function roll(
   label: string,
   write: (before: Service) => Promise<Service>,
   version?: string,
-): Promise<Given> {
+): Promise<IssuedCommand> {
   const { operator, cluster, judge } = sim
   const earlier = label === 'restart' ? sim.running() : []
   return operator.give<Service>({

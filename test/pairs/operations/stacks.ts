@@ -9,7 +9,7 @@ import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { DeployResult, StackEvent } from '../../../lib/protocol/contract/stacks.js'
 import type { LongCall } from '../../../lib/protocol/contract/waiting.js'
 import { clusterOver } from '../../support/cluster-over.js'
-import type { Given } from '../simulation/operator.js'
+import type { IssuedCommand } from '../simulation/operator.js'
 import { stackOf } from '../simulation/set-up.js'
 import { names, replicasMax, sideSpec, versionOf, withVersion } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
@@ -22,13 +22,13 @@ export const stacks = {
     async play(sim, meanwhile) {
       const version = sim.operator.newVersion('good')
       // The files state the service's present settings.
-      const given = await release(
+      const issued = await release(
         sim,
         `stack deploy ${version}`,
         ({ spec }, call) => sim.cluster.stacks.deploy({ loaded: stackOf(withVersion(spec, sim.setting, version)) }, call),
         version,
       )
-      await follow(sim, given, meanwhile)
+      await follow(sim, issued, meanwhile)
     },
   },
   'stack-race': {
@@ -55,14 +55,14 @@ export const stacks = {
           (error: unknown) => isSkeinError(error, 'ERR_SKEIN_ABORTED') || operator.failed(attempt, error),
         )
       await Promise.race([begun.promise, slow])
-      const given = await release(
+      const issued = await release(
         sim,
         `stack deploy ${newer}`,
         (before, call) => cluster.stacks.deploy(filesOf(before, newer), call),
         newer,
       )
-      await follow(sim, given, async () => {
-        built.resolve(given.isAccepted)
+      await follow(sim, issued, async () => {
+        built.resolve(issued.isAccepted)
         await Promise.all([slow, meanwhile()])
       })
     },
@@ -92,11 +92,11 @@ export const stacks = {
     async play(sim, meanwhile) {
       // This command asks for all settings of the earlier release.
       sim.ledger.settings = {}
-      const given = await release(sim, 'stack rollback', (before, call) => {
+      const issued = await release(sim, 'stack rollback', (before, call) => {
         sim.operator.limitsSlots(before, replicasMax)
         return sim.cluster.stacks.rollback(names.stack, call)
       })
-      await follow(sim, given, meanwhile)
+      await follow(sim, issued, meanwhile)
     },
   },
 } satisfies Record<string, Operation>
@@ -114,7 +114,7 @@ function release(
   label: string,
   run: (before: Service, call: LongCall<StackEvent>) => Promise<DeployResult>,
   version?: string,
-): Promise<Given> {
+): Promise<IssuedCommand> {
   return operator.give({
     label,
     version,

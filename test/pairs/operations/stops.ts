@@ -1,5 +1,5 @@
 /** Stops and starts of the service. */
-import type { Given } from '../simulation/operator.js'
+import type { IssuedCommand } from '../simulation/operator.js'
 import { names } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import { returningToSlots } from './counts.js'
@@ -31,7 +31,7 @@ async function whileStopped(sim: PairSimulation, work: () => Promise<void>): Pro
   if (--ledger.openStops === 0) ledger.stoppedUntilMs = time.nowMs
 }
 
-function stop(sim: PairSimulation): Promise<Given> {
+function stop(sim: PairSimulation): Promise<IssuedCommand> {
   const { services } = sim.cluster
   return sim.operator.give({
     label: 'stop',
@@ -45,7 +45,7 @@ function stop(sim: PairSimulation): Promise<Given> {
 }
 
 /** A start that a fault has lost would leave the service stopped, so it is repeated. */
-function start({ cluster: { services }, operator }: PairSimulation): Promise<Given> {
+function start({ cluster: { services }, operator }: PairSimulation): Promise<IssuedCommand> {
   return operator.give({
     label: 'start',
     write: () => operator.insist(() => services.start(names.service)),

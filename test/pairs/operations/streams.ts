@@ -18,13 +18,13 @@ export const streams = {
     async play(sim, meanwhile) {
       const { operator, cluster, time, judge } = sim
       const { ended } = await withStreams(sim, async () => {
-        const given = await roll(sim, 'rollback', () => cluster.services.rollback(names.service))
+        const issued = await roll(sim, 'rollback', () => cluster.services.rollback(names.service))
         const sinceMs = time.nowMs
         const [isOver] = await Promise.all([
           sim.within(rollbackMs, async () => !isRolling(await operator.read())),
-          underWay(sim, given).then(meanwhile),
+          underWay(sim, issued).then(meanwhile),
         ])
-        if (given.isAccepted && !isOver)
+        if (issued.isAccepted && !isOver)
           judge.finds({
             promise: 'settling',
             kind: 'late-rollout',
@@ -32,7 +32,7 @@ export const streams = {
             hosts: sim.hostsOf(undefined, sinceMs),
             text: 'the rollback waits for open streams',
           })
-        return given
+        return issued
       })
       await ended
     },

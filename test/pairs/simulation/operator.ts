@@ -26,7 +26,7 @@ export interface Command<Written> {
   readonly version?: string | undefined
 }
 
-export interface Given {
+export interface IssuedCommand {
   readonly isAccepted: boolean
   /** Never rejects. Resolves with the error, if the command failed. */
   readonly ended: Promise<SkeinError | undefined>
@@ -75,7 +75,7 @@ export class Operator {
   }
 
   /** Resolves once the command is acknowledged or refused. */
-  async give<Written>(command: Command<Written>): Promise<Given> {
+  async give<Written>(command: Command<Written>): Promise<IssuedCommand> {
     const { ledger, judge, time } = this.#sim
     const { label, sets = {}, about, target, version, rollsOut, replacesTasks } = command
     const [before, number, settings] = [await this.read(), ++this.commands, ledger.settings]
@@ -115,7 +115,7 @@ export class Operator {
     return await (await this.give(command)).ended
   }
 
-  set(label: string, sets: Settings): Promise<Given> {
+  set(label: string, sets: Settings): Promise<IssuedCommand> {
     return this.give({
       label,
       sets,

@@ -19,8 +19,8 @@ t.test('a key reads back as it was written, also in quotes or in another case', 
   for (let turn = 0; turn < 50; turn++) {
     const key = sample()
     const text = formatAccessString(key)
-    const given = [text, ` "${text}"\n`, text.toLowerCase()][turn % 3] as string
-    t.strictSame([isAccessString(given), parseAccessString(given)], [true, key])
+    const input = [text, ` "${text}"\n`, text.toLowerCase()][turn % 3] as string
+    t.strictSame([isAccessString(input), parseAccessString(input)], [true, key])
   }
 })
 

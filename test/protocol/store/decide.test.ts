@@ -11,16 +11,16 @@ import { command, op } from './commands.js'
 import { found } from './harness.js'
 
 /** Applies operations in their log form for this level. Returns the outcome's code. */
-function apply(tables: Tables, given: StoreCommand, index: number): string {
+function apply(tables: Tables, input: StoreCommand, index: number): string {
   let ops: readonly Op[] = []
   try {
-    ops = decide(tables, given.ops)
+    ops = decide(tables, input.ops)
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
-    applyCommand(tables, { ...given, ops: [] }, index)
+    applyCommand(tables, { ...input, ops: [] }, index)
     return error.code
   }
-  const { outcome } = applyCommand(tables, decodeCommand(encodeCommand({ ...given, ops })), index)
+  const { outcome } = applyCommand(tables, decodeCommand(encodeCommand({ ...input, ops })), index)
   return outcome.ok ? 'ok' : outcome.code
 }
 

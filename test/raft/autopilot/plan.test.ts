@@ -137,9 +137,9 @@ t.test('options out of range are refused by name', async (t) => {
     ['autopilot.deadMs', { voters: 3, deadMs: 1_999 }],
     ['autopilot.lagEntriesMax', { voters: 3, lagEntriesMax: Number.NaN }],
   ]
-  for (const [option, given] of rejected) {
+  for (const [option, input] of rejected) {
     t.throws(
-      () => resolveAutopilotOptions(given as { voters: number }, electionMs),
+      () => resolveAutopilotOptions(input as { voters: number }, electionMs),
       { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } },
       option,
     )

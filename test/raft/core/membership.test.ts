@@ -128,7 +128,7 @@ t.test('a configuration that contradicts itself is refused', (t) => {
     [{ voters: [1], learnersNext: [2] }, /2 is in LearnersNext/],
     [{ voters: [1], autoLeave: true }, /AutoLeave must be false/],
   ]
-  for (const [given, message] of rows) t.throws(() => checkConf(sortedConf(given)), { code: 'ERR_CONF_CHANGE', message })
+  for (const [input, message] of rows) t.throws(() => checkConf(sortedConf(input)), { code: 'ERR_CONF_CHANGE', message })
   t.end()
 })
 

@@ -213,7 +213,7 @@ t.test('a ready check stops no task, and a kept task has its readiness after a r
   let code = 1
   const driver = new FakeDriver()
   const prepare = driver.prepare.bind(driver)
-  driver.prepare = async (...given) => Object.assign(await prepare(...given), { exec: async () => code })
+  driver.prepare = async (...args) => Object.assign(await prepare(...args), { exec: async () => code })
   const { agent, manager, clock, again } = bench(t, { drivers: [driver] })
   const task = aTask('web.1.1')
   const reports = async (state: string, message: string): Promise<void> => {

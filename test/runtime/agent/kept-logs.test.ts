@@ -173,7 +173,7 @@ t.test('when the node runs out of space, the largest service gives way', async (
 t.test("on a full disk the driver's lines are still found, and a gap is marked", async (t) => {
   const store = segmentsInMemory()
   let isFull = false
-  const append: SegmentStore['append'] = (...given) => (isFull ? Promise.reject(new Error('ENOSPC')) : store.append(...given))
+  const append: SegmentStore['append'] = (...args) => (isFull ? Promise.reject(new Error('ENOSPC')) : store.append(...args))
   const { write, texts, collector } = nodeOn({ ...store, append })
   const [task, lines] = [`${web}.1.1`, [lineOf('a', 1), lineOf('b', 2)]]
   collector.add(assigned(task), sourceOf(lines))

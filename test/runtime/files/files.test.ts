@@ -19,17 +19,17 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
 t.test('what is packed is read again, whatever the order of the files and the size of the chunks', async (t) => {
   const name = fc.string({ unit: 'grapheme', minLength: 1, maxLength: 60 }).filter((text) => !/[/\0.]/.test(text))
   const files = fc.dictionary(name, fc.uint8Array({ maxLength: 700 }), { maxKeys: 4 })
-  const property = fc.asyncProperty(files, fc.integer({ min: 100, max: 900 }), async (given, size) => {
-    const bytes = Buffer.concat(await all(pack(folderInMemory(given, options))))
+  const property = fc.asyncProperty(files, fc.integer({ min: 100, max: 900 }), async (input, size) => {
+    const bytes = Buffer.concat(await all(pack(folderInMemory(input, options))))
     const chunks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) => bytes.subarray(at * size, (at + 1) * size))
     let count = 0
     for await (const { path, type, content } of readTar(chunks)) {
-      const wanted = given[Buffer.from(path.slice(rootName.length + 1), 'latin1').toString()]
+      const wanted = input[Buffer.from(path.slice(rootName.length + 1), 'latin1').toString()]
       if (type === 'file' && wanted && Buffer.concat(await all(content)).equals(wanted)) count++
     }
-    const reversed = Object.fromEntries(Object.entries(given).reverse())
-    const [a, b] = await Promise.all([given, reversed].map((each) => digestOf(folderInMemory(each, options))))
-    return count === Object.keys(given).length && a === b
+    const reversed = Object.fromEntries(Object.entries(input).reverse())
+    const [a, b] = await Promise.all([input, reversed].map((each) => digestOf(folderInMemory(each, options))))
+    return count === Object.keys(input).length && a === b
   })
   await t.resolves(fc.assert(property, seeded))
 })

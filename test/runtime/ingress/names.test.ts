@@ -131,8 +131,8 @@ await t.test('addresses are unique, run out, and are read back from the rules', 
   const bridge = { network: 'n', device: 'br-1', subnet: { first: 10 * 2 ** 24, size: 16 } }
   const range = { first: bridge.subnet.first + 8, size: 8 }
   const book = new AddressBook(range)
-  const given = [...'abcdef'].map((owner) => book.addressOf(owner))
-  t.strictSame(given.toSorted(), [...[10, 11, 12, 13, 14].map((last) => `10.0.0.${last}`), undefined])
+  const assigned = [...'abcdef'].map((owner) => book.addressOf(owner))
+  t.strictSame(assigned.toSorted(), [...[10, 11, 12, 13, 14].map((last) => `10.0.0.${last}`), undefined])
 
   const match = { protocol: 'udp', address: '10.0.0.10', port: 53 } as const
   const saved = installScript(bridge, { owners: book.owners, redirects: [{ match, toPort: 61_000 }] }, '').replaceAll(
@@ -146,10 +146,10 @@ await t.test('addresses are unique, run out, and are read back from the rules', 
   const next = new AddressBook(range, owners)
   t.strictSame(
     [...'fedcba'].map((owner) => next.addressOf(owner)),
-    given.toReversed(),
+    assigned.toReversed(),
   )
   next.keepOnly((owner) => owner !== 'a')
-  t.equal(next.addressOf('f'), given[0])
+  t.equal(next.addressOf('f'), assigned[0])
 })
 
 await t.test('a new proxy serves an address that the earlier proxy handed out but did not record', async (t) => {
@@ -159,8 +159,8 @@ await t.test('a new proxy serves an address that the earlier proxy handed out bu
   let owners: Rules['owners'] = new Map()
   const deps = { context: { catalog: new Catalog() }, direct: { portsOf: async () => [] } } as unknown as NetworkDeps
   const network = new VirtualNetwork(bridge, installScript(bridge, { owners, redirects }, ''), deps)
-  network.redirects.set = async (_matches, given) => {
-    owners = given
+  network.redirects.set = async (_matches, input) => {
+    owners = input
   }
   for (const known of [[], services]) network.readServices(known)
   await network.sync()

@@ -238,8 +238,8 @@ export class ClientLinks implements ManagersInReach {
     return ['operator', 'key'].includes(this.#target.credentials.role)
   }
 
-  async #dialOne(address: string, given: Dial): Promise<Link> {
-    const how = { ...given, deadlineMs: given.deadlineMs + this.#loginMs }
+  async #dialOne(address: string, input: Dial): Promise<Link> {
+    const how = { ...input, deadlineMs: input.deadlineMs + this.#loginMs }
     const { token, credentials } = this.#target
     if (token !== undefined && !isFresh(credentials, this.#clock)) await this.#certify(token, address, how)
     return await this.#pool.dial(address, how)

@@ -1,6 +1,6 @@
 /** Checks of progress that do not ask every slot to run the current version. Pure. */
 
-import { givenReplicas } from '../../../model/spec/service.js'
+import { declaredReplicas } from '../../../model/spec/service.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
 import { taskReason } from '../../../model/tasks/task-status.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -16,7 +16,7 @@ export function progressWithoutHomeless(service: Service, tasks: readonly Task[]
   // The caller has not asked for the slots that autoscaling adds.
   const isAutoscaled = service.spec.autoscale !== undefined
   const wasSkipped =
-    hasEnded(rollout) && previous !== undefined && (isAutoscaled || (givenReplicas(previous) ?? desired) >= desired)
+    hasEnded(rollout) && previous !== undefined && (isAutoscaled || (declaredReplicas(previous) ?? desired) >= desired)
   const homeless = slotsWhere(tasks, (ofSlot) => {
     const newest = ofSlot.at(-1)
     if (newest?.observed !== 'pending') return false

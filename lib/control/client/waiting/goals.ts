@@ -48,7 +48,7 @@ export async function followAll(
   flow: Workflow,
   goals: readonly NamedGoal[],
   onOutcome?: (outcome: GoalOutcome) => void,
-  follow: Workflow['cluster']['follow'] = (...given) => flow.cluster.follow(...given),
+  follow: Workflow['cluster']['follow'] = (...args) => flow.cluster.follow(...args),
 ): Promise<readonly GoalOutcome[]> {
   const { clock, remainingMs } = flow
   const startMs = clock.now()

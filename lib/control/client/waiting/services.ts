@@ -16,14 +16,14 @@ import { noteUnreachableNames } from './unreachable-names.js'
 
 export async function waitForServices(
   deps: ClientDeps,
-  given: string | Service | readonly (string | Service)[],
+  input: string | Service | readonly (string | Service)[],
   o: ServiceWaitOptions | undefined,
 ): Promise<readonly ServiceOutcome[]> {
   const flow = new Workflow<ServiceWaitEvent>(deps, 'services.wait', o, ['after'])
   const after = o?.after
   if (after !== undefined && !['deploy', 'scale', 'restart', 'stop', 'nothing'].includes(after))
     throw invalidOption('after', 'services.wait: after: expected deploy, scale, restart, stop or nothing', after)
-  const listed = [given].flat()
+  const listed = [input].flat()
   if (listed.some((service) => typeof service !== 'string' && typeof service?.specVersion !== 'number'))
     throw invalidOption('services', 'services.wait: expected names, or services as a write or `get` returns them', undefined)
   const changed: Service[] = []

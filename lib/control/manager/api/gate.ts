@@ -43,11 +43,11 @@ export class Gate {
   async call<M extends UnaryMethod>(
     origin: Origin,
     method: M,
-    given: unknown,
+    input: unknown,
     asked: CallHead & { readonly principal: Principal },
   ): Promise<Result<M>> {
     try {
-      let params = admit(method, given, asked.principal)
+      let params = admit(method, input, asked.principal)
       let head = placed(method, asked)
       const { server, relay, own, admission } = this.#deps
       // Renewals, locks and status probes never wait behind an app's reads and writes.
@@ -62,7 +62,7 @@ export class Gate {
       if (here === undefined) return await relay.call(method, params, head)
       return await (origin === 'forwarded' ? here.carryOut(method, params, head) : here.call(method, params, head))
     } catch (error) {
-      await this.#auditorOf(origin)?.failed(method, given, asked, error)
+      await this.#auditorOf(origin)?.failed(method, input, asked, error)
       throw error
     }
   }
@@ -71,19 +71,19 @@ export class Gate {
   async *stream<M extends StreamMethod>(
     origin: Origin,
     method: M,
-    given: unknown,
+    input: unknown,
     signal: AbortSignal | undefined,
     head: StreamHead & { readonly principal: Principal },
   ): AsyncGenerator<Result<M>> {
     try {
-      const request = [method, admit(method, given, head.principal), signal, placed(method, head)] as const
+      const request = [method, admit(method, input, head.principal), signal, placed(method, head)] as const
       const { server, relay, own } = this.#deps
       if (origin === 'process') return yield* own.stream(...request)
       const here = server()
       if (here === undefined) return yield* relay.stream(...request)
       yield* origin === 'forwarded' ? here.carryOutStream(...request) : here.streamWhileLed(...request)
     } catch (error) {
-      await this.#auditorOf(origin)?.failed(method, given, head, error)
+      await this.#auditorOf(origin)?.failed(method, input, head, error)
       throw error
     }
   }
@@ -110,12 +110,12 @@ export class Gate {
 }
 
 /** Returns the parameters with which the principal may call the method. Pure. */
-function admit<M extends AnyMethod>(methodName: M, given: unknown, principal: Principal): Params<M> {
+function admit<M extends AnyMethod>(methodName: M, input: unknown, principal: Principal): Params<M> {
   const wireName = wireNameOf(methodName)
   // The role comes first, so that a caller without access learns nothing from the validation.
   const scope = authorizeKey(principal, methodName) ?? authorize(principal.role, wireName)
   if (scope instanceof SkeinError) throw scope
-  const params = readParams(methodName, given)
+  const params = readParams(methodName, input)
   const { ref, restrictedTo }: { readonly ref?: string; readonly restrictedTo?: string } = params as object
   const rejection = scope === 'own' ? authorizeNode(principal, wireName, ref) : undefined
   if (rejection !== undefined) throw rejection

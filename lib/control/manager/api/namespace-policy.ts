@@ -22,10 +22,10 @@ export function rejectClosedBuild(view: View, namespace: string, settings: { rea
   if (tenant) isolation.rejectViolations(namespace, `build of ${settings.image}`, isolation.objectionsToBuild(tenant, settings))
 }
 
-function objectionsTo(view: View, namespace: string, given: unknown): readonly isolation.Objection[] {
+function objectionsTo(view: View, namespace: string, input: unknown): readonly isolation.Objection[] {
   const tenant = view.namespace(namespace)
   if (tenant === undefined) return []
-  const { spec, resolved } = resolveServiceSpec(given)
+  const { spec, resolved } = resolveServiceSpec(input)
   const was = view.serviceByName(spec.name, namespace)?.spec
   return [...isolation.objectionsToSpec(tenant, spec, resolved), ...isolation.objectionsToCaller(tenant, spec, was)]
 }

@@ -39,8 +39,8 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
     await awaitNodeReports(deps, context)
   }
   return {
-    'networks.create': async ({ labels, note, routed, ...given }, context) => {
-      const [id, network] = [idFrom(context.requestId), checked(given)]
+    'networks.create': async ({ labels, note, routed, ...fields }, context) => {
+      const [id, network] = [idFrom(context.requestId), checked(fields)]
       checkLabels(labels)
       const op = {
         op: 'network.create',

@@ -92,9 +92,9 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
       return plan
     },
     'services.planRebalance': async ({ ref }, context) => rebalancePlanOf(view(), find(ref, context), store.time.peek()),
-    'rollouts.plan': async ({ specs: given, missing, removed = [], release }, context) => {
+    'rollouts.plan': async ({ specs: inputSpecs, missing, removed = [], release }, context) => {
       const specs: ServiceSpec[] = []
-      for (const spec of given) {
+      for (const spec of inputSpecs) {
         const was = view().serviceByName(spec.name, context.namespace)
         const write = { service: was?.id ?? '', spec: newServiceSpec(spec, was?.spec), context }
         specs.push((await prepareSpec(deps, write)).spec)

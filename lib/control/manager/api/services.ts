@@ -47,10 +47,10 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
   const find = (ref: string, visibility: Visibility): ServiceRecord => findService(within(view(), visibility), ref)
   const shown = (ref: string, visibility: Visibility): Service => presentService(view(), find(ref, visibility))
   return {
-    'services.create': async ({ spec: given }, context) => {
+    'services.create': async ({ spec: inputSpec }, context) => {
       const id = idFrom(context.requestId)
-      await pauseIfLarge(given)
-      const { spec, ops } = await prepareSpec(deps, { service: id, spec: newServiceSpec(given), context })
+      await pauseIfLarge(inputSpec)
+      const { spec, ops } = await prepareSpec(deps, { service: id, spec: newServiceSpec(inputSpec), context })
       await pauseIfLarge(spec)
       await submit(
         [
@@ -71,13 +71,17 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
       const isSilent = hooks().unrecordedSilence()
       return list(found.sort((a, b) => byName(a.spec, b.spec)).map((each) => presentService(view(), each, isSilent)))
     },
-    'services.replace': async ({ ref, spec: given, version, takeFrom = [], acceptMissingImage }, context) => {
-      await pauseIfLarge(given)
+    'services.replace': async ({ ref, spec: inputSpec, version, takeFrom = [], acceptMissingImage }, context) => {
+      await pauseIfLarge(inputSpec)
       const record = find(ref, context)
-      checkName(record, given)
+      checkName(record, inputSpec)
       // The leader has checked the writes of a release when it was submitted.
-      if (context.amend === undefined && !isOnlyScaled(record.spec, given)) rejectStopped(record)
-      const write = { service: record.id, spec: newServiceSpec(given, record.spec), context: { ...context, acceptMissingImage } }
+      if (context.amend === undefined && !isOnlyScaled(record.spec, inputSpec)) rejectStopped(record)
+      const write = {
+        service: record.id,
+        spec: newServiceSpec(inputSpec, record.spec),
+        context: { ...context, acceptMissingImage },
+      }
       const { spec, ops } = await prepareSpec(deps, write)
       await pauseIfLarge(spec)
       rejectAccidentalProcess(record.spec, spec)

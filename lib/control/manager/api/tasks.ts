@@ -68,10 +68,10 @@ function taskToExplain(view: NamespaceView, ref: string): TaskRecord {
 }
 
 function reportsOn(deps: ControlDeps, tasks: readonly TaskRecord[]): Pick<TaskPage, 'reportedUntilMs' | 'gaps'> {
-  const [view, given] = [deps.store.view(), deps.reports()]
-  if (!given?.assumedUntilMs) return { reportedUntilMs: [] }
+  const [view, allReports] = [deps.store.view(), deps.reports()]
+  if (!allReports?.assumedUntilMs) return { reportedUntilMs: [] }
   const services = [...new Set(tasks.map(({ service }) => service))].flatMap((id) => view.service(id) ?? [])
-  const reports = services.some(wasUnobserved) ? withoutAssumptions(given) : given
+  const reports = services.some(wasUnobserved) ? withoutAssumptions(allReports) : allReports
   const nodes = [...new Set(tasks.flatMap(({ node }) => node ?? []))]
   const gaps = tasks.flatMap((task) => {
     const gap = gapOf(reports, task)

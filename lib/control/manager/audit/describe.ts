@@ -55,9 +55,9 @@ export function describeCall(
   principal: Principal,
   namespace: string,
 ): AuditFacts {
-  const given = names.map((path) => textAt(params, path)).find((each) => each !== undefined) ?? ''
+  const input = names.map((path) => textAt(params, path)).find((each) => each !== undefined) ?? ''
   const seen = within(view, { namespace })
-  const named = seen.secret(given) ?? seen.config(given) ?? seen.network(given) ?? view.node(given)
+  const named = seen.secret(input) ?? seen.config(input) ?? seen.network(input) ?? view.node(input)
   const facts = Object.entries(details).flatMap(([label, path]) => {
     const value = textAt(params, path)
     return value === undefined || value === 'false' ? [] : `${label} ${value}`
@@ -66,7 +66,7 @@ export function describeCall(
     by: principal.name || principal.node || principal.role,
     from: principal.from ?? '',
     action: method,
-    name: seen.service(given)?.spec.name ?? named?.name ?? given,
+    name: seen.service(input)?.spec.name ?? named?.name ?? input,
     detail: facts
       .join(', ')
       .slice(0, 2 * charsMax)

@@ -1,6 +1,6 @@
 /** Chooses the slots of a canary, and keeps one task of the new version in each. Pure. */
 
-import { givenReplicas } from '../../../model/spec/service.js'
+import { declaredReplicas } from '../../../model/spec/service.js'
 import { canaryCountOf, type OpenCanary } from '../../../model/tasks/canary.js'
 import { awaitedUntilMs } from '../../../model/tasks/outliving.js'
 import { endedByOwnFault, type Task } from '../../../model/tasks/task.js'
@@ -108,7 +108,7 @@ function countOf(context: RolloutContext, canary: OpenCanary, slotStates: readon
   if (slotStates.length !== 1) return canaryCountOf(canary, Math.max(0, slotStates.length - 1))
   // If a scale has taken the canary away, the last old task serves until the promotion.
   const { previous, rollout, updatedAtMs } = context.service
-  const wasScaled = updatedAtMs > (rollout?.startedAtMs ?? 0) && previous !== undefined && (givenReplicas(previous) ?? 1) > 1
+  const wasScaled = updatedAtMs > (rollout?.startedAtMs ?? 0) && previous !== undefined && (declaredReplicas(previous) ?? 1) > 1
   const isTried =
     (canary.stage === 'starting' && !wasScaled) ||
     slotStates[0]?.slot.tasks.some((task) => task.specVersion >= canary.fromVersion)

@@ -17,7 +17,7 @@ export interface Policy extends Required<Omit<UpdatePolicy, 'parallelism' | 'ski
   readonly parallelism: number | undefined
   readonly minRunning: number
   /** The spec sets `progressDeadlineMs`, so no health check extends it. */
-  readonly isDeadlineGiven: boolean
+  readonly isDeadlineExplicit: boolean
 }
 
 /** A shorter time fails programs that start slowly. A longer time leaves a stop-first slot down for longer. */
@@ -40,15 +40,15 @@ export function policyOf(view: View, service: Service, spec: ResolvedServiceSpec
 
 /** The rollback policy applies until a rollback has ended, and the update policy at all other times. */
 export function policyOfSpec(
-  { spec: given, rollout }: Pick<Service, 'spec' | 'rollout'>,
+  { spec: inputSpec, rollout }: Pick<Service, 'spec' | 'rollout'>,
   { task }: ResolvedServiceSpec,
   usualOrder = defaultOrder(task),
 ): Policy {
-  const { update = {} } = given
+  const { update = {} } = inputSpec
   const rollback = rollout?.phase === 'rolled-back' ? undefined : rollout?.rollback
-  const own: UpdatePolicy = rollback === undefined ? update : (rollback.policy ?? given.rollback ?? {})
+  const own: UpdatePolicy = rollback === undefined ? update : (rollback.policy ?? inputSpec.rollback ?? {})
   const rows = specFields[rollback === undefined ? 'update' : 'rollback'].fields
-  const givenDeadlineMs = own.progressDeadlineMs ?? update.progressDeadlineMs
+  const explicitDeadlineMs = own.progressDeadlineMs ?? update.progressDeadlineMs
   return {
     parallelism: own.parallelism === 0 ? Number.POSITIVE_INFINITY : own.parallelism,
     delayMs: own.delayMs ?? rows.delayMs.default,
@@ -56,9 +56,9 @@ export function policyOfSpec(
     onFailure: own.onFailure ?? rows.onFailure.default,
     monitorMs: own.monitorMs ?? update.monitorMs ?? testMonitorMs ?? defaultMonitorMs,
     maxFailureRatio: own.maxFailureRatio ?? rows.maxFailureRatio.default,
-    progressDeadlineMs: givenDeadlineMs ?? Math.max(defaultProgressDeadlineMs, healthDeadlineMs(task.health)),
-    isDeadlineGiven: givenDeadlineMs !== undefined,
-    minRunning: given.availability?.minRunning ?? 0,
+    progressDeadlineMs: explicitDeadlineMs ?? Math.max(defaultProgressDeadlineMs, healthDeadlineMs(task.health)),
+    isDeadlineExplicit: explicitDeadlineMs !== undefined,
+    minRunning: inputSpec.availability?.minRunning ?? 0,
   }
 }
 
@@ -68,8 +68,8 @@ export function orderAcrossNodes({ spec }: Pick<Service, 'spec'>, { task }: Reso
 }
 
 /** The time that a starting task has to get healthy. */
-export function timeToHealthMs({ progressDeadlineMs, isDeadlineGiven }: Policy, task: Task): number {
-  return isDeadlineGiven ? progressDeadlineMs : Math.max(progressDeadlineMs, reportedDeadlineMs(task))
+export function timeToHealthMs({ progressDeadlineMs, isDeadlineExplicit }: Policy, task: Task): number {
+  return isDeadlineExplicit ? progressDeadlineMs : Math.max(progressDeadlineMs, reportedDeadlineMs(task))
 }
 
 /** Counts over the slots of a service. */

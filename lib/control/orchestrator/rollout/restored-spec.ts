@@ -115,9 +115,9 @@ function withWhatFits(changes: readonly Carried[], attempt: (some: readonly Carr
 }
 
 /** Checks what the store will check, because the leader would repeat a refused rollback forever. */
-function checked(view: View, service: Service, { failure }: RollbackCause, given: ServiceSpec): Restored {
+function checked(view: View, service: Service, { failure }: RollbackCause, inputSpec: ServiceSpec): Restored {
   const { id, namespace } = service
-  const spec = keepingCount(service, given)
+  const spec = keepingCount(service, inputSpec)
   const count = countAfterWrite(view, service, spec, { isNewVersion: true, atMs: 0 })
   try {
     const resolved = withReplicas(resolveIn(view, namespace, spec).resolved, count?.replicas)

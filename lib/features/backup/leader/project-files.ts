@@ -56,13 +56,15 @@ export function plannedFiles(view: View): { readonly files: readonly RunFiles[];
 /** `compose down` keeps a stack's volumes in backups, but no service mounts its project files any more. */
 function filesOfRemoved(view: View): readonly LeftOut[] {
   const removed = [...view.keptServices()].flatMap((kept) =>
-    kept.removed === undefined ? [] : { kept, given: kept.removed, ...plannedIn(view, namespaceOf(kept), '', kept.removed) },
+    kept.removed === undefined
+      ? []
+      : { kept, removedSpec: kept.removed, ...plannedIn(view, namespaceOf(kept), '', kept.removed) },
   )
   const withData = removed.filter(({ spec }) => dataOf(spec, '', 1).some(({ name }) => view.volume(name)?.hasData))
   const stacks = new Set(withData.map(({ kept }) => stackKey(kept)))
-  return removed.flatMap(({ kept, given, spec }) =>
+  return removed.flatMap(({ kept, removedSpec, spec }) =>
     (stacks.has(stackKey(kept)) ? projectFilesOf(spec) : [])
-      .filter(({ target }) => mountBackupAt(given, target)?.mode !== 'skip')
+      .filter(({ target }) => mountBackupAt(removedSpec, target)?.mode !== 'skip')
       .map(({ source, target }) => ({
         ...inNamespace(kept.namespace),
         service: kept.name,

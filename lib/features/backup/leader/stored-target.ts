@@ -36,8 +36,8 @@ export function scheduled(deps: FeatureDeps): { readonly schedule: ScheduleRecor
 }
 
 /** A manager's own environment adds nothing, so that every leader reaches the same target. */
-export function targetOf({ clock }: FeatureDeps, given: BackupTarget): Target {
-  return openTarget(given, clock, {})
+export function targetOf({ clock }: FeatureDeps, input: BackupTarget): Target {
+  return openTarget(input, clock, {})
 }
 
 /** A directory's marker is checked before each write and each listing, so nothing lands on the disk below a missing mount. */

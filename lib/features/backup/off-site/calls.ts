@@ -35,13 +35,13 @@ export { openTarget }
 /** The caller of `schedule` may have no way to the target. */
 const inspectTimeoutMs = 5_000
 
-export async function run(deps: ClientDeps, given: SealedTarget, options?: BackupRunOptions): Promise<BackupRun> {
+export async function run(deps: ClientDeps, input: SealedTarget, options?: BackupRunOptions): Promise<BackupRun> {
   const { onRetry, pin, ...o } = options ?? {}
   rejectNonBooleans('backups.run', { pin })
   const flow = new Workflow<BackupEvent>(deps, 'backups.run', o as LongCall<unknown>)
-  rejectUnknownOptions(flow.name, given, ['url', 's3', 'passphrase'])
-  const [{ caller, clock, call }, location, late] = [deps, resolveTarget(given), new AbortController()]
-  const { key, warnings } = await keyFor(deps, { ...location, passphrase: given.passphrase }, o)
+  rejectUnknownOptions(flow.name, input, ['url', 's3', 'passphrase'])
+  const [{ caller, clock, call }, location, late] = [deps, resolveTarget(input), new AbortController()]
+  const { key, warnings } = await keyFor(deps, { ...location, passphrase: input.passphrase }, o)
   const signal = anySignal([late.signal, o.signal ?? [], caller.stopping ?? []].flat())
   const cancel = flow.remainingMs && clock.after(Math.min(flow.remainingMs, timerMaxMs), () => late.abort())
   try {

@@ -16,8 +16,8 @@ type Env = Readonly<Record<string, string | undefined>>
 const prefixBytesMax = 900
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function openTarget(given: BackupTarget, clock: Clock, env: Env = process.env): Target {
-  const { url, s3 } = resolveTarget(given, env)
+export function openTarget(input: BackupTarget, clock: Clock, env: Env = process.env): Target {
+  const { url, s3 } = resolveTarget(input, env)
   if (isDirectory(url)) {
     if (isPath(url)) return fileTarget(url, resolve(fileURLToPath(url)))
     throw invalidOption('url', 'url: expected a directory with its drive, such as file:///C:/backups', undefined)
@@ -31,16 +31,16 @@ export function isDirectory(url: string): boolean {
 }
 
 /** Checks a target, and fills in the environment. No error repeats the URL, which may hold a password by mistake. */
-export function resolveTarget(given: BackupTarget, env: Env = process.env): { readonly url: string; readonly s3: S3Access } {
+export function resolveTarget(input: BackupTarget, env: Env = process.env): { readonly url: string; readonly s3: S3Access } {
   const invalid = (option: string, message: string) => invalidOption(option, `${option}: ${message}`, undefined)
-  const url = typeof given?.url === 'string' ? given.url.replace(/(?<=[^/])\/+$/, '') : ''
+  const url = typeof input?.url === 'string' ? input.url.replace(/(?<=[^/])\/+$/, '') : ''
   // A client on Windows may schedule backups to a directory of the managers, which has no drive.
   if (/^file:\/[^?#]*$/.test(url) && (isPath(url) || isPath(url, { windows: false }))) return { url, s3: {} }
   const [, prefix] = /^s3:\/\/[a-z0-9][-\w.]{1,254}((?:\/[^/\p{Cc}\p{Cs}]+)*)$/iu.exec(url) ?? []
   if (prefix === undefined || /\/\.\.?(?:\/|$)/.test(prefix) || Buffer.byteLength(prefix) > prefixBytesMax)
     throw invalid('url', `expected s3://bucket/prefix with a prefix of at most ${prefixBytesMax} bytes, or file:///path`)
-  rejectUnknownOptionsIn('s3', given.s3, ['accessKeyId', 'secretAccessKey', 'sessionToken', 'region', 'endpoint'])
-  const s3 = s3From(env, given.s3)
+  rejectUnknownOptionsIn('s3', input.s3, ['accessKeyId', 'secretAccessKey', 'sessionToken', 'region', 'endpoint'])
+  const s3 = s3From(env, input.s3)
   const { accessKeyId, secretAccessKey, sessionToken = 'none', region = 'none', endpoint = 'https://none' } = s3
   if (accessKeyId === undefined || secretAccessKey === undefined)
     throw invalid(

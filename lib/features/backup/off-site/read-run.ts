@@ -163,10 +163,10 @@ async function open(
   target: Target,
   runs: readonly ListedRun[],
   run: ListedRun,
-  given: Keyed | undefined,
+  input: Keyed | undefined,
   o: Opener,
 ): Promise<OpenRun> {
-  const keyed = given ?? (await unlock(await headOf(target, run, o), o))
+  const keyed = input ?? (await unlock(await headOf(target, run, o), o))
   if (keyed === undefined) throw otherPassphrase(`${target.url}/${keyOf(run.name, '')}`)
   const read = async (name: string, part: string, signal: AbortSignal | undefined, into?: Buffer): Promise<Uint8Array> => {
     const sealed = await objectOf(target, run, name, signal, into)

@@ -19,9 +19,9 @@ import type { Node, NodeLoad } from '../../../protocol/contract/nodes.js'
 import { findAddresses, remarksOnLinks, undiallable } from './addresses.js'
 import { type Facts, findingOf, namesOf, nodeNames, type Remark, remarkOn, unknown, watch } from './findings.js'
 
-export function findSafety(given: Facts): readonly Finding[] {
+export function findSafety(unsorted: Facts): readonly Finding[] {
   // A manager of release 0.1.0 returns the nodes unsorted.
-  const facts = { ...given, nodes: [...given.nodes].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })) }
+  const facts = { ...unsorted, nodes: [...unsorted.nodes].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })) }
   return [
     findQuorum(facts),
     findSilent(facts),

@@ -43,9 +43,9 @@ export function deployPlan<Current extends { readonly name: string; readonly spe
   const unchanged: Current[] = []
   const taken: Current[] = []
   const byName = new Map(current.map((service) => [service.name, service]))
-  for (const given of desired.services) {
-    const existing = byName.get(given.name)
-    const spec = existing === undefined ? given : keepingUnsaid(existing.spec, given)
+  for (const inputSpec of desired.services) {
+    const existing = byName.get(inputSpec.name)
+    const spec = existing === undefined ? inputSpec : keepingUnsaid(existing.spec, inputSpec)
     if (existing === undefined) create.push(spec)
     else if (!belongsTo(existing, desired.name)) taken.push(existing)
     else if (meanTheSame(existing.spec, spec)) unchanged.push(existing)

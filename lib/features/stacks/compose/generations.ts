@@ -47,9 +47,9 @@ export function namesUsed({ task, routes }: ServiceSpec, kind: PayloadKind): rea
 }
 
 /** Points a spec at other generations. The tasks find the files at the same paths as before. */
-export function withGenerations(given: ServiceSpec, kind: PayloadKind, names: ReadonlyMap<string, string>): ServiceSpec {
-  const routes = kind === 'secret' ? given.routes?.map((route) => withUsers(withCertificate(route, names), names)) : undefined
-  const spec = routes === undefined ? given : { ...given, routes }
+export function withGenerations(inputSpec: ServiceSpec, kind: PayloadKind, names: ReadonlyMap<string, string>): ServiceSpec {
+  const routes = kind === 'secret' ? inputSpec.routes?.map((route) => withUsers(withCertificate(route, names), names)) : undefined
+  const spec = routes === undefined ? inputSpec : { ...inputSpec, routes }
   const uses = spec.task[`${kind}s`]?.map((use) => {
     const first = nameIn(use)
     const name = names.get(first) ?? first

@@ -47,17 +47,17 @@ export async function loadStackText(text: string | readonly string[], options: L
 
 /** @internal */
 export function supplyOfText(text: string | readonly string[], options: LoadStackTextOptions): Supply {
-  const { stack, env, files: given = {}, dir, nodes, services, enable } = options ?? {}
+  const { stack, env, files: input = {}, dir, nodes, services, enable } = options ?? {}
   const texts = [text].flat()
   if (texts.length === 0 || texts.some((each) => typeof each !== 'string'))
     throw invalidOption('text', 'text: expected the YAML of a stack file, or a list of such texts', undefined)
   if (stack === undefined) throw invalidOption('stack', 'a stack that is given as text needs a name', undefined)
   if (dir !== undefined && !(typeof dir === 'string' && isAbsolute(dir)))
     throw invalidOption('dir', 'dir: expected an absolute path on the nodes', dir)
-  if (!isRecord(given)) throw invalidOption('files', 'files: expected an object of paths and contents', undefined)
+  if (!isRecord(input)) throw invalidOption('files', 'files: expected an object of paths and contents', undefined)
   const root = resolve('/', nodePath(dir ?? noDirectory))
   const own = texts.map((each, index) => [index === 0 ? 'compose.yaml' : `compose-${index + 1}.yaml`, each] as const)
-  const files = new Map([...Object.entries(given), ...own].map(([path, data]) => [resolve(root, path), bytesOf(path, data)]))
+  const files = new Map([...Object.entries(input), ...own].map(([path, data]) => [resolve(root, path), bytesOf(path, data)]))
   const read: ReadFile = async (path, bytesMax) => {
     const data = files.get(resolve(root, path))
     if (data === undefined) throw Object.assign(new Error(notEnclosedMessage), { code: notEnclosed })

@@ -29,8 +29,8 @@ export function sourceLocationOf(
 ): Place {
   const section = fieldAt({ path: '', line: 1, source }, kind === 'build' ? 'services' : `${kind}s`)
   const isIt = ({ key, value }: { readonly key: string; readonly value: Source }): boolean => {
-    const given = entryOf(value, 'name')?.value
-    return (given?.kind === 'scalar' ? given.text : serviceName(stack, key)) === name
+    const declared = entryOf(value, 'name')?.value
+    return (declared?.kind === 'scalar' ? declared.text : serviceName(stack, key)) === name
   }
   const key = section.source.kind === 'map' ? section.source.entries.find(isIt)?.key : undefined
   if (key === undefined) return section

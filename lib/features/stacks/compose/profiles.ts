@@ -23,9 +23,9 @@ export function inactiveAmong(
     services,
   )
   const optional = services.flatMap((service) => {
-    const given = entryOf(service.value, 'profiles')
-    if (given === undefined || isNothing(given.value)) return []
-    const at = { path: pathTo(pathTo('services', service.key), 'profiles'), line: given.line, source: given.value }
+    const declared = entryOf(service.value, 'profiles')
+    if (declared === undefined || isNothing(declared.value)) return []
+    const at = { path: pathTo(pathTo('services', service.key), 'profiles'), line: declared.line, source: declared.value }
     const profiles = readTexts(at, findings) ?? []
     return profiles.length === 0 ? [] : { service, profiles, at }
   })
@@ -53,6 +53,6 @@ function withDependencies(named: readonly SourceEntry[], services: readonly Sour
 
 /** The reader of `depends_on` reports an invalid value. */
 function isRequired(options: Source): boolean {
-  const given = entryOf(options, 'required')
-  return given === undefined || readFlag({ path: '', line: given.line, source: given.value }, noFindings()) !== false
+  const declared = entryOf(options, 'required')
+  return declared === undefined || readFlag({ path: '', line: declared.line, source: declared.value }, noFindings()) !== false
 }

@@ -97,14 +97,14 @@ export function fieldAt(field: Field, ...keys: readonly string[]): Field {
   }, field)
 }
 
-type Defined<Given> = { [Key in keyof Given]?: Exclude<Given[Key], undefined> }
+type Defined<Input> = { [Key in keyof Input]?: Exclude<Input[Key], undefined> }
 
 /** A copy without the keys whose value is undefined. */
-export function defined<const Given extends object>(given: Given): Defined<Given> {
-  return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)) as Defined<Given>
+export function defined<const Input extends object>(input: Input): Defined<Input> {
+  return Object.fromEntries(Object.entries(input).filter(([, value]) => value !== undefined)) as Defined<Input>
 }
 
 /** Undefined for an empty list or map, so that unused settings stay out of a spec. */
-export function unlessEmpty<Given extends object>(given: Given | undefined): Given | undefined {
-  return given === undefined || Object.keys(given).length === 0 ? undefined : given
+export function unlessEmpty<Input extends object>(input: Input | undefined): Input | undefined {
+  return input === undefined || Object.keys(input).length === 0 ? undefined : input
 }

@@ -15,7 +15,7 @@ import { entryOf, isNothing } from './source/source.js'
 interface Sender {
   readonly name: string
   readonly field: Field
-  readonly given: { readonly 'x-skein-send'?: boolean; readonly 'x-skein-files'?: string }
+  readonly declared: { readonly 'x-skein-send'?: boolean; readonly 'x-skein-files'?: string }
 }
 
 /** What the file says about a bind mount, beyond the mount itself. */
@@ -48,7 +48,7 @@ export function isShortBind(mount: Mount): boolean {
 }
 
 export function pathsOf(
-  { name: service, field, given }: Sender,
+  { name: service, field, declared }: Sender,
   mounts: readonly Mount[],
   context: FileContext,
   findings: Findings,
@@ -59,11 +59,11 @@ export function pathsOf(
     const note = notes.get(mount)
     if (mount.type !== 'bind' || note === undefined || !(note.isRelative || note.send)) return []
     // Without a directory, there is no path on the nodes to fall back to.
-    const send = enclosure?.hasDirectory === false ? true : (note.send ?? given['x-skein-send'])
+    const send = enclosure?.hasDirectory === false ? true : (note.send ?? declared['x-skein-send'])
     const files = enclosure && (note.files ?? null)
     return [{ ...pathOf(mount.source), target: mount.target, ...defined({ send }), ...(files !== undefined && { files }) }]
   })
-  const code = given['x-skein-files']
+  const code = declared['x-skein-files']
   if (code === undefined) return paths
   const at = fieldAt(field, 'x-skein-files')
   const files = enclosure && enclosedAt(code, enclosure, at, findings)

@@ -96,9 +96,9 @@ export function parseStack(
 }
 
 /** Reads the files of a stack. Pure. The result is incomplete while `contents.wanted` is not empty. */
-export function readStack(texts: readonly StackText[], given: StackContext): ParsedStack {
+export function readStack(texts: readonly StackText[], input: StackContext): ParsedStack {
   const unread: ParsedStack = {
-    name: given.stack ?? 'stack',
+    name: input.stack ?? 'stack',
     source: undefined,
     services: [],
     builds: [],
@@ -110,23 +110,23 @@ export function readStack(texts: readonly StackText[], given: StackContext): Par
     lines: new LineBook(),
   }
   try {
-    return readWithinBudget(texts, given, unread)
+    return readWithinBudget(texts, input, unread)
   } catch (error) {
     if (!(error instanceof OverBudget)) throw error
-    given.contents.wanted.clear()
+    input.contents.wanted.clear()
     return { ...unread, findings: { ...noFindings(), problems: [{ ...error.location, why: error.message }] } }
   }
 }
 
 /** @throws {OverBudget} */
-function readWithinBudget(texts: readonly StackText[], given: StackContext, unread: ParsedStack): ParsedStack {
-  const { dir, home, enclosure, variables, contents, drivers, containers } = given
+function readWithinBudget(texts: readonly StackText[], input: StackContext, unread: ParsedStack): ParsedStack {
+  const { dir, home, enclosure, variables, contents, drivers, containers } = input
   const { findings, lines } = unread
-  const reading = { dialect: given.dialect, variables, contents, findings, lines }
-  const { stack, source, inactive } = readProject(texts, given, reading)
+  const reading = { dialect: input.dialect, variables, contents, findings, lines }
+  const { stack, source, inactive } = readProject(texts, input, reading)
   let parsed: ParsedStack = { ...unread, name: stack, source, leftOut: [...inactive].map((key) => serviceName(stack, key)) }
   if (source === undefined) return parsed
-  const base = { dialect: given.dialect, stack, dir, home, enclosure, variables, contents, lines }
+  const base = { dialect: input.dialect, stack, dir, home, enclosure, variables, contents, lines }
   const secrets = readStackPayloads(source, 'secret', base, findings)
   const configs = readStackPayloads(source, 'config', base, findings)
   const networks = readStackNetworks(source, stack, findings)
@@ -233,12 +233,12 @@ function readServices(
     checkSpec(spec, service.field, own, [...own.problems])
     if (names.has(name)) recordError(service.field, `another service is called ${name} in the cluster; rename one of them`, own)
     names.add(name)
-    if (spec.routes !== undefined && service.given['x-skein-routes'] === undefined) routedByLabels.push(name)
+    if (spec.routes !== undefined && service.declared['x-skein-routes'] === undefined) routedByLabels.push(name)
     paths.push(...pathsOf(service, spec.task.mounts ?? [], context, own))
     for (const problem of own.problems) findings.problems.push(problem)
     return spec
   })
-  const builds = read.flatMap(({ name, field: at, given: { build, image } }) => {
+  const builds = read.flatMap(({ name, field: at, declared: { build, image } }) => {
     if (build === undefined) return []
     const planned = { ...build, service: name, hasImage: image !== undefined }
     return context.enclosure === undefined

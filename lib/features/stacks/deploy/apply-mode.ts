@@ -52,29 +52,29 @@ export interface ModeOptions {
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_PRECONDITION, and as `planFiles` */
 export async function applyMode(
   flow: Workflow,
-  given: Stack,
+  inputStack: Stack,
   { current, removed }: { readonly current: readonly Service[]; readonly removed: readonly ServiceSpec[] },
   namespace: string | undefined,
   o: ModeOptions,
 ): Promise<AppliedMode> {
   // A removal that keeps the history keeps the mode, the node and the directories too.
   const all = [...current.map(({ spec }) => spec), ...removed]
-  const running = all.filter((spec) => spec.labels?.[stackLabel] === given.name && !isOneOff(spec))
+  const running = all.filter((spec) => spec.labels?.[stackLabel] === inputStack.name && !isOneOff(spec))
   // The specs of an earlier release are translated already.
-  const mode = chooseMode(given, o.isRollback ? given.services : running, o.mode)
+  const mode = chooseMode(inputStack, o.isRollback ? inputStack.services : running, o.mode)
   const translates = mode === 'compose' && !o.isRollback
   if (translates) await rejectLowLevel(flow)
-  const isUndecided = running.length === 0 && o.mode === undefined && given.written?.isPlain === true
+  const isUndecided = running.length === 0 && o.mode === undefined && inputStack.written?.isPlain === true
   const needsSite =
     mode === 'compose' ||
     isUndecided ||
     running.some((spec) => modeOfService(spec) !== mode) ||
-    given.paths?.some(({ path, target }) => target !== undefined && (namespace !== undefined || isTemporary(path)))
-  const found = needsSite ? await readSite(flow, given, running) : { hosts: [], running, volumes: [] }
+    inputStack.paths?.some(({ path, target }) => target !== undefined && (namespace !== undefined || isTemporary(path)))
+  const found = needsSite ? await readSite(flow, inputStack, running) : { hosts: [], running, volumes: [] }
   const site = { ...found, isDown: running.length === removed.length }
   const { stack, kept, sent, isOnNode } = translates
-    ? translated(given, site)
-    : { stack: given, kept: [], sent: [], isOnNode: site.hosts.some(({ isCaller }) => isCaller) }
+    ? translated(inputStack, site)
+    : { stack: inputStack, kept: [], sent: [], isOnNode: site.hosts.some(({ isCaller }) => isCaller) }
   const active = current.flatMap(({ name, stopped }) => (stopped ? [] : name))
   const files = await planFiles(flow, stack, all, translates && isOnNode ? { active } : undefined)
   const isHostFolder = (path: string): boolean =>
@@ -86,12 +86,12 @@ export async function applyMode(
   )
   const moved = isOnNode ? [] : durableRedirects({ ...stack, services: placed }, site, namespace)
   const services = redirected(placed, moved)
-  rejectSwitchedData(given.name, services, site)
-  const differences = translates || isUndecided ? differencesOf(given, site, services) : []
-  const fromSwarm = mode === 'swarm' ? await compareWithSwarm(given, o.isPlan ? [] : current.map(({ spec }) => spec)) : []
+  rejectSwitchedData(inputStack.name, services, site)
+  const differences = translates || isUndecided ? differencesOf(inputStack, site, services) : []
+  const fromSwarm = mode === 'swarm' ? await compareWithSwarm(inputStack, o.isPlan ? [] : current.map(({ spec }) => spec)) : []
   const remarks = [
-    ...modeRemarks(given.name, services, site, differences),
-    ...swarmRemarks(given.name, fromSwarm),
+    ...modeRemarks(inputStack.name, services, site, differences),
+    ...swarmRemarks(inputStack.name, fromSwarm),
     ...notesOn(kept, (to) => `is not sent: the stack mounts ${to} on its node; edit it there, or set \`x-skein-send: true\``),
     ...notesOn(sent, (to) => `is uploaded, because the stack's new node lacks ${to}`),
     ...notesOn(moved, (to) => `is kept in ${to} on its node, because a reboot may empty a temporary directory`),
@@ -111,20 +111,20 @@ async function rejectLowLevel(flow: Workflow): Promise<void> {
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 
-function translated(given: Stack, site: Site) {
-  const { file, paths = [] } = given
+function translated(inputStack: Stack, site: Site) {
+  const { file, paths = [] } = inputStack
   const isText = file !== '-' && !isAbsolute(file)
-  const home = chooseHome(given, site, isText ? undefined : (originOf(given)?.dir ?? dirname(file)))
+  const home = chooseHome(inputStack, site, isText ? undefined : (originOf(inputStack)?.dir ?? dirname(file)))
   const isOnNode = home.host.isCaller && !isText
-  if (isText) rejectTextOverFolders(given, site)
-  const onNode = isOnNode || isText || home.dir === undefined ? [] : projectRedirects(given, site, home.dir)
+  if (isText) rejectTextOverFolders(inputStack, site)
+  const onNode = isOnNode || isText || home.dir === undefined ? [] : projectRedirects(inputStack, site, home.dir)
   const declined = paths.filter(({ send }) => send === false).map(({ path }) => path)
   const sent = lostWithNode(onNode, site, home).filter(({ path }) => !declined.includes(path) && existsSync(localPath(path)))
   const kept = onNode.filter((each) => !sent.includes(each))
   const others = paths
     .filter(({ path, target }) => target === undefined || !kept.some((each) => each.path === path))
     .map((each) => (sent.some(({ path }) => path === each.path) ? { ...each, send: true } : each))
-  const composed = inComposeMode({ ...given, services: redirected(given.services, kept) }, site, home)
+  const composed = inComposeMode({ ...inputStack, services: redirected(inputStack.services, kept) }, site, home)
   const stack = onNode.length === 0 ? composed : { ...composed, paths: others }
   if (isOnNode) rejectStaleFolders(stack, site)
   return { stack, kept, sent, isOnNode }

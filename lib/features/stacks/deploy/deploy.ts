@@ -68,16 +68,16 @@ type CheckedOptions = ReturnType<typeof checkDeployOptions> &
     readonly built?: readonly string[]
   }
 
-/** @param target The release that `given` was made from, in a rollback. */
+/** @param target The release that `inputStack` was made from, in a rollback. */
 export async function deployLoaded(
   flow: Workflow<StackEvent>,
-  given: Stack,
+  inputStack: Stack,
   o: CheckedOptions,
   target?: RollbackTarget,
 ): Promise<DeployResult> {
   const { ifVersion, confirm } = o
   const isConfirmed = confirm !== undefined && !o.acceptsAny
-  const first = await prepareDeploy(flow, given, o)
+  const first = await prepareDeploy(flow, inputStack, o)
   rejectChangedStack(first, ifVersion)
   await remarkOnChange(flow, first)
   await suggestRouting(
@@ -96,25 +96,25 @@ export async function deployLoaded(
       ),
     )) !== true
   )
-    throw new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${given.name} was not confirmed; nothing was changed`, {
+    throw new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${inputStack.name} was not confirmed; nothing was changed`, {
       what: 'confirm',
     })
   await announceNewStack(flow, first, o.place)
   const { builds } = first.stack
-  const built = builds.length > 0 ? await withImagesBuilt(flow, { ...given, builds }, o.place) : given
-  const unbuilt = given.builds.filter((each) => !builds.includes(each))
+  const built = builds.length > 0 ? await withImagesBuilt(flow, { ...inputStack, builds }, o.place) : inputStack
+  const unbuilt = inputStack.builds.filter((each) => !builds.includes(each))
   const prepareAgain = () =>
-    built === given
-      ? prepareDeploy(flow, given, o)
+    built === inputStack
+      ? prepareDeploy(flow, inputStack, o)
       : prepareDeploy(flow, { ...built, builds: unbuilt }, { ...o, build: o.build === 'missing' && o.build })
   // Builds can take minutes, so the cluster is read again afterwards.
-  let prepared = built === given ? first : await prepareAgain()
+  let prepared = built === inputStack ? first : await prepareAgain()
   rejectChangedStack(prepared, ifVersion)
   if (prepared !== first) await warnOfInterruptions(flow, prepared)
   const prunesMore = prepared.services.remove.some(({ id }) => !first.services.remove.some((shown) => shown.id === id))
   if (isConfirmed && prunesMore) rejectChangedStack(prepared, versionOf(first))
   flow.throwIfOver()
-  await prepareImages(flow, given.name, { forget: [...first.unprepared] })
+  await prepareImages(flow, inputStack.name, { forget: [...first.unprepared] })
   if (o.allowEmpty) await acceptEmptyData(flow, prepared.idle, flow.call)
   if (await discardContainers(flow, prepared.discarded, prepared.starts))
     prepared = { ...(await prepareAgain()), recreated: prepared.recreated }

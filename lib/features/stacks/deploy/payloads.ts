@@ -36,21 +36,21 @@ export async function planPayloads(
   { isRollback = false }: { readonly isRollback?: boolean },
 ): Promise<PayloadPlan> {
   const { cluster } = flow
-  const given = stack[`${kind}s`]
-  const isNeeded = given.length > 0 || stack.services.some((spec) => namesUsed(spec, kind).length > 0)
+  const declared = stack[`${kind}s`]
+  const isNeeded = declared.length > 0 || stack.services.some((spec) => namesUsed(spec, kind).length > 0)
   const stored: readonly Stored[] = isNeeded ? (await cluster[`${kind}s`].list({}, flow.call)).items : []
-  const taken = new Set([...stored, ...given].map(({ name }) => name))
+  const taken = new Set([...stored, ...declared].map(({ name }) => name))
   const names = new Map<string, string>()
   // A release names the exact generations that it ran with.
   for (const name of new Set(isRollback ? [] : stack.services.flatMap((spec) => namesUsed(spec, kind)))) {
-    const present = given.some((own) => own.name === name) ? undefined : presentGeneration(kind, name, stored, services)
+    const present = declared.some((own) => own.name === name) ? undefined : presentGeneration(kind, name, stored, services)
     if (present !== undefined) names.set(name, present.name)
   }
   rejectMissing(kind, stack, new Set([...taken, ...names.keys()]))
   const inUse = new Set(services.flatMap(({ spec }) => namesUsed(spec, kind)))
   const kept: (Stored & StackConfig)[] = []
   const outdated: Stored[] = []
-  for (const payload of given) {
+  for (const payload of declared) {
     const generations = generationsOf(payload, stored)
     // After a rollback, the generation in use is not the newest.
     const candidates = generations.filter(({ name }, index) => index === 0 || inUse.has(name))
@@ -64,7 +64,7 @@ export async function planPayloads(
     if (same !== undefined) kept.push({ ...same, data: payload.data })
     outdated.push(...generations.filter((each) => each !== same))
   }
-  const desired = given.map((payload) => asGeneration(payload, names.get(payload.name) ?? payload.name))
+  const desired = declared.map((payload) => asGeneration(payload, names.get(payload.name) ?? payload.name))
   const { create, relabel } = configPlan(kept, { name: stack.name, configs: desired })
   const named = new Set([...names.keys(), ...stack.services.flatMap((spec) => namesUsed(spec, kind))])
   const dropped = stored.filter(

@@ -22,8 +22,8 @@ export async function planStack(deps: ClientDeps, source: StackSource, o: PlanOp
   return await planLoaded(flow, await loadSource(flow, source, { enable: options.services, mode: options.mode }), options)
 }
 
-export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions): Promise<StackPlan> {
-  const prepared = await prepareDeploy(flow, given, { ...o, isPlan: true })
+export async function planLoaded(flow: Workflow, inputStack: Stack, o: PrepareOptions): Promise<StackPlan> {
+  const prepared = await prepareDeploy(flow, inputStack, { ...o, isPlan: true })
   const { stack, services } = prepared
   await remarkOnChange(flow, prepared)
   await suggestRouting(flow, prepared.routingHints)

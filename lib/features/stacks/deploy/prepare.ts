@@ -106,36 +106,36 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     )
   const memory = await readMemory(flow, files.name)
   const whole = withKnownImages(files, memory, { pull, build })
-  const { stack: given, named, isPartial } = select(whole, o)
-  if (isPartial && !o.isOneOff) rejectPartialDuring(given.name, memory.unfinished)
-  if (!o.isRollback) rejectNewTemplates(given, [...current.map(({ spec }) => spec), ...memory.removed])
-  const secrets = await planPayloads(flow, 'secret', given, current, o)
-  const configs = await planPayloads(flow, 'config', given, current, o)
-  const { networks, routed, remarks: ofNetworks } = await networksToMake(flow, given, current, o)
+  const { stack: inputStack, named, isPartial } = select(whole, o)
+  if (isPartial && !o.isOneOff) rejectPartialDuring(inputStack.name, memory.unfinished)
+  if (!o.isRollback) rejectNewTemplates(inputStack, [...current.map(({ spec }) => spec), ...memory.removed])
+  const secrets = await planPayloads(flow, 'secret', inputStack, current, o)
+  const configs = await planPayloads(flow, 'config', inputStack, current, o)
+  const { networks, routed, remarks: ofNetworks } = await networksToMake(flow, inputStack, current, o)
   const namespace = await namespaceOfDeploy(flow, current)
-  await rejectUnsupportedOnRemote(flow, build ? given : { ...given, builds: [] }, inNamespace(namespace))
+  await rejectUnsupportedOnRemote(flow, build ? inputStack : { ...inputStack, builds: [] }, inNamespace(namespace))
   // The mounts of a service depend on the others, and must not differ between a partial deploy and a whole one.
   const applied = await applyMode(flow, whole, { current, removed: memory.removed }, namespace, o)
-  const isSelected = (name: string): boolean => !given.leftOut.includes(name)
+  const isSelected = (name: string): boolean => !inputStack.leftOut.includes(name)
   const mounted = inStartOrder(applied.files.services.filter(({ name }) => isSelected(name)))
   const others = applied.files.services.filter(({ name }) => !isSelected(name))
   const effective = o.isRollback ? mounted : mounted.map((spec) => withEffectiveEndpointMode(spec, routed))
-  const specs = (await withinLevel(flow, given, current, await withExternalVolumes(flow, effective, current)))
-    .map((spec) => (isPartial ? withoutAbsentDependencies(spec, given, current) : spec))
+  const specs = (await withinLevel(flow, inputStack, current, await withExternalVolumes(flow, effective, current)))
+    .map((spec) => (isPartial ? withoutAbsentDependencies(spec, inputStack, current) : spec))
     .map((spec) => withGenerations(spec, 'secret', secrets.names))
     .map((spec) => withGenerations(spec, 'config', configs.names))
-  const builds = build ? possibleBuilds(flow, given) : []
+  const builds = build ? possibleBuilds(flow, inputStack) : []
   // Without builds, a service that names no image keeps the one that was last built for it.
-  const unpinned = build ? builds : given.builds.filter(({ hasImage }) => !hasImage)
+  const unpinned = build ? builds : inputStack.builds.filter(({ hasImage }) => !hasImage)
   const running = new Map(current.map(({ name, spec }) => [name, spec]))
-  const resolved = await withImagesPinned(flow, { ...given, services: specs, builds: unpinned }, current, pull)
+  const resolved = await withImagesPinned(flow, { ...inputStack, services: specs, builds: unpinned }, current, pull)
   const { specs: pinned, remarks: ofImages } = o.isOneOff
     ? { specs: resolved, remarks: [] }
     : withoutRejectedImages(resolved, { services: files.services, builds }, memory)
   const renews = o.anonymousVolumes === 'renew'
   const volumesOf = ({ name }: ServiceSpec) => (renews && !named.includes(name) ? 'keep' : o.anonymousVolumes)
   const stack = {
-    ...given,
+    ...inputStack,
     builds,
     services: pinned.map((spec) => withAnonymousVolumes(spec, running.get(spec.name), memory, volumesOf(spec))),
   }
@@ -152,7 +152,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     ...sharedVolumeWarnings(stack.name, stack.services, current),
     ...(await admitSecondWriters(flow, secondWriters(services.create, orphans), o)),
   ]
-  const movedTags = o.pull === undefined ? await movedTagWarnings(flow, given, services) : []
+  const movedTags = o.pull === undefined ? await movedTagWarnings(flow, inputStack, services) : []
   const hasStoppedService = current.some(({ spec }) => spec.labels?.[stackLabel] === stack.name && isSetAside(spec))
   return {
     ...applied,
@@ -179,7 +179,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     networks,
     subnets: await planSubnets(flow, networks),
     // Compose mode keeps a stack on one node.
-    routingHints: applied.mode === 'compose' || o.isRollback ? [] : routingHints(given, routed, running),
+    routingHints: applied.mode === 'compose' || o.isRollback ? [] : routingHints(inputStack, routed, running),
     secrets,
     configs,
     since,
@@ -193,7 +193,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     lacksServices: others.some(({ name }) => !running.has(name)),
     recreated: o.recreate || renews ? toRecreate(stack.services, named, current) : [],
     discarded: o.recreate || renews ? toDiscard(stack.services, named, current) : [],
-    unprepared: outdatedImages(given, memory, pull),
+    unprepared: outdatedImages(inputStack, memory, pull),
     starts: stopped.starts,
   }
 }
@@ -235,16 +235,16 @@ async function withinLevel(
   const finding = findLevel({ level }, (await cluster.nodes.list(flow.call)).items)
   if (finding.type !== 'stay' || finding.because.every(({ why }) => why === 'unknown')) return specs
   const needing = (needed: number): string => `feature level ${needed}, and the cluster is at level ${level} (skein level show)`
-  return specs.map((given) => {
-    if (levelOfSpec(given) <= level) return given
-    const before = current.find(({ spec }) => spec.name === given.name)?.spec
-    const labelled = routedByLabels?.includes(given.name)
-      ? withoutRouteOptions(given, level, before)
-      : { spec: given, without: [] }
+  return specs.map((inputSpec) => {
+    if (levelOfSpec(inputSpec) <= level) return inputSpec
+    const before = current.find(({ spec }) => spec.name === inputSpec.name)?.spec
+    const labelled = routedByLabels?.includes(inputSpec.name)
+      ? withoutRouteOptions(inputSpec, level, before)
+      : { spec: inputSpec, without: [] }
     const { spec, without: extras } = level < 5 ? withoutEngineExtras(labelled.spec) : { ...labelled, without: [] }
     const without = [...labelled.without, ...extras]
     if (levelOfSpec(spec) <= level) {
-      flow.note('level', `${spec.name} is deployed without ${without.join(', ')}: that needs ${needing(levelOfSpec(given))}`)
+      flow.note('level', `${spec.name} is deployed without ${without.join(', ')}: that needs ${needing(levelOfSpec(inputSpec))}`)
       return spec
     }
     const {
@@ -275,17 +275,17 @@ async function withinLevel(
  * routes for a service with a rate limit, and refused a deploy that would lose a route that way.
  */
 function withoutRouteOptions(
-  given: ServiceSpec,
+  inputSpec: ServiceSpec,
   level: number,
   before: ServiceSpec | undefined,
 ): {
   readonly spec: ServiceSpec
   readonly without: readonly string[]
 } {
-  const { routes = [], ...spec } = given
+  const { routes = [], ...spec } = inputSpec
   const isLimited = level < 6 && routes.some(({ rateLimit }) => rateLimit !== undefined)
   if (isLimited && !before?.routes?.length) return { spec, without: ["routes, because Traefik's labels give them a rateLimit"] }
-  if (isLimited || level >= 5) return { spec: given, without: [] }
+  if (isLimited || level >= 5) return { spec: inputSpec, without: [] }
   if (routes.some(isGuarded)) return { spec, without: ["routes, because Traefik's labels set access rules on them"] }
   const older = routes.map(({ host, path, port, stripPath, tls }) => defined({ host, path, port, stripPath, tls }))
   const options = new Set(routes.flatMap((route, at) => Object.keys(route).filter((key) => !(key in (older[at] as Route)))))

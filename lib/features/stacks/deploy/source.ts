@@ -34,8 +34,8 @@ export async function loadSource(
   const nodes = async () => (await flow.cluster.nodes.list(flow.call)).items
   const services = async () => (await flow.cluster.services.list({}, flow.call)).items
   const deployed = deployedIn(flow.cluster, flow.call, async (stack) => (await readMemory(flow, stack)).removed)
-  const given: Partial<StackFromFiles & Omit<StackFromText, 'name'> & { readonly loaded: Stack }> = source ?? {}
-  const { name, file, text, loaded, env, profiles, reading } = given
+  const input: Partial<StackFromFiles & Omit<StackFromText, 'name'> & { readonly loaded: Stack }> = source ?? {}
+  const { name, file, text, loaded, env, profiles, reading } = input
   // A text that is missing by mistake must never fall back to the files of this host.
   if ([file, text, loaded].filter((each) => each !== undefined).length !== 1)
     throw invalidOption('source', `${call}: expected exactly one of { file }, { name, text } and { loaded }`, undefined)
@@ -55,8 +55,8 @@ export async function loadSource(
   const options = { env: withProfiles(call, checkVariables(call, env), profiles), nodes, services, enable }
   const load = (supply: Supply) => loadProject(supply, { mode, reading }, deployed).then(warned)
   if (text !== undefined)
-    return await load(supplyOfText(text, { ...options, stack: name as string, files: given.files, dir: given.dir }))
-  const { cwd = '.' } = given
+    return await load(supplyOfText(text, { ...options, stack: name as string, files: input.files, dir: input.dir }))
+  const { cwd = '.' } = input
   const files = [file].flat()
   if (typeof cwd !== 'string') throw invalidOption('cwd', `${call}: cwd: expected a path`, undefined)
   if (!files.every((each): each is string => typeof each === 'string' && !each.includes('\n')))

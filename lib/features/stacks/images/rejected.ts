@@ -17,11 +17,11 @@ export function withoutRejectedImages(
   { services, builds }: Pick<Stack, 'services' | 'builds'>,
   { rejected = [], lastGood = [] }: StackMemory,
 ): { readonly specs: readonly ServiceSpec[]; readonly remarks: readonly Remark[] } {
-  const given = new Map(services.map(({ name, task }) => [name, task]))
-  const toBuild = new Set(builds.map(({ service }) => given.get(service)?.image))
+  const templates = new Map(services.map(({ name, task }) => [name, task]))
+  const toBuild = new Set(builds.map(({ service }) => templates.get(service)?.image))
   const remarks: Remark[] = []
   const specs = pinned.map((spec) => {
-    const [own, failed] = [given.get(spec.name), rejected.find(({ image }) => image === imageText(spec.task))]
+    const [own, failed] = [templates.get(spec.name), rejected.find(({ image }) => image === imageText(spec.task))]
     if (failed === undefined || own?.image === undefined || isPinned(own) || toBuild.has(own.image)) return spec
     const tag = tagOf(own.image)
     const usable = lastGood.filter(({ pin }) => isPinned(pin) && tagOf(pin.image) === tag)

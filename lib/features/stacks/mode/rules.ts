@@ -126,10 +126,10 @@ const rules: readonly Rule[] = [
 export function inComposeMode(stack: Stack, site: Site, home: Home): Stack {
   const { host, dir } = home
   const labels = { [modeLabels.mode]: 'compose', [modeLabels.node]: host.name, ...(dir && { [modeLabels.dir]: dir }) }
-  const members = membersOf(stack).map((given) =>
+  const members = membersOf(stack).map((input) =>
     rules
-      .filter((rule) => rule.appliesToProcesses || runsInEngine(given.spec))
-      .reduce((member, rule) => applied(rule, member, { ...home, stack, site }), given),
+      .filter((rule) => rule.appliesToProcesses || runsInEngine(input.spec))
+      .reduce((member, rule) => applied(rule, member, { ...home, stack, site }), input),
   )
   const pinned = stack.services.filter(({ placement }) => placement?.constraints?.includes(nodeConstraint(host.name)))
   const markOf = ({ name }: ServiceSpec) => pinned.some((each) => each.name === name) && { [modeLabels.pinned]: 'true' }

@@ -33,10 +33,10 @@ export function chooseRouting(stack: Stack, stored: ReadonlyMap<string, Network>
     return existing === undefined || Boolean(existing.routed) === isWanted(network) ? [] : existing
   })
   if (changed.length > 0) throw conflict(conversionText(stack, changed))
-  return stack.networks.map((given) => {
+  return stack.networks.map((input) => {
     // Older managers do not know the field, even if it is false.
-    const { routed: _, ...network } = given
-    if (!isWanted(given)) return network
+    const { routed: _, ...network } = input
+    if (!isWanted(input)) return network
     rejectUnroutable(network)
     return { ...network, routed: true, labels: { ...network.labels, ...(routesAll && { [routedStackLabel]: 'true' }) } }
   })

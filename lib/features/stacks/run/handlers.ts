@@ -44,8 +44,8 @@ export function releaseRunHandlers({
   const view = () => store.view()
   const stackIn = (stack: string, { namespace }: CallContext) => ({ stack, ...inNamespace(namespace) })
   const checked = (specs: readonly ServiceSpec[], { namespace }: CallContext) =>
-    specs.map((given) => {
-      const spec = newServiceSpec(given, view().serviceByName(given.name, namespace)?.spec)
+    specs.map((inputSpec) => {
+      const spec = newServiceSpec(inputSpec, view().serviceByName(inputSpec.name, namespace)?.spec)
       rejectUnsent(spec.task)
       return spec
     })
@@ -95,9 +95,9 @@ export function releaseRunHandlers({
         ] as const
         return submit(ops, { ...context, deploy: { stack, place, release: id } })
       }),
-    'releases.warn': async ({ stack, id, ...given }, context) => {
-      const { warnings, omitted } = storedWarnings(given.warnings)
-      await submit([{ op: 'release.warn', ...stackIn(stack, context), id, warnings, omitted: omitted + given.omitted }], context)
+    'releases.warn': async ({ stack, id, ...fields }, context) => {
+      const { warnings, omitted } = storedWarnings(fields.warnings)
+      await submit([{ op: 'release.warn', ...stackIn(stack, context), id, warnings, omitted: omitted + fields.omitted }], context)
       return null
     },
     'releases.cancel': ({ stack, id }, context) =>

@@ -291,10 +291,10 @@ class LeaderRun {
     return {
       stream: (method, params, signal) =>
         control.carryOutStream(method, params, signal, { namespace, principal: principalFor(false) }),
-      call: async (method, params, given) => {
+      call: async (method, params, baseHead) => {
         // Only the write of a step carries the fence.
-        const isChange = given.deploy !== undefined
-        const head = { ...given, namespace, deadlineMs: callWithinMs, principal: principalFor(isChange) }
+        const isChange = baseHead.deploy !== undefined
+        const head = { ...baseHead, namespace, deadlineMs: callWithinMs, principal: principalFor(isChange) }
         const existing = 'name' in step ? store.view().serviceByName(step.name, namespace)?.id : undefined
         const amend = (ops: readonly Op[], requestId: string): readonly Op[] => [
           ...ops.map((op) => (handover && (op.op === 'service.create' || op.op === 'service.update') ? { ...op, handover } : op)),

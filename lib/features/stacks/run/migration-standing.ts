@@ -39,8 +39,8 @@ export function migrationStanding(view: View, planner: ReleasePlanner, run: RunP
     // A manual canary ends the deploy's call. The services then wait for its promotion behind their gates.
     if (gate.state === 'open' || gate.canaryOf !== undefined) return { state: 'passed' }
     if (gate.isStuck || service.rollout?.phase === 'paused') return stuck(gate.reason, policies)
-    const given = gate.previousRunOf === undefined ? [] : policies.filter(({ isDeadlineGiven }) => isDeadlineGiven)
-    return given.length > 0 ? stuck(gate.reason, given) : { state: 'running' }
+    const withDeadline = gate.previousRunOf === undefined ? [] : policies.filter(({ isDeadlineExplicit }) => isDeadlineExplicit)
+    return withDeadline.length > 0 ? stuck(gate.reason, withDeadline) : { state: 'running' }
   })
   const [worst] = ['failed', 'stuck', 'running'].flatMap((state) => standings.filter((each) => each.state === state))
   return worst ?? { state: 'passed' }

@@ -232,7 +232,7 @@ async function promote(context: StepContext, step: ServiceStep): Promise<undefin
 async function withLostRoutes({ flow, planner }: StepContext, spec: ServiceSpec): Promise<ServiceSpec | undefined> {
   const { items } = await flow.cluster.services.list({}, flow.call)
   const held = new Set(items.flatMap((service) => service.spec.routes?.map(routeKey) ?? []))
-  const lost = planner.routesGivenBy(spec.name).filter((route) => !held.has(routeKey(route)))
+  const lost = planner.routesYieldedBy(spec.name).filter((route) => !held.has(routeKey(route)))
   if (lost.length === 0) return undefined
   const wider = withRoutes(spec, lost)
   if (wider !== undefined) return wider

@@ -25,12 +25,12 @@ import type { View } from '../../../protocol/store/view.js'
  * What restoring writes is read from the store and never taken from the caller, because it is written even after a revocation.
  * @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a service has changed since the client read it; ERR_SKEIN_INVALID_OPTION
  */
-export function submittedIntent(view: View, release: Release, given: Params<'releases.submit'>): ReleaseIntent {
+export function submittedIntent(view: View, release: Release, input: Params<'releases.submit'>): ReleaseIntent {
   const staged = release.staged?.flatMap(({ digest }) => view.releasedSpec(release, digest) ?? []) ?? []
-  const specs = new Map<string, ServiceSpec>([...staged, ...given.specs].map((spec) => [spec.name, spec]))
-  const names = new Set(given.services.map(({ name }) => name))
-  if (names.size < given.services.length) throw invalidOption('services', 'services: expected each name once', undefined)
-  const services = given.services.flatMap(({ name, action, seen, starts }): readonly IntendedService[] => {
+  const specs = new Map<string, ServiceSpec>([...staged, ...input.specs].map((spec) => [spec.name, spec]))
+  const names = new Set(input.services.map(({ name }) => name))
+  if (names.size < input.services.length) throw invalidOption('services', 'services: expected each name once', undefined)
+  const services = input.services.flatMap(({ name, action, seen, starts }): readonly IntendedService[] => {
     const service = view.serviceByName(name, release.namespace)
     const spec = action === 'write' ? specs.get(name) : undefined
     // Staged specs are dropped when another deploy opens a release.
@@ -69,7 +69,7 @@ export function submittedIntent(view: View, release: Release, given: Params<'rel
   return {
     services: [...services, ...left],
     inherited,
-    isDetached: given.isDetached,
+    isDetached: input.isDetached,
     isRollback,
     sharesAddresses: true,
     ...(levelOf(view.cluster) >= migrationStepsLevel && { awaitsMigrations: true }),

@@ -17,13 +17,13 @@ import { slotOf } from './facts.js'
  * @param name With the caller's scope. `@SERVICE.SLOT` may be missing.
  * @throws {SkeinError} ERR_SKEIN_AMBIGUOUS
  */
-export function slotBindingNamed(view: View, namespace: string, name: string, given: string): string | undefined {
-  if (!isSlotVolumeShown(given) || view.volume(name) !== undefined) return undefined
+export function slotBindingNamed(view: View, namespace: string, name: string, input: string): string | undefined {
+  if (!isSlotVolumeShown(input) || view.volume(name) !== undefined) return undefined
   const matches = [...view.volumes(), ...view.automaticVolumes()].filter(
     (each) =>
       isSlotVolume(each.name) &&
       namespaceOfData(view, each.name) === namespace &&
-      (withoutEngineName(each.name) === name || isCalled(each.name, given)) &&
+      (withoutEngineName(each.name) === name || isCalled(each.name, input)) &&
       (each.automatic === undefined || view.service(each.automatic.service) !== undefined),
   )
   // A global service has a volume of this name on each node, so only its full name tells them apart.
@@ -36,9 +36,9 @@ export function slotBindingNamed(view: View, namespace: string, name: string, gi
   ]
   if (labels.length <= 1) return currentAmong(matches)?.name ?? newSlotBinding(name, ownerOfData(name))
   const candidates = labels.slice(0, 10)
-  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', `${given} stands for several volumes: ${candidates.join(', ')}`, {
+  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', `${input} stands for several volumes: ${candidates.join(', ')}`, {
     kind: 'volume',
-    ref: given,
+    ref: input,
     candidates,
   })
 }

@@ -22,8 +22,8 @@ export interface Planned {
 }
 
 /** The spec's secrets, configs and networks need not exist yet. */
-export function plannedIn(view: View, namespace: string, service: string, given: ServiceSpec): Planned {
-  const { resolved } = resolveServiceSpec(given)
+export function plannedIn(view: View, namespace: string, service: string, inputSpec: ServiceSpec): Planned {
+  const { resolved } = resolveServiceSpec(inputSpec)
   return { service, spec: placedWithStack(view, { ...resolved, task: { ...resolved.task, ...scopedIn(view, namespace) } }) }
 }
 

@@ -102,8 +102,8 @@ export function transferHandlers(
     throw error
   }
   return {
-    'volumes.move': async ({ name: given, node }, context) => {
-      const [name, to] = [bindingNamed(view(), context, given), findNode(view(), node)]
+    'volumes.move': async ({ name: inputName, node }, context) => {
+      const [name, to] = [bindingNamed(view(), context, inputName), findNode(view(), node)]
       const moves = [...view().transfers()].filter(
         (each) => each.kind === 'move' && each.names.includes(name) && each.to.node === to.id,
       )
@@ -129,8 +129,8 @@ export function transferHandlers(
         const warnings = [...(plan.warnings ?? []), ...(await warningsOfFollowers(deps, binding, plan.to))]
         return warnings.length === 0 ? plan : { ...plan, warnings }
       }),
-    'volumes.cancel': async ({ name: given }, context) => {
-      const name = bindingNamed(view(), context, given)
+    'volumes.cancel': async ({ name: inputName }, context) => {
+      const name = bindingNamed(view(), context, inputName)
       const isRepeated = view().outcomeOf(context.requestId) !== undefined
       const cancelled = [...view().transfers()].find(
         (each) => isRepeated && each.phase === 'cancelled' && each.names.includes(name),
@@ -170,8 +170,8 @@ export function transferHandlers(
         each.kind === 'move' && each.from.node === from.id && (isActive(each) || each.phase === 'starting')
       return [...view().transfers()].filter(isLeaving).map((each) => shown(view(), each))
     },
-    'volumes.copy': async ({ name: given, to, forExport, pin }, context) => {
-      const name = bindingNamed(view(), context, given)
+    'volumes.copy': async ({ name: inputName, to, forExport, pin }, context) => {
+      const name = bindingNamed(view(), context, inputName)
       // A backup's copy ends with its own reader, so it cannot be shared.
       const isBackedUp = () => isRunCopy(activeTransferOf(view(), [name]) ?? { id: '' })
       for (let waits = 0; waits < 500 && isBackedUp(); waits++) await pause(clock, 200, context.signal)
@@ -207,8 +207,8 @@ export function transferHandlers(
         if (!sees(context, { ...inNamespace(namespace) })) missing('copy', id)
         return submit([{ op: 'spare.pin', id, isPinned }], context)
       }),
-    'volumes.restore': async ({ name: given, copy, to, force, all }, context) => {
-      const name = bindingNamed(view(), context, given)
+    'volumes.restore': async ({ name: inputName, copy, to, force, all }, context) => {
+      const name = bindingNamed(view(), context, inputName)
       const running = activeTransferOf(view(), [name])
       const isRepeated = running?.kind === 'restore' && running.leg !== 'revert' && (copy ?? running.spare) === running.spare
       if (isRepeated && !(all && untouchedBy(view(), running).length > 0)) return shown(view(), running)
@@ -261,18 +261,18 @@ export function transferHandlers(
         if (isInUse(view(), spare)) throw transferError(`the snapshot ${id} is being restored; wait for that, or cancel it`)
         await submit([{ op: 'spare.drop', id, kind: spare.kind }], context)
       }),
-    async *'volumes.export'({ name: given, copy, live, have }, context) {
+    async *'volumes.export'({ name: inputName, copy, live, have }, context) {
       // A retired volume is read under its own name, which its slot may no longer have.
       const retired = copy?.startsWith(retiredPrefix) ? spareNamed(view(), context, copy) : undefined
-      const name = retired?.names[0] ?? bindingNamed(view(), context, given)
+      const name = retired?.names[0] ?? bindingNamed(view(), context, inputName)
       const spare = retired ?? (copy === undefined ? undefined : copyNamed(view(), context, name, copy))
       const older = spare && passedOver(deps.store, name, copy, spare)
       if (older !== undefined) throw transferError(`${older}; name it with --copy`)
       yield* exportFrames(deps, { name, spare, live, have, mustBeIntact: copy === 'newest' }, context.signal ?? never)
     },
-    'volumes.upload': async ({ name: given, to, force }, context) => {
-      const name = bindingNamed(view(), context, given)
-      if (!mayBeFilled(view(), name)) missing('volume', given)
+    'volumes.upload': async ({ name: inputName, to, force }, context) => {
+      const name = bindingNamed(view(), context, inputName)
+      if (!mayBeFilled(view(), name)) missing('volume', inputName)
       // An import over existing data may be the way to clean up.
       if (!view().volume(name)?.hasData)
         rejectOverQuota(view(), context.namespace, 'volumeBytes', { subject: describeData(name), more: 1 })

@@ -100,12 +100,12 @@ export async function survey(
   deps: TransferDeps,
   id: string,
   { names }: TransferPlan,
-  given: readonly DataPlace[],
+  input: readonly DataPlace[],
   { withinMs = inspectTimeoutMs, signal }: { readonly withinMs?: number; readonly signal?: AbortSignal } = {},
 ): Promise<DataSurvey | undefined> {
   if (!canCheck(deps.store.view().node(id))) return undefined
   const ask = async (overdue: AbortSignal): Promise<DataSurvey> => {
-    const { places } = await visibleLocations(deps, { node: id, names }, given, signal ?? overdue)
+    const { places } = await visibleLocations(deps, { node: id, names }, input, signal ?? overdue)
     return await deps.engines.ask(id, 'surveyData', { places }, withinMs, signal ?? overdue)
   }
   return await deps.engines.within(withinMs, ask).catch(() => undefined)

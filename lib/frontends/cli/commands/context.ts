@@ -43,12 +43,12 @@ export function addContextCommands(program: Command, act: Act): void {
   command('rm <name...>', 'remove contexts; their access keys remain valid').action(act(remove))
 }
 
-async function add(session: Session, name: string, given: string | undefined, flags: AddFlags): Promise<ExitCode> {
+async function add(session: Session, name: string, input: string | undefined, flags: AddFlags): Promise<ExitCode> {
   const { deps, options, output } = session
   deps.setTitle('skein context add')
   checkContextName(name)
   const ssh = await sshOf(deps.cwd, flags)
-  const connect = (given === '-' ? undefined : given) ?? options.connect ?? (await keyOfStdin(session))
+  const connect = (input === '-' ? undefined : input) ?? options.connect ?? (await keyOfStdin(session))
   const added: Context = { name, connect: connect.trim(), namespace: options.namespace, ssh }
   const facts = factsOf(added.connect)
   const file = await changeContexts(deps, (all) => {

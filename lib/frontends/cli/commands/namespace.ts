@@ -134,12 +134,12 @@ function amountsOf(flags: Flags): SettingsChange {
 }
 
 async function create(session: Session, name: string, flags: Flags): Promise<ExitCode> {
-  const given = Object.entries(lists).flatMap(([field, { flag }]) => (flags[flag] ? [[field, flags[flag]] as const] : []))
+  const input = Object.entries(lists).flatMap(([field, { flag }]) => (flags[flag] ? [[field, flags[flag]] as const] : []))
   const labels = (flags.label ?? {}) as Readonly<Record<string, string>>
   const spec = {
     name,
     labels,
-    ...Object.fromEntries(given),
+    ...Object.fromEntries(input),
     ...amountsOf(flags),
     ...(typeof flags.adopt === 'string' && { adopt: flags.adopt }),
   }

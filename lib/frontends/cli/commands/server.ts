@@ -119,19 +119,19 @@ function withSettings(command: Command, up: Command): Command {
 }
 
 function settingsOf({ deps }: Session, flags: InstallFlags): ServerSettings {
-  const given = (name: string) => Reflect.get(flags, new Option(`--${name}`).attributeName())
+  const flagValue = (name: string) => Reflect.get(flags, new Option(`--${name}`).attributeName())
   const unset = (flags.unset ?? []).map((name) => [name.replace(/^--/, ''), null] as const)
   const isFlag = ([name]: readonly [string, null]) => /^[a-z][a-z-]*$/.test(name)
   const names = [
     ...(flags.env ?? []),
-    ...(given('acme-eab-kid') && deps.env.SKEIN_ACME_EAB_HMAC_KEY ? ['SKEIN_ACME_EAB_HMAC_KEY'] : []),
+    ...(flagValue('acme-eab-kid') && deps.env.SKEIN_ACME_EAB_HMAC_KEY ? ['SKEIN_ACME_EAB_HMAC_KEY'] : []),
   ]
   if (names.some((name) => deps.env[name] === undefined))
     throw invalidOption('env', 'env: expected the name of a variable that is set in this shell, without its value', undefined)
   return {
     flags: Object.fromEntries([
       ...unset.filter(isFlag),
-      ...sharedFlags.flatMap((name) => (given(name) === undefined ? [] : [[name, given(name)]])),
+      ...sharedFlags.flatMap((name) => (flagValue(name) === undefined ? [] : [[name, flagValue(name)]])),
     ]),
     env: Object.fromEntries([...unset.filter((each) => !isFlag(each)), ...names.map((name) => [name, deps.env[name]])]),
   }
@@ -228,9 +228,9 @@ function installOptions(session: Session, flags: InstallFlags) {
   return { ...flags, node: flags.node && resolve(session.deps.cwd, flags.node), settings: settingsOf(session, flags) }
 }
 
-async function addAll(session: Session, targets: readonly string[], given: InstallFlags & RestoreFlags): Promise<ExitCode> {
-  const restore = await restoreOf(session, given)
-  const flags = restore ? withRestoreContext(session, targets, given) : given
+async function addAll(session: Session, targets: readonly string[], input: InstallFlags & RestoreFlags): Promise<ExitCode> {
+  const restore = await restoreOf(session, input)
+  const flags = restore ? withRestoreContext(session, targets, input) : input
   const options = serverOptions(session, flags, { isAdding: true })
   // A repeated command may name its own context again, but no other cluster's.
   if (flags.newContext !== undefined && options.context?.targets.some((target) => targets.includes(target)) === false)

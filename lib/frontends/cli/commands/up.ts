@@ -252,8 +252,8 @@ function peerOptions(deps: CliDeps, options: UpOptions, dir: string, signal: Abo
 
 /** `KIND=VALUE`, gathered over repeats. The values of one kind are joined with commas. */
 function joined(text: string, before: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
-  const [given, value] = pairOf(text)
-  const kind = given.toLowerCase()
+  const [input, value] = pairOf(text)
+  const kind = input.toLowerCase()
   return { ...before, [kind]: Object.hasOwn(before, kind) ? `${before[kind]},${value}` : value }
 }
 

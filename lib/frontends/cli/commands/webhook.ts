@@ -17,17 +17,17 @@ export function addWebhookCommands(program: Command, act: Act): void {
   add('rm', 'remove the webhook').action(act(remove))
 }
 
-async function set(session: Session, given: string, flags: { readonly secretStdin?: true }): Promise<ExitCode> {
+async function set(session: Session, input: string, flags: { readonly secretStdin?: true }): Promise<ExitCode> {
   const { deps } = session
   deps.setTitle('skein webhook set')
-  const isRead = (given === '-' || flags.secretStdin) && !deps.isTyped
+  const isRead = (input === '-' || flags.secretStdin) && !deps.isTyped
   const lines = isRead ? decodeText(await deps.readStdin()).text.split(/\r?\n/) : []
   const nextLine = (option: string): string => {
     const line = lines.shift()
     if (line) return line
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected it on a line of stdin; pipe it in`, { option })
   }
-  const spec = { url: given === '-' ? nextLine('url') : given, ...(flags.secretStdin && { secret: nextLine('secret') }) }
+  const spec = { url: input === '-' ? nextLine('url') : input, ...(flags.secretStdin && { secret: nextLine('secret') }) }
   const webhook = await (await session.cluster()).webhook.set(spec, session.call)
   session.output.value(webhook, `problems are reported to ${new URL(webhook.url).origin}; try it with skein webhook test`, [])
   return exitCodes.done

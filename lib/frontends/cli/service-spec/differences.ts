@@ -25,7 +25,7 @@ const unflagged: readonly Setting[] = [
     pid: 'task.container.pidMode',
     ipc: 'task.container.ipcMode',
     'backup-modes': 'backupModes',
-  }).map(([name, path]) => value(name, path, '', { parse: String, show: (given) => JSON.stringify(given) })),
+  }).map(([name, path]) => value(name, path, '', { parse: String, show: (input) => JSON.stringify(input) })),
   map('pre-deploy-env', 'preDeploy.env', '', { show: ofPair.nameOf }),
 ]
 

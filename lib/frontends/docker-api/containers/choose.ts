@@ -59,15 +59,15 @@ export function chosen(containers: readonly Container[], { filters, all, limit, 
 }
 
 /** Takes what Docker takes, and also skein's id of a task, and `web.1` for the newest container of a slot. @throws {DockerError} 400, 404 */
-export function meant(containers: readonly Container[], given: string): Container {
-  const ref = given.replace(/^\//, '')
+export function meant(containers: readonly Container[], input: string): Container {
+  const ref = input.replace(/^\//, '')
   const named = containers.find(({ name, task }) => ref === name || ref === task.id)
   const inSlot = containers.filter(({ task }) => task.name === ref).sort((a, b) => b.task.generation - a.task.generation)
   const found = named ?? inSlot.find(({ state }) => state === 'running') ?? inSlot[0]
   if (found !== undefined) return found
   const [only, second] = containers.filter(({ id }) => ref !== '' && id.startsWith(ref))
   if (second !== undefined) throw badRequest(`multiple IDs found with provided prefix: ${ref}`)
-  if (only === undefined) throw new DockerError(404, `No such container: ${given}`)
+  if (only === undefined) throw new DockerError(404, `No such container: ${input}`)
   return only
 }
 

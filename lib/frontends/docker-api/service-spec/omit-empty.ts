@@ -56,8 +56,8 @@ export function struct<Shape extends Readonly<Record<string, Reader<unknown>>>>(
 ): Reader<{ readonly [Key in keyof Shape]?: Read<Shape[Key]> | undefined }> {
   const readKeys = decode.struct(Object.fromEntries(Object.keys(shape).map((key) => [key, (value: unknown) => value])))
   return pointer((value, path) => {
-    const given = readKeys(value, path)
-    const fields = Object.entries(shape).map(([key, read]) => [key, read(given[key], path === '' ? key : `${path}.${key}`)])
+    const input = readKeys(value, path)
+    const fields = Object.entries(shape).map(([key, read]) => [key, read(input[key], path === '' ? key : `${path}.${key}`)])
     return Object.fromEntries(fields.filter(([, each]) => each !== undefined))
   })
 }

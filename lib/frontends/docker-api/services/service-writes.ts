@@ -133,13 +133,13 @@ async function readSent(
   { cluster }: DockerApiDeps,
   { body, call }: ApiRequest,
 ): Promise<{ sent: DockerSpec; isEcho: boolean; isRouted: boolean }> {
-  const given = await body((value) => value)
-  const spec = readDockerSpec(given)
+  const input = await body((value) => value)
+  const spec = readDockerSpec(input)
   const { Mode, Ports = [] } = spec.EndpointSpec ?? {}
   if (Mode === 'dnsrr' && Ports.some(({ PublishMode }) => PublishMode === 'ingress'))
     throw rpcError('InvalidArgument', "EndpointSpec: port published with ingress mode can't be used with dnsrr mode")
   const networks = spec.TaskTemplate?.Networks === undefined ? [] : (await cluster.networks.list({}, call)).items
-  const [sent, isEcho] = [withNames(spec, networks), Boolean(readRuntime(given, '').TaskTemplate?.Runtime)]
+  const [sent, isEcho] = [withNames(spec, networks), Boolean(readRuntime(input, '').TaskTemplate?.Runtime)]
   const isRouted = networks.some(
     ({ name, routed }) => routed && sent.TaskTemplate?.Networks?.some(({ Target }) => Target === name),
   )

@@ -71,18 +71,18 @@ function checked(history: readonly Operation[]): readonly Operation[] {
   const rejection = (option: string, expected: string, got: unknown) =>
     new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected ${expected}, got ${inspect(got, { depth: 0 })}`, { option })
   if (!Array.isArray(history)) throw rejection('history', 'a list of operations', history)
-  return history.map((given: Operation, at) => {
-    if (typeof given !== 'object' || given === null) throw rejection(`history[${at}]`, 'an operation', given)
-    const { client = '', op, ok, from, value, returnUs } = given
-    const isUnread = op === 'get' && value === undefined && (ok !== true || 'value' in given)
+  return history.map((input: Operation, at) => {
+    if (typeof input !== 'object' || input === null) throw rejection(`history[${at}]`, 'an operation', input)
+    const { client = '', op, ok, from, value, returnUs } = input
+    const isUnread = op === 'get' && value === undefined && (ok !== true || 'value' in input)
     const spelled = {
-      ...given,
+      ...input,
       client,
-      from: op === 'cas' ? (from ?? ('from' in given ? null : undefined)) : undefined,
+      from: op === 'cas' ? (from ?? ('from' in input ? null : undefined)) : undefined,
       value: isUnread ? null : value,
       returnUs: ok === null ? (returnUs ?? null) : returnUs,
     }
-    return { ...given, ...checkedOperation(spelled, (field, ...what) => rejection(`history[${at}].${field}`, ...what)) }
+    return { ...input, ...checkedOperation(spelled, (field, ...what) => rejection(`history[${at}].${field}`, ...what)) }
   })
 }
 

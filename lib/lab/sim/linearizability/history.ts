@@ -57,8 +57,8 @@ function parseLine(line: string, number: number): Operation {
 }
 
 /** @param bad Makes the error for a field. */
-export function checkedOperation(given: unknown, bad: (field: string, expected: string, got: unknown) => Error): Operation {
-  const fields = given as Partial<Record<keyof Operation, unknown>> | null
+export function checkedOperation(input: unknown, bad: (field: string, expected: string, got: unknown) => Error): Operation {
+  const fields = input as Partial<Record<keyof Operation, unknown>> | null
   if (typeof fields !== 'object' || fields === null) throw bad('line', 'a JSON object', fields)
   const { client, op, key, from, value, ok, refused, invokeUs, returnUs } = fields
   if (typeof client !== 'string' && typeof client !== 'number') throw bad('client', 'a name or number', client)

@@ -5,5 +5,5 @@ import { key as text } from '../schemas.js'
 /** A key or topic that reaches every manager unchanged. @internal */
 export const key = v.pipe(
   text,
-  v.check((given) => !losesLeadingMark(given), leadingMarkMessage),
+  v.check((input) => !losesLeadingMark(input), leadingMarkMessage),
 )

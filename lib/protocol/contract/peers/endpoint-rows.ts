@@ -125,7 +125,7 @@ export function hostOf(address: string): string {
 function portsOf({ spec, ownPorts }: AssignedTask): readonly number[] {
   const declared = hasOwnAddress(spec) ? (spec.ports ?? []).flatMap(({ published }) => published ?? []) : ownPorts
   if (declared !== undefined) return [...new Set(declared)].slice(0, portsMax)
-  const given = spec.env.PORT ?? ''
-  const number = /^\d{1,5}$/.test(given) ? Number(given) : 0
+  const declaredPort = spec.env.PORT ?? ''
+  const number = /^\d{1,5}$/.test(declaredPort) ? Number(declaredPort) : 0
   return number >= 1 && number <= 65_535 ? [number] : []
 }

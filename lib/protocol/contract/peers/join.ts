@@ -209,14 +209,14 @@ export function readCredentialRequest(value: unknown): CredentialRequest {
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
 export function readJoinResponse(value: unknown): JoinResponse {
-  const { raftId, dataKey: given, ...rest } = read('the answer to join.join', joinResponseSchema, value)
-  return { ...rest, raftId: raftId ?? undefined, dataKey: given ?? undefined }
+  const { raftId, dataKey: input, ...rest } = read('the answer to join.join', joinResponseSchema, value)
+  return { ...rest, raftId: raftId ?? undefined, dataKey: input ?? undefined }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
 export function readRenewResponse(value: unknown): RenewResponse {
-  const { raftId, dataKey: given, ...rest } = read('the answer to join.renew', renewResponseSchema, value)
-  return { ...rest, raftId: raftId ?? undefined, dataKey: given ?? undefined }
+  const { raftId, dataKey: input, ...rest } = read('the answer to join.renew', renewResponseSchema, value)
+  return { ...rest, raftId: raftId ?? undefined, dataKey: input ?? undefined }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */

@@ -5,11 +5,11 @@ import { isThenable } from '../../../base/user-code.js'
 
 /** After a promise, no command may be applied until it has settled. */
 export function capture(machine: { snapshot(): AnySnapshot }): SnapshotChunks | Promise<SnapshotChunks> {
-  const given = machine.snapshot()
-  if (isThenable(given)) return Promise.resolve(given).then(held)
+  const chunks = machine.snapshot()
+  if (isThenable(chunks)) return Promise.resolve(chunks).then(held)
   // The body of `async *snapshot` runs only while it is read. The tag also recognises a bound function.
   const isLazy = Object.prototype.toString.call(machine.snapshot) === '[object AsyncGeneratorFunction]'
-  return isLazy ? collected(given) : held(given)
+  return isLazy ? collected(chunks) : held(chunks)
 }
 
 /** A generator may read the live state or reuse a buffer, so its chunks are copied now. An async iterable has captured its state. */

@@ -144,9 +144,9 @@ export class OutgoingSnapshots {
 
   /** Runs one attempt, from the offer to completion or a setback. Throws only errors that a retry cannot fix. */
   async #round({ to, sending, pieces, digest, offer, reader }: Round): Promise<void> {
-    const { signal: given } = sending.abort
+    const { signal: abortSignal } = sending.abort
     const broken = new AbortController()
-    const signal = anySignal([given, broken.signal])
+    const signal = anySignal([abortSignal, broken.signal])
     const underWay = new Set<Promise<void>>()
     let isOver = false
     /** Reuse the buffers of answered pieces to avoid garbage collection pauses. */
@@ -171,14 +171,14 @@ export class OutgoingSnapshots {
     }
     try {
       while (!isOver && !pieces.isDone && pieces.setbacks < setbacksMax) {
-        given.throwIfAborted()
+        abortSignal.throwIfAborted()
         const step = pieces.next()
         if (step === undefined) {
           assert(underWay.size > 0, 'a sender with nothing to do waits for an answer')
           await Promise.race(underWay)
           continue
         }
-        if (step.type === 'piece') await this.#pay(step.sizeBytes, given)
+        if (step.type === 'piece') await this.#pay(step.sizeBytes, abortSignal)
         const request = step.type === 'offer' ? offer : await fill(step, free.pop(), digest, reader)
         const asked: Promise<void> = ask(step, request).finally(() => underWay.delete(asked))
         underWay.add(asked)
@@ -186,7 +186,7 @@ export class OutgoingSnapshots {
     } finally {
       broken.abort()
     }
-    given.throwIfAborted()
+    abortSignal.throwIfAborted()
   }
 
   /** Waits until the rate limit allows sending `sizeBytes`. */

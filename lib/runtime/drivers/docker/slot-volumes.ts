@@ -81,8 +81,8 @@ export function isMountedIn(containers: readonly Running[], volume: string): boo
 /** @param mount The spec's anonymous volume at this path. */
 export function mountOf({ path, source, labels }: HeldVolume, mount?: VolumeMount): Dockerode.MountSettings {
   // With skein's own labels, a volume could pass for that of another service.
-  const given = Object.entries(mount?.labels ?? {}).filter(([key]) => !key.startsWith('skein.'))
-  const Labels = { ...Object.fromEntries(given), ...labels, ...(mount && { [volumeLabel.anonymous]: 'true' }) }
+  const customLabels = Object.entries(mount?.labels ?? {}).filter(([key]) => !key.startsWith('skein.'))
+  const Labels = { ...Object.fromEntries(customLabels), ...labels, ...(mount && { [volumeLabel.anonymous]: 'true' }) }
   const VolumeOptions = { NoCopy: mount?.noCopy ?? false, Labels, DriverConfig: { Name: '', Options: {} } }
   return { Type: 'volume', Source: source, Target: path, VolumeOptions }
 }

@@ -81,14 +81,14 @@ export class TaskData {
     )
     const held = [...named, ...chosen]
     const others = mounts.filter(({ target }) => !held.some(({ path }) => path === posix.resolve(target)))
-    const given = engineMounts(others, { ...scopedOf(task.spec), cluster: host().cluster, volumeId: randomUUID(), existing })
+    const baseMounts = engineMounts(others, { ...scopedOf(task.spec), cluster: host().cluster, volumeId: randomUUID(), existing })
     if (others.some(isAnonymousMount)) this.#unlabelled.set(task.id, task)
-    if (held.length === 0) return given
+    if (held.length === 0) return baseMounts
     this.#held.set(task.id, held)
     this.#hasHeld = true
     const anonymousAt = (path: string) =>
       paths.includes(path) ? undefined : mounts.filter(isAnonymousMount).find(({ target }) => posix.resolve(target) === path)
-    return { ...given, Mounts: [...given.Mounts, ...held.map((each) => mountOf(each, anonymousAt(each.path)))] }
+    return { ...baseMounts, Mounts: [...baseMounts.Mounts, ...held.map((each) => mountOf(each, anonymousAt(each.path)))] }
   }
 
   async adopt(task: Assigned, container: Dockerode.ContainerInspectInfo): Promise<void> {

@@ -60,9 +60,11 @@ function longForm(mount: Exclude<Mount, FilesMount>, { cluster, volumeId, ...own
     case 'volume': {
       const { source = '', noCopy = false, labels, driver = '', driverOptions = {} } = mount
       // With skein's own labels, a tenant's volume could pass for the slot volume of another service.
-      const given = Object.entries(labels ?? {}).filter(([key]) => owner.namespace === undefined || !key.startsWith('skein.'))
+      const customLabels = Object.entries(labels ?? {}).filter(
+        ([key]) => owner.namespace === undefined || !key.startsWith('skein.'),
+      )
       const Labels = {
-        ...Object.fromEntries(given),
+        ...Object.fromEntries(customLabels),
         ...namespaceLabels(mount.external ? {} : owner),
         ...(source !== '' && { [volumeLabel.cluster]: cluster, [volumeLabel.id]: volumeId }),
       }

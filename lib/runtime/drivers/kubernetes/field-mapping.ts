@@ -26,12 +26,12 @@ export function gapsIn(mappings: object, value: unknown, path: string): readonly
   if (Array.isArray(value)) return value.flatMap((item, index) => gapsIn(mappings, item, `${path}[${index}]`))
   if (typeof value !== 'object' || value === null) return []
   return Object.entries(mappings).flatMap(([name, mapping]: [string, unknown]) => {
-    const given = (value as Record<string, unknown>)[name]
+    const input = (value as Record<string, unknown>)[name]
     const at = path === '' ? name : `${path}.${name}`
-    if (mapping === true || given === undefined) return []
-    if (typeof mapping === 'object' && mapping !== null) return gapsIn(mapping, given, at)
-    const isSet = given !== false && given !== null && (typeof given !== 'object' || Object.keys(given).length > 0)
-    const why = typeof mapping === 'string' ? isSet && mapping : (mapping as Judge<unknown>)(given)
+    if (mapping === true || input === undefined) return []
+    if (typeof mapping === 'object' && mapping !== null) return gapsIn(mapping, input, at)
+    const isSet = input !== false && input !== null && (typeof input !== 'object' || Object.keys(input).length > 0)
+    const why = typeof mapping === 'string' ? isSet && mapping : (mapping as Judge<unknown>)(input)
     return why ? [{ path: at, why }] : []
   })
 }

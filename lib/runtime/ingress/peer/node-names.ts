@@ -70,9 +70,9 @@ export class NodeNames implements TaskNames {
     this.release(earlierPeer)
   }
 
-  async setContainer(task: string, given: NamedContainer | undefined): Promise<void> {
+  async setContainer(task: string, input: NamedContainer | undefined): Promise<void> {
     // A driver that recovers a container reports its bridges first. The container must keep its addresses meanwhile.
-    const container = given && this.#unconfirmed.has(task) ? { ...this.#containers.get(task), ...given } : given
+    const container = input && this.#unconfirmed.has(task) ? { ...this.#containers.get(task), ...input } : input
     this.#unconfirmed.delete(task)
     if (container !== undefined) this.#containers.set(task, container)
     else if (!this.#containers.delete(task)) return

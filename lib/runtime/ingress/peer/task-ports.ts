@@ -24,7 +24,7 @@ export class TaskPorts {
   /** The fixed ports of running tasks. */
   readonly #claims = new Map<string, readonly PortClaim[]>()
   /** The task to which each free port was given. A port is still unbound while its task starts. */
-  readonly #given = new Map<number, string>()
+  readonly #assigned = new Map<number, string>()
 
   constructor(nodeName: string, random: Random, clock: Clock) {
     this.#nodeName = nodeName
@@ -60,17 +60,17 @@ export class TaskPorts {
 
   release(task: string): void {
     this.#claims.delete(task)
-    for (const [port, owner] of this.#given) if (owner === task) this.#given.delete(port)
+    for (const [port, owner] of this.#assigned) if (owner === task) this.#assigned.delete(port)
   }
 
   /** A port that nobody listens on, reserved until `release`. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
   async free(task: string): Promise<number> {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const port = free.from + Math.floor(this.#random() * free.count)
-      if (this.#given.has(port)) continue
-      this.#given.set(port, task)
+      if (this.#assigned.has(port)) continue
+      this.#assigned.set(port, task)
       if (((await probe({ port, protocol: 'tcp' })) ?? (await probe({ port, protocol: 'udp' }))) === undefined) return port
-      this.#given.delete(port)
+      this.#assigned.delete(port)
     }
     throw portInUse(
       `node ${this.#nodeName} has no free port from ${free.from} to ${free.from + free.count - 1}`,

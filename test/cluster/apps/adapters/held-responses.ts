@@ -23,11 +23,11 @@ export async function testHeldResponses(t: Test, [{ kv }]: Members): Promise<voi
   let failure: Error | undefined
   const gated =
     (name: 'put' | 'delete') =>
-    async (...given: unknown[]): Promise<unknown> => {
+    async (...args: unknown[]): Promise<unknown> => {
       reached.resolve()
       await allowed.promise
       if (failure !== undefined) throw failure
-      return await Reflect.apply(kv[name], kv, given)
+      return await Reflect.apply(kv[name], kv, args)
     }
   const store = sessionStore({ kv: { ...kv, put: gated('put'), delete: gated('delete') } as KV }, { prefix: 'held/' })
   const app = express().use(expressSession({ store, secret: 's', resave: false, saveUninitialized: false, unset: 'destroy' }))

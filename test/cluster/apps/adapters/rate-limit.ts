@@ -8,14 +8,14 @@ import { eventually } from '../../support.js'
 import { type Members, oddTexts, serve, WriteCount, warnings } from './support.js'
 
 /** Answers 400 to `/bad`, and 200 to any other path. */
-export async function limitedApp(t: Test, cluster: Pick<Cluster, 'kv'>, given: Partial<Options>, own?: RateLimitStoreOptions) {
+export async function limitedApp(t: Test, cluster: Pick<Cluster, 'kv'>, input: Partial<Options>, own?: RateLimitStoreOptions) {
   const store = rateLimitStore(cluster, own)
   const limiter = rateLimit({
     windowMs: 600_000,
     keyGenerator: () => 'client',
     validate: { creationStack: false },
     store,
-    ...given,
+    ...input,
   })
   const app = express().set('env', 'test').use(limiter)
   const { url } = await serve(
@@ -27,8 +27,8 @@ export async function limitedApp(t: Test, cluster: Pick<Cluster, 'kv'>, given: P
 
 export async function testRateLimit(t: Test, members: Members): Promise<void> {
   const writes = new WriteCount()
-  const start = async (given: Partial<Options>, own?: RateLimitStoreOptions) => {
-    const app = (at: 0 | 1 | 2) => limitedApp(t, writes.on(members[at]), given, own)
+  const start = async (input: Partial<Options>, own?: RateLimitStoreOptions) => {
+    const app = (at: 0 | 1 | 2) => limitedApp(t, writes.on(members[at]), input, own)
     const apps = await Promise.all([app(0), app(1), app(2)])
     const passed = async (each: number) => {
       const statuses = await Promise.all(apps.flatMap(({ status }) => Array.from({ length: each }, () => status())))
@@ -37,12 +37,12 @@ export async function testRateLimit(t: Test, members: Members): Promise<void> {
     return { apps, passed }
   }
 
-  for (const [name, given, own] of [
+  for (const [name, input, own] of [
     ['a number', { limit: 10 }, {}],
     ['a function', { limit: () => 10 }, { limitMax: 10, prefix: 'by-function/' }],
     ['skipFailedRequests', { limit: 10, skipFailedRequests: true }, { prefix: 'skipping/' }],
   ] as const) {
-    const { apps, passed } = await start(given, own)
+    const { apps, passed } = await start(input, own)
     t.equal(await passed(3), 9)
     t.equal(await (name === 'skipFailedRequests' ? apps[0].status().then(() => 1) : passed(5)), 1, `${name}: the limit is exact`)
     writes.count = 0

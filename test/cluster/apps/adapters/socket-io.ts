@@ -11,7 +11,7 @@ import { type Members, serve } from './support.js'
 /** Collects the clients' acknowledgements. socket.io never clears one of its timers, which would keep this process for a minute. */
 export function ask(clients: Pick<Server, 'timeout'>): Promise<string[]> {
   const original = setTimeout
-  Object.assign(globalThis, { setTimeout: (...given: Parameters<typeof original>) => original(...given).unref() })
+  Object.assign(globalThis, { setTimeout: (...args: Parameters<typeof original>) => original(...args).unref() })
   try {
     return clients.timeout(patienceMs).emitWithAck('ask')
   } finally {

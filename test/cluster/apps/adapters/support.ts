@@ -23,9 +23,9 @@ export class WriteCount {
   on({ kv }: Peer): { readonly kv: KV } {
     const counted = (['put', 'delete', 'increment', 'transaction'] as const).map((name) => [
       name,
-      (...given: unknown[]): unknown => {
+      (...args: unknown[]): unknown => {
         this.count++
-        return Reflect.apply(kv[name], kv, given)
+        return Reflect.apply(kv[name], kv, args)
       },
     ])
     return { kv: { ...kv, ...Object.fromEntries(counted) } }

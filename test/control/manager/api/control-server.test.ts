@@ -55,10 +55,10 @@ function follower(
 }
 
 t.test('a follower waits for a slow leader until the caller’s deadline', async (t) => {
-  const given: number[] = []
-  const server = follower([() => ({ version: 1 })], 'm2', given)
+  const input: number[] = []
+  const server = follower([() => ({ version: 1 })], 'm2', input)
   await server.call('kv.put', put, { ...head, deadlineMs: 30_000 })
-  t.same(given, [30_000])
+  t.same(input, [30_000])
 })
 
 t.test('a long call whose leader steps down goes on with the next leader', async (t) => {

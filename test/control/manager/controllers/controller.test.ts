@@ -20,9 +20,9 @@ function setUp() {
     listeners,
     rounds,
     start(spec: Partial<ControllerSpec>) {
-      const round: ControllerSpec['round'] = (given) => {
+      const round: ControllerSpec['round'] = (input) => {
         rounds.push(clock.now() / 1_000)
-        return spec.round?.(given)
+        return spec.round?.(input)
       }
       const loop = controllerLoop(deps, { name: 'test', wakeOn: ['node'], ...spec, round })
       loop.start()
@@ -111,7 +111,7 @@ for (const [name, fault] of Object.entries(faults))
   t.test(`${name} backs off, and is reported from 30 s until its success`, async (t) => {
     const { start, pass, rounds } = setUp()
     let round = fault
-    const { health } = start({ round: (given) => round(given) })
+    const { health } = start({ round: (input) => round(input) })
     await pass(31)
     t.equal(health.lastingError, undefined)
     await pass(31)

@@ -13,13 +13,13 @@ import { openHarness } from '../../../protocol/store/harness.js'
 
 const authority = await TestAuthority.make()
 
-async function desk(confirm: () => Promise<void> = async () => undefined, given?: Store) {
+async function desk(confirm: () => Promise<void> = async () => undefined, input?: Store) {
   const harness = await openHarness()
   const { cluster, access, dataKey } = authority
   await harness.submit({ op: 'cluster.found', id: cluster, access, settings: defaultClusterSettings })
   let wallMs = 1_000
   const server = new JoinServer({
-    store: given ?? harness.store,
+    store: input ?? harness.store,
     random: seededRandom(1),
     dataKey,
     wallMs: () => wallMs,

@@ -9,7 +9,7 @@ const conf = (voters: readonly number[], learners: readonly number[] = []) => ({
   autoLeave: false,
 })
 const caughtUp = { match: 100, recentActive: true }
-const view = (given: Partial<SuccessionView>): SuccessionView => ({
+const view = (input: Partial<SuccessionView>): SuccessionView => ({
   self: 1,
   conf: conf([1, 2, 3]),
   commitIndex: 100,
@@ -22,12 +22,12 @@ const view = (given: Partial<SuccessionView>): SuccessionView => ({
     { raftId: 2, node: 'b' },
     { raftId: 3, node: 'c' },
   ],
-  ...given,
+  ...input,
 })
 
 t.test('a leader that leaves for good hands over to a voter that stays, or makes one first', (t) => {
   const [two, three] = view({}).staying as [SuccessionView['staying'][0], SuccessionView['staying'][0]]
-  const rows: [name: string, given: Partial<SuccessionView>, step: unknown][] = [
+  const rows: [name: string, input: Partial<SuccessionView>, step: unknown][] = [
     ['the one with most of the log', {}, { type: 'hand-over', to: 3 }],
     ['not to one that stops as well', { staying: [two] }, { type: 'hand-over', to: 2 }],
     ['not to one that is silent', { responsive: new Set([1, 2]) }, { type: 'hand-over', to: 2 }],
@@ -52,6 +52,6 @@ t.test('a leader that leaves for good hands over to a voter that stays, or makes
       undefined,
     ],
   ]
-  for (const [name, given, step] of rows) t.strictSame(planSuccession(view(given)), step, name)
+  for (const [name, input, step] of rows) t.strictSame(planSuccession(view(input)), step, name)
   t.end()
 })

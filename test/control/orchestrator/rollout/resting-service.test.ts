@@ -13,7 +13,7 @@ function settled() {
 }
 
 t.test('a service rests until something happens to it', async (t) => {
-  const events: Record<string, (given: ReturnType<typeof settled>) => void> = {
+  const events: Record<string, (fixture: ReturnType<typeof settled>) => void> = {
     scale: ({ cluster, id }) => cluster.update(id, { replicas: 3 }),
     update: ({ cluster, id }) => cluster.update(id, { replicas: 2, task: { command: ['other'] } }),
     crash: ({ cluster, id }) => cluster.observe(cluster.running(id)[0]!, 'failed'),
@@ -21,10 +21,10 @@ t.test('a service rests until something happens to it', async (t) => {
     drain: ({ cluster, node }) => cluster.apply({ op: 'node.update', id: node, availability: 'drain' }),
   }
   for (const [name, happen] of Object.entries(events)) {
-    const given = settled()
-    t.ok(given.rests())
-    happen(given)
-    t.notOk(given.rests(), name)
+    const fixture = settled()
+    t.ok(fixture.rests())
+    happen(fixture)
+    t.notOk(fixture.rests(), name)
   }
 })
 

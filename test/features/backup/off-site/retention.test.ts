@@ -76,8 +76,8 @@ const sketches = fc.array(
 const keeps = fc.record({ last: fc.integer({ min: 1, max: 4 }), daily: fc.nat(5), weekly: fc.nat(3) })
 
 t.test('retention keeps its promises for any runs', async (t) => {
-  const property = fc.property(sketches, keeps, (given, keep) => {
-    const [runs, policy] = [runsOf(given), { cluster, wallMs, timezone: 'UTC', keep }]
+  const property = fc.property(sketches, keeps, (input, keep) => {
+    const [runs, policy] = [runsOf(input), { cluster, wallMs, timezone: 'UTC', keep }]
     const isGood = (run: ListedRun) => run.cluster === cluster && run.state === 'complete'
     const [expired, good] = [expiredRuns(runs, policy), runs.filter(isGood)]
     const kept = runs.filter((run) => !expired.includes(run))

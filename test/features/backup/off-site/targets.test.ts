@@ -35,8 +35,8 @@ t.test('a bad target is refused without being repeated', async (t) => {
     { sessionToken: 'hush\n' },
   ]
   const long = `s3://b1/${'hush'.repeat(250)}`
-  for (const given of [...[...urls, long].map((url) => ({ url })), ...others.map((s3) => ({ url: 's3://b1', s3 }))]) {
-    const error = t.throws(() => resolveTarget(given, env), { code: 'ERR_SKEIN_INVALID_OPTION' })
+  for (const input of [...[...urls, long].map((url) => ({ url })), ...others.map((s3) => ({ url: 's3://b1', s3 }))]) {
+    const error = t.throws(() => resolveTarget(input, env), { code: 'ERR_SKEIN_INVALID_OPTION' })
     t.notMatch(inspect(error), 'hush')
   }
   const property = fc.property(fc.constantFrom('s3://b1/', 'file:///', ''), fc.string({ unit: 'binary' }), (start, rest) => {

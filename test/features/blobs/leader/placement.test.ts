@@ -82,8 +82,8 @@ t.test('a blob store is corrected, but nothing is collected while a restore lack
 })
 
 t.test('doctor names what is lost, and what has one copy where two could be', async (t) => {
-  const describe = async (...given: Parameters<typeof tablesOf>) =>
-    (await findCopies({ checkBlobs: async () => reportBlobs(tablesOf(...given)) }, {})).map(({ text }) => text)
+  const describe = async (...args: Parameters<typeof tablesOf>) =>
+    (await findCopies({ checkBlobs: async () => reportBlobs(tablesOf(...args)) }, {})).map(({ text }) => text)
   const blobs = { x: { holders: ['c'] }, y: { holders: ['a', 'c'] }, z: { holders: ['a', 'b'] }, loose: {} }
   t.strictSame(await describe({ a: {}, b: {}, c: down }, blobs), [
     'no node that is up holds image x',

@@ -201,7 +201,7 @@ t.test('no value of a key makes the reader throw', async () => {
     fc.property(
       fc.constantFrom(...keys.split(' ')),
       value,
-      (name, given) => web(`${name}: ${JSON.stringify(given)}`).services.length === 1,
+      (name, input) => web(`${name}: ${JSON.stringify(input)}`).services.length === 1,
     ),
   )
 })

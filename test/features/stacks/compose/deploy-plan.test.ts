@@ -8,7 +8,7 @@ const spec = (name: string, more: Partial<ServiceSpec> = {}, stack = 'shop'): Se
   task: { command: ['x'] },
   ...more,
 })
-const service = (given: ServiceSpec) => ({ name: given.name, spec: given })
+const service = (inputSpec: ServiceSpec) => ({ name: inputSpec.name, spec: inputSpec })
 const names = (plan: ReturnType<typeof deployPlan>) => ({
   create: plan.create.map(({ name }) => name),
   update: plan.update.map(({ spec: { name } }) => name),
@@ -72,7 +72,7 @@ t.test('reordering an unordered list is no change, and an update keeps the curre
       placement: { constraints: networks.map((each) => `node.labels.${each} == 1`) },
     })
   const before = [service(inOrder(['front', 'back']))]
-  const deployed = (given: ServiceSpec) => deployPlan(before, { name: 'shop', services: [given] })
+  const deployed = (inputSpec: ServiceSpec) => deployPlan(before, { name: 'shop', services: [inputSpec] })
   t.strictSame(names(deployed(inOrder(['back', 'front']))).unchanged, ['shop_a'])
   t.strictSame(deployed(inOrder(['back', 'front'], 'y')).update[0]?.spec, inOrder(['front', 'back'], 'y'))
   t.strictSame(names(deployed(inOrder(['back']))).update, ['shop_a'])

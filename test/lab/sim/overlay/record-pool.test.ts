@@ -26,10 +26,10 @@ t.test('the pool returns an equal record, and the same object for a copy', async
     fc.assert(
       fc.property(fc.array(record, { minLength: 1, maxLength: 40 }), (records) => {
         const pool = new RecordPool(4)
-        return records.every((given) => {
-          const shared = pool.share(given)
-          const copy = { ...given, accusations: given.accusations.map((each) => ({ ...each })) }
-          const isEqual = JSON.stringify(shared) === JSON.stringify(copy) && shared.profile === given.profile
+        return records.every((input) => {
+          const shared = pool.share(input)
+          const copy = { ...input, accusations: input.accusations.map((each) => ({ ...each })) }
+          const isEqual = JSON.stringify(shared) === JSON.stringify(copy) && shared.profile === input.profile
           return isEqual && pool.share(copy) === shared
         })
       }),

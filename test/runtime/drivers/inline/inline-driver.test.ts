@@ -50,8 +50,8 @@ testDriver(t, {
     const driver = inlineDriver({ functions })
     return {
       ...driver,
-      async prepare(...given) {
-        const unit = await driver.prepare(...given).catch(() => Promise.reject(new Error('introuvable')))
+      async prepare(...args) {
+        const unit = await driver.prepare(...args).catch(() => Promise.reject(new Error('introuvable')))
         const wait = unit.wait.bind(unit)
         return Object.assign(unit, { wait: () => wait().then(({ code }) => ({ code, why: 'fini' })) })
       },
@@ -109,8 +109,8 @@ t.test('a function receives its task identity and its arguments', async (t) => {
 t.test('a function that fails after it was abandoned does not harm the host', async (t) => {
   let fail: ((error: Error) => void) | undefined
   let context: Parameters<InlineFunction>[0] | undefined
-  const work: InlineFunction = (given) => {
-    context = given
+  const work: InlineFunction = (input) => {
+    context = input
     return new Promise<void>((_, reject) => {
       fail = reject
     })

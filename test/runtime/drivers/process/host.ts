@@ -28,6 +28,6 @@ console.log(JSON.stringify({ lines }))
 // Tasks keep the event loop alive; only a signal ends this.
 
 function task(id: string, command: readonly string[]): Assigned {
-  const given = new Map(Object.entries(secrets ?? {}).map(([name, text]) => [name, Buffer.from(text)]))
-  return assigned({ command }, { id, service: 'host', slot: '1', secrets: given })
+  const input = new Map(Object.entries(secrets ?? {}).map(([name, text]) => [name, Buffer.from(text)]))
+  return assigned({ command }, { id, service: 'host', slot: '1', secrets: input })
 }

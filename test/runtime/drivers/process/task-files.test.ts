@@ -60,15 +60,15 @@ function opened(t: { teardown(act: () => unknown): void }, dir?: string): Runtim
 }
 
 t.test('a task finds its secrets as files that nobody else may read, and they go when it ends', async (t) => {
-  const given = secret()
-  const unit = await opened(t, t.testdir()).prepare(task(waiting, given), never)
+  const input = secret()
+  const unit = await opened(t, t.testdir()).prepare(task(waiting, input), never)
   await unit.start(never)
   const dir = await lineOf(unit)
   t.same(readdirSync(dir), ['password'])
   t.equal(readFileSync(join(dir, 'password'), 'utf8'), 'hunter2')
   t.equal(statSync(join(dir, 'password')).mode & 0o777, 0o400)
   for (const each of [dir, dirname(dir), dirname(dirname(dir))]) t.equal(statSync(each).mode & 0o777, 0o700)
-  t.same(given.get('password'), Buffer.alloc(7), 'the copy in memory is overwritten')
+  t.same(input.get('password'), Buffer.alloc(7), 'the copy in memory is overwritten')
   if (existsSync('/dev/shm') && isLinux) t.ok(dir.startsWith('/dev/shm/'), 'not on a disk')
   await unit.stop(10_000)
   t.notOk(existsSync(dir))

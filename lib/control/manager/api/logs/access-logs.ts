@@ -56,9 +56,9 @@ export async function* accessLogs(
     void Promise.all(pumps.values()).then(() => lines.end())
     const all = await sorted(lines, asked.tail, ({ node }) => node)
     const wanted = Math.min(all.length, request.tail ?? all.length)
-    const given = isSearch(request) ? Math.min(wanted, searchLimit.lines) : wanted
-    yield* all.slice(all.length - given)
-    if (given < wanted) yield cutLine(request)
+    const lineLimit = isSearch(request) ? Math.min(wanted, searchLimit.lines) : wanted
+    yield* all.slice(all.length - lineLimit)
+    if (lineLimit < wanted) yield cutLine(request)
     else if (request.coverage && wanted < all.length) yield tailedLine(request)
   } finally {
     unsubscribe()

@@ -35,8 +35,8 @@ export function rejectEndState(view: View, tenant: Namespace, change: CheckedCha
     networks.map(({ name }) => ({ name, more: 1 })),
   )
   for (const kind of ['secret', 'config'] as const) rejectPayloads(view, tenant.name, kind, change[`${kind}s`] ?? [])
-  const written = services.map((given) => {
-    const { spec, resolved } = resolveServiceSpec(given)
+  const written = services.map((inputSpec) => {
+    const { spec, resolved } = resolveServiceSpec(inputSpec)
     const id = view.serviceByName(spec.name, tenant.name)?.id
     const scoped = { ...resolved, task: { ...resolved.task, ...scopedIn(view, tenant.name) } }
     return { id: id ?? '', name: spec.name, spec, resolved: scoped, growth: growthOf(view, tenant, id, spec, resolved) }
@@ -107,8 +107,8 @@ export function forecastOf(
   // From level 7 the record also lists each service, and about one step for each change.
   const listed = levelOf(view.cluster) < submissionLevel ? 0 : 2 * (services.length + removed.length) + 1
   let comingBytes = (removed.length + listed) * entryBytes
-  for (const given of services) {
-    const { spec, resolved } = resolveServiceSpec(given)
+  for (const inputSpec of services) {
+    const { spec, resolved } = resolveServiceSpec(inputSpec)
     ends.set(spec.name, demandOf(view, tenant, spec, resolved))
     const { digest, sizeBytes } = measured(spec)
     comingBytes += 2 * entryBytes + (view.releasedSpec(of, digest) === undefined ? sizeBytes : 0)

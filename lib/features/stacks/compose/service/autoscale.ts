@@ -32,7 +32,7 @@ const readKeys = mapOf({
 
 export function readAutoscale(field: Field, findings: Findings): Autoscale | undefined {
   const before = findings.problems.length
-  const given = readKeys(field, findings)
+  const declared = readKeys(field, findings)
   const {
     min = 1,
     max,
@@ -41,7 +41,7 @@ export function readAutoscale(field: Field, findings: Findings): Autoscale | und
     down_after: downAfterMs,
     wake_timeout: wakeTimeoutMs,
     ...rest
-  } = given
+  } = declared
   if (findings.problems.length > before) return undefined
   if (max === undefined) return recordError(field, 'missing `max`, the most replicas', findings)
   return { min, max, ...rest, ...defined({ requestsPerSecond, downAfterMs, wakeTimeoutMs }) }

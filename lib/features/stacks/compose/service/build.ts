@@ -24,9 +24,9 @@ export function readBuild(field: Field, { variables, lines }: FileContext, findi
     },
     knownBuildKeys,
   )
-  const given: ReturnType<typeof readKeys> =
+  const declared: ReturnType<typeof readKeys> =
     field.source.kind === 'map' ? readKeys(field, findings) : defined({ context: readText(field, findings) })
-  const { context = '.', dockerfile_inline: dockerfileInline, no_cache: noCache, ...rest } = given
+  const { context = '.', dockerfile_inline: dockerfileInline, no_cache: noCache, ...rest } = declared
   if (/^(?:\w+:\/\/|git@)/.test(context)) return report(field, 'only local directories are built; clone the repository', findings)
   return {
     context: resolve(lines.dirOf(fieldAt(field, 'context').line), context),

@@ -93,31 +93,33 @@ export function containerKeys(context: FileContext) {
 }
 
 /** The settings that follow from single keys. The entrypoint, labels and aliases depend on the rest of the stack. */
-export function containerSettings(given: ContainerValues): ContainerSettings {
+export function containerSettings(declared: ContainerValues): ContainerSettings {
   return defined({
-    platform: given.platform,
-    user: given.user,
-    groups: given.group_add,
-    hostname: given.hostname,
-    init: given.init,
-    tty: given.tty,
-    openStdin: given.stdin_open,
-    readOnly: given.read_only,
-    privileged: given.privileged,
-    capAdd: given.cap_add,
-    capDrop: given.cap_drop,
-    securityOptions: given.security_opt,
-    sysctls: given.sysctls,
-    ulimits: given.ulimits,
-    hosts: given.extra_hosts,
-    dns: unlessEmpty(defined({ servers: given.dns, search: given.dns_search, options: given.dns_opt })),
-    devices: given.devices?.some(isCdiName) ? unlessEmpty(given.devices.filter((each) => !isCdiName(each))) : given.devices,
-    cdiDevices: unlessEmpty(given.devices?.filter(isCdiName)),
-    shmBytes: given.shm_size || undefined,
-    oomScoreAdj: given.oom_score_adj,
-    logging: unlessEmpty(given.logging),
-    pidMode: given.pid,
-    ipcMode: given.ipc,
+    platform: declared.platform,
+    user: declared.user,
+    groups: declared.group_add,
+    hostname: declared.hostname,
+    init: declared.init,
+    tty: declared.tty,
+    openStdin: declared.stdin_open,
+    readOnly: declared.read_only,
+    privileged: declared.privileged,
+    capAdd: declared.cap_add,
+    capDrop: declared.cap_drop,
+    securityOptions: declared.security_opt,
+    sysctls: declared.sysctls,
+    ulimits: declared.ulimits,
+    hosts: declared.extra_hosts,
+    dns: unlessEmpty(defined({ servers: declared.dns, search: declared.dns_search, options: declared.dns_opt })),
+    devices: declared.devices?.some(isCdiName)
+      ? unlessEmpty(declared.devices.filter((each) => !isCdiName(each)))
+      : declared.devices,
+    cdiDevices: unlessEmpty(declared.devices?.filter(isCdiName)),
+    shmBytes: declared.shm_size || undefined,
+    oomScoreAdj: declared.oom_score_adj,
+    logging: unlessEmpty(declared.logging),
+    pidMode: declared.pid,
+    ipcMode: declared.ipc,
   })
 }
 

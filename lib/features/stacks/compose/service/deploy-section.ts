@@ -83,17 +83,22 @@ const readComposeCondition: typeof readCondition = (field, findings) => {
 }
 
 function readRestart(field: Field, condition: typeof readCondition, findings: Findings): RestartPolicy {
-  const given = mapOf({
+  const declared = mapOf({
     condition,
     delay: readDuration,
     max_attempts: readCount,
     window: readDuration,
   })(field, findings)
-  return defined({ when: given.condition, delayMs: given.delay, attemptsMax: given.max_attempts, windowMs: given.window })
+  return defined({
+    when: declared.condition,
+    delayMs: declared.delay,
+    attemptsMax: declared.max_attempts,
+    windowMs: declared.window,
+  })
 }
 
 function readPlacement(field: Field, findings: Findings): Placement {
-  const given = mapOf({
+  const declared = mapOf({
     constraints: readTexts,
     preferences: listOf((item) => mapOf({ spread: readText })(item, findings).spread, 'a list of `spread: node.labels.NAME`'),
     max_replicas_per_node: readCount,
@@ -103,13 +108,13 @@ function readPlacement(field: Field, findings: Findings): Placement {
     'x-skein-apart-from': oneOrListOf(readText),
   })(field, findings)
   return defined({
-    constraints: given.constraints,
-    spread: given.preferences,
-    maxPerNode: given.max_replicas_per_node,
-    strategy: given['x-skein-strategy'],
-    rebalance: given['x-skein-rebalance'] || undefined,
-    with: given['x-skein-with'],
-    apartFrom: given['x-skein-apart-from'],
+    constraints: declared.constraints,
+    spread: declared.preferences,
+    maxPerNode: declared.max_replicas_per_node,
+    strategy: declared['x-skein-strategy'],
+    rebalance: declared['x-skein-rebalance'] || undefined,
+    with: declared['x-skein-with'],
+    apartFrom: declared['x-skein-apart-from'],
   })
 }
 
@@ -136,17 +141,17 @@ function policyReader<Action extends string, Canary>(readAction: Reader<Action>,
     'x-skein-canary': readOwnCanary,
   })
   return (field: Field, findings: Findings) => {
-    const given = readKeys(field, findings)
+    const declared = readKeys(field, findings)
     return defined({
-      parallelism: given.parallelism,
-      delayMs: given.delay,
-      order: given.order,
-      onFailure: given.failure_action,
-      monitorMs: given.monitor,
-      maxFailureRatio: given.max_failure_ratio,
-      progressDeadlineMs: given['x-skein-progress-deadline'],
-      skipPortCheck: given['x-skein-skip-port-check'],
-      canary: given['x-skein-canary'],
+      parallelism: declared.parallelism,
+      delayMs: declared.delay,
+      order: declared.order,
+      onFailure: declared.failure_action,
+      monitorMs: declared.monitor,
+      maxFailureRatio: declared.max_failure_ratio,
+      progressDeadlineMs: declared['x-skein-progress-deadline'],
+      skipPortCheck: declared['x-skein-skip-port-check'],
+      canary: declared['x-skein-canary'],
     })
   }
 }

@@ -50,9 +50,9 @@ const readReadyKeys = mapOf({
 })
 
 export function readReady(field: Field, findings: Findings): ReadyCheck | undefined {
-  const given = readReadyKeys(field, findings)
-  const { test, http = given['x-skein-http'], tcp = given['x-skein-tcp'], interval, timeout, retries } = given
-  if (given.disable === true || test === 'none') return undefined
+  const declared = readReadyKeys(field, findings)
+  const { test, http = declared['x-skein-http'], tcp = declared['x-skein-tcp'], interval, timeout, retries } = declared
+  if (declared.disable === true || test === 'none') return undefined
   return defined({ command: test, http: http && { path: '/', ...http }, tcp, intervalMs: interval, timeoutMs: timeout, retries })
 }
 

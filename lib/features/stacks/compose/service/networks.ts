@@ -60,21 +60,21 @@ const readDefinition = mapOf(
 /** Reads the top-level `networks` key. Services earlier in the file may refer to it. */
 export function readStackNetworks(root: Source, stack: string, findings: Findings): StackNetworks {
   const networks = definitionsOf(root, 'networks', findings).map((field) => {
-    const given = isNothing(field.source) ? {} : readDefinition(field, findings)
-    const { name, isExternal } = identityOf(given, field.key.replaceAll('.', '-'), stack)
+    const declared = isNothing(field.source) ? {} : readDefinition(field, findings)
+    const { name, isExternal } = identityOf(declared, field.key.replaceAll('.', '-'), stack)
     const engine = unlessEmpty(
-      defined({ internal: given.internal || undefined, subnet: given.ipam?.config, driverOptions: given.driver_opts }),
+      defined({ internal: declared.internal || undefined, subnet: declared.ipam?.config, driverOptions: declared.driver_opts }),
     )
-    const { 'x-skein-routed': routed, driver } = given
+    const { 'x-skein-routed': routed, driver } = declared
     if (routed) {
       const key = fieldAt(field, 'x-skein-routed')
       if (name === defaultNetwork.name || name === 'host') recordError(key, `the network ${name} cannot be routed`, findings)
       else askModel(key, () => checkRoutedEngine(engine), findings)
     }
-    const brought = { name, labels: { ...given.labels, [namespaceLabel]: stack }, ...defined({ engine, routed }) }
+    const brought = { name, labels: { ...declared.labels, [namespaceLabel]: stack }, ...defined({ engine, routed }) }
     return [
       field.key,
-      { name, brought: isExternal ? undefined : brought, routed, driver, isAttachable: given.attachable === true },
+      { name, brought: isExternal ? undefined : brought, routed, driver, isAttachable: declared.attachable === true },
     ] as const
   })
   return new Map(networks)

@@ -55,7 +55,7 @@ function readDefinition(
   const before = findings.problems.length
   const noDriver = (child: Field) =>
     recordError(child, `the cluster stores ${kind}s itself; give \`file\` or \`external: true\``, findings)
-  const given = mapOf({
+  const declared = mapOf({
     ...identityKeys,
     ...originKeys(context),
     labels: readLabels,
@@ -68,17 +68,17 @@ function readDefinition(
         findings,
       ),
   })(field, findings)
-  const { name, isExternal } = identityOf(given, field.key, context.stack)
+  const { name, isExternal } = identityOf(declared, field.key, context.stack)
   if (findings.problems.length > before) return { name, payload: undefined }
   askModel(fieldAt(field, 'name'), () => checkPayloadName(name, ''), findings)
-  askModel(fieldAt(field, 'labels'), () => checkLabels(given.labels ?? {}, ''), findings)
-  const [origin, second] = [given.file, given.content, given.environment].filter((each) => each !== undefined)
+  askModel(fieldAt(field, 'labels'), () => checkLabels(declared.labels ?? {}, ''), findings)
+  const [origin, second] = [declared.file, declared.content, declared.environment].filter((each) => each !== undefined)
   if (second !== undefined)
     recordError(second.at, 'it can have only one source; set only one of `file`, `content` and `environment`', findings)
   else if (origin !== undefined && isExternal)
     recordError(origin.at, `the cluster has an external ${kind} already; keep one of the two`, findings)
   else if (origin !== undefined)
-    return { name, payload: { name, labels: { ...given.labels, [namespaceLabel]: context.stack }, ...origin } }
+    return { name, payload: { name, labels: { ...declared.labels, [namespaceLabel]: context.stack }, ...origin } }
   else if (!isExternal) recordError(field, 'it has no source; set `file`, `content` or `external: true`', findings)
   return { name, payload: undefined }
 }
@@ -121,8 +121,8 @@ export function usesOf<Kind extends PayloadKind>(
 ): Reader<readonly (string | Uses[Kind])[]> {
   const readLongForm = driver.runsContainer ? readContainerUse : readProcessUse
   return listOf((item, findings) => {
-    const given: ReturnType<typeof readLongForm> = item.source.kind === 'map' ? readLongForm(item, findings) : { source: item }
-    const { source, target, ...access } = given
+    const declared: ReturnType<typeof readLongForm> = item.source.kind === 'map' ? readLongForm(item, findings) : { source: item }
+    const { source, target, ...access } = declared
     if (source === undefined)
       return recordError(fieldAt(item, 'source'), `missing; name one of the ${kind}s of the top level`, findings)
     const key = readText(source, findings)

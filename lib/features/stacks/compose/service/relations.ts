@@ -24,7 +24,7 @@ interface Related {
   /** The name in the cluster. */
   readonly name: string
   readonly field: Field
-  readonly given: {
+  readonly declared: {
     readonly depends_on?: readonly Dependency[]
     readonly links?: readonly string[]
     readonly deploy?: { readonly placement?: Placement }
@@ -65,12 +65,12 @@ export function withRelations<Service extends Related>(
       { ...service, ...placementOf(service, names, findings), dependsOn: [], aliases: [], isAwaited: false },
     ]),
   )
-  for (const { given, dependsOn } of byKey.values()) {
-    for (const link of given.links ?? []) {
+  for (const { declared, dependsOn } of byKey.values()) {
+    for (const link of declared.links ?? []) {
       const [key = '', alias = key] = link.split(':')
       byKey.get(key)?.aliases.push(alias)
     }
-    for (const { key, condition, isRequired, at } of given.depends_on ?? []) {
+    for (const { key, condition, isRequired, at } of declared.depends_on ?? []) {
       const other = byKey.get(key)
       if (other !== undefined) {
         dependsOn.push({ service: other.name, condition, ...(!isRequired && { required: false }) })
@@ -90,7 +90,7 @@ export function withRelations<Service extends Related>(
   const [first] = cycle
   if (first !== undefined) {
     const keys = cycle.map(({ key }) => key)
-    const next = first.given.depends_on?.find(({ key }) => key === keys[1])
+    const next = first.declared.depends_on?.find(({ key }) => key === keys[1])
     const at = next?.at ?? fieldAt(first.field, 'deploy', 'placement', 'x-skein-with')
     recordError(at, `dependency cycle: ${keys.join(' → ')}; remove one of these dependencies`, findings)
   }
@@ -99,11 +99,11 @@ export function withRelations<Service extends Related>(
 
 /** A name that is no service of the file is a name in the cluster, such as that of another stack's service. */
 function placementOf(
-  { given, field }: Related,
+  { declared, field }: Related,
   names: ReadonlyMap<string, string>,
   findings: Findings,
 ): Pick<Relations, 'placement'> {
-  const placement = given.deploy?.placement
+  const placement = declared.deploy?.placement
   if (placement === undefined) return {}
   const named = (keys: readonly string[] | undefined, at: string) =>
     keys?.map((key) => {

@@ -35,41 +35,44 @@ export function specOf(
   middlewares: Middlewares,
   findings: Findings,
 ): ServiceSpec {
-  const { name, given, driver, field } = service
-  const { deploy = {} } = given
+  const { name, declared, driver, field } = service
+  const { deploy = {} } = declared
   const task: TaskTemplate = {
     ...(driver.runsContainer ? containerTask(service, context, findings) : commandTask(service, context, findings)),
     ...defined({
-      driver: given['x-skein-driver'],
-      env: given.environment,
+      driver: declared['x-skein-driver'],
+      env: declared.environment,
       // No spec of a stack that is given as text may name a folder that a client would read.
-      files: context.enclosure === undefined ? given['x-skein-files'] : undefined,
-      workingDir: given.working_dir,
-      secrets: given.secrets,
-      configs: given.configs,
-      health: given.healthcheck,
-      ...plainTaskFields(given),
+      files: context.enclosure === undefined ? declared['x-skein-files'] : undefined,
+      workingDir: declared.working_dir,
+      secrets: declared.secrets,
+      configs: declared.configs,
+      health: declared.healthcheck,
+      ...plainTaskFields(declared),
       resources: resourcesOf(service, findings),
     }),
   }
   checkTemplates(task, service, findings)
   // Compose has no jobs. There, a service is known to end only because another service waits for that.
   const isJob = service.isAwaited && driver.runsContainer && !deploy.update_config && !deploy.rollback_config
-  const implied = defined({ mode: isJob ? 'replicated-job' : undefined, replicas: given.scale })
+  const implied = defined({ mode: isJob ? 'replicated-job' : undefined, replicas: declared.scale })
   const mode = modeOf({ ...implied, ...deploy }, fieldAt(field, 'deploy'), findings)
   const minRunning = deploy['x-skein-min-running']
-  const autoscale = deploy['x-skein-autoscale'] ?? given['x-skein-autoscale']
+  const autoscale = deploy['x-skein-autoscale'] ?? declared['x-skein-autoscale']
   const ignoresReplicas = autoscale !== undefined && mode?.replicas !== undefined
   if (ignoresReplicas)
     warn(fieldAt(field, 'deploy', 'replicas'), 'ignored, because `x-skein-autoscale` chooses the count', findings)
-  if (given['x-skein-snapshots'] !== undefined && given['x-skein-backup']?.snapshots !== undefined)
+  if (declared['x-skein-snapshots'] !== undefined && declared['x-skein-backup']?.snapshots !== undefined)
     warn(fieldAt(field, 'x-skein-backup', 'cron'), 'ignored, because `x-skein-snapshots` sets the schedule', findings)
   return {
     name,
     labels: {
       ...deploy.labels,
-      ...defined({ [imageLabel]: given.image, [builtContainerLabel]: context.containers?.has(service.key) ? 'true' : undefined }),
-      ...(given['x-skein-reuse-container'] === false && { [reuseLabel]: 'false' }),
+      ...defined({
+        [imageLabel]: declared.image,
+        [builtContainerLabel]: context.containers?.has(service.key) ? 'true' : undefined,
+      }),
+      ...(declared['x-skein-reuse-container'] === false && { [reuseLabel]: 'false' }),
       [namespaceLabel]: context.stack,
     },
     task,
@@ -79,64 +82,64 @@ export function specOf(
       placement: service.placement,
       restart: restartOf(service, findings) ?? (service.isAwaited && !mode?.job ? noRestart(service, findings) : undefined),
       ports: portsOf(service, task, findings),
-      routes: unlessEmpty(given['x-skein-routes'] ?? traefikRoutes(service, middlewares, findings)),
+      routes: unlessEmpty(declared['x-skein-routes'] ?? traefikRoutes(service, middlewares, findings)),
       endpointMode: deploy.endpoint_mode,
-      drainMs: given['x-skein-drain'],
+      drainMs: declared['x-skein-drain'],
       priority: deploy['x-skein-priority'],
       update: unlessEmpty(deploy.update_config),
       rollback: unlessEmpty(deploy.rollback_config),
       availability: minRunning === undefined ? undefined : { minRunning },
       dependsOn: unlessEmpty(service.dependsOn),
-      preDeploy: given['x-skein-pre-deploy'],
-      backup: given['x-skein-snapshots'] ?? given['x-skein-backup']?.snapshots,
-      backupModes: mountBackupsOf(given['x-skein-backup'] ?? {}, task.mounts ?? [], context.volumes, findings),
+      preDeploy: declared['x-skein-pre-deploy'],
+      backup: declared['x-skein-snapshots'] ?? declared['x-skein-backup']?.snapshots,
+      backupModes: mountBackupsOf(declared['x-skein-backup'] ?? {}, task.mounts ?? [], context.volumes, findings),
     }),
   }
 }
 
 /** The other container is often a VPN. On the stack's default network, the task's traffic would bypass it. */
-function networkModeOf({ network_mode: mode, networks }: FileService['given']): 'host' | 'none' | undefined {
+function networkModeOf({ network_mode: mode, networks }: FileService['declared']): 'host' | 'none' | undefined {
   if (mode !== 'shared') return mode
   return unlessEmpty(networks) === undefined ? 'none' : undefined
 }
 
 function containerTask(service: FileService & Relations, { stack, networks }: FileContext, findings: Findings): TaskTemplate {
-  const { key, name, given, field } = service
-  if (given.image === undefined && given.build === undefined && entryOf(field.source, 'image') === undefined)
+  const { key, name, declared, field } = service
+  if (declared.image === undefined && declared.build === undefined && entryOf(field.source, 'image') === undefined)
     recordError(fieldAt(field, 'image'), 'missing; give `image`, or `build` with a local directory', findings)
-  const uses = unlessEmpty(given.networks) ?? [{ name: defaultNetworkOf(networks, stack, service.driver), aliases: [] }]
+  const uses = unlessEmpty(declared.networks) ?? [{ name: defaultNetworkOf(networks, stack, service.driver), aliases: [] }]
   // Swarm has no `network_mode`. Its files join the engine's network `host` instead.
-  const networkMode = networkModeOf(given) ?? (uses.some((use) => use.name === 'host') ? 'host' : undefined)
+  const networkMode = networkModeOf(declared) ?? (uses.some((use) => use.name === 'host') ? 'host' : undefined)
   const joined = networkMode === undefined ? uses : []
-  const hostNames = [key, given.container_name ?? key, ...service.aliases]
+  const hostNames = [key, declared.container_name ?? key, ...service.aliases]
   const aliases = Object.fromEntries(joined.map((use) => [use.name, [...new Set([...use.aliases, ...hostNames])]]))
   return defined({
-    image: given.image ?? name.toLowerCase(),
-    command: unlessEmpty(given.command),
+    image: declared.image ?? name.toLowerCase(),
+    command: unlessEmpty(declared.command),
     networks: unlessEmpty(Object.keys(aliases)),
-    mounts: mountsOf(given),
+    mounts: mountsOf(declared),
     container: {
-      ...containerSettings(given),
-      ...defined({ entrypoint: given.entrypoint, networkMode, aliases: unlessEmpty(aliases) }),
-      labels: { ...given.label_file, ...given.labels, [namespaceLabel]: stack },
+      ...containerSettings(declared),
+      ...defined({ entrypoint: declared.entrypoint, networkMode, aliases: unlessEmpty(aliases) }),
+      labels: { ...declared.label_file, ...declared.labels, [namespaceLabel]: stack },
     },
   })
 }
 
-function mountsOf({ volumes = [], tmpfs = [] }: FileService['given']): TaskTemplate['mounts'] {
+function mountsOf({ volumes = [], tmpfs = [] }: FileService['declared']): TaskTemplate['mounts'] {
   return unlessEmpty(lastPerTarget([...volumes, ...tmpfs]))
 }
 
 /** The task of a driver that runs no image. */
 function commandTask(service: FileService, { stack, networks }: FileContext, findings: Findings): TaskTemplate {
-  const { given, driver } = service
-  const command = unlessEmpty([...(given.entrypoint ?? []), ...(given.command ?? [])])
+  const { declared, driver } = service
+  const command = unlessEmpty([...(declared.entrypoint ?? []), ...(declared.command ?? [])])
   if (command === undefined && !driver.images) requireCommand(service, findings)
-  const named = given.networks?.map(({ name }) => name)
+  const named = declared.networks?.map(({ name }) => name)
   const usual = defaultNetworkOf(networks, stack, driver)
   return defined({
     command,
-    mounts: mountsOf(given),
+    mounts: mountsOf(declared),
     networks: usual === defaultNetwork.name ? named : (unlessEmpty(named) ?? [usual]),
   })
 }
@@ -158,8 +161,8 @@ function requireCommand({ field, driver }: FileService, findings: Findings): voi
   recordError(at, `missing: ${because}; give \`command\`, as \`${example}\``, findings)
 }
 
-function resourcesOf({ given, driver, field }: FileService, findings: Findings): TaskTemplate['resources'] {
-  const { limits, reservations } = given.deploy?.resources ?? {}
+function resourcesOf({ declared, driver, field }: FileService, findings: Findings): TaskTemplate['resources'] {
+  const { limits, reservations } = declared.deploy?.resources ?? {}
   if (limits !== undefined && !driver.limits)
     warn(
       fieldAt(field, 'deploy', 'resources', 'limits'),
@@ -170,19 +173,19 @@ function resourcesOf({ given, driver, field }: FileService, findings: Findings):
   const amount = (value = 0): number | undefined => (value > 0 ? Math.max(value, 0.001) : undefined)
   const reserve = defined({
     cpus: amount(reservations?.cpus),
-    memoryBytes: amount(reservations?.memory ?? given.mem_reservation),
-    generic: genericOf(reservations?.generic_resources, reservations?.devices, given.gpus),
+    memoryBytes: amount(reservations?.memory ?? declared.mem_reservation),
+    generic: genericOf(reservations?.generic_resources, reservations?.devices, declared.gpus),
   })
   const limit = defined({
-    cpus: amount(limits?.cpus ?? given.cpus),
-    memoryBytes: amount(limits?.memory ?? given.mem_limit),
-    pids: amount(limits?.pids ?? given.pids_limit),
+    cpus: amount(limits?.cpus ?? declared.cpus),
+    memoryBytes: amount(limits?.memory ?? declared.mem_limit),
+    pids: amount(limits?.pids ?? declared.pids_limit),
   })
   return unlessEmpty(defined({ reserve: unlessEmpty(reserve), limit: unlessEmpty(limit) }))
 }
 
-function restartOf({ given, driver, field }: FileService, findings: Findings): RestartPolicy | undefined {
-  const policy = given.deploy?.restart_policy ?? given.restart
+function restartOf({ declared, driver, field }: FileService, findings: Findings): RestartPolicy | undefined {
+  const policy = declared.deploy?.restart_policy ?? declared.restart
   const { attemptsMax = 0, windowMs = 0, ...unlimited } = policy ?? {}
   const delayMs = policy?.delayMs ?? specFields.restart.fields.delayMs.default
   if (!driver.runsContainer || windowMs === 0 || windowMs > attemptsMax * delayMs) return policy
@@ -192,8 +195,8 @@ function restartOf({ given, driver, field }: FileService, findings: Findings): R
   return unlimited
 }
 
-function portsOf({ given, driver, field }: FileService, task: TaskTemplate, findings: Findings): readonly Port[] | undefined {
-  const { ports = [], deploy: { replicas = 1, placement } = {} } = given
+function portsOf({ declared, driver, field }: FileService, task: TaskTemplate, findings: Findings): readonly Port[] | undefined {
+  const { ports = [], deploy: { replicas = 1, placement } = {} } = declared
   if (ports.length === 0) return undefined
   const at = fieldAt(field, 'ports')
   const networkMode = task.container?.networkMode

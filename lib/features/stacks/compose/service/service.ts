@@ -45,7 +45,7 @@ export interface FileService {
   readonly name: string
   readonly field: Field
   readonly driver: FileDriver
-  readonly given: Values<ReturnType<typeof commonKeys> & ReturnType<typeof containerKeys>>
+  readonly declared: Values<ReturnType<typeof commonKeys> & ReturnType<typeof containerKeys>>
 }
 
 /**
@@ -96,8 +96,8 @@ export function readService(
   const common = commonKeys(driver, context)
   const forContainers = containerKeys(context)
   if (driver.runsContainer) {
-    const given = mapOf({ ...common, ...forContainers }, knownServiceKeys)(field, findings)
-    return { key, name: serviceName(context.stack, key), field, driver, given }
+    const declared = mapOf({ ...common, ...forContainers }, knownServiceKeys)(field, findings)
+    return { key, name: serviceName(context.stack, key), field, driver, declared }
   }
   const reasons = Object.fromEntries(
     Object.keys(forContainers).map((name) => [name, `the ${driver.name} driver runs \`command\` without it`]),
@@ -105,8 +105,8 @@ export function readService(
   // A driver that declares nothing gets mounts only together with an image.
   const { volumes, tmpfs, 'x-skein-send': send } = forContainers
   const keys = driver.mounts && !driver.isAssumed ? { ...common, volumes, tmpfs, 'x-skein-send': send } : common
-  const given = mapOf(keys, { ...knownServiceKeys, ...reasons, ...processRemedies })(field, findings)
-  return { key, name: `${context.stack}_${key}`, field, driver, given }
+  const declared = mapOf(keys, { ...knownServiceKeys, ...reasons, ...processRemedies })(field, findings)
+  return { key, name: `${context.stack}_${key}`, field, driver, declared }
 }
 
 /** Compose allows dots in a name, and the cluster does not. A container keeps the original as a host name. */

@@ -27,8 +27,8 @@ export const plainTaskReaders = Object.fromEntries(entries.map(([key, { read }])
 /** Each field's path in a spec, and its key. */
 export const plainTaskPaths = entries.map(([key, { field }]) => [`task.${field}`, key] as const)
 
-export function plainTaskFields(given: { readonly [Each in Key]?: unknown }): Partial<TaskTemplate> {
-  return Object.fromEntries(entries.map(([key, { field }]) => [field, given[key]]))
+export function plainTaskFields(declared: { readonly [Each in Key]?: unknown }): Partial<TaskTemplate> {
+  return Object.fromEntries(entries.map(([key, { field }]) => [field, declared[key]]))
 }
 
 /** `TERM` is SIGTERM, as for Docker. */

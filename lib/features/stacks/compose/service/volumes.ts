@@ -28,11 +28,11 @@ const readDefinition = mapOf({
 
 export function readStackVolumes(root: Source, stack: string, findings: Findings): StackVolumes {
   const volumes = definitionsOf(root, 'volumes', findings).map((field) => {
-    const given = isNothing(field.source) ? {} : readDefinition(field, findings)
-    const { name: source, isExternal } = identityOf(given, field.key, stack)
-    const labels = { ...given.labels, [namespaceLabel]: stack }
-    const settings = defined({ labels, driver: given.driver, driverOptions: unlessEmpty(given.driver_opts) })
-    return [field.key, { source, ...(!isExternal && settings), ...(given['x-skein-shared'] && { shared: true }) }] as const
+    const declared = isNothing(field.source) ? {} : readDefinition(field, findings)
+    const { name: source, isExternal } = identityOf(declared, field.key, stack)
+    const labels = { ...declared.labels, [namespaceLabel]: stack }
+    const settings = defined({ labels, driver: declared.driver, driverOptions: unlessEmpty(declared.driver_opts) })
+    return [field.key, { source, ...(!isExternal && settings), ...(declared['x-skein-shared'] && { shared: true }) }] as const
   })
   return new Map(volumes)
 }
@@ -89,9 +89,9 @@ const readMountKeys = mapOf(
 )
 
 function readLongForm(field: Field, bases: Bases, findings: Findings): Mount | undefined {
-  const given = readMountKeys(field, findings)
-  const { type = 'volume', source, target, read_only: readOnly, bind, volume, tmpfs } = given
-  const shared = given['x-skein-shared'] || undefined
+  const declared = readMountKeys(field, findings)
+  const { type = 'volume', source, target, read_only: readOnly, bind, volume, tmpfs } = declared
+  const shared = declared['x-skein-shared'] || undefined
   if (target === undefined) return recordError(field, 'missing `target`, the path in the container', findings)
   switch (type) {
     case 'volume':

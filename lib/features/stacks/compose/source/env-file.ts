@@ -81,8 +81,8 @@ const escapes: Readonly<Record<string, string>> = {
  * @param earlierFiles Gives the variables that neither `env` nor an earlier line has.
  * @see Docker's documentation, "Syntax for environment files in Docker Compose"
  */
-export function readEnvText({ text: given, damaged }: DecodedText, env: Environment | LookUp, earlierFiles?: LookUp): EnvText {
-  const text = given.replace(/\r\n?/g, '\n')
+export function readEnvText({ text: input, damaged }: DecodedText, env: Environment | LookUp, earlierFiles?: LookUp): EnvText {
+  const text = input.replace(/\r\n?/g, '\n')
   const variables = new Map<string, EnvVariable>()
   const unreadable: EnvNote[] = []
   const outside: LookUp = typeof env === 'function' ? env : (name) => valueIn(env, name)

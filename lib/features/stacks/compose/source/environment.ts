@@ -15,8 +15,8 @@ type Service = Field & { readonly source: SourceMap }
 /** Replaces `env_file` by entries of `environment`. Keys without a value take the shell's value. */
 export function withEnvironment(field: Service, reading: Reading): SourceMap {
   const rest = field.source.entries.filter(({ key }) => !['env_file', 'environment'].includes(key))
-  const [files, given] = [entryOf(field.source, 'env_file'), entryOf(field.source, 'environment')]
-  const pairs = given && asMap(given.value)
+  const [files, input] = [entryOf(field.source, 'env_file'), entryOf(field.source, 'environment')]
+  const pairs = input && asMap(input.value)
   const own = new Map(
     pairs && withShellValues(pairs, pathTo(field.path, 'environment'), reading).entries.map((entry) => [entry.key, entry]),
   )
@@ -29,15 +29,15 @@ export function withEnvironment(field: Service, reading: Reading): SourceMap {
       ? []
       : readEnvFiles({ path: pathTo(field.path, 'env_file'), line: files.line, source: files.value }, outside, reading)
   // Leave an invalid `environment` for `readService` to report.
-  if (given !== undefined && pairs === undefined && !isNothing(given.value)) return { ...field.source, entries: [...rest, given] }
+  if (input !== undefined && pairs === undefined && !isNothing(input.value)) return { ...field.source, entries: [...rest, input] }
   const entries = new Map<string, SourceEntry>([...fromFiles.map((entry) => [entry.key, entry] as const), ...own])
-  if (given === undefined && entries.size === 0) return { ...field.source, entries: rest }
-  const { line } = given ?? files ?? field
+  if (input === undefined && entries.size === 0) return { ...field.source, entries: rest }
+  const { line } = input ?? files ?? field
   const environment: SourceEntry = {
     key: 'environment',
     line,
     value: { kind: 'map', line, entries: [...entries.values()] },
-    ...(given?.merge !== undefined && { merge: given.merge }),
+    ...(input?.merge !== undefined && { merge: input.merge }),
   }
   return { ...field.source, entries: [...rest, environment] }
 }
@@ -48,9 +48,9 @@ export function withBuildArguments({ path, source }: Service, reading: Reading):
   return withValue(source, 'build', (build) =>
     build.kind !== 'map'
       ? build
-      : withValue(build, 'args', (given) => {
-          const pairs = asMap(given)
-          return pairs === undefined ? given : withShellValues(pairs, at, reading)
+      : withValue(build, 'args', (input) => {
+          const pairs = asMap(input)
+          return pairs === undefined ? input : withShellValues(pairs, at, reading)
         }),
   )
 }

@@ -130,14 +130,14 @@ function overIncluded(own: SourceMap, included: SourceMap | undefined, reading: 
 function readIncluded(at: Field, dir: string, reading: Reading, includedBy: readonly string[]): SourceMap | undefined {
   const { findings, contents, variables, dialect } = reading
   let paths: readonly string[] = []
-  let givenDir: string | undefined
+  let explicitDir: string | undefined
   let envFiles: readonly string[] = []
   const readers = {
     path: (child: Field) => {
       paths = child.source.kind === 'list' ? (readTexts(child, findings) ?? []) : [readText(child, findings) ?? '']
     },
     project_directory: (child: Field) => {
-      givenDir = readText(child, findings)
+      explicitDir = readText(child, findings)
     },
     env_file: (child: Field) => {
       envFiles = oneOrListOf(readText)(child, findings) ?? []
@@ -155,7 +155,7 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
     return recordError(at, `files include each other in a circle: ${circle.join(' → ')}; remove one of these includes`, findings)
   }
   if (includedBy.length >= depthMax) return recordError(at, `files include each other more than ${depthMax} deep`, findings)
-  const ownDir = givenDir === undefined ? dirname(first) : resolve(dir, givenDir)
+  const ownDir = explicitDir === undefined ? dirname(first) : resolve(dir, explicitDir)
   const texts: StackText[] = []
   for (const file of files) {
     const content = contents.get(file)
@@ -181,9 +181,9 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
 /** Compose looks up a listed variable without a value in the `.env` of the included file, and all others in the project's. */
 function withOwnValues(root: SourceMap, reading: Reading): SourceMap {
   return withServices(root, ({ key, value }) =>
-    withValue(value, 'environment', (given) => {
-      const pairs = asMap(given)
-      if (pairs === undefined || (given.kind === 'map' && given.listed === undefined)) return given
+    withValue(value, 'environment', (input) => {
+      const pairs = asMap(input)
+      if (pairs === undefined || (input.kind === 'map' && input.listed === undefined)) return input
       const resolved = withShellValues(pairs, pathTo(pathTo('services', key), 'environment'), reading)
       return { ...resolved, listed: resolved.entries }
     }),
@@ -204,8 +204,8 @@ function joined(
   for (const key of joinedKeys) {
     const more = entryOf(included, key)
     if (more?.value.kind !== 'map') continue
-    const given = entries.get(key)
-    const byName = new Map((given?.value.kind === 'map' ? given.value.entries : []).map((entry) => [entry.key, entry]))
+    const input = entries.get(key)
+    const byName = new Map((input?.value.kind === 'map' ? input.value.entries : []).map((entry) => [entry.key, entry]))
     findings.budget.spend((valueBytes / 8) * byName.size, at)
     for (const entry of more.value.entries) {
       const own = byName.get(entry.key)
@@ -214,7 +214,7 @@ function joined(
       else if (!isDeepStrictEqual(plain(own.value), plain(entry.value)))
         byName.set(entry.key, settle(pathTo(key, entry.key), own, entry))
     }
-    entries.set(key, { key, line: more.line, ...given, value: { kind: 'map', line: more.line, entries: [...byName.values()] } })
+    entries.set(key, { key, line: more.line, ...input, value: { kind: 'map', line: more.line, entries: [...byName.values()] } })
   }
   return { ...root, entries: [...entries.values()] }
 }

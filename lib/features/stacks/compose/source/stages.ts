@@ -23,16 +23,16 @@ export interface ProjectContext {
 /** `source` is undefined if the files cannot be parsed. `inactive` has the keys of the services that profiles leave out. */
 export function readProject(
   texts: readonly StackText[],
-  { stack: given, dir, enable }: ProjectContext,
+  { stack: input, dir, enable }: ProjectContext,
   reading: Reading,
 ): { readonly stack: string; readonly source: SourceMap | undefined; readonly inactive: ReadonlySet<string> } {
   const { dialect, variables, findings } = reading
   const documents = parseTexts(texts, dir, reading)
   const project =
-    dialect === 'compose' ? (given ?? defaultName(writtenName(documents.sources, reading), dir, reading)) : undefined
+    dialect === 'compose' ? (input ?? defaultName(writtenName(documents.sources, reading), dir, reading)) : undefined
   if (project !== undefined) variables.setProject(project)
   const merged = mergeDocuments(documents, dir, reading)
-  const stack = project ?? given ?? defaultName(merged && nameIn(merged), dir, reading)
+  const stack = project ?? input ?? defaultName(merged && nameIn(merged), dir, reading)
   const services = merged && entryOf(merged, 'services')?.value
   const inactive = inactiveAmong(services?.kind === 'map' ? services.entries : [], { stack, enable }, reading)
   if (merged === undefined) return { stack, source: undefined, inactive }

@@ -107,8 +107,8 @@ export class Variables {
   }
 
   #lookUp(name: string): string | undefined {
-    const given = this.#given(name)
-    if (given !== undefined) return given
+    const input = this.#lookUpValue(name)
+    if (input !== undefined) return input
     this.#files ??= this.#read(name)
     const { path = '', found } = this.#find(name, this.#files) ?? {}
     if (found?.problem !== undefined)
@@ -117,7 +117,7 @@ export class Variables {
     return found?.value
   }
 
-  #given(name: string): string | undefined {
+  #lookUpValue(name: string): string | undefined {
     if (name === 'COMPOSE_PROJECT_NAME' && this.#project !== undefined) return this.#project
     return this.#outer(name)
   }
@@ -134,7 +134,7 @@ export class Variables {
   }
 
   #unsetIn(name: string): readonly string[] {
-    if (this.#given(name) === undefined) return this.#find(name, this.#files)?.found?.unset ?? []
+    if (this.#lookUpValue(name) === undefined) return this.#find(name, this.#files)?.found?.unset ?? []
     return this.#outside instanceof Variables ? this.#outside.#unsetIn(name) : []
   }
 

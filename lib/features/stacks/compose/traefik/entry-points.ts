@@ -14,11 +14,11 @@ export interface EntrySetting extends Label {
 }
 
 /** An image of any name may hold Traefik, so the settings of every service count. */
-export function entrySettingsOf({ given, field }: FileService): readonly EntrySetting[] {
-  const environment = Object.entries(given.environment ?? {})
+export function entrySettingsOf({ declared, field }: FileService): readonly EntrySetting[] {
+  const environment = Object.entries(declared.environment ?? {})
     .filter(([name]) => name.startsWith('TRAEFIK_'))
     .map(([name, value]) => `${name.replace('TRAEFIK_', '--').replaceAll('_', '.')}=${value}`)
-  return Object.entries({ entrypoint: given.entrypoint, command: given.command, environment }).flatMap(([at, args = []]) =>
+  return Object.entries({ entrypoint: declared.entrypoint, command: declared.command, environment }).flatMap(([at, args = []]) =>
     [...args.join(' ').toLowerCase().matchAll(flag)].map(([, entryPoint = '', key = '', value = '']) => ({
       entryPoint,
       key,

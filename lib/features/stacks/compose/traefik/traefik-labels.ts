@@ -15,7 +15,7 @@ export interface Label {
 export type Labels = ReadonlyMap<string, Label>
 
 /** A list that is written as `name[0]`, `name[1]` becomes one label `name` with commas. */
-export function labelsOf({ given, field }: FileService): Labels {
+export function labelsOf({ declared, field }: FileService): Labels {
   const labels = new Map<string, Label>()
   const add = (written: Readonly<Record<string, string>> | undefined, ...keys: string[]): void => {
     for (const [key, value] of Object.entries(written ?? {})) {
@@ -25,8 +25,8 @@ export function labelsOf({ given, field }: FileService): Labels {
       labels.set(name, { value: before ? `${before.value},${value}` : value, location: fieldAt(field, ...keys, key) })
     }
   }
-  add(given.labels, 'labels')
-  add(given.deploy?.labels, 'deploy', 'labels')
+  add(declared.labels, 'labels')
+  add(declared.deploy?.labels, 'deploy', 'labels')
   return labels
 }
 

@@ -102,12 +102,12 @@ export class Middlewares {
     if (second !== undefined) return unusable(`the middleware ${name} is both ${kindName} and ${second}`)
     if (kind === undefined) return unusable(`the middleware ${name} is ${kindName}, which may restrict access`)
     const settings = new Settings(labels, `${kindName}.`)
-    const given = kind.read(settings)
-    const users = given.basicAuth && this.#usersOf(name, settings)
+    const input = kind.read(settings)
+    const users = input.basicAuth && this.#usersOf(name, settings)
     if (users?.obstacle !== undefined) return unusable(users.obstacle)
     const unknown = [...settings.unread.keys()].find((key) => !kind.harmless.test(key))
     if (unknown !== undefined) return unusable(`${kindName}.${unknown} of the middleware ${name} may restrict access`)
-    const options = { ...given, ...(given.basicAuth && { basicAuth: { ...given.basicAuth, ...users } }) }
+    const options = { ...input, ...(input.basicAuth && { basicAuth: { ...input.basicAuth, ...users } }) }
     const fault = faultOf(options)
     if (fault !== undefined) {
       // Such a guard may be valid for a Traefik that runs in the stack, so it costs only the routes.

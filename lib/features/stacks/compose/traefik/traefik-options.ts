@@ -93,12 +93,12 @@ export const middlewareKinds: Readonly<Record<string, Kind>> = {
   ratelimit: { read: rateLimitOf, harmless: /^$/ },
   compress: {
     read(settings) {
-      const given = defined({
+      const input = defined({
         minBytes: settings.count('minresponsebodybytes'),
         types: settings.list('includedcontenttypes'),
         exceptTypes: settings.list('excludedcontenttypes'),
       })
-      return settings.flag('') === false ? {} : { compress: unlessEmpty(given) ?? true }
+      return settings.flag('') === false ? {} : { compress: unlessEmpty(input) ?? true }
     },
     harmless: anything,
   },
@@ -187,7 +187,7 @@ function corsOf(settings: Settings): RouteOptions['cors'] {
 export function stickyOf(settings: Settings): RouteOptions['sticky'] {
   if (settings.unread.size === 0) return undefined
   if ([settings.flag(''), settings.flag('cookie')].includes(false)) return undefined
-  const given = defined({
+  const input = defined({
     cookie: settings.text('cookie.name'),
     maxAgeMs: settings.count('cookie.maxage', 1000),
     secure: settings.flag('cookie.secure'),
@@ -195,5 +195,5 @@ export function stickyOf(settings: Settings): RouteOptions['sticky'] {
     sameSite: (['lax', 'strict', 'none'] as const).find((each) => each === settings.text('cookie.samesite')?.toLowerCase()),
     domain: settings.text('cookie.domain'),
   })
-  return unlessEmpty(given) ?? true
+  return unlessEmpty(input) ?? true
 }

@@ -58,7 +58,7 @@ export function traefikRoutes(service: FileService, middlewares: Middlewares, fi
   const written = labelsOf(service)
   if (isOff(written.get('traefik.enable'))) return undefined
   // Traefik's own labels describe its dashboard, which it serves itself.
-  if (/(?:^|\/)traefik(?:[:@]|$)/.test(service.given.image ?? '')) return undefined
+  if (/(?:^|\/)traefik(?:[:@]|$)/.test(service.declared.image ?? '')) return undefined
   const names = [...new Set([...written.keys()].flatMap((name) => routerLabel.exec(name)?.[1] ?? []))]
   const labels = withEntryGuards(written, names, middlewares.entrySettings, (label) =>
     middlewares.listed(label, service).some(({ obstacle, options }) => obstacle !== undefined || isRestricted(options)),
@@ -324,7 +324,7 @@ function portOf(labels: Labels, router: string): number | undefined {
 }
 
 function obstacleOf(
-  { driver, given }: FileService,
+  { driver, declared }: FileService,
   labels: Labels,
   router: string,
   port: number | undefined,
@@ -332,9 +332,10 @@ function obstacleOf(
   if (labels.get(`${router}.service`)?.value.endsWith('@internal')) return 'this router leads to Traefik itself'
   if (port !== undefined && !(Number.isInteger(port) && port > 0 && port < 65_536))
     return 'its `server.port` is not a port number'
-  const { replicas = 1, placement } = given.deploy ?? {}
+  const { replicas = 1, placement } = declared.deploy ?? {}
   const isCrowded = !driver.runsContainer && replicas > 1 && placement?.maxPerNode !== 1
-  const isFixed = port !== undefined && !given.ports?.some(({ target, published }) => target === undefined && published === port)
+  const isFixed =
+    port !== undefined && !declared.ports?.some(({ target, published }) => target === undefined && published === port)
   return isCrowded && isFixed ? `replicas on one node cannot all listen on port ${port}` : undefined
 }
 

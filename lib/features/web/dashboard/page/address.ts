@@ -10,8 +10,8 @@ export function hrefOf(kind: Kind, name: string, query: Query = {}): string {
 
 /** Leaves out empty values, and keeps times readable. */
 export function queryOf(query: Query): string {
-  const given = Object.entries(query).flatMap(([name, value]) => (value ? [[name, String(value)]] : []))
-  return given.length === 0 ? '' : `?${String(new URLSearchParams(given)).replaceAll('%3A', ':')}`
+  const input = Object.entries(query).flatMap(([name, value]) => (value ? [[name, String(value)]] : []))
+  return input.length === 0 ? '' : `?${String(new URLSearchParams(input)).replaceAll('%3A', ':')}`
 }
 
 /** The kind is empty for the overview. */

@@ -48,10 +48,10 @@ export function Fault({ text }: { text: string | undefined }) {
 
 /** A list of terms and values. Terms without a value are left out. */
 export function Facts({ facts }: { facts: Readonly<Record<string, ComponentChildren>> }) {
-  const given = Object.entries(facts).filter(([, value]) => (Array.isArray(value) ? value.length > 0 : value))
+  const input = Object.entries(facts).filter(([, value]) => (Array.isArray(value) ? value.length > 0 : value))
   return (
     <dl class="facts">
-      {given.map(([term, value]) => (
+      {input.map(([term, value]) => (
         <div key={term}>
           <dt>{term}</dt>
           <dd class="row">{value}</dd>

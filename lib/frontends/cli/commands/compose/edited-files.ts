@@ -28,15 +28,15 @@ export async function warnOfEdits(session: Session, stack: string, services: rea
   }
 }
 
-async function compare(session: Session, kind: PayloadKind, given: readonly StackConfig[], specs: readonly ServiceSpec[]) {
-  if (given.length === 0) return
+async function compare(session: Session, kind: PayloadKind, input: readonly StackConfig[], specs: readonly ServiceSpec[]) {
+  if (input.length === 0) return
   const [cluster, { call, output }] = [await session.cluster(), session]
   const holds = async (id: string, data: Uint8Array): Promise<boolean> =>
     kind === 'secret'
       ? await cluster.secrets.matches(id, data, call)
       : Buffer.compare((await cluster.configs.get(id, call)).data, data) === 0
   const { items } = await cluster[`${kind}s`].list({}, call)
-  for (const payload of given)
+  for (const payload of input)
     for (const { id, name } of generationsOf(payload, items)) {
       const users = specs.flatMap((spec) => (namesUsed(spec, kind).includes(name) ? spec.name : []))
       if (users.length === 0 || (await holds(id, payload.data))) continue

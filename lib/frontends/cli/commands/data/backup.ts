@@ -38,21 +38,21 @@ export function addBackupCommands(program: Command, act: Act): void {
 
 async function backup(
   session: Session,
-  given: string | undefined,
+  input: string | undefined,
   { images, to, ...flags }: { readonly images?: true; readonly to?: string; readonly pin?: true },
 ): Promise<ExitCode> {
-  if (to !== undefined && given === undefined) return await backUpTo(session, to, flags)
-  if (to !== undefined || given === undefined) throw invalidOption('file', 'give either a file or --to URL', undefined)
+  if (to !== undefined && input === undefined) return await backUpTo(session, to, flags)
+  if (to !== undefined || input === undefined) throw invalidOption('file', 'give either a file or --to URL', undefined)
   if (flags.pin) throw invalidOption('pin', 'it needs --to URL; retention never deletes a backup file', undefined)
-  if (given === '-') rejectTerminal(session.deps, 'backup')
+  if (input === '-') rejectTerminal(session.deps, 'backup')
   const passphrase = await passphraseOf(session)
   const onWarning = session.output.warn
   const pieces = (await session.cluster()).backup({ passphrase, signal: session.signal, onWarning, ...(images && { images }) })
-  if (given === '-') {
+  if (input === '-') {
     await writeBytes(session.deps, pieces)
     return exitCodes.done
   }
-  const file = resolve(session.deps.cwd, given)
+  const file = resolve(session.deps.cwd, input)
   const { writeBackup } = await import('../../../../features/backup/backup-file.js')
   const sizeBytes = await writeBackup(file, pieces)
   const message = `✔ ${file}: ${memory(sizeBytes)}. Store the passphrase separately: you cannot restore the backup without it`
@@ -62,18 +62,18 @@ async function backup(
 
 async function restore(
   session: Session,
-  given: string,
+  input: string,
   flags: { readonly name?: string; readonly skipCompletedJobs?: true },
 ): Promise<ExitCode> {
   const dir = dataDir(session.deps, session.options)
-  if (given === '-' && passphraseIn(session.deps) === undefined)
+  if (input === '-' && passphraseIn(session.deps) === undefined)
     throw noPassphrase('set SKEIN_PASSPHRASE, because stdin carries the backup')
   const passphrase = await passphraseOf(session)
   const { restoreBackup, restoreChunks } = await import('../../../../peer/offline/restore.js')
   const options = { dir, passphrase, name: flags.name, skipCompletedJobs: flags.skipCompletedJobs }
-  const restored = await (given === '-'
+  const restored = await (input === '-'
     ? restoreChunks(stdinOf(session.deps), 'stdin', options)
-    : restoreBackup(resolve(session.deps.cwd, given), options))
+    : restoreBackup(resolve(session.deps.cwd, input), options))
   for (const text of restored.warnings ?? []) session.output.warn(text)
   const start = `start its first manager, ${restored.name}, which prints how to join other nodes: skein up --dir ${dir}`
   session.output.value(restored, foundedLines(restored).toSpliced(2, 0, printable(start)), dir)

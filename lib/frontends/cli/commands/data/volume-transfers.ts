@@ -265,8 +265,8 @@ async function importArchive(
 async function exportArchive(
   session: Session,
   name: string,
-  given: string | undefined,
-  { output = given ?? '-', copy, live = false }: Flags,
+  input: string | undefined,
+  { output = input ?? '-', copy, live = false }: Flags,
 ) {
   const { deps, signal } = session
   if (output === '-') rejectTerminal(deps, 'archive')

@@ -47,11 +47,11 @@ async function autoscale(session: Session, ref: string, options: OptionValues & 
 
 function settingsText({ name, spec }: Service): string {
   if (spec.autoscale === undefined) return `autoscaling is off for ${name}`
-  const given = autoscaleSettings.flatMap(({ flag, path, show }) => {
+  const input = autoscaleSettings.flatMap(({ flag, path, show }) => {
     const value = valueAt(spec, path)
     return value === undefined ? [] : `${flag.slice(autoscalePrefix.length)} ${show(value)}`
   })
-  return `autoscaling is on for ${name}: ${given.join(', ')}`
+  return `autoscaling is on for ${name}: ${input.join(', ')}`
 }
 
 function decisionLines({ running, desired, asleep, scaling }: Service): readonly string[] {

@@ -19,10 +19,10 @@ import { waitFor } from './service-wait.js'
  * begins; in the first they may stand on both sides of the service.
  */
 export class UpdateCommand extends Command {
-  override parseOptions(given: string[]): ParseOptionsResult {
+  override parseOptions(input: string[]): ParseOptionsResult {
     this.passThroughOptions(true)
-    const first = super.parseOptions(given)
-    const isLiteral = given[given.length - first.operands.length - 1] === '--'
+    const first = super.parseOptions(input)
+    const isLiteral = input[input.length - first.operands.length - 1] === '--'
     if (this.opts().name !== undefined || first.operands.length === 0 || first.unknown.length > 0) return first
     if (isLiteral)
       this.#reject('expected --name, the service to change, or its name before the flags: skein service update SERVICE …')
@@ -72,8 +72,8 @@ async function changeSettings(
     throw invalid('--args and a command after -- both set the command; give one of them')
   const { deps } = session
   const fileEnv = await readEnvFiles(session, options.envFile)
-  const given = command.length === 0 ? options : { ...options, args: command }
-  const changes = changesFrom('update', given, { ...deps, fileEnv })
+  const input = command.length === 0 ? options : { ...options, args: command }
+  const changes = changesFrom('update', input, { ...deps, fileEnv })
   return write(session, ref, options, {
     change: (spec) => {
       // By itself, `--replicas` is a scale, which a service with `autoscale` refuses.
@@ -102,14 +102,14 @@ async function replaceSpec(
   rejectMixedForms('create', options)
   if (command.length === 0 && options.image === undefined)
     throw invalid(`expected a command after --name ${ref}; to change single settings: skein service update ${ref} --flag …`)
-  const given = await specFrom(session, command, options)
+  const input = await specFrom(session, command, options)
   return write(session, ref, options, {
     change: ({ name, labels, mode, autoscale }) => ({
       ...(mode !== undefined && { mode }),
       ...(autoscale !== undefined && options.replicas === undefined && { autoscale }),
-      ...given,
+      ...input,
       name, // `--name` may have been an id
-      labels: { ...labels, ...given.labels },
+      labels: { ...labels, ...input.labels },
     }),
     remarks: ({ name }, found) =>
       hasDropped(found)

@@ -91,10 +91,10 @@ async function copyIn(copy: Copy): Promise<void> {
     const archive = (input?.items ?? new Uint8Array()) as AsyncIterable<Uint8Array>
     await tasks.writeArchive(ref, destination.path, archive, { signal }).finally(() => input?.close())
   } else {
-    const given = resolve(deps.cwd, local)
-    const source = await localAt(given, followLink || namesDirectory(local) ? 'follow' : 'keep')
+    const input = resolve(deps.cwd, local)
+    const source = await localAt(input, followLink || namesDirectory(local) ? 'follow' : 'keep')
     const location = copyModeOf({ ...source, path: local }, { ...destination, path: remote })
-    if (location === 'inside') written = posix.join(destination.path, basename(given))
+    if (location === 'inside') written = posix.join(destination.path, basename(input))
     // A directory that only receives the contents of another keeps its mode and its owner.
     const isFilled = location === 'onto' && destination.type === 'directory'
     const [dir, name] = isFilled ? [written, ''] : [posix.dirname(written), posix.basename(written)]
@@ -106,8 +106,8 @@ async function copyIn(copy: Copy): Promise<void> {
     session.output.warn(`${printable(written)} is not in a volume, so a restart or a deploy loses the copy`)
 }
 
-async function remoteAt({ session: { signal }, tasks, ref }: Copy, given: string, links: 'follow' | 'keep') {
-  const path = posix.resolve(given)
+async function remoteAt({ session: { signal }, tasks, ref }: Copy, input: string, links: 'follow' | 'keep') {
+  const path = posix.resolve(input)
   const { type, linkTarget } = await tasks.statPath(ref, path, { signal })
   if (links === 'keep' || linkTarget === undefined) return { path, type }
   return { path: posix.resolve('/', linkTarget), type: (await tasks.statPath(ref, linkTarget, { signal })).type }

@@ -55,17 +55,17 @@ export const scheduleOps = {
     (draft, { queue: name, job: [id, packed, , priority, group, policy], timing, runsMax, dueMs, wallMs, namespace }) => {
       const queue = keyIn(namespace, name)
       const was = draft.tables.queues.schedules.get(jobKey(queue, id))
-      const given = { queue, id, timing, data: asText(packed), priority, group, policy: shared(policy), runsMax }
+      const fields = { queue, id, timing, data: asText(packed), priority, group, policy: shared(policy), runsMax }
       if (was === undefined) admitSchedule(draft, namespace, name)
-      const bytes = bytesOfSchedule(given) - (was === undefined ? 0 : bytesOfSchedule(was))
+      const bytes = bytesOfSchedule(fields) - (was === undefined ? 0 : bytesOfSchedule(was))
       if (was === undefined || bytes > 0) reclaimQueueCapacity(draft, namespace, name, { jobs: Number(was === undefined), bytes })
       const record = recordOf(draft, name, namespace)
       const plan = { version: draft.version, dueMs, plannedAtMs: wallMs, isAfterGap: true, delay: undefined }
       if (was === undefined || !isSameTiming(was.timing, timing))
-        write(draft, { ...given, ...plan, runs: 0, skipped: 0, used: was?.used ?? [], lastJob: was?.lastJob })
+        write(draft, { ...fields, ...plan, runs: 0, skipped: 0, used: was?.used ?? [], lastJob: was?.lastJob })
       else {
         const goesOn = nextDueMs(was) !== undefined && nextDueMs({ ...was, runsMax }) !== undefined
-        write(draft, goesOn ? { ...was, ...given } : { ...was, ...given, ...plan })
+        write(draft, goesOn ? { ...was, ...fields } : { ...was, ...fields, ...plan })
       }
       writeQueue(draft, queue, record)
       draft.result = Number(was === undefined)

@@ -46,8 +46,8 @@ const verdict = object({
 const needOfPlace = ({ place }: { readonly place?: number }) =>
   place === undefined ? undefined : { what: "a deploy's place in line", level: fencesLevel }
 
-const needOfVerdict = (given: Read<typeof verdict> | undefined) =>
-  (given?.code ?? given?.isRestorable) === undefined ? undefined : { what: 'the verdict on a release', level: verdictsLevel }
+const needOfVerdict = (input: Read<typeof verdict> | undefined) =>
+  (input?.code ?? input?.isRestorable) === undefined ? undefined : { what: 'the verdict on a release', level: verdictsLevel }
 
 export const releaseOps = {
   /** Closes the stack's newest release, and opens the next. Services without a history become release 1 first. */
@@ -73,10 +73,10 @@ export const releaseOps = {
         comingBytes: optional(natural),
       },
     },
-    (draft, { since, place, replaced, rollbackTo, request, partial, namespace, overlap, comingBytes = 0, ...given }) => {
+    (draft, { since, place, replaced, rollbackTo, request, partial, namespace, overlap, comingBytes = 0, ...fields }) => {
       const { tables, atMs, version } = draft
       checkNamespace(tables, namespace)
-      const head = { ...given, ...inNamespace(namespace), startedAtMs: atMs, stageAtMs: atMs, version }
+      const head = { ...fields, ...inNamespace(namespace), startedAtMs: atMs, stageAtMs: atMs, version }
       const blank = { ...head, number: 1, reason: '', services: [], uses: [], changes: [] }
       if (place !== undefined) {
         rejectOvertaken(tables, { ...head, place })
@@ -102,7 +102,7 @@ export const releaseOps = {
       const all = [...closed, next]
       const isKept = (each: Release, at: number): boolean => at >= all.length - releasesKept || isIndispensable(each, all)
       const { used, more } = writeWithEviction(draft, head, was, all.filter(isKept), comingBytes)
-      rejectOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${given.stack}`, used, more })
+      rejectOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${fields.stack}`, used, more })
       if (place === undefined) overtakeAll(draft, head)
     },
     (op) =>

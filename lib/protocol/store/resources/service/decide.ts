@@ -30,17 +30,17 @@ export function decide(view: View, ops: readonly Op[]): readonly Op[] {
   })
 }
 
-function decideCreate(view: View, { id, spec: given, namespace }: OpOf<'service.create'>): Op {
-  const { spec, resolved } = resolveIn(view, namespace, given)
+function decideCreate(view: View, { id, spec: inputSpec, namespace }: OpOf<'service.create'>): Op {
+  const { spec, resolved } = resolveIn(view, namespace, inputSpec)
   return { op: 'service.write', id, spec, resolved: packSpec(resolved), isNewSpec: true }
 }
 
 function decideUpdate(view: View, op: OpOf<'service.update'>): readonly Op[] {
-  const { id, spec: given, ifVersion, rollback } = op
+  const { id, spec: inputSpec, ifVersion, rollback } = op
   const was = view.service(id)
   if (was === undefined) return [op] // apply reports the missing service
   if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
-  const { spec, resolved } = resolveIn(view, was.namespace, keepingCount(was, given))
+  const { spec, resolved } = resolveIn(view, was.namespace, keepingCount(was, inputSpec))
   if (spec.name !== was.spec.name) throw renamed(was, spec.name)
   if (rollback !== undefined)
     return [{ op: 'service.write', id, spec, resolved: packSpec(resolved), was: was.version, isNewSpec: true, rollback }]

@@ -1,6 +1,6 @@
 /** The events of a service, its rollouts and its runs. Pure. */
 
-import { givenReplicas, type Service, type ServiceSpec } from '../../../../model/spec/service.js'
+import { declaredReplicas, type Service, type ServiceSpec } from '../../../../model/spec/service.js'
 import { tasksText } from '../../../../model/tasks/rebalance.js'
 import type { Rollout } from '../../../../model/tasks/rollout.js'
 import { shortageText } from '../../../../model/tasks/shortage.js'
@@ -41,7 +41,7 @@ export function describeService(was: Service | undefined, now: Service | undefin
 }
 
 function replicasOf({ autoscaled, spec }: Service): number | undefined {
-  return autoscaled?.replicas ?? givenReplicas(spec)
+  return autoscaled?.replicas ?? declaredReplicas(spec)
 }
 
 function describePlacement(was: Service, { spec: { name }, rebalance, shortage }: Service, note: Note): void {

@@ -63,8 +63,8 @@ const handover = optional(object({ keeps: array(string) }))
 export const serviceOps = {
   'service.create': operation(
     { level: 1, fields: { id: string, spec, namespace: optional(string), handover } },
-    (draft, { id, spec: given, namespace }) => {
-      const { spec, resolved } = resolveIn(draft.tables, namespace, given)
+    (draft, { id, spec: inputSpec, namespace }) => {
+      const { spec, resolved } = resolveIn(draft.tables, namespace, inputSpec)
       addService(draft, id, spec, resolved)
     },
     (op) => needOfHandover(op) ?? needOfNamespace(op) ?? needOfSpec(op.spec),
@@ -72,10 +72,10 @@ export const serviceOps = {
   /** Only a changed task, placement or restart policy is a new spec version; scaling and labels are not. */
   'service.update': operation(
     { level: 1, fields: { id: string, spec, ifVersion: optional(natural), rollback, handover } },
-    (draft, { id, spec: given, ifVersion, rollback }) => {
+    (draft, { id, spec: inputSpec, ifVersion, rollback }) => {
       const was = serviceOf(draft, id)
       if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
-      const { spec, resolved } = resolveIn(draft.tables, was.namespace, given)
+      const { spec, resolved } = resolveIn(draft.tables, was.namespace, inputSpec)
       if (spec.name !== was.spec.name) throw renamed(was, spec.name)
       if (rollback === undefined && isDeepStrictEqual(spec, was.spec)) return
       const old = draft.tables.spec(id, was.specVersion)

@@ -12,8 +12,11 @@ export function locationsOfSlot(view: View, task: SlotRef, declared?: readonly s
   if (spec === undefined) return []
   const own = ownVolumesOfTask(view, task)
   const recorded = own.flatMap(({ name, automatic }) => ((automatic?.kind ?? 'image') === 'image' ? pathOf(name) : []))
-  const given = declared ?? declaredPathsOf(view.service(task.service))
-  const paths = given === 'unknown' && recorded.length === 0 ? given : [...(given === 'unknown' ? [] : given), ...recorded]
+  const declaredPaths = declared ?? declaredPathsOf(view.service(task.service))
+  const paths =
+    declaredPaths === 'unknown' && recorded.length === 0
+      ? declaredPaths
+      : [...(declaredPaths === 'unknown' ? [] : declaredPaths), ...recorded]
   return storageLocationsOf(spec, paths, task).map((location) => {
     const binding = location.data
       ? view.volume(location.data.name)

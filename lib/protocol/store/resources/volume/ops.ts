@@ -155,12 +155,12 @@ export function assumeImageVolumes(draft: Draft): void {
 }
 
 type Optional = 'acceptsWriters' | 'automatic' | 'mark' | 'awaits' | 'isUnchanged' | 'leftBy'
-type Given = Omit<VolumeBinding, Optional> & { readonly [Key in Optional]?: VolumeBinding[Key] | undefined }
+type BindingInput = Omit<VolumeBinding, Optional> & { readonly [Key in Optional]?: VolumeBinding[Key] | undefined }
 
 /** Gives the record the keys of a decoded row, in their order. `leftBy` and `automatic` outlast a move or a restore, unless they are given. */
-export function writeBinding(draft: Draft, given: Given): void {
-  const { name, node, nodeName, hasData, awaits, mark, isUnchanged, acceptsWriters } = given
-  const { leftBy, automatic } = { ...draft.tables.volume(name), ...given }
+export function writeBinding(draft: Draft, input: BindingInput): void {
+  const { name, node, nodeName, hasData, awaits, mark, isUnchanged, acceptsWriters } = input
+  const { leftBy, automatic } = { ...draft.tables.volume(name), ...input }
   const record = {
     name,
     node,

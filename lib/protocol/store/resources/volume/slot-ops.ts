@@ -33,7 +33,7 @@ export const slotVolumeOps = {
         isFound: optional(boolean),
       },
     },
-    (draft, { name, node, service, kind, tasks: given, template, isFound }) => {
+    (draft, { name, node, service, kind, tasks: input, template, isFound }) => {
       const { tables } = draft
       const [was, nodeName] = [tables.volume(name), tables.node(node)?.name]
       if (nodeName === undefined || (was !== undefined && was.automatic === undefined)) return
@@ -44,7 +44,7 @@ export const slotVolumeOps = {
         ...was?.automatic,
         service,
         kind,
-        tasks: [...new Set([...live, ...given])],
+        tasks: [...new Set([...live, ...input])],
         usedAtMs: isFound ? (was?.automatic?.usedAtMs ?? 0) : draft.atMs,
         ...(template && { template }),
       }

@@ -95,10 +95,10 @@ class Build {
     await this.#saved?.[Symbol.asyncDispose]()
   }
 
-  async #run(deps: BuildDeps, given: BuildOrder): Promise<void> {
+  async #run(deps: BuildDeps, input: BuildOrder): Promise<void> {
     const [{ engine, ledger }, { signal }] = [deps, this.#cancelled]
     try {
-      const order = await withHelpedLogins(deps, given, signal)
+      const order = await withHelpedLogins(deps, input, signal)
       const { id, ...end } = await ledger.withOwnTag(engine, async (tag) => {
         const image = scopedImage(order, order.settings.image)
         await ledger.bring(engine, image, undeployedMs, signal, () => this.#build(deps, order, tag), tag)

@@ -31,11 +31,11 @@ const baseKeptMs = 4 * 3_600_000
 
 export async function buildForTenant(deps: TenantDeps, job: BuildJob): Promise<void> {
   const { engine, settings, signal } = job
-  const given = await dockerfileOf(job, await job.context.entries())
-  const facts = readDockerfile(given, settings.args, settings.target)
+  const original = await dockerfileOf(job, await job.context.entries())
+  const facts = readDockerfile(original, settings.args, settings.target)
   const openArgs = ['BUILD', 'TARGET'].flatMap((side) => ['PLATFORM', 'OS', 'ARCH', 'VARIANT'].map((part) => side + part))
   const args = { ...platformArgs({ ...facts, openArgs }, settings, await engine.version(signal)), ...settings.args }
-  const { text, bases } = confineDockerfile(given, { ...settings, args }, job)
+  const { text, bases } = confineDockerfile(original, { ...settings, args }, job)
   for (const base of bases) await fetchBase(deps, job, base)
   // The context cannot hold a file of this name. The engine removes both files before it builds, because the ignore file lists them.
   const dockerfile = `.dockerfile.${randomUUID()}`

@@ -34,8 +34,8 @@ export function confineDockerfile(dockerfile: string, settings: BuildSettings, o
   const lines = continuation === '`' ? ['# escape=`'] : []
   const stages: (string | undefined)[] = []
   const bases: BaseImage[] = []
-  const sourceOf = (given: string, line: number, platform = settings.platform): string => {
-    const image = expandArgs(given, values)
+  const sourceOf = (input: string, line: number, platform = settings.platform): string => {
+    const image = expandArgs(input, values)
     const stage = stages.findIndex((name, at) => [name, String(at)].includes(image.toLowerCase()))
     if (stage >= 0) return `skein-stage-${stage}`
     if (image === 'scratch') return image
@@ -51,11 +51,11 @@ export function confineDockerfile(dockerfile: string, settings: BuildSettings, o
     const flags = flagsOf(instruction)
     while (lines.length < line - 1) lines.push('')
     if (name === 'FROM') {
-      const given = flags[0]?.slice('--platform='.length)
-      const platform = platformOf({ image: '', ...(given && { platform: given }) }, settings)
+      const input = flags[0]?.slice('--platform='.length)
+      const platform = platformOf({ image: '', ...(input && { platform: input }) }, settings)
       if (!/^[-\w/.]*$/.test(platform ?? '')) throw new Error(`line ${line}: the platform must have the form linux/amd64`)
       const source = sourceOf(words[0] ?? '', line, platform)
-      lines.push(`FROM ${given && platform ? `--platform=${platform} ` : ''}${source} AS skein-stage-${stages.length}`)
+      lines.push(`FROM ${input && platform ? `--platform=${platform} ` : ''}${source} AS skein-stage-${stages.length}`)
       // No step after this one can come from the cache of another namespace.
       lines.push(`ARG SKEIN_NAMESPACE_ID=${owner.namespaceId}`)
       stages.push(words[2]?.toLowerCase())

@@ -37,11 +37,11 @@ export interface Writer {
 export async function writerOf(
   engine: Engine,
   root: string,
-  given: Assigned,
+  input: Assigned,
   container: string,
   unit: WatchedUnit,
 ): Promise<Writer> {
-  const { id, service, spec } = given
+  const { id, service, spec } = input
   const { Mounts, GraphDriver } = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${container}/json`)
   // Any other path of the host may be huge, and have other writers.
   const isCreated = (target: string) =>

@@ -12,9 +12,9 @@ export function fitOf(
   { Os, Architecture }: Pick<Dockerode.ImageInspectInfo, 'Os' | 'Architecture'>,
   platform: string,
 ): 'exact' | 'runs' | 'none' {
-  const [os, given] = platform.split('/')
-  if (given === undefined || !Architecture) return 'exact'
-  const [wanted, found] = [architectures[given] ?? given, architectures[Architecture] ?? Architecture]
+  const [os, input] = platform.split('/')
+  if (input === undefined || !Architecture) return 'exact'
+  const [wanted, found] = [architectures[input] ?? input, architectures[Architecture] ?? Architecture]
   if (Os !== os) return 'none'
   return found === wanted ? 'exact' : found === alsoRuns[wanted] ? 'runs' : 'none'
 }

@@ -377,11 +377,11 @@ function describedAs(info: Dockerode.ImageInspectInfo, platform: string): Docker
 async function findLocal(
   engine: Engine,
   owner: Scoped,
-  { name: given, ids }: LocalImage,
+  { name: inputName, ids }: LocalImage,
   node: string | undefined,
   signal: AbortSignal,
 ): Promise<ReadyImage> {
-  const name = scopedImage(owner, given)
+  const name = scopedImage(owner, inputName)
   const pinned = new Set(Object.values(ids).filter((id) => id !== ''))
   const tagged = await inspectImage(engine, name, signal)
   if (tagged !== undefined && pinned.has(tagged.Id)) return { name, info: tagged }

@@ -191,11 +191,11 @@ async function authoritiesFor(registry: string): Promise<readonly string[]> {
 }
 
 /** Asks anonymously first, and then answers the registry's challenge. */
-async function request(method: Method, registry: string, path: string, given: RegistryAccess): Promise<Reply> {
+async function request(method: Method, registry: string, path: string, input: RegistryAccess): Promise<Reply> {
   // One context serves all requests, because parsing the authorities takes tens of milliseconds.
   const access = {
-    ...given,
-    secureContext: createSecureContext({ ca: given.isInsecure ? [] : [...(await authoritiesFor(registry))] }),
+    ...input,
+    secureContext: createSecureContext({ ca: input.isInsecure ? [] : [...(await authoritiesFor(registry))] }),
   }
   const host = registry === dockerHub ? 'registry-1.docker.io' : registry
   const first = await send(method, new URL(`https://${host}${path}`), undefined, access).catch((error: unknown) => {

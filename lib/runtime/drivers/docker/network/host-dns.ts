@@ -66,9 +66,9 @@ export function planServers(
  * options that replace such a list, or undefined if the list may stay. Pure.
  */
 export function planOptions(own: readonly string[], host: HostDns): readonly string[] | undefined {
-  const given = (own.length > 0 ? own : host.options).flatMap((option) => option.split(/\s+/))
-  const kept = given.filter((option) => !option.startsWith('ndots'))
-  if (kept.length === given.length) return undefined
+  const input = (own.length > 0 ? own : host.options).flatMap((option) => option.split(/\s+/))
+  const kept = input.filter((option) => !option.startsWith('ndots'))
+  if (kept.length === input.length) return undefined
   // For an empty list the engine takes the host's. Two attempts are the default of glibc and musl.
   return kept.length > 0 ? kept : ['attempts:2']
 }

@@ -255,12 +255,12 @@ export class Exchange implements Receiver {
 
   /** Gives the request the path and the headers that the chosen task expects. */
   #shape({ prefix, requestHeaders }: Upstream): void {
-    const [request, given] = [this.#request, this.#forwarded.upstream.prefix]
+    const [request, rawPrefix] = [this.#request, this.#forwarded.upstream.prefix]
     request.path = withoutPrefix(request.target.path, prefix) + request.target.query
-    request.headers = prefix === given && requestHeaders === undefined ? this.#headers : [...this.#headers]
-    if (prefix !== given) {
+    request.headers = prefix === rawPrefix && requestHeaders === undefined ? this.#headers : [...this.#headers]
+    if (prefix !== rawPrefix) {
       const all = headerOf(request.headers, 'x-forwarded-prefix') ?? ''
-      setHeader(request.headers, 'X-Forwarded-Prefix', all.slice(0, all.length - given.length) + prefix || undefined)
+      setHeader(request.headers, 'X-Forwarded-Prefix', all.slice(0, all.length - rawPrefix.length) + prefix || undefined)
     }
     if (requestHeaders !== undefined) setRequestHeaders(request.headers, requestHeaders, this.#forwarded)
   }

@@ -110,8 +110,8 @@ export function requestTrailers(trailers: readonly string[]): string[] {
 
 /** The client's own id if it is harmless in a log, so that a trace goes on. Otherwise a new id. */
 export function requestIdOf({ headers }: Pick<Head, 'headers'>): string {
-  const given = headers['x-request-id']
-  return typeof given === 'string' && idForm.test(given) ? given : randomUUID()
+  const input = headers['x-request-id']
+  return typeof input === 'string' && idForm.test(input) ? input : randomUUID()
 }
 
 /** The first value of a header in a list of names and values. @param name In lower case. */
@@ -120,8 +120,8 @@ export function headerOf(headers: readonly string[], name: string): string | und
   return undefined
 }
 
-function isNamed(given: string, name: string): boolean {
-  return given.length === name.length && given.toLowerCase() === name
+function isNamed(input: string, name: string): boolean {
+  return input.length === name.length && input.toLowerCase() === name
 }
 
 /** Names and values in turn, in their original case. Their order stays too, except as `withLengthLast` needs. */

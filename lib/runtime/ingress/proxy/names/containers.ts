@@ -20,12 +20,12 @@ export class Containers {
     return this.#byTask
   }
 
-  set(id: string, given: NamedContainer | undefined): void {
+  set(id: string, input: NamedContainer | undefined): void {
     for (const address of addressesOf(this.#byTask.get(id))) if (this.at(address)?.id === id) this.#byAddress.delete(address)
     this.#byTask.delete(id)
     this.#starting.delete(id)
-    if (given !== undefined) {
-      const container = { ...given, id }
+    if (input !== undefined) {
+      const container = { ...input, id }
       this.#byTask.set(id, container)
       for (const address of addressesOf(container)) this.#byAddress.set(address, container)
       if (container.isStarting) this.#starting.add(id)

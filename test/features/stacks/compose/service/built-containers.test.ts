@@ -16,7 +16,7 @@ interface Case {
   readonly running?: Record<string, TaskTemplate>
 }
 
-const cases: readonly (readonly [name: string, given: Case, drivers: string])[] = [
+const cases: readonly (readonly [name: string, testCase: Case, drivers: string])[] = [
   ['a new service', {}, 'docker'],
   ['no Dockerfile', { files: {} }, 'process'],
   ['another Dockerfile', { services: { db: { ...db, build: { dockerfile: 'Db' } } }, files: { Db: 'FROM a' } }, 'docker'],
@@ -30,9 +30,9 @@ const cases: readonly (readonly [name: string, given: Case, drivers: string])[] 
   ['a neighbour that runs', { services: { db, web }, running: { s_web: { command: ['serve'] } } }, 'docker process'],
 ]
 
-for (const [name, given, expected] of cases)
+for (const [name, testCase, expected] of cases)
   t.test(`\`build\` with a command, and ${name}: ${expected}`, async (t) => {
-    const { services = { db }, files = { Dockerfile: 'FROM a' }, drivers = ['docker'], running = {} } = given
+    const { services = { db }, files = { Dockerfile: 'FROM a' }, drivers = ['docker'], running = {} } = testCase
     const text = JSON.stringify({ services, volumes: { data: {} } })
     const options = {
       stack: 's',

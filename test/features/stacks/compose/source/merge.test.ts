@@ -96,7 +96,7 @@ x-own: 1`)
 t.test('merging three files is associative', (t) => {
   const word = fc.constantFrom('a', 'b', 'c')
   const tag = fc.constantFrom('', '', '', '!override ')
-  const list = fc.tuple(tag, fc.uniqueArray(word)).map(([given, items]) => `${given}[${items.join(', ')}]`)
+  const list = fc.tuple(tag, fc.uniqueArray(word)).map(([input, items]) => `${input}[${items.join(', ')}]`)
   const pairs = fc.oneof(
     fc.dictionary(word, fc.constantFrom('1', '2', '')).map((each) => JSON.stringify(each)),
     fc.uniqueArray(word).map((each) => JSON.stringify(each.map((name) => `${name}=3`))),

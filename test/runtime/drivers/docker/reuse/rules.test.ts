@@ -85,7 +85,7 @@ t.test('only short runs that end by themselves count as failures', async (t) => 
 t.test('a container that may hold data is never discarded at a start', async (t) => {
   const facts = { volumes: ['a'], wantedVolumes: ['a'], wantedIds: undefined, failuresMax: undefined, hasSetAside: false }
   const failed = (failures: number, hasWorked: boolean) => ({ history: { ...noRuns, failures, hasWorked } })
-  for (const [own, given, start] of [
+  for (const [own, input, start] of [
     [{}, {}, 'reuse'],
     [{}, { volumes: undefined }, 'missing'],
     [{}, { wantedVolumes: ['b'] }, 'changed'],
@@ -96,5 +96,5 @@ t.test('a container that may hold data is never discarded at a start', async (t)
     [failed(3, true), { failuresMax: 3, hasSetAside: true }, 'failing'],
     [failed(3, false), { failuresMax: 3, hasSetAside: true }, 'discard'],
   ] as const)
-    t.equal(startOf({ ...record, ...own }, { ...facts, ...given }), start, JSON.stringify([own, given]))
+    t.equal(startOf({ ...record, ...own }, { ...facts, ...input }), start, JSON.stringify([own, input]))
 })

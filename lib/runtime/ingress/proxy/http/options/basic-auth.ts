@@ -15,9 +15,9 @@ const rememberedMax = 1_024
 /** Many routes may name one long list. */
 const read = new WeakMap<object, Pick<Users, 'hashes'>>()
 
-export function basicAuth({ basicAuth: given }: RouteOptions, service: CatalogService): Step | undefined {
-  if (given === undefined) return undefined
-  const { secret, realm = 'restricted', userHeader, removeHeader } = given
+export function basicAuth({ basicAuth: options }: RouteOptions, service: CatalogService): Step | undefined {
+  if (options === undefined) return undefined
+  const { secret, realm = 'restricted', userHeader, removeHeader } = options
   const users = service.users?.find((each) => each.secret === secret) ?? { text: '' }
   const { hashes } = read.get(users) ?? readUsers(users.text)
   read.set(users, { hashes })

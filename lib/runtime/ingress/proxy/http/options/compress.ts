@@ -16,9 +16,9 @@ const streams = /^(?:text\/event-stream|application\/grpc)/
 /** These describe the bytes before compression. */
 const outdated = ['Content-Length', 'Accept-Ranges', 'Content-MD5', 'Digest', 'Content-Digest', 'Repr-Digest']
 
-export function compress({ compress: given }: RouteOptions): Step | undefined {
-  if (!given) return undefined
-  const settings = given === true ? {} : given
+export function compress({ compress: options }: RouteOptions): Step | undefined {
+  if (!options) return undefined
+  const settings = options === true ? {} : options
   return (request) =>
     request.onResponse((response) => {
       if (!isWorthwhile(response, settings)) return

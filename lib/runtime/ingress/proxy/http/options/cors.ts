@@ -3,9 +3,9 @@ import type { RouteOptions } from '../../../../../model/traffic/route-options.js
 import { type Step, setHeader } from '../request-context.js'
 import { addVary } from './headers.js'
 
-export function cors({ cors: given }: RouteOptions): Step | undefined {
-  if (given === undefined) return undefined
-  const { origins, methods = [], headers: names = [], expose = [], credentials, maxAgeMs } = given
+export function cors({ cors: options }: RouteOptions): Step | undefined {
+  if (options === undefined) return undefined
+  const { origins, methods = [], headers: names = [], expose = [], credentials, maxAgeMs } = options
   const preflight = [
     ...(methods.length > 0 ? ['Access-Control-Allow-Methods', methods.join(', ')] : []),
     ...(names.length > 0 ? ['Access-Control-Allow-Headers', names.join(', ')] : []),

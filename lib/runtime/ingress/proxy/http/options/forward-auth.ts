@@ -35,21 +35,21 @@ const ofProxy = /^(?:x-forwarded-(?:for|proto|host|port|prefix)|x-real-ip|x-requ
 
 let trusted: ReturnType<typeof extraTrust> | undefined
 
-export function forwardAuth({ forwardAuth: given }: RouteOptions, service: CatalogService, deps: Deps): Step | undefined {
-  if (given === undefined) return undefined
-  const url = new URL(given.url)
+export function forwardAuth({ forwardAuth: settings }: RouteOptions, service: CatalogService, deps: Deps): Step | undefined {
+  if (settings === undefined) return undefined
+  const url = new URL(settings.url)
   return async (request) => {
     const fail = (reason: string): void =>
       request.respond(503, { cause: `forward auth failed: ${reason}`, body: 'the request cannot be authorized now\n' })
     if (request.header(marker) !== undefined) return fail(`${url.host} leads to a route with forward auth; name the service`)
-    for (const name of given.responseHeaders ?? [])
+    for (const name of settings.responseHeaders ?? [])
       if (!ofProxy.test(name)) replaceHeader(request.headers, name, ownValues(request, name))
     const overdue = new AbortController()
     const abort = (): void => overdue.abort()
     const timer = setTimeout(abort, responseTimeoutMs)
     request.downstream.sink.on('close', abort)
     try {
-      const options = { headers: questionOf(request, given, url) as unknown as OutgoingHttpHeaders, signal: overdue.signal }
+      const options = { headers: questionOf(request, settings, url) as unknown as OutgoingHttpHeaders, signal: overdue.signal }
       const { status, headers, body } = isOutside(url)
         ? await askOutside(url, options, service)
         : await askService(url, options, service, deps)
@@ -59,7 +59,8 @@ export function forwardAuth({ forwardAuth: given }: RouteOptions, service: Catal
           headers: headersExcept(headers, framingHeader),
           body,
         })
-      for (const name of given.responseHeaders ?? []) replaceHeader(request.headers, name, valuesOf(headers, name.toLowerCase()))
+      for (const name of settings.responseHeaders ?? [])
+        replaceHeader(request.headers, name, valuesOf(headers, name.toLowerCase()))
     } catch (error) {
       fail(overdue.signal.aborted ? `${url.host} did not respond within ${responseTimeoutMs / 1000} s` : messageOf(error))
     } finally {

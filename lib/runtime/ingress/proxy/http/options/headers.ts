@@ -5,18 +5,18 @@ import { type Step, setHeader } from '../request-context.js'
 /** Runs once the task is chosen, because the headers are those of its version. */
 export function setRequestHeaders(
   headers: string[],
-  given: RouteOptions['requestHeaders'],
+  options: RouteOptions['requestHeaders'],
   { basicAuth, forwardAuth }: RouteOptions,
 ): void {
   // A guard has replaced these headers already, with the user that it found.
   const ofGuards = [basicAuth?.userHeader ?? [], forwardAuth?.responseHeaders ?? []].flat().map(plainName)
-  for (const [name, value] of Object.entries(given ?? {}))
+  for (const [name, value] of Object.entries(options ?? {}))
     if (!ofGuards.includes(plainName(name))) replaceHeader(headers, name, value === '' ? [] : [value])
 }
 
-export function responseHeaders({ responseHeaders: given }: RouteOptions): Step | undefined {
-  if (given === undefined) return undefined
-  const changes = Object.entries(given)
+export function responseHeaders({ responseHeaders: options }: RouteOptions): Step | undefined {
+  if (options === undefined) return undefined
+  const changes = Object.entries(options)
   return (request) =>
     request.onResponse(({ headers }) => {
       for (const [name, value] of changes) setHeader(headers, name, value === '' ? undefined : value)

@@ -11,12 +11,12 @@ const byDigest = new WeakMap<readonly CatalogTask[], ReadonlyMap<string, string>
 const engineIo = /[?&]EIO=\d/
 
 export function sticky(
-  { sticky: given }: RouteOptions,
+  { sticky: options }: RouteOptions,
   { id }: CatalogService,
   catalog: Pick<Catalog, 'ready'>,
 ): Step | undefined {
-  if (!given) return undefined
-  const settings: StickyCookie = given === true ? {} : given
+  if (!options) return undefined
+  const settings: StickyCookie = options === true ? {} : options
   const { cookie: name = `skein-${digestOf(id).slice(0, 8)}`, maxAgeMs, httpOnly = true, sameSite, domain, secure } = settings
   const attributes = [
     '; Path=/',

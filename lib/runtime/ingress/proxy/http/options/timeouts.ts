@@ -2,10 +2,10 @@
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
 import type { Step } from '../request-context.js'
 
-export function timeouts({ timeouts: given }: RouteOptions): Step | undefined {
-  if (given === undefined) return undefined
+export function timeouts({ timeouts: options }: RouteOptions): Step | undefined {
+  if (options === undefined) return undefined
   return (request) => {
-    request.responseMs = given.responseMs
-    request.silenceMs = given.idleMs
+    request.responseMs = options.responseMs
+    request.silenceMs = options.idleMs
   }
 }
