@@ -53,8 +53,8 @@ export function logLine(o: object, msg: string): string {
     return texts.every((text) => msg.includes(text)) ? [] : [{ name, text: texts.join(', ') }]
   })
   const isCause = ({ name }: { readonly name: string }): boolean => name === 'error' || name === 'why'
-  const facts = fields.filter((field) => !isCause(field)).map(({ name, text }) => `${name} ${text}`)
-  const head = facts.length === 0 ? msg : `${msg} (${facts.join(', ')})`
+  const details = fields.filter((field) => !isCause(field)).map(({ name, text }) => `${name} ${text}`)
+  const head = details.length === 0 ? msg : `${msg} (${details.join(', ')})`
   return visible(
     [head, ...fields.filter(isCause).map(({ text }) => text)]
       .join(': ')

@@ -119,9 +119,9 @@ async function attempt(caller: LinkCaller, method: AnyMethod, params: unknown, n
 
 async function stateOf(cluster: Cluster): Promise<unknown> {
   const lists = [cluster.services.list(), cluster.secrets.list(), cluster.configs.list(), cluster.networks.list()]
-  const facts = (item: object) => ('spec' in item ? item.spec : item)
+  const comparable = (item: object) => ('spec' in item ? item.spec : item)
   return [
-    ...(await Promise.all(lists)).map(({ items }) => items.map(facts)),
+    ...(await Promise.all(lists)).map(({ items }) => items.map(comparable)),
     [await cluster.kv.get('rival'), await cluster.kv.get('olden')],
     (await cluster.queues.list()).items.map(({ counts, isPaused, schedules }) => [counts, isPaused, schedules]),
     (await cluster.access.list()).items.map(({ id }) => id),

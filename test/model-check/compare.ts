@@ -21,7 +21,7 @@ export function comparingStepper(scope: Scope, other: typeof planServices): { st
     }
     yield* steps
   })
-  historyOf = () => stepper.state.facts.history.join()
+  historyOf = () => stepper.state.environment.history.join()
   const summary = () => [
     `${[...differences.values()].reduce((sum, { count }) => sum + count, 0)} of ${plans} plans differ`,
     ...Array.from(differences, ([kind, { count, history }]) => `${count} times ${kind}, first after '${history}'`),

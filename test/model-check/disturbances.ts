@@ -9,7 +9,7 @@ import {
   startOps,
   wakeOps,
 } from '../../lib/control/orchestrator/index.js'
-import { isServing } from '../../lib/control/orchestrator/task-facts.js'
+import { isServing } from '../../lib/control/orchestrator/task-predicates.js'
 import { levelOf, ownSoftware } from '../../lib/model/level.js'
 import type { Node } from '../../lib/model/nodes/node.js'
 import { openCanaryOf } from '../../lib/model/tasks/canary.js'
@@ -37,7 +37,7 @@ export const disturbances = {
   stop(s) {
     const job = s.tables.service(migrationId)
     const program = job && s.programOf({ ...job, service: migrationId })
-    if (program !== undefined && s.facts.migrations[program] === undefined) s.note('migrations', program, 'cancelled')
+    if (program !== undefined && s.environment.migrations[program] === undefined) s.note('migrations', program, 'cancelled')
     for (const { id } of [...s.tables.services()]) s.apply({ op: 'service.stop', id, by: 'test' })
   },
   start: (s) => s.apply(...startOps(s.tables, [s.service])),
@@ -52,7 +52,7 @@ export const disturbances = {
   },
   crash(s, name) {
     const task = s.live.find(({ slot, generation }) => `${slot}.${generation}` === name) as Task
-    s.set({ blamed: [...s.facts.blamed, s.programOf(task), s.programOf(task)] })
+    s.set({ blamed: [...s.environment.blamed, s.programOf(task), s.programOf(task)] })
     s.observe(task, 'failed')
   },
   /** The host becomes unresponsive. Progress marks it as degraded, and then as down. */
@@ -87,12 +87,12 @@ export const disturbances = {
 /** The host or the engine returns with its tasks. */
 function back(s: State, node: string): void {
   const { selfFenceAfterMs = Number.POSITIVE_INFINITY } = s.service.spec.task
-  if (s.nowMs - (s.facts.lost[node] ?? s.nowMs) >= selfFenceAfterMs)
+  if (s.nowMs - (s.environment.lost[node] ?? s.nowMs) >= selfFenceAfterMs)
     for (const task of tasksOn(s, node)) s.observe(task, 'shutdown')
   s.note('lost', node, undefined)
   s.note('away', node, undefined)
   for (const task of tasksOn(s, node)) {
-    const [gap, next] = [s.facts.gaps[taskId(task)], nextReport(s, task)]
+    const [gap, next] = [s.environment.gaps[taskId(task)], nextReport(s, task)]
     if (gap !== undefined) s.note('gaps', taskId(task), { untilMs: s.nowMs, ...gap })
     if (next !== undefined && next[0] <= s.nowMs) report(s, task, next[1])
   }
@@ -102,7 +102,7 @@ function back(s: State, node: string): void {
 
 /** The host may get a task of the current version before its fault is noticed. */
 function blame(s: State, node: string): void {
-  s.set({ blamed: [...s.facts.blamed, ...new Set([s.service, ...tasksOn(s, node)].map((each) => s.programOf(each)))] })
+  s.set({ blamed: [...s.environment.blamed, ...new Set([s.service, ...tasksOn(s, node)].map((each) => s.programOf(each)))] })
 }
 
 function tasksOn(s: State, id: string): readonly Task[] {

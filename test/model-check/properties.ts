@@ -1,4 +1,4 @@
-/** What every decision must respect. The properties use the model's facts, and none of the planners' rankings. */
+/** What every decision must respect. The properties use the model's environment, and none of the planners' rankings. */
 import type { Service } from '../../lib/model/spec/service.js'
 import { openCanaryOf } from '../../lib/model/tasks/canary.js'
 import { hasEnded, isUnderWay } from '../../lib/model/tasks/rollout.js'
@@ -12,16 +12,16 @@ const serves = ({ observed, desired }: Task): boolean => observed === 'running' 
 const slotsOf = (tasks: readonly Task[]): readonly number[] => [...new Set(tasks.map(({ slot }) => slot))]
 const isAble = (s: State, task: Task): boolean =>
   isMeantToRun(task) && !isTerminal(task.observed) && s.nodeOf(task)?.state !== 'down'
-const isGood = (s: State, of: Task | Service): boolean => s.facts.good.includes(s.programOf(of))
-const hasPassed = (s: State, of: Task | Service): boolean => isGood(s, of) || s.facts.passed.includes(s.programOf(of))
+const isGood = (s: State, of: Task | Service): boolean => s.environment.good.includes(s.programOf(of))
+const hasPassed = (s: State, of: Task | Service): boolean => isGood(s, of) || s.environment.passed.includes(s.programOf(of))
 /** True if some leader has seen the task serve, and has had no reason for doubt since. */
 const isSeen = (s: State, task: Task): boolean =>
-  serves(task) && s.nodeOf(task)?.state === 'ready' && s.facts.away[task.node ?? ''] === undefined
+  serves(task) && s.nodeOf(task)?.state === 'ready' && s.environment.away[task.node ?? ''] === undefined
 
 export function notePassed(s: State): void {
   for (const task of s.tasks)
     if (serves(task) && s.nowMs >= task.observedAtMs + ms.monitor && !hasPassed(s, task) && s.programOf(task).startsWith('good'))
-      s.set({ passed: [...s.facts.passed, s.programOf(task)] })
+      s.set({ passed: [...s.environment.passed, s.programOf(task)] })
 }
 
 export function judgeDecision(s: State, before: Before): void {
@@ -39,7 +39,7 @@ function judgeStops(s: State, before: Before): void {
   const isCurrent = (task: Task): boolean => s.programOf(task) === s.programOf(s.service)
   const isCanary = openCanaryOf(s.service) !== undefined
   const isPastTrial = (task: Task): boolean =>
-    hasPassed(s, task) && s.nowMs >= Math.max(task.observedAtMs, s.facts.gaps[taskId(task)]?.untilMs ?? 0) + ms.monitor
+    hasPassed(s, task) && s.nowMs >= Math.max(task.observedAtMs, s.environment.gaps[taskId(task)]?.untilMs ?? 0) + ms.monitor
   const left = s.tasks.filter((task) => isSeen(s, task))
   for (const task of stopped) {
     const isRemoved = s.tables.task(task.handle)?.desired === 'remove'
@@ -49,7 +49,7 @@ function judgeStops(s: State, before: Before): void {
       throw new Violation('breaks minRunning')
     // A scale-down can wait for reports, so it must not keep a task on a host that was lost before it.
     const scaledAtMs = Math.max(s.service.updatedAtMs, s.service.autoscaled?.atMs ?? 0)
-    const isDead = ({ node = '' }: Task): boolean => isRemoved && (s.facts.lost[node] ?? scaledAtMs) < scaledAtMs
+    const isDead = ({ node = '' }: Task): boolean => isRemoved && (s.environment.lost[node] ?? scaledAtMs) < scaledAtMs
     // Which data a scale-down gives up must not depend on a trial.
     // A drain cannot avoid stopping a stop-first task, and a canary that works serves meanwhile.
     const isMoved = !isRemoved && s.nodeOf(task)?.availability === 'drain'
@@ -89,16 +89,18 @@ function judgeRisk(s: State, before: Before): void {
     isAble(s, task) && !before.tasks.some(({ handle, desired }) => handle === task.handle && desired === task.desired)
   const added = slotsOf(s.tasks.filter(isNew)).filter((slot) => risked.includes(slot))
   if (added.length === 0) return
-  const isExcused = (slot: number): boolean => s.facts.excusedSlots.includes(`${rollout.specVersion} ${slot}`)
+  const isExcused = (slot: number): boolean => s.environment.excusedSlots.includes(`${rollout.specVersion} ${slot}`)
   // A deploy, or its resumption, replaces all tasks that are down by themselves, because it may be the fix for them.
   if (rollout.phaseAtMs === s.nowMs && s.service.startedAtMs !== s.nowMs) {
     const down = added.filter((slot) => !wasInterrupted(s, lastOld(slot)))
-    s.set({ excusedSlots: [...s.facts.excusedSlots, ...down.map((slot) => `${rollout.specVersion} ${slot}`)] })
+    s.set({ excusedSlots: [...s.environment.excusedSlots, ...down.map((slot) => `${rollout.specVersion} ${slot}`)] })
   }
   // A slot that finds no node cannot try anything, so another slot must.
   const isWaiting = (slot: number): boolean =>
     s.tasks.some((task) => task.slot === slot && isAble(s, task) && task.node === undefined && task.createdAtMs < s.nowMs)
-  s.set({ excusedSlots: [...s.facts.excusedSlots, ...risked.filter(isWaiting).map((slot) => `${rollout.specVersion} ${slot}`)] })
+  s.set({
+    excusedSlots: [...s.environment.excusedSlots, ...risked.filter(isWaiting).map((slot) => `${rollout.specVersion} ${slot}`)],
+  })
   if (risked.filter((slot) => hadGood(slot) && !isExcused(slot)).length > 1)
     throw new Violation('risks a second slot on an unproven version')
   if (spec.update?.order !== 'start-first' || spec.task.resources !== undefined || openCanaryOf(s.service)) return
@@ -126,8 +128,8 @@ function judgeFailure(s: State, { service: was }: Before): void {
   const hasFailed = specVersion > was.specVersion || (rollout?.phase === 'paused' && was.rollout?.phase !== 'paused')
   if (!hasFailed) return
   const program = s.programOf(was)
-  if (!program.startsWith('good') || s.facts.migrations[program] === 'cancelled') return
-  if (s.facts.blamed.filter((each) => each === program).length >= 2) return
+  if (!program.startsWith('good') || s.environment.migrations[program] === 'cancelled') return
+  if (s.environment.blamed.filter((each) => each === program).length >= 2) return
   // No slot can try the version while the nodes with all the data are down, and a rollback then stops nothing.
   if (was.spec.task.mounts !== undefined && !s.tasks.some((task) => isAble(s, task) && task.node !== undefined)) return
   const reason = rollout?.phase === 'paused' ? rollout.reason : rollout?.rollback?.failure
@@ -139,7 +141,7 @@ export function judgeState(s: State): void {
   const good = [...kept.filter(({ verdict }) => verdict === 'good'), ...(rollout?.phase === 'completed' ? [s.service] : [])]
   for (const program of good.map((version) => s.programOf(version))) {
     if (!program.startsWith('good')) throw new Violation('records a broken version as good')
-    if (!s.facts.good.includes(program)) s.set({ good: [...s.facts.good, program] })
+    if (!s.environment.good.includes(program)) s.set({ good: [...s.environment.good, program] })
   }
   if (rollout?.done && !s.programOf(s.service).startsWith('good')) throw new Violation('counts a broken task as done')
   if (s.scope.hasMigration) judgeMigrations(s)
@@ -148,7 +150,7 @@ export function judgeState(s: State): void {
 
 function judgeMigrations(s: State): void {
   for (const task of s.allLive.filter(isMeantToRun)) {
-    const end = s.facts.migrations[s.programOf(task)]
+    const end = s.environment.migrations[s.programOf(task)]
     if (task.service === migrationId && end === 'cancelled') throw new Violation('repeats a cancelled migration')
     if (task.service !== migrationId && end !== 'complete') throw new Violation('starts a version before its migration')
   }
@@ -160,7 +162,7 @@ function judgeExclusion(s: State): void {
   for (const task of s.live.filter(({ desired, node }) => desired === 'running' && node !== undefined))
     for (const other of s.live.filter((each) => each.slot === task.slot && each.handle < task.handle && hasStarted(each))) {
       if (mounts !== undefined && other.node !== task.node) throw new Violation('starts a task away from its volume')
-      if (selfFenceAfterMs !== undefined && s.nowMs < (s.facts.lost[other.node ?? ''] ?? s.nowMs) + selfFenceAfterMs)
+      if (selfFenceAfterMs !== undefined && s.nowMs < (s.environment.lost[other.node ?? ''] ?? s.nowMs) + selfFenceAfterMs)
         throw new Violation('starts a task before its predecessor has fenced itself')
     }
 }

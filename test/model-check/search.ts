@@ -52,8 +52,8 @@ export function search(stepper: Stepper, o: SearchOptions): { readonly states: n
         try {
           if (stepper.disturb(name)) follow(depth < o.depth ? found : undefined)
         } catch (error) {
-          if (!(error instanceof Violation)) throw new Error(`after '${s.facts.history.join()}'`, { cause: error })
-          findings.add(error.message, s.facts.history)
+          if (!(error instanceof Violation)) throw new Error(`after '${s.environment.history.join()}'`, { cause: error })
+          findings.add(error.message, s.environment.history)
         }
       }
     }
@@ -82,13 +82,13 @@ class Findings {
 
 /** By default the hash drops ages, ended tasks, version numbers and node names. That can hide a bug. */
 function hashOf(s: State, { isExact }: SearchOptions): string {
-  const { service, facts } = s
+  const { service, environment } = s
   const age = (atMs: number | undefined) => (atMs === undefined ? '' : isExact ? Math.min(120_000, s.nowMs - atMs) : 1)
   const current = s.programOf(service)
   const version = (of: Pick<Task, 'specVersion'>): string => {
     const program = s.programOf(of)
-    const proof = facts.good.includes(program) ? 2 : Number(facts.passed.includes(program))
-    return `${program[0]}${proof}${isExact ? of.specVersion : program === current}${facts.migrations[program]}`
+    const proof = environment.good.includes(program) ? 2 : Number(environment.passed.includes(program))
+    return `${program[0]}${proof}${isExact ? of.specVersion : program === current}${environment.migrations[program]}`
   }
   const textOf = (task: Task): string =>
     `${task.service[0]}${task.slot}${version(task)}${task.desired}${task.observed}${age(task.observedAtMs)}${(task.startAfterMs ?? 0) > s.nowMs}${s.scope.isBusy && task.handle === 1}`
@@ -104,16 +104,16 @@ function hashOf(s: State, { isExact }: SearchOptions): string {
       state,
       age(drain?.untilMs),
       age(shutdownAtMs),
-      age(facts.lost[id]),
-      age(facts.away[id]),
-      (facts.rejecting[id] ?? 0) > s.nowMs,
+      age(environment.lost[id]),
+      age(environment.away[id]),
+      (environment.rejecting[id] ?? 0) > s.nowMs,
       tasksOn(id),
     ].join(),
   )
   const { phase, done, failed, stuckSinceMs, phaseAtMs, trialSlots, canary } =
     (hasEnded(service.rollout) ? undefined : service.rollout) ?? {}
   const parts = [
-    [version(service), s.replicas, !service.kept, !service.stopped, s.tables.cluster?.level, age(facts.electedAtMs)],
+    [version(service), s.replicas, !service.kept, !service.stopped, s.tables.cluster?.level, age(environment.electedAtMs)],
     [phase, done, failed, age(stuckSinceMs), age(phaseAtMs), done === 0 && trialSlots, canary?.stage],
     [tasksOn(undefined), isExact ? nodes : nodes.sort()],
   ]

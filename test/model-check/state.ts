@@ -20,8 +20,8 @@ export class RejectionViolation extends Violation {}
 
 type By<Value> = Readonly<Record<string, Value | undefined>>
 
-/** Facts are replaced and never changed, so that snapshots can share them. */
-export interface Facts {
+/** Its values are replaced and never changed, so that snapshots can share them. */
+export interface ModelEnvironment {
   /** Since when a host has been unresponsive, by node id. */
   readonly lost: By<number>
   /** Since when an engine has been unreachable, by node id. */
@@ -50,14 +50,14 @@ export interface Facts {
 export interface Snapshot {
   readonly rows: ReadonlyMap<string, Row>
   readonly nowMs: number
-  readonly facts: Facts
+  readonly environment: ModelEnvironment
 }
 
 export class State {
   readonly scope: Scope
   readonly tables: Tables
   nowMs: number
-  facts: Facts = {
+  environment: ModelEnvironment = {
     ...{ lost: {}, away: {}, rejecting: {}, gaps: {}, migrations: {} },
     ...{ passed: [], good: ['good1'], blamed: [], excusedSlots: [], electedAtMs: undefined, wakeAtMs: 0, history: [] },
   }
@@ -123,19 +123,19 @@ export class State {
   }
 
   isFaulty(node = ''): boolean {
-    return (this.facts.lost[node] ?? this.facts.away[node]) !== undefined
+    return (this.environment.lost[node] ?? this.environment.away[node]) !== undefined
   }
 
-  set(facts: Partial<Facts>): void {
-    this.facts = { ...this.facts, ...facts }
+  set(environment: Partial<ModelEnvironment>): void {
+    this.environment = { ...this.environment, ...environment }
   }
 
-  note<Fact extends 'lost' | 'away' | 'rejecting' | 'gaps' | 'migrations'>(
-    fact: Fact,
+  note<Field extends 'lost' | 'away' | 'rejecting' | 'gaps' | 'migrations'>(
+    field: Field,
     key: string,
-    value: Facts[Fact][string],
+    value: ModelEnvironment[Field][string],
   ): void {
-    this.set({ [fact]: { ...this.facts[fact], [key]: value } })
+    this.set({ [field]: { ...this.environment[field], [key]: value } })
   }
 
   /** Applies one command, without the events and the request log, which no planner reads. */
@@ -158,11 +158,11 @@ export class State {
   }
 
   save(): Snapshot {
-    return { rows: new Map(this.#rows), nowMs: this.nowMs, facts: this.facts }
+    return { rows: new Map(this.#rows), nowMs: this.nowMs, environment: this.environment }
   }
 
   /** Writes only the rows that differ. The version keeps rising, because the planners cache by it. */
-  restore({ rows, nowMs, facts }: Snapshot): void {
+  restore({ rows, nowMs, environment }: Snapshot): void {
     for (const [key, row] of this.#rows)
       if (row.record !== undefined && (row.kind === 'task' ? rows.get(key) !== row : !rows.has(key)))
         this.tables.write({ ...row, record: undefined } as Row)
@@ -172,7 +172,7 @@ export class State {
     this.#programs = []
     this.#tasks = undefined
     this.nowMs = nowMs
-    this.facts = facts
+    this.environment = environment
   }
 }
 

@@ -32,7 +32,7 @@ export class Stepper {
   disturb(name: string): boolean {
     const s = this.state
     const [action, argument = ''] = name.split(' ')
-    s.set({ history: [...s.facts.history, name] })
+    s.set({ history: [...s.environment.history, name] })
     s.nowMs += 10
     try {
       disturbances[action as keyof typeof disturbances](s, s.tables.nodeByName(argument)?.id ?? argument)
@@ -47,7 +47,7 @@ export class Stepper {
   /** Lets the next thing happen. Returns false at rest. */
   progress(): boolean {
     const s = this.state
-    const { history } = s.facts
+    const { history } = s.environment
     const last = history.at(-1)
     s.set({ history: typeof last === 'number' ? history.with(-1, last + 1) : [...history, 1] })
     const events = eventsIn(s)
@@ -55,8 +55,8 @@ export class Stepper {
     const isOverdue =
       s.service.spec.task.selfFenceAfterMs &&
       s.live.some(({ desired }) => desired === 'ready') &&
-      Object.values(s.facts.away).some((sinceMs = s.nowMs) => s.nowMs > sinceMs + restMs)
-    const nextMs = Math.max(s.nowMs + 1, Math.min(isOverdue ? Infinity : s.facts.wakeAtMs, ...events.map(([atMs]) => atMs)))
+      Object.values(s.environment.away).some((sinceMs = s.nowMs) => s.nowMs > sinceMs + restMs)
+    const nextMs = Math.max(s.nowMs + 1, Math.min(isOverdue ? Infinity : s.environment.wakeAtMs, ...events.map(([atMs]) => atMs)))
     s.nowMs = Math.min(nextMs, s.nowMs + restMs + (s.scope.stopMs ?? 0))
     if (s.nowMs < nextMs && !endWait(s)) return false
     for (const [atMs, happen] of events) if (atMs <= s.nowMs) happen()
@@ -108,7 +108,7 @@ function mayReap({ tasks, scope }: State): boolean {
 }
 
 function eventsIn(s: State): readonly (readonly [atMs: number, happen: () => void])[] {
-  const { lost, electedAtMs } = s.facts
+  const { lost, electedAtMs } = s.environment
   const events: [number, () => void][] = []
   if (electedAtMs !== undefined) events.push([electedAtMs + ms.register, () => s.set({ electedAtMs: undefined })])
   for (const task of electedAtMs === undefined ? s.allLive : []) {
@@ -139,8 +139,8 @@ function endWait(s: State): boolean {
 
 function openGaps(s: State): void {
   for (const task of s.allLive)
-    if (s.facts.away[task.node ?? ''] !== undefined && !isOpen(s.facts.gaps[taskId(task)]))
-      s.note('gaps', taskId(task), { sinceMs: s.facts.gaps[taskId(task)]?.sinceMs ?? s.nowMs, why: 'the engine is away' })
+    if (s.environment.away[task.node ?? ''] !== undefined && !isOpen(s.environment.gaps[taskId(task)]))
+      s.note('gaps', taskId(task), { sinceMs: s.environment.gaps[taskId(task)]?.sinceMs ?? s.nowMs, why: 'the engine is away' })
 }
 
 /** Returns when to plan again. */

@@ -25,7 +25,7 @@ export function nextReport(s: State, task: Task): readonly [atMs: number, state:
   const { pullMs = ms.step, stopMs = ms.step } = s.scope
   if (node === undefined || s.isFaulty(node)) return undefined
   if (!isMeantToRun(task)) return [stopAtMs + (observed === 'running' ? stopMs : ms.step), 'shutdown']
-  if (observed === 'assigned' && observedAtMs < (s.facts.rejecting[node] ?? 0)) return [observedAtMs + ms.step, 'rejected']
+  if (observed === 'assigned' && observedAtMs < (s.environment.rejecting[node] ?? 0)) return [observedAtMs + ms.step, 'rejected']
   if (observed === 'assigned') return [observedAtMs + pullMs, desired === 'running' ? 'starting' : 'ready']
   if (observed === 'ready') return desired === 'running' ? [observedAtMs + ms.step, 'starting'] : undefined
   if (task.service === migrationId) return [observedAtMs + ms.migrate, 'complete']
@@ -40,20 +40,20 @@ export function report(s: State, task: Task, state: TaskState): void {
 
 /** What the leader knows of its nodes. A new leader knows no gaps, and assumes old reports. */
 export function silenceOf(s: State): Silence {
-  const { nowMs, facts } = s
-  const isNew = facts.electedAtMs !== undefined
-  const assumedUntilMs = (facts.electedAtMs ?? 0) - inheritedMs
+  const { nowMs, environment } = s
+  const isNew = environment.electedAtMs !== undefined
+  const assumedUntilMs = (environment.electedAtMs ?? 0) - inheritedMs
   const gaps = (isNew ? [] : s.allLive).flatMap((task) => {
-    const gap = facts.gaps[taskId(task)]
+    const gap = environment.gaps[taskId(task)]
     return gap === undefined ? [] : { node: task.node, entry: [taskId(task), gap] as const }
   })
   const reports: Reports = {
     assumedUntilMs,
     gapsOn: (id) => (gaps.length === 0 ? noGaps : new Map(gaps.filter(({ node }) => node === id).map(({ entry }) => entry))),
-    reportedUntilMs: (node) => (isNew ? assumedUntilMs : (facts.lost[node] ?? nowMs)),
+    reportedUntilMs: (node) => (isNew ? assumedUntilMs : (environment.lost[node] ?? nowMs)),
     requestReport() {},
   }
-  return Object.assign((node: string) => nowMs - (facts.electedAtMs ?? facts.lost[node] ?? nowMs), {
+  return Object.assign((node: string) => nowMs - (environment.electedAtMs ?? environment.lost[node] ?? nowMs), {
     reports,
     isUnheard: () => isNew,
   })

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { checkRemoval } from '../../lib/frontends/servers/remove-checks.js'
 import type { Client } from '../../lib/index.js'
-import { bare } from '../frontends/servers/facts.js'
+import { bare } from '../frontends/servers/server-info.js'
 import { eventually, startCluster } from './support.js'
 
 async function verdictOn(client: Client, names: readonly string[], { force = false } = {}): Promise<string> {
@@ -10,7 +10,7 @@ async function verdictOn(client: Client, names: readonly string[], { force = fal
   const staying = items.filter(({ name }) => !names.includes(name))
   const leavers = items
     .filter((node) => !staying.includes(node))
-    .map((node) => ({ target: node.name, node, facts: bare(1), failure: undefined, isKnown: true }))
+    .map((node) => ({ target: node.name, node, info: bare(1), failure: undefined, isKnown: true }))
   const { obstacles, notes } = await checkRemoval(client, {
     leavers,
     staying,

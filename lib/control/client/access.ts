@@ -46,6 +46,6 @@ export function accessOver({ call, caller, warn }: Calls): AccessKeys {
 
 function warningOf({ role, reach, namespace }: AccessKey): string | undefined {
   if (reach === 'cluster' || namespace !== undefined || (role !== 'deployer' && role !== 'admin')) return undefined
-  const fact = `namespace default has no isolation, so ${role === 'admin' ? 'its admin' : 'a deployer there'} is effectively a cluster admin`
-  return `${fact}: it can run anything on every host. For less, give the key a namespace of its own`
+  const summary = `namespace default has no isolation, so ${role === 'admin' ? 'its admin' : 'a deployer there'} is effectively a cluster admin`
+  return `${summary}: it can run anything on every host. For less, give the key a namespace of its own`
 }

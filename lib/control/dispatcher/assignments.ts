@@ -10,7 +10,7 @@ import { isContainer } from '../../model/nodes/driver-abilities.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import type { RetentionUpdate } from '../../model/stacks/container-reuse.js'
 import { type DesiredState, isTerminal, type Task, taskId } from '../../model/tasks/task.js'
-import { labelledParts, withServiceFacts } from '../../model/tasks/task-templates.js'
+import { labelledParts, withServiceValues } from '../../model/tasks/task-templates.js'
 import type { CatalogUpdate } from '../../model/traffic/catalog.js'
 import type {
   AssignedPayload,
@@ -241,7 +241,7 @@ function sizeOf(payloads: readonly AssignedPayload[]): number {
 function specToTell(view: View, task: Task, spec: ResolvedServiceSpec): Pick<AssignedTask, 'spec' | 'labelled'> {
   const labelled = labelledParts(spec.task)
   return {
-    spec: withEngineNetworks(view, withScheduledTime(view, task, withServiceFacts(spec))),
+    spec: withEngineNetworks(view, withScheduledTime(view, task, withServiceValues(spec))),
     ...(labelled.length > 0 && { labelled }),
   }
 }

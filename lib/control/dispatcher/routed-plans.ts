@@ -7,7 +7,7 @@ import { defaultHostname } from '../../model/routed/hostname.js'
 import { mtuOf } from '../../model/routed/network.js'
 import type { PlannedPeer, RoutedPlan } from '../../model/routed/plan.js'
 import { type Task, taskId } from '../../model/tasks/task.js'
-import { fillTemplates, withServiceFacts } from '../../model/tasks/task-templates.js'
+import { fillTemplates, withServiceValues } from '../../model/tasks/task-templates.js'
 import type { CatalogTask } from '../../model/traffic/catalog.js'
 import { formatSubnet, subnetOf } from '../../model/traffic/subnet.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
@@ -74,7 +74,7 @@ export function routedEntryOf(view: View, task: Task, node: Node): Pick<CatalogT
   const spec = addresses && view.spec(service, task.specVersion)
   if (addresses === undefined || spec === undefined) return undefined
   const id = taskId(task)
-  const hostname = fillTemplates(withServiceFacts(spec).container?.hostname ?? defaultHostname(spec.name, id), {
+  const hostname = fillTemplates(withServiceValues(spec).container?.hostname ?? defaultHostname(spec.name, id), {
     'Service.ID': service,
     'Service.Name': spec.name,
     'Node.ID': node.id,

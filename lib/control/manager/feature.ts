@@ -11,7 +11,7 @@ import type { View } from '../../protocol/store/view.js'
 import type { Reconciler, TrafficOf } from '../orchestrator/index.js'
 import type { CallContext, Handlers } from './api/handlers.js'
 import type { Controller } from './controllers/leadership.js'
-import type { Finder, Found, ProblemId, Topic } from './problem-facts.js'
+import type { Finder, Found, ProblemId, Topic } from './problem-context.js'
 import type { Ending } from './problem-outcome.js'
 
 export interface ManagerFeature<Methods = object, Offers = object, Endings = object> {

@@ -6,7 +6,7 @@
  */
 export { ControlServer } from './api/control-server.js'
 export type { ControlDeps } from './api/deps.js'
-export { certificateFacts } from './joining/join-server.js'
+export { certificateFields } from './joining/join-server.js'
 export { Manager } from './manager.js'
 export type { Founding, ManagerOptions } from './options.js'
 export { writeFirstLog } from './replica/first-log.js'

@@ -4,7 +4,7 @@ import { isEphemeralWorker, type Node } from '../../model/nodes/node.js'
 import type { Service } from '../../model/spec/service.js'
 import type { Service as Shown } from '../../protocol/contract/service-state.js'
 import { presentService } from './api/present/present.js'
-import { type Facts, nodeProblemId } from './problem-facts.js'
+import { nodeProblemId, type ProblemContext } from './problem-context.js'
 
 export type End = { readonly is: 'recovered' } | { readonly is: 'closed'; readonly reason: string }
 /** `cause` is the id of the problem that keeps skein from knowing. */
@@ -14,7 +14,7 @@ export type ProblemOutcome = End | { readonly is: 'unknown'; readonly why: strin
  * Judges a problem that was listed, and is not found now. A new leader has only the webhook's notice, so an ending gets no more.
  * @param subject The problem's id after its topic.
  */
-export type Ending = (facts: Facts, subject: string, sinceMs: number) => ProblemOutcome
+export type Ending = (context: ProblemContext, subject: string, sinceMs: number) => ProblemOutcome
 
 export const recovered: ProblemOutcome = { is: 'recovered' }
 /** A problem that stays unknown for this long is closed. It covers a night without visitors. */
@@ -40,7 +40,7 @@ export function isRetired(node: Node): boolean {
 }
 
 /** Calls `judge` only for a node that responds. */
-export function askNode({ view, isSilent }: Facts, id: string, judge: (node: Node) => ProblemOutcome): ProblemOutcome {
+export function askNode({ view, isSilent }: ProblemContext, id: string, judge: (node: Node) => ProblemOutcome): ProblemOutcome {
   const node = view.node(id)
   if (node === undefined) return closed('the node was removed')
   if (isRetired(node))
@@ -50,7 +50,7 @@ export function askNode({ view, isSilent }: Facts, id: string, judge: (node: Nod
 
 /** Calls `judge` only for a service that exists and is not switched off. A sleeping service still has to serve. */
 export function askService(
-  { view }: Facts,
+  { view }: ProblemContext,
   id: string,
   judge: (shown: Shown, service: Service) => ProblemOutcome,
 ): ProblemOutcome {

@@ -8,7 +8,7 @@ import { inUnit, quotaOf, surgeFactor } from '../../protocol/store/resources/nam
 import { sharesOf } from '../../protocol/store/resources/task/task-counts.js'
 import type { View } from '../../protocol/store/view.js'
 import { policyOf } from './rollout/policy.js'
-import { isMeantToRun } from './task-facts.js'
+import { isMeantToRun } from './task-predicates.js'
 import { ViewCache } from './view-cache.js'
 
 const taskQuotas = ['tasks', 'cpus', 'memoryBytes', 'limitCpus', 'limitMemoryBytes'] as const

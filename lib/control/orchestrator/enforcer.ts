@@ -17,7 +17,7 @@ import { maySuit, type SpecReader, specReader } from '../../scheduler/index.js'
 import { fencesItself } from './fencing.js'
 import { nothing, type PlanStep } from './plan.js'
 import { movableFromStalled } from './stalled-nodes.js'
-import { isMeantToRun, isMigrating, isServing, movesWithinBudget } from './task-facts.js'
+import { isMeantToRun, isMigrating, isServing, movesWithinBudget } from './task-predicates.js'
 
 /** Plans every ready and active node, one per step. */
 export function* planEnforcement(view: View): Generator<PlanStep, void> {

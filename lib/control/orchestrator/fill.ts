@@ -11,7 +11,7 @@ import type { RolloutContext } from './rollout/context.js'
 import { versionFor } from './rollout/next-version.js'
 import type { Moves } from './rollout/replacement.js'
 import type { Occupancy, Slot } from './slots.js'
-import { isAway, isMeantToRun, mustLeave } from './task-facts.js'
+import { isAway, isMeantToRun, mustLeave } from './task-predicates.js'
 import type { SlotState } from './update.js'
 
 export class SlotFiller {

@@ -9,7 +9,7 @@ import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { breaks, isInService, rulesForStaying } from '../../scheduler/index.js'
-import { isLingering } from './task-facts.js'
+import { isLingering } from './task-predicates.js'
 import type { SlotState } from './update.js'
 
 export interface GlobalSlots {

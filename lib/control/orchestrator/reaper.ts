@@ -16,7 +16,7 @@ import { inSteps, leftoversOf, nothing, type PlanStep } from './plan.js'
 import { countsAsAttempt } from './restart.js'
 import { runsToKeep } from './rollout/completed-runs.js'
 import { type Slot, slotAt, slotsOf } from './slots.js'
-import { isMeantToRun, isOver } from './task-facts.js'
+import { isMeantToRun, isOver } from './task-predicates.js'
 
 /** Tasks become orphaned when their node has been down this long. Source: SwarmKit's defaultNodeDownPeriod. */
 export const orphanAfterMs = 24 * 60 * 60_000

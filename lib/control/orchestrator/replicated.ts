@@ -98,7 +98,7 @@ export function* planService(
   const reports = wasUnobserved(service) ? withoutAssumptions(allReports) : allReports
   const standings = new Standings(view, service, nowMs, reports)
   const gate = gateAt(gateOf(view, service, spec), nowMs)
-  const facts: RolloutContext = {
+  const baseContext: RolloutContext = {
     view,
     service,
     spec,
@@ -111,7 +111,7 @@ export function* planService(
     reports,
     freshness: new Freshness(view, service, spec),
   }
-  const context = { ...facts, trial: yield* trialOf(facts) }
+  const context = { ...baseContext, trial: yield* trialOf(baseContext) }
   const layout = yield* readLayout(context)
   const {
     moves,

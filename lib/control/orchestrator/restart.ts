@@ -16,7 +16,7 @@ import { nextNode } from './elsewhere.js'
 import { delayAfterDeathsMs } from './node-death.js'
 import { isSameProgram } from './program.js'
 import { restartDelayMs } from './restart-delay.js'
-import { endedByItself, isOver, nodeIsGone } from './task-facts.js'
+import { endedByItself, isOver, nodeIsGone } from './task-predicates.js'
 
 export type RestartDecision =
   /** The next task is not even created before `createAfterMs`. */

@@ -9,7 +9,7 @@ import { claimsOfTask } from '../../model/traffic/port.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { View } from '../../protocol/store/view.js'
 import { homesFor } from '../../scheduler/index.js'
-import { isMeantToRun } from './task-facts.js'
+import { isMeantToRun } from './task-predicates.js'
 
 /** A task counts once it has waited this long. A shorter time reports capacity that a stopping task is about to free. */
 const patienceMs = 3_000

@@ -13,7 +13,7 @@ import type { RolloutContext } from './rollout/context.js'
 import { ableTasks, type Slot } from './slots.js'
 import { type Standings, standing } from './stops/standing.js'
 import { unreported, waitText } from './stops/uncertainty.js'
-import { isServing } from './task-facts.js'
+import { isServing } from './task-predicates.js'
 import type { SlotState } from './update.js'
 
 /**

@@ -6,7 +6,7 @@ import { nodeIsLost } from '../../scheduler/index.js'
 import { isSameProgram } from './program.js'
 import { type RestartDecision, verdictAfter } from './restart.js'
 import { finishedBeforeRollback } from './rollout/completed-runs.js'
-import { endedByItself, isLingering, isMeantToRun, isOver, leavesAtShutdown, nodeIsGone } from './task-facts.js'
+import { endedByItself, isLingering, isMeantToRun, isOver, leavesAtShutdown, nodeIsGone } from './task-predicates.js'
 
 /** The tasks of one slot, oldest attempt first. */
 export interface Slot {

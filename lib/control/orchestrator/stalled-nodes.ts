@@ -5,7 +5,7 @@ import { rank, type Task } from '../../model/tasks/task.js'
 import { homesOfTask } from '../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { hasCapacityFor, isDrawnToNode } from '../../scheduler/index.js'
-import { isMeantToRun } from './task-facts.js'
+import { isMeantToRun } from './task-predicates.js'
 
 /** The tasks that have not started on the stalled node, and that another node can take. */
 export function movableFromStalled(view: View, node: Node): readonly Task[] {

@@ -24,7 +24,7 @@ import { isSameProgram } from './program.js'
 import { hasRunPeriodically } from './rollout/completed-runs.js'
 import { policyOf } from './rollout/policy.js'
 import type { Gate } from './start-condition-state.js'
-import { isLeftUnhealthy, unreadyTasksOf } from './task-facts.js'
+import { isLeftUnhealthy, unreadyTasksOf } from './task-predicates.js'
 
 /** The gates of the services that were already examined, by id. */
 type Seen = Map<string, Gate>

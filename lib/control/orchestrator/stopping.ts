@@ -14,7 +14,7 @@ import { cancelledPreDeployOf } from './jobs/pre-deploy.js'
 import { newTry } from './new-try.js'
 import { inSteps, type PlanStep, TaskChanges } from './plan.js'
 import { gateOf, startGate } from './start-conditions.js'
-import { isMeantToRun } from './task-facts.js'
+import { isMeantToRun } from './task-predicates.js'
 
 export function* planStopped(view: View, service: Service): Generator<PlanStep, void> {
   const changes = new TaskChanges()

@@ -22,7 +22,7 @@ import {
 } from '../../scheduler/index.js'
 import { isSameProgram } from './program.js'
 import type { Occupancy, Slot } from './slots.js'
-import { endedByItself, type Placed } from './task-facts.js'
+import { endedByItself, type Placed } from './task-predicates.js'
 import { ViewCache } from './view-cache.js'
 
 /** A slot that lost its node and finds no other within this time no longer blocks updates. */

@@ -14,7 +14,7 @@ import { startsAtMs } from './restart.js'
 import { reportWaitOf } from './shrink.js'
 import { judgeStops } from './stops/judge.js'
 import { Standings } from './stops/standing.js'
-import { isServing, nodeIsGone } from './task-facts.js'
+import { isServing, nodeIsGone } from './task-predicates.js'
 
 /** Returns a human-readable reason, or undefined if nothing delays the task. */
 export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number): string | undefined {

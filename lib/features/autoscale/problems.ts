@@ -1,6 +1,6 @@
 /** Finds the autoscalers that cannot do their work. Pure. */
 
-import { type Facts, type Found, tasksProblemId } from '../../control/manager/problem-facts.js'
+import { type Found, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
 import { askService, closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import type { ScalingObstacle } from '../../model/spec/autoscale.js'
 import type { Service } from '../../model/spec/service.js'
@@ -23,7 +23,7 @@ const blockerMessages = {
 
 export const autoscaleProblems = { finders: [findObstacles], endings: { autoscale: endOfAutoscaler } }
 
-function findObstacles({ view }: Facts): readonly Found[] {
+function findObstacles({ view }: ProblemContext): readonly Found[] {
   return [...view.services()].flatMap((service) => ofAutoscaler(service) ?? [])
 }
 
@@ -48,8 +48,8 @@ function ofAutoscaler(service: Service): Found | undefined {
   }
 }
 
-function endOfAutoscaler(facts: Facts, id: string): ProblemOutcome {
-  return askService(facts, id, ({ spec, asleep, running }) => {
+function endOfAutoscaler(context: ProblemContext, id: string): ProblemOutcome {
+  return askService(context, id, ({ spec, asleep, running }) => {
     if (!spec.autoscale) return closed('autoscaling was switched off')
     if (asleep) return closed('the service has gone to sleep')
     return running > 0 ? recovered : unknown('no task runs', tasksProblemId(id))

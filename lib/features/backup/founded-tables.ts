@@ -39,7 +39,7 @@ export interface Founder {
 }
 
 /** What an off-site run adds to its backup of the state. */
-export interface RunFacts {
+export interface BackupRunInfo {
   readonly run: string
   readonly isRehearsal: boolean
   /** The bindings whose data the run holds, each with the name of its node. */
@@ -115,7 +115,7 @@ export class FoundedTables {
    * @param copies The files of blobs that the founder's directory will hold.
    * @throws {SkeinError} ERR_SKEIN_CORRUPT when the rows are inconsistent
    */
-  finish(file: string, copies: ReadonlySet<string> = new Set(), run?: RunFacts): Tables {
+  finish(file: string, copies: ReadonlySet<string> = new Set(), run?: BackupRunInfo): Tables {
     const [tables, { cluster, nowMs: atMs }] = [this.#tables, this.#founder]
     for (const { isRestored: _, ...blob } of tables.blobs())
       if (copies.has(blob.file ?? ''))
@@ -156,7 +156,7 @@ export class FoundedTables {
 }
 
 /** Makes all data wait for its import. Copies that a machine still has are found again by their notes. */
-function loseData(tables: Tables, { volumes, withoutData }: RunFacts): void {
+function loseData(tables: Tables, { volumes, withoutData }: BackupRunInfo): void {
   const lost = (name: string, nodeName: string): VolumeBinding => {
     const leftBy = tables.volume(name)?.leftBy
     return { ...lostBinding(name, nodeName), ...(leftBy && { leftBy }) }

@@ -29,11 +29,11 @@ export interface BackupHead {
   readonly salt: string
 }
 
-const readFacts = object({ release: string, level: natural, cluster: string, created: string, index: natural, salt: string })
+const readHeadFields = object({ release: string, level: natural, cluster: string, created: string, index: natural, salt: string })
 
 export function writeHead({ release, level, cluster, created, index, salt }: BackupHead): Uint8Array {
-  const facts = JSON.stringify({ release, level, cluster, created, index, salt })
-  const line = `${title}${formatVersion} ${checksum(facts)} ${facts}`
+  const json = JSON.stringify({ release, level, cluster, created, index, salt })
+  const line = `${title}${formatVersion} ${checksum(json)} ${json}`
   assert(Buffer.byteLength(line) < headBytes, 'the head of a backup has room for its facts')
   return Buffer.from(`${line.padEnd(headBytes - 1)}\n`)
 }
@@ -48,16 +48,16 @@ export function readHead(bytes: Uint8Array, file: string): BackupHead {
   const format = /^skein backup (\d{1,9}) /.exec(line)?.[1]
   if (format !== undefined && Number(format) > formatVersion) throw ofNewerRelease(file, undefined)
   if (bytes.length < headBytes) throw cutShort(file, bytes.length)
-  const [, crc, facts] = /^skein backup \d+ ([0-9a-f]{8}) (\{.*\}) *\n$/.exec(line) ?? []
-  if (facts === undefined || crc !== checksum(facts)) throw changedAt(file, 0)
-  const head = factsIn(facts, file)
+  const [, crc, json] = /^skein backup \d+ ([0-9a-f]{8}) (\{.*\}) *\n$/.exec(line) ?? []
+  if (json === undefined || crc !== checksum(json)) throw changedAt(file, 0)
+  const head = parseHeadJson(json, file)
   if (head.level > releaseLevel) throw ofNewerRelease(file, head.release)
   return head
 }
 
-function factsIn(text: string, file: string): BackupHead {
+function parseHeadJson(text: string, file: string): BackupHead {
   try {
-    return read(readFacts, JSON.parse(text), 'the head of the backup')
+    return read(readHeadFields, JSON.parse(text), 'the head of the backup')
   } catch (cause) {
     throw changedAt(file, 0, cause)
   }

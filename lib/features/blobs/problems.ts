@@ -1,6 +1,6 @@
 /** Finds the stored images and files that lack copies. Pure. */
 
-import { type Facts, type Found, nodeProblemId, type ProblemId } from '../../control/manager/problem-facts.js'
+import { type Found, nodeProblemId, type ProblemContext, type ProblemId } from '../../control/manager/problem-context.js'
 import { closed, headOf, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
@@ -13,7 +13,7 @@ const secondCopyMs = 120_000
 export const blobProblems = { finders: [findBlobs], endings: { blobs: endOfBlobs } }
 
 /** One entry for each namespace whose images and files are lost, and one for each with single copies. */
-function* findBlobs({ view }: Facts): Generator<Found> {
+function* findBlobs({ view }: ProblemContext): Generator<Found> {
   if (view.blobCount() === 0) return
   const blobStores = blobStoresOf(view)
   const groups = new Map<ProblemId, { readonly isLost: boolean; readonly uses: [BlobUse, ...BlobUse[]] }>()
@@ -42,7 +42,7 @@ function* findBlobs({ view }: Facts): Generator<Found> {
   }
 }
 
-function endOfBlobs({ view }: Facts, subject: string): ProblemOutcome {
+function endOfBlobs({ view }: ProblemContext, subject: string): ProblemOutcome {
   const [namespace, lack] = headOf(subject)
   const copies = [...blobUses(view)].flatMap(({ blob }) =>
     namespaceOf(blob) === namespace ? liveHolders(view, blob).length : [],

@@ -33,10 +33,10 @@ export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Wri
       if (config?.file === undefined) throw missingBlob(digest)
       if (config.sizeBytes > imageConfigBytesMax) throw invalid('image', 'its configuration is too large', digest)
       const locateBlob = async () => locate(store.view(), config, deps.node, deps.openSecret)
-      const facts = readImageConfig(await buffer(fetchBlob(deps, locateBlob, signal)))
+      const info = readImageConfig(await buffer(fetchBlob(deps, locateBlob, signal)))
       const isMoved = store.view().imageTag(name, namespace)?.digest !== digest
       await submit(
-        [{ op: 'image.tag', ...inNamespace(namespace), name, digest, ...facts, isBuilt }],
+        [{ op: 'image.tag', ...inNamespace(namespace), name, digest, ...info, isBuilt }],
         isMoved ? context : unfenced(context),
       )
       return shown(store.view(), { name, digest, isBuilt, updatedAtMs: deps.clock.wallMs(), ...inNamespace(namespace) })

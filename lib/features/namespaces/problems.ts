@@ -1,6 +1,6 @@
 /** Finds the purges that do not end. Pure. */
 
-import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
 import { recovered } from '../../control/manager/problem-outcome.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { contentsOf } from '../../protocol/store/resources/namespace/queries.js'
@@ -12,7 +12,7 @@ const graceMs = 60_000
 /** A purge that is no longer found has removed its namespace. */
 export const purgeProblems = { finders: [findPurges], endings: { purge: () => recovered } }
 
-export function* findPurges({ view, nowMs }: Facts): Generator<Found> {
+export function* findPurges({ view, nowMs }: ProblemContext): Generator<Found> {
   for (const { id, name, isPurging, updatedAtMs } of view.namespaces()) {
     if (!isPurging) continue
     const left = Object.entries(contentsOf(view, name)).map(([sort, names]) => names.length > 0 && `${sort}: ${listOf(names)}`)

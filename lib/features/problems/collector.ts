@@ -1,9 +1,9 @@
-/** Gathers the facts for the list of problems on one manager, and remembers when it first saw each problem. */
+/** Gathers the state for the list of problems on one manager, and remembers when it first saw each problem. */
 
 import type { Clock } from '../../base/clock.js'
 import { isProduction } from '../../base/system.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
-import type { Facts } from '../../control/manager/problem-facts.js'
+import type { ProblemContext } from '../../control/manager/problem-context.js'
 import type { End } from '../../control/manager/problem-outcome.js'
 import type { Node } from '../../model/nodes/node.js'
 import { describeTaskReason } from '../../model/reasons/task.js'
@@ -15,9 +15,9 @@ import { ListenerWatch } from './listener-watch.js'
 import { findUnchecked } from './of-nodes.js'
 import { OpenProblems } from './open-problems.js'
 
-export interface CollectorDeps extends FeatureDeps, Pick<Facts, 'workersOf' | 'hasBlockedWorker'> {
+export interface CollectorDeps extends FeatureDeps, Pick<ProblemContext, 'workersOf' | 'hasBlockedWorker'> {
   readonly usage: Pick<UsageWatch, 'lately' | 'lastRequests' | 'unreported'>
-  judgeCertificates(): Facts['certificates']
+  judgeCertificates(): ProblemContext['certificates']
 }
 
 const itemsMax = 500
@@ -31,7 +31,7 @@ export class ProblemCollector {
   webhookFailure: string | undefined
   readonly listeners: ListenerWatch
   readonly #deps: CollectorDeps
-  readonly #certificates: () => Facts['certificates']
+  readonly #certificates: () => ProblemContext['certificates']
   readonly #findThrottled: (key: string) => readonly Dated[]
   #open: OpenProblems | undefined
   #checkedAtMs = Number.NEGATIVE_INFINITY
@@ -127,7 +127,7 @@ export class ProblemCollector {
     const { all } = voters()
     // A link outlives a frozen peer for a while, so the count of links is too high.
     const silent = [...view.nodes()].filter((node) => all.includes(node.raftId ?? 0) && isSilent(node))
-    const facts: Facts = {
+    const context: ProblemContext = {
       view,
       nowMs,
       wallMs,
@@ -162,7 +162,7 @@ export class ProblemCollector {
     if (this.#open === undefined || clock.now() - this.#checkedAtMs >= rememberedMs)
       this.#open = new OpenProblems(features.endings)
     this.#checkedAtMs = clock.now()
-    return this.#open.update(facts, findAll(facts, features.all))
+    return this.#open.update(context, findAll(context, features.all))
   }
 }
 

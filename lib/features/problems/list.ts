@@ -1,7 +1,7 @@
 /** Makes the one list: finds every problem, folds effects into their causes, and puts the worst first. Pure. */
 
 import type { ManagerFeature } from '../../control/manager/feature.js'
-import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../model/tenants/namespace-flag.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
@@ -40,8 +40,8 @@ const textCharsMax = 1_000
 /** Only a cycle of dependencies makes a longer chain of causes. */
 const chainMax = 100
 
-export function findAll(facts: Facts, features: readonly ManagerFeature[]): readonly Found[] {
-  return features.flatMap(({ problems }) => problems?.finders ?? []).flatMap((find) => [...find(facts)])
+export function findAll(context: ProblemContext, features: readonly ManagerFeature[]): readonly Found[] {
+  return features.flatMap(({ problems }) => problems?.finders ?? []).flatMap((find) => [...find(context)])
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Connects to the tasks of good services while no visitor shows that they still listen. The leader runs it. */
 
 import type { Clock } from '../../base/clock.js'
-import type { Listening } from '../../control/manager/problem-facts.js'
+import type { Listening } from '../../control/manager/problem-context.js'
 import type { NodeProxyResponse, Proxies } from '../../control/manager/proxies.js'
 import { isFailing } from '../../model/spec/health.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'

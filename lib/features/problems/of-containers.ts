@@ -1,6 +1,6 @@
 /** Finds the containers of Compose mode that their slots no longer use, although nobody has replaced them. Pure. */
 
-import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
 import { askNode, closed, type Ending } from '../../control/manager/problem-outcome.js'
 import type { SetAsideContainer } from '../../model/nodes/set-aside.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
@@ -12,7 +12,7 @@ const causes: Readonly<Record<SetAsideContainer['reason'], string>> = {
   unknown: 'is stopped, and kept with its files; a manager was restored, or the node has missed a removal',
 }
 
-export function* findSetAsideContainers({ view }: Facts): Generator<Found> {
+export function* findSetAsideContainers({ view }: ProblemContext): Generator<Found> {
   for (const node of view.nodes()) {
     const statuses = node.state === 'down' ? [] : Object.values(node.description?.driverStatus ?? {})
     for (const { name, service: id, reason } of statuses.flatMap(({ setAside = [] }) => setAside)) {
@@ -38,5 +38,5 @@ export function* findSetAsideContainers({ view }: Facts): Generator<Found> {
   }
 }
 
-export const endOfSetAsideContainer: Ending = (facts, id) =>
-  askNode(facts, id.split('/')[0] ?? '', () => closed('the container is gone'))
+export const endOfSetAsideContainer: Ending = (context, id) =>
+  askNode(context, id.split('/')[0] ?? '', () => closed('the container is gone'))

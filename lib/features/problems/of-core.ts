@@ -1,6 +1,6 @@
 /** The problems that belong to no other feature: of the quorum, nodes, services, controllers and the webhook. Pure. */
 
-import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
 import { askNode, closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { describeDuplicates } from '../../model/nodes/duplicates.js'
 import { endOfSetAsideContainer, findSetAsideContainers } from './of-containers.js'
@@ -45,8 +45,10 @@ export const coreProblems = {
     webhook: () => recovered,
     memory: () => recovered,
     accessKey: endOfExpiringKey,
-    node: (facts: Facts, id: string) =>
-      askNode(facts, id, ({ name, isStalled }) => (isStalled ? unknown(`${name} has not reported a finished write`) : recovered)),
+    node: (context: ProblemContext, id: string) =>
+      askNode(context, id, ({ name, isStalled }) =>
+        isStalled ? unknown(`${name} has not reported a finished write`) : recovered,
+      ),
     duplicate: () => closed('the other side no longer responds at the join addresses'),
     clone: () => closed('no second machine has claimed the node lately'),
     host: endOfHost,
@@ -70,12 +72,12 @@ export const coreProblems = {
 }
 
 /** The kind is `host`, which clients of earlier releases know. */
-function findDuplicates({ duplicates = [], self }: Facts): readonly Found[] {
+function findDuplicates({ duplicates = [], self }: ProblemContext): readonly Found[] {
   if (duplicates.length === 0) return []
   return [{ id: 'duplicate', kind: 'host', severity: 'critical', ...describeDuplicates(duplicates), node: self, isLive: true }]
 }
 
-function* findClones({ view, rivals = [] }: Facts): Generator<Found> {
+function* findClones({ view, rivals = [] }: ProblemContext): Generator<Found> {
   for (const { node, holder, refused } of rivals) {
     const name = view.node(node)?.name
     if (name === undefined) continue
@@ -92,13 +94,13 @@ function* findClones({ view, rivals = [] }: Facts): Generator<Found> {
   }
 }
 
-function findByNodes(facts: Facts): readonly Found[] {
-  const nodes = findNodes(facts)
-  return [...nodes.values(), ...findServices(facts, nodes), ...findHosts(facts, nodes)]
+function findByNodes(context: ProblemContext): readonly Found[] {
+  const nodes = findNodes(context)
+  return [...nodes.values(), ...findServices(context, nodes), ...findHosts(context, nodes)]
 }
 
 /** The kind is `host`, which clients of earlier releases know. */
-function* findControllers({ view, self, controllers = [] }: Facts): Generator<Found> {
+function* findControllers({ view, self, controllers = [] }: ProblemContext): Generator<Found> {
   const leader = view.node(self)?.name ?? self
   for (const { name, lastingError } of controllers)
     if (lastingError !== undefined)
@@ -114,7 +116,7 @@ function* findControllers({ view, self, controllers = [] }: Facts): Generator<Fo
 }
 
 /** A change of leader proves nothing until the new leader's controller has succeeded. */
-function endOfController({ controllers }: Facts, name: string): ProblemOutcome {
+function endOfController({ controllers }: ProblemContext, name: string): ProblemOutcome {
   if (controllers === undefined) return unknown('only the leader does this work')
   const controller = controllers.find((each) => each.name === name)
   if (controller === undefined && controllers.every(({ isWell }) => isWell))
@@ -122,7 +124,7 @@ function endOfController({ controllers }: Facts, name: string): ProblemOutcome {
   return controller?.isWell ? recovered : unknown('the work has not succeeded on this leader yet')
 }
 
-function findWebhook({ webhookFailure: detail }: Facts): readonly Found[] {
+function findWebhook({ webhookFailure: detail }: ProblemContext): readonly Found[] {
   if (detail === undefined) return []
   const remedy = 'fix the receiver, then run skein webhook test; or change it with skein webhook set'
   return [

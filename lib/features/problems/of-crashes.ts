@@ -1,6 +1,6 @@
 /** Finds slow crash loops, such as a memory leak causes: the task runs nearly all the time, but keeps dying. Pure. */
 
-import { counted, crashOf, type Facts, type Found, tasksProblemId } from '../../control/manager/problem-facts.js'
+import { counted, crashOf, type Found, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
 import { askService, closed, type Ending, recovered } from '../../control/manager/problem-outcome.js'
 import { isCurrent } from '../../control/orchestrator/index.js'
 import { span } from '../../model/nodes/host-measures.js'
@@ -15,7 +15,7 @@ const dayMs = 86_400_000
 /** For one slot, so that a large service is not listed for its size. The default task history holds five. */
 const crashesMin = 3
 
-export function ofCrashes({ view, nowMs }: Facts, service: Service): Found | undefined {
+export function ofCrashes({ view, nowMs }: ProblemContext, service: Service): Found | undefined {
   const crashes = recentCrashes(view, service, nowMs)
   const [first, last] = [crashes[0], crashes.at(-1)]
   if (first === undefined || last === undefined || crashes.length < crashesMin) return undefined
@@ -37,9 +37,9 @@ export function ofCrashes({ view, nowMs }: Facts, service: Service): Found | und
   }
 }
 
-export const endOfCrashes: Ending = (facts, id) =>
-  askService(facts, id, (_, service) =>
-    crashesBySlot(facts.view, service, facts.nowMs).some((crashes) => crashes.some((task) => !isCurrent(facts.view, task)))
+export const endOfCrashes: Ending = (context, id) =>
+  askService(context, id, (_, service) =>
+    crashesBySlot(context.view, service, context.nowMs).some((crashes) => crashes.some((task) => !isCurrent(context.view, task)))
       ? closed('the service was updated or restarted')
       : recovered,
   )

@@ -1,6 +1,6 @@
 /** Finds the nodes that must be dialled and cannot be. Pure. */
 
-import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
 import { askNode, closed, type Ending, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { nodeLevelOf } from '../../model/level.js'
 import { closedRemedy, dialLevel } from '../../model/nodes/dials.js'
@@ -10,9 +10,9 @@ import { ifLagging } from './of-overload.js'
 /** A new failure is tried again within this time. */
 const graceMs = 10_000
 
-export function* findDials(facts: Facts): Generator<Found> {
-  for (const node of facts.view.nodes()) {
-    const dial = mustBeDialled(node) && node.state === 'ready' && !facts.isSilent(node) ? facts.dialOf(node.id) : undefined
+export function* findDials(context: ProblemContext): Generator<Found> {
+  for (const node of context.view.nodes()) {
+    const dial = mustBeDialled(node) && node.state === 'ready' && !context.isSilent(node) ? context.dialOf(node.id) : undefined
     if (dial?.fault === undefined) continue
     const [subject, effect] =
       node.role === 'manager'
@@ -24,17 +24,17 @@ export function* findDials(facts: Facts): Generator<Found> {
       severity: 'warning',
       node: node.id,
       title: `${subject} ${node.name} cannot be reached`,
-      detail: `from ${facts.view.node(dial.from)?.name ?? dial.from}, ${dial.fault}; ${effect}`,
+      detail: `from ${context.view.node(dial.from)?.name ?? dial.from}, ${dial.fault}; ${effect}`,
       remedy: closedRemedy([node]),
       graceMs,
-      ...ifLagging(facts, [node.id, dial.from]),
+      ...ifLagging(context, [node.id, dial.from]),
     }
   }
 }
 
-export const endOfDial: Ending = (facts, id) =>
-  askNode(facts, id, (node) => {
-    const dial = facts.dialOf(id)
+export const endOfDial: Ending = (context, id) =>
+  askNode(context, id, (node) => {
+    const dial = context.dialOf(id)
     if (dial !== undefined && dial.fault === undefined) return recovered
     return mustBeDialled(node) ? unknown('its address has not been tried again') : closed('the worker opens its tunnels itself')
   })

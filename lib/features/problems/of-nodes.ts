@@ -1,6 +1,6 @@
 /** Finds the problems of the quorum, of nodes and of their hosts. Pure. */
 
-import { type Facts, type Found, joined, nodeProblemId } from '../../control/manager/problem-facts.js'
+import { type Found, joined, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
 import {
   askNode,
   closed,
@@ -26,37 +26,37 @@ const newLeaderMs = 3_000
 const firstReportMs = 10_000
 
 /** By node id, the nodes that do not respond or cannot run all tasks. */
-export function findNodes(facts: Facts): ReadonlyMap<string, Found> {
+export function findNodes(context: ProblemContext): ReadonlyMap<string, Found> {
   const found = new Map<string, Found>()
-  for (const node of facts.view.nodes()) {
-    const problem = ofNode(facts, node)
+  for (const node of context.view.nodes()) {
+    const problem = ofNode(context, node)
     if (problem !== undefined) found.set(node.id, problem)
   }
   return found
 }
 
-function ofNode(facts: Facts, node: Node): Found | undefined {
+function ofNode(context: ProblemContext, node: Node): Found | undefined {
   const { id, name, state, stateAtMs } = node
   const isManager = node.role === 'manager'
   const common = { id: nodeProblemId(id), kind: 'node', severity: 'warning', node: id } as const
   const subject = `${isManager ? 'Manager' : 'Node'} ${name}`
-  const isSilent = facts.isSilent(node)
-  const isUnheard = state === 'unknown' && facts.nowMs - stateAtMs < newLeaderMs
+  const isSilent = context.isSilent(node)
+  const isUnheard = state === 'unknown' && context.nowMs - stateAtMs < newLeaderMs
   if ((state === 'ready' || isUnheard) && !isSilent) {
-    if (isStalled(facts.load(id))) return { ...common, ...ofStall(facts, node) }
+    if (isStalled(context.load(id))) return { ...common, ...ofStall(context, node) }
     const detail = driverTroubles(node)
     const remedy = `fix the cause on ${name}; skein doctor --host ${name} checks it again`
     const isWarning = Object.values(node.description?.driverStatus ?? {}).some(({ warning }) => warning === detail)
     const title = `${subject} ${isWarning ? 'cannot manage its tasks' : 'cannot run containers properly'}`
     return detail === undefined ? undefined : { ...common, title, detail, remedy }
   }
-  const sent = state === 'down' ? undefined : facts.snapshotTo?.(node)
+  const sent = state === 'down' ? undefined : context.snapshotTo?.(node)
   if (sent !== undefined && sent.doneBytes > 0) {
     const detail = `it has received ${Math.floor((100 * sent.doneBytes) / sent.sizeBytes)} % of a snapshot, and responds late meanwhile`
     return { ...common, title: `${subject} is catching up`, detail, remedy: 'wait while this number rises' }
   }
   const expiredMs = returnsUntilMs(node)
-  if (expiredMs !== undefined && expiredMs < facts.wallMs)
+  if (expiredMs !== undefined && expiredMs < context.wallMs)
     return {
       ...common,
       title: `${subject} is locked out: its certificate has expired`,
@@ -65,11 +65,11 @@ function ofNode(facts: Facts, node: Node): Found | undefined {
       sinceMs: stateAtMs,
       isOnlyCause: isRetired(node),
     }
-  const { voters, reachable } = facts.quorum
-  const isLast = isManager && facts.leaderlessSinceMs === undefined && reachable < voters && 2 * (reachable - 1) <= voters
+  const { voters, reachable } = context.quorum
+  const isLast = isManager && context.leaderlessSinceMs === undefined && reachable < voters && 2 * (reachable - 1) <= voters
   const hasRecord = state !== 'ready' && !isUnheard
   const isShutDown = state === 'down' && node.shutdownAtMs !== undefined
-  const diskError = facts.diskError?.(id)
+  const diskError = context.diskError?.(id)
   const bringBack = isShutDown ? `wait for ${name} to boot and start its peer, or power it on` : `start the peer on ${name} again`
   return {
     ...common,
@@ -81,7 +81,7 @@ function ofNode(facts: Facts, node: Node): Found | undefined {
         : diskError
           ? describeDiskError(diskError)
           : hasRecord && nodeText(node),
-      !hasRecord && facts.leaderlessSinceMs !== undefined && 'it may still respond to the other managers',
+      !hasRecord && context.leaderlessSinceMs !== undefined && 'it may still respond to the other managers',
       isLast && 'the loss of one more manager stops all changes',
     ),
     remedy:
@@ -91,14 +91,14 @@ function ofNode(facts: Facts, node: Node): Found | undefined {
     ...(diskError && {
       remedy: `free disk space on ${name} or repair its disk, and then start its peer; its data is still there`,
     }),
-    ...(hasRecord ? { sinceMs: stateAtMs } : { graceMs: facts.leaderlessSinceMs === undefined ? newLeaderMs : 0 }),
+    ...(hasRecord ? { sinceMs: stateAtMs } : { graceMs: context.leaderlessSinceMs === undefined ? newLeaderMs : 0 }),
     ...(isManager && isSilent && { causes: ['quorum'] }),
     isOnlyCause: isRetired(node),
     isLive: isSilent,
   }
 }
 
-function ofStall({ view, load, quorum, voterIds = [], isSilent }: Facts, node: Node) {
+function ofStall({ view, load, quorum, voterIds = [], isSilent }: ProblemContext, node: Node) {
   const votes = ({ raftId = 0 }: Node): boolean => voterIds.includes(raftId)
   const stalled = [...view.nodes()].filter((each) => votes(each) && !isSilent(each) && isStalled(load(each.id)))
   const spare = quorum.reachable - stalled.length - (Math.floor(quorum.voters / 2) + 1)
@@ -116,10 +116,10 @@ function ofStall({ view, load, quorum, voterIds = [], isSilent }: Facts, node: N
   } as const
 }
 
-export function findQuorum(facts: Facts): readonly Found[] {
-  const { view, self, leaderlessSinceMs: sinceMs, quorum } = facts
+export function findQuorum(context: ProblemContext): readonly Found[] {
+  const { view, self, leaderlessSinceMs: sinceMs, quorum } = context
   if (sinceMs === undefined) return []
-  const silent = [...view.nodes()].filter((node) => node.role === 'manager' && facts.isSilent(node)).map(({ name }) => name)
+  const silent = [...view.nodes()].filter((node) => node.role === 'manager' && context.isSilent(node)).map(({ name }) => name)
   const names = silent.sort().join(', ')
   const needed = Math.floor(quorum.voters / 2) + 1
   const isLost = quorum.reachable < needed
@@ -162,16 +162,16 @@ const measureTitles = {
 } as const
 
 /** What `doctor` finds: the figures that nodes report, and the last check of each host. */
-export function* findHosts(facts: Facts, troubled: ReadonlyMap<string, Found>): Generator<Found> {
-  for (const node of facts.view.nodes()) {
-    if (node.state === 'down' || facts.isSilent(node)) continue
+export function* findHosts(context: ProblemContext, troubled: ReadonlyMap<string, Found>): Generator<Found> {
+  for (const node of context.view.nodes()) {
+    if (node.state === 'down' || context.isSilent(node)) continue
     const { id, name } = node
     const about = (check: string) => ({ id: `host/${id}/${check}`, kind: 'host', severity: 'warning', node: id }) as const
-    const load = facts.load(id)
+    const load = context.load(id)
     for (const check of Object.keys(hostMeasures) as (keyof typeof hostMeasures)[]) {
       if (check === 'log' && isLagging(load)) continue
       const measure: HostMeasure = hostMeasures[check]
-      const value = load && measure.value(load, facts.wallMs)
+      const value = load && measure.value(load, context.wallMs)
       if (load === undefined || value === undefined || !isPast(measure, value, 'watch')) continue
       yield {
         ...about(check),
@@ -197,41 +197,42 @@ export function* findHosts(facts: Facts, troubled: ReadonlyMap<string, Found>): 
         ...about('datagrams'),
         title: `UDP is blocked at ${name}`,
         detail: 'failures are detected a little later',
-        remedy: facts.dialOf(id)?.fault === undefined ? `open UDP port ${portsOf([node])} there` : closedRemedy([node]),
+        remedy: context.dialOf(id)?.fault === undefined ? `open UDP port ${portsOf([node])} there` : closedRemedy([node]),
         causes: [`dial/${id}`],
       }
-    const last = facts.view.hostCheck(id)
+    const last = context.view.hostCheck(id)
     if (last === undefined) continue
     yield {
       ...about('check'),
       title: `The host of ${name} fails the check of ${[...new Set(last.findings.map(({ check }) => check))].join(' and ')}`,
       detail: joined(
         ...last.findings.map(({ text }) => text),
-        `checked ${span(Math.max(1_000, facts.nowMs - last.checkedAtMs))} ago`,
+        `checked ${span(Math.max(1_000, context.nowMs - last.checkedAtMs))} ago`,
       ),
       remedy: joined(...last.findings.map(({ remedy }) => remedy)),
       sinceMs: last.sinceMs,
       checkedAt: new Date(last.checkedAtMs),
       causes: [nodeProblemId(id)],
-      ...(last.findings.every(({ check }) => check !== 'rights') && ifLagging(facts, [id])),
+      ...(last.findings.every(({ check }) => check !== 'rights') && ifLagging(context, [id])),
     }
   }
 }
 
-export function endOfHost(facts: Facts, subject: string): ProblemOutcome {
+export function endOfHost(context: ProblemContext, subject: string): ProblemOutcome {
   const [id, check] = headOf(subject)
-  return askNode(facts, id, ({ name, role }) => {
+  return askNode(context, id, ({ name, role }) => {
     // Only a check without findings deletes the record.
     if (check === 'check') return recovered
     if (check === 'log' && role !== 'manager') return closed(`${name} is no longer a manager`)
-    if (check === 'clocks' && id === facts.self) return closed(`${name} leads now, so the other clocks are compared with its own`)
-    const [load, measure] = [facts.load(id), (hostMeasures as Record<string, HostMeasure>)[check]]
+    if (check === 'clocks' && id === context.self)
+      return closed(`${name} leads now, so the other clocks are compared with its own`)
+    const [load, measure] = [context.load(id), (hostMeasures as Record<string, HostMeasure>)[check]]
     if ((check === 'log' || check === 'datagrams') && isLagging(load)) return unknown(`${name} is overloaded`, `lag/${id}`)
     if (check === 'files' && load && !load.isReplaced) return recovered
     if (check === 'datagrams' && load && load.datagrams === undefined) return closed(`${name} no longer uses UDP`)
     // A router lets datagrams in for a while after the node has sent some, so the figure comes and goes.
-    if (check === 'datagrams' && facts.dialOf(id)?.fault !== undefined) return unknown(`${name} still cannot be reached`)
-    const isGood = check === 'datagrams' ? load?.datagrams : load && measure?.value(load, facts.wallMs) !== undefined
+    if (check === 'datagrams' && context.dialOf(id)?.fault !== undefined) return unknown(`${name} still cannot be reached`)
+    const isGood = check === 'datagrams' ? load?.datagrams : load && measure?.value(load, context.wallMs) !== undefined
     return isGood ? recovered : unknown(`${name} has not reported a healthy value`)
   })
 }
@@ -241,7 +242,7 @@ export function endOfHost(facts: Facts, subject: string): ProblemOutcome {
  * @param uncounted The nodes whose requests are not reported.
  */
 export function findUnchecked(
-  { view, nowMs, load }: Pick<Facts, 'view' | 'nowMs' | 'load'>,
+  { view, nowMs, load }: Pick<ProblemContext, 'view' | 'nowMs' | 'load'>,
   uncounted: readonly Node[],
 ): readonly string[] {
   const nodes = [...view.nodes()]
@@ -255,14 +256,14 @@ export function findUnchecked(
   return [...line('disk, clock and certificate', unmeasured), ...line('ports', unlisted), ...line('requests', uncounted)]
 }
 
-export function endOfReleases(facts: Facts): ProblemOutcome {
-  const own = facts.view.node(facts.self)
+export function endOfReleases(context: ProblemContext): ProblemOutcome {
+  const own = context.view.node(context.self)
   const version = own && softwareOf(own)?.version
-  const other = [...facts.view.nodes()].find((node) => (softwareOf(node)?.version ?? version) !== version && !isRetired(node))
+  const other = [...context.view.nodes()].find((node) => (softwareOf(node)?.version ?? version) !== version && !isRetired(node))
   return other === undefined ? recovered : unknown(`${other.name} is down, and ran another release`, nodeProblemId(other.id))
 }
 
-export function findReleases({ view }: Facts): readonly Found[] {
+export function findReleases({ view }: ProblemContext): readonly Found[] {
   const byVersion = new Map<string, string[]>()
   for (const node of view.nodes()) {
     const version = node.state === 'down' ? undefined : softwareOf(node)?.version

@@ -1,6 +1,6 @@
 /** Finds overloaded nodes and frequent elections. Their kind is `host`, which clients of earlier releases know. Pure. */
 
-import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
 import { askNode, closed, type Ending, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { limits, span } from '../../model/nodes/host-measures.js'
 import { describeLag, isLagging, lagLimitMs, lagRemedy, overloadRemedy } from '../../model/nodes/overload.js'
@@ -11,7 +11,7 @@ const graceMs = { warning: 120_000, critical: 30_000 } as const
 /** In an hour. Each of five managers may lose power once. */
 const failoversMax = 5
 
-export function* findLag({ view, load: loadOf, isSilent }: Facts): Generator<Found> {
+export function* findLag({ view, load: loadOf, isSilent }: ProblemContext): Generator<Found> {
   for (const node of view.nodes()) {
     const load = loadOf(node.id)
     if (!isLagging(load) || node.state === 'down' || isSilent(node)) continue
@@ -31,22 +31,22 @@ export function* findLag({ view, load: loadOf, isSilent }: Facts): Generator<Fou
 }
 
 /** Recovery needs half the limit, so that a lag near the limit does not flap. */
-export const endOfLag: Ending = (facts, id) =>
-  askNode(facts, id, ({ name }) => {
-    const load = facts.load(id)
+export const endOfLag: Ending = (context, id) =>
+  askNode(context, id, ({ name }) => {
+    const load = context.load(id)
     if (load === undefined) return unknown(`${name} has not reported its load`)
     if (load.sustainedLagMs === undefined) return closed(`the release of ${name} does not report its lag`)
     return load.sustainedLagMs < lagLimitMs / 2 ? recovered : unknown('the lag is still close to its limit')
   })
 
 /** Overrides the advice and the causes of a problem that the lag of one of these nodes may explain. */
-export function ifLagging({ view, load }: Facts, ids: readonly string[]): Pick<Found, 'remedy' | 'causes'> | undefined {
+export function ifLagging({ view, load }: ProblemContext, ids: readonly string[]): Pick<Found, 'remedy' | 'causes'> | undefined {
   const remedy = overloadRemedy(ids.map((id) => ({ name: view.node(id)?.name ?? id, load: load(id) })))
   return remedy === undefined ? undefined : { remedy, causes: ids.map((id) => `lag/${id}`) }
 }
 
-export function* findElections(facts: Facts): Generator<Found> {
-  const { view, nowMs } = facts
+export function* findElections(context: ProblemContext): Generator<Found> {
+  const { view, nowMs } = context
   const failovers = recentFailovers(view, nowMs)
   const [first, last] = [failovers[0], failovers.at(-1)]
   if (first === undefined || last === undefined || failovers.length <= failoversMax) return
@@ -58,7 +58,7 @@ export function* findElections(facts: Facts): Generator<Found> {
     title: 'The cluster keeps losing its leader',
     detail: `${failovers.length} unplanned elections in ${span(nowMs - first.atMs)}, the last ${span(nowMs - last.atMs)} ago; writes pause during each`,
     remedy:
-      ifLagging(facts, managers)?.remedy ??
+      ifLagging(context, managers)?.remedy ??
       "check the managers' CPU load and network, and whether they crash; skein events lists the elections",
     sinceMs: first.atMs,
   }

@@ -1,7 +1,7 @@
 /** Finds the ports that nodes cannot open, and the services that visitors cannot connect to. Pure. */
 
 import { presentService } from '../../control/manager/api/present/present.js'
-import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
 import {
   askNode,
   askService,
@@ -34,7 +34,7 @@ export function entrancesOf({ spec, ports = [] }: Shown): readonly string[] {
 }
 
 /** The nodes that respond. `ports` is undefined for a node that has not reported them. */
-function reports({ view, load, isSilent }: Facts) {
+function reports({ view, load, isSilent }: ProblemContext) {
   const nodes = [...view.nodes()].filter((node) => node.state !== 'down' && !isSilent(node))
   return nodes.map(({ id, name }) => ({ node: id, nodeName: name, ports: load(id)?.closedPorts }))
 }
@@ -43,8 +43,8 @@ function entryFor(name: string, ports: readonly ClosedPort[] | undefined): Close
   return ports?.find((port) => port.name === name || port.name === everyPort)
 }
 
-export function* findPorts(facts: Facts): Generator<Found> {
-  for (const { node, nodeName, ports = [] } of reports(facts))
+export function* findPorts(context: ProblemContext): Generator<Found> {
+  for (const { node, nodeName, ports = [] } of reports(context))
     for (const { name, why } of ports.filter(({ isIntended }) => !isIntended))
       yield {
         id: `ports/${node}/${name}`,
@@ -62,9 +62,9 @@ export function* findPorts(facts: Facts): Generator<Found> {
       }
 }
 
-export function endOfPorts(facts: Facts, subject: string): ProblemOutcome {
-  const [{ view, load }, [id, name]] = [facts, headOf(subject)]
-  return askNode(facts, id, (node) => {
+export function endOfPorts(context: ProblemContext, subject: string): ProblemOutcome {
+  const [{ view, load }, [id, name]] = [context, headOf(subject)]
+  return askNode(context, id, (node) => {
     const ports = load(id)?.closedPorts
     const entry = entryFor(name, ports)
     if (entry?.isIntended) return closed(entry.why)
@@ -78,8 +78,8 @@ export function endOfPorts(facts: Facts, subject: string): ProblemOutcome {
   })
 }
 
-export function closedEverywhere(facts: Facts): ClosedEverywhere {
-  const [all, known] = [reports(facts), new Map<string, ReturnType<ClosedEverywhere>>()]
+export function closedEverywhere(context: ProblemContext): ClosedEverywhere {
+  const [all, known] = [reports(context), new Map<string, ReturnType<ClosedEverywhere>>()]
   const find: ClosedEverywhere = (name) => {
     if (!all.every(({ ports }) => entryFor(name, ports))) return undefined
     const entries = all.map(({ ports, ...at }) => ({ ...at, ...(entryFor(name, ports) as ClosedPort) }))
@@ -105,7 +105,7 @@ export function ofReach(shown: Shown, closedPorts: ClosedEverywhere): Found | un
   }
 }
 
-export function ofListener({ listeningOf }: Facts, shown: Shown): Found | undefined {
+export function ofListener({ listeningOf }: ProblemContext, shown: Shown): Found | undefined {
   const [{ id, name, running }, result] = [shown, listeningOf(shown.id)]
   if (result.state !== 'refused' || result.atMs - result.sinceMs < graceMs || running === 0) return undefined
   return {
@@ -121,18 +121,18 @@ export function ofListener({ listeningOf }: Facts, shown: Shown): Found | undefi
   }
 }
 
-export function endOfListener(facts: Facts, id: string, sinceMs: number): ProblemOutcome {
-  return askService(facts, id, (_, service) => {
-    const { state, atMs } = facts.listeningOf(id)
-    if (state === 'accepted' && facts.wallMs - atMs <= facts.nowMs - sinceMs) return recovered
-    if (!isWatched(facts.view, service)) return closed('its ports are no longer checked')
+export function endOfListener(context: ProblemContext, id: string, sinceMs: number): ProblemOutcome {
+  return askService(context, id, (_, service) => {
+    const { state, atMs } = context.listeningOf(id)
+    if (state === 'accepted' && context.wallMs - atMs <= context.nowMs - sinceMs) return recovered
+    if (!isWatched(context.view, service)) return closed('its ports are no longer checked')
     return unknown('no task has accepted a connection since', `tasks/${id}`)
   })
 }
 
-export function endOfReach(facts: Facts, id: string): ProblemOutcome {
-  return askService(facts, id, (shown) => {
-    const [names, all] = [entrancesOf(shown), reports(facts)]
+export function endOfReach(context: ProblemContext, id: string): ProblemOutcome {
+  return askService(context, id, (shown) => {
+    const [names, all] = [entrancesOf(shown), reports(context)]
     if (names.length === 0) return closed('the service no longer has a route or a published port')
     const isOpen = (name: string): boolean => all.some(({ ports }) => ports !== undefined && !entryFor(name, ports))
     return names.every(isOpen) ? recovered : unknown('no node has reported its port as open')

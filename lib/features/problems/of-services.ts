@@ -1,7 +1,7 @@
 /** Finds the problems of services: of their rollouts, jobs, tasks and traffic. Pure. */
 
 import { presentService } from '../../control/manager/api/present/present.js'
-import { crashOf, type Facts, type Found, joined, tasksProblemId } from '../../control/manager/problem-facts.js'
+import { crashOf, type Found, joined, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
 import { askService, closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { gateOf } from '../../control/orchestrator/start-conditions.js'
 import { isOneOff } from '../../model/spec/one-off.js'
@@ -25,24 +25,24 @@ const gateMs = 5_000
 const replacedRunsMax = 3
 
 /** @param nodes The problems of nodes, by node id. */
-export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): Generator<Found> {
-  const [slotsMax, closedPorts] = [slotsForEach(facts), closedEverywhere(facts)]
-  for (const service of facts.view.services()) {
+export function* findServices(context: ProblemContext, nodes: ReadonlyMap<string, Found>): Generator<Found> {
+  const [slotsMax, closedPorts] = [slotsForEach(context), closedEverywhere(context)]
+  for (const service of context.view.services()) {
     // The caller of a one-off job gets its outcome, and a pre-deploy job shows in the gate of its service.
-    if (isOneOff(service.spec) || isPaused(facts.view, service)) continue
-    const shown = presentService(facts.view, service)
-    const rollout = ofRollout(facts, service, shown) ?? ofPort(service, shown)
+    if (isOneOff(service.spec) || isPaused(context.view, service)) continue
+    const shown = presentService(context.view, service)
+    const rollout = ofRollout(context, service, shown) ?? ofPort(service, shown)
     const mayHaveTasks = shown.job === undefined ? shown.desired > 0 : shown.job.state === 'running'
-    const tasks = mayHaveTasks ? ofTasks(facts, service, shown, nodes, slotsMax) : undefined
+    const tasks = mayHaveTasks ? ofTasks(context, service, shown, nodes, slotsMax) : undefined
     const isFromRollout = rollout !== undefined && shown.rollout?.phase !== 'rolled-back' && tasks?.causes === undefined
     const found = [rollout, tasks && isFromRollout ? { ...tasks, causes: [rollout.id] } : tasks]
     const others = [
-      ofMigration(facts, service) ?? ofJob(facts, service, shown),
-      mayHaveTasks ? ofCrashes(facts, service) : undefined,
+      ofMigration(context, service) ?? ofJob(context, service, shown),
+      mayHaveTasks ? ofCrashes(context, service) : undefined,
       ofNoNode(service, shown),
       ofReach(shown, closedPorts),
-      ofListener(facts, shown),
-      ofErrors(facts, service, shown, nodes),
+      ofListener(context, shown),
+      ofErrors(context, service, shown, nodes),
     ]
     for (const each of [...found, ...others]) if (each !== undefined) yield each
   }
@@ -53,7 +53,7 @@ function about(service: Service, kind: 'rollout' | 'job' | 'tasks') {
 }
 
 /** The ids of the service's own dependencies that keep it from starting. */
-function blockersOf(view: Facts['view'], service: Service): readonly string[] {
+function blockersOf(view: ProblemContext['view'], service: Service): readonly string[] {
   const spec = view.spec(service.id, service.specVersion)
   const gate = spec && gateOf(view, service, spec)
   if (gate === undefined || gate.state === 'open') return []
@@ -64,7 +64,7 @@ function blockersOf(view: Facts['view'], service: Service): readonly string[] {
 }
 
 function ofRollout(
-  { view, nowMs }: Facts,
+  { view, nowMs }: ProblemContext,
   service: Service,
   { name, rollout: shown, gate, why = '', running }: Shown,
 ): Found | undefined {
@@ -111,8 +111,8 @@ function ofRollout(
   return { ...failed, sinceMs: stuckSinceMs, title: `The rollout of ${subject} is stuck`, remedy }
 }
 
-export function endOfRollout(facts: Facts, id: string): ProblemOutcome {
-  return askService(facts, id, ({ gate, rollout, portCheck, running, job, asleep }, service) => {
+export function endOfRollout(context: ProblemContext, id: string): ProblemOutcome {
+  return askService(context, id, ({ gate, rollout, portCheck, running, job, asleep }, service) => {
     if (gate !== undefined) return unknown('the new version waits to start')
     if (service.rollout?.rollback !== undefined) return closed('the update was rolled back to the earlier version')
     if (rollout?.phase === 'paused') return closed('the rollout was paused on request')
@@ -120,7 +120,7 @@ export function endOfRollout(facts: Facts, id: string): ProblemOutcome {
     if (asleep) return closed('the service has gone to sleep')
     if (rollout !== undefined && rollout.phase !== 'completed') return unknown('a rollout is in progress')
     if (job !== undefined) return recovered
-    const tasks = running > 0 ? recovered : endOfTasks(facts, id)
+    const tasks = running > 0 ? recovered : endOfTasks(context, id)
     return portCheck !== undefined || tasks.is === 'unknown' ? unknown('no task serves yet', tasksProblemId(id)) : tasks
   })
 }
@@ -139,7 +139,7 @@ function ofPort(service: Service, { name, portCheck, why = '' }: Shown): Found |
 }
 
 /** A failure stays until a later run succeeds. */
-function ofJob({ view }: Facts, service: Service, { name, job, gate, why }: Shown): Found | undefined {
+function ofJob({ view }: ProblemContext, service: Service, { name, job, gate, why }: Shown): Found | undefined {
   if (job === undefined || gate?.state === 'failed') return undefined
   const [common, subject, { runs = [], skipped }] = [about(service, 'job'), qualifiedName(service, name), service]
   const failures = runs
@@ -175,8 +175,8 @@ function ofJob({ view }: Facts, service: Service, { name, job, gate, why }: Show
   }
 }
 
-export function endOfJob(facts: Facts, id: string, sinceMs: number): ProblemOutcome {
-  return askService(facts, id, ({ job }, { succeededAtMs = 0 }) => {
+export function endOfJob(context: ProblemContext, id: string, sinceMs: number): ProblemOutcome {
+  return askService(context, id, ({ job }, { succeededAtMs = 0 }) => {
     if (job?.state === 'succeeded' || succeededAtMs > sinceMs) return recovered
     return job === undefined ? closed('the service is no longer a job') : unknown('no run has succeeded since', `rollout/${id}`)
   })

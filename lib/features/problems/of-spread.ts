@@ -1,6 +1,6 @@
 /** Finds the services whose replicas have all ended up on one node, although another could take some. Pure. */
 
-import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
 import { askService, closed, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
 import { obstacleOf } from '../../control/orchestrator/rebalance/obstacles.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
@@ -9,7 +9,7 @@ import { Mover } from '../../scheduler/index.js'
 /** A node that has just returned may fail again, and a rolling restart of the hosts moves the tasks once more. */
 const graceMs = 30_000
 
-export function* findLostSpread({ view, nowMs }: Facts): Generator<Found> {
+export function* findLostSpread({ view, nowMs }: ProblemContext): Generator<Found> {
   if (view.nodeCount() < 2) return
   const mover = new Mover(view, nowMs)
   for (const service of view.services()) {
@@ -35,8 +35,8 @@ export function* findLostSpread({ view, nowMs }: Facts): Generator<Found> {
   }
 }
 
-export function endOfLostSpread(facts: Facts, id: string): ProblemOutcome {
-  return askService(facts, id, () =>
-    facts.view.runningOfService(id).size > 1 ? recovered : closed('its replicas cannot be spread now'),
+export function endOfLostSpread(context: ProblemContext, id: string): ProblemOutcome {
+  return askService(context, id, () =>
+    context.view.runningOfService(id).size > 1 ? recovered : closed('its replicas cannot be spread now'),
   )
 }

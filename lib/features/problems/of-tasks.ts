@@ -3,12 +3,12 @@
 import {
   counted,
   crashOf,
-  type Facts,
   type Found,
   joined,
   nodeProblemId,
+  type ProblemContext,
   tasksProblemId,
-} from '../../control/manager/problem-facts.js'
+} from '../../control/manager/problem-context.js'
 import { askService, closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { lacksDocker, noDockerAdvice } from '../../model/nodes/no-docker.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
@@ -33,17 +33,17 @@ const outageMs = 7_000
 
 /** @param nodes The problems of nodes, by node id. */
 export function ofTasks(
-  facts: Facts,
+  context: ProblemContext,
   service: Service,
   shown: Shown,
   nodes: ReadonlyMap<string, Found>,
   slotsMax: number,
 ): Found | undefined {
-  const { view, nowMs } = facts
+  const { view, nowMs } = context
   const { desired, name } = shown
-  const { troubles, finished } = troublesOf(facts, service, slotsMax, (node) => nodes.has(node))
+  const { troubles, finished } = troublesOf(context, service, slotsMax, (node) => nodes.has(node))
   const isJob = shown.job !== undefined
-  const away = awayTasks(facts, service, nodes)
+  const away = awayTasks(context, service, nodes)
   const notReady = shown.running - (shown.ready ?? shown.running)
   const unready = Math.max(notReady, troubles.filter(({ kind }) => kind === 'unhealthy').length)
   const running = [...view.runningOfService(service.id).values()].reduce((sum, count) => sum + count, 0) - away.count
@@ -52,14 +52,14 @@ export function ofTasks(
   const counts = ({ kind, sinceMs = nowMs, task, isOnTrial }: SlotTrouble): boolean => {
     if (isOnTrial) return away.count === 0
     if (kind === 'unhealthy' || kind === 'looping') return true
-    if (kind === 'pending' && nowMs - sinceMs >= placementGraceMs && facts.waitsFor(task) !== undefined) return isShort
+    if (kind === 'pending' && nowMs - sinceMs >= placementGraceMs && context.waitsFor(task) !== undefined) return isShort
     if (kind === 'pending' || kind === 'starting') return isShort && nowMs - sinceMs >= (isOut ? startMs.alone : startMs.beside)
     return isShort
   }
   const order = ({ kind, isOnTrial }: SlotTrouble): number => (isOnTrial ? troubleKinds.length : troubleKinds.indexOf(kind))
   const worst = troubles.sort((a, b) => order(a) - order(b)).find(counts)
   const isAway = away.count > 0 && running < desired
-  if (worst === undefined && !isAway) return isOut || running === 0 ? ofOutage(facts, service, shown) : undefined
+  if (worst === undefined && !isAway) return isOut || running === 0 ? ofOutage(context, service, shown) : undefined
   const isOfNodes = worst === undefined || worst.kind === 'node'
   const causes = [...new Set([...(worst?.node === undefined ? [] : [worst.node]), ...away.nodes])]
   const subject = qualifiedName(service, name)
@@ -67,9 +67,9 @@ export function ofTasks(
     ? `Job ${subject} makes no progress`
     : worst?.kind === 'looping' || (worst?.kind === 'failing' && !isShort)
       ? `${subject} keeps crashing`
-      : `${subject} ${isAway && facts.leaderlessSinceMs !== undefined ? 'is known to run' : 'runs'} ${running} of ${counted(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${shown.ready === undefined ? 'healthy' : 'ready'}`}`
-  const { reason, remedy, ways } = worst === undefined ? { reason: '', remedy: '', ways: '' } : explain(facts, name, worst)
-  const holds = worst === undefined ? [] : holdProblemIds(facts, worst.task)
+      : `${subject} ${isAway && context.leaderlessSinceMs !== undefined ? 'is known to run' : 'runs'} ${running} of ${counted(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${shown.ready === undefined ? 'healthy' : 'ready'}`}`
+  const { reason, remedy, ways } = worst === undefined ? { reason: '', remedy: '', ways: '' } : explain(context, name, worst)
+  const holds = worst === undefined ? [] : holdProblemIds(context, worst.task)
   const isLoopOfAll = troubles.filter(({ kind }) => kind === 'looping').length >= running
   const failsClients = isOut && !isFirstStart(service, worst, nowMs)
   return {
@@ -78,7 +78,7 @@ export function ofTasks(
     severity: failsClients || (worst?.kind === 'looping' && isLoopOfAll && !isJob) ? 'critical' : 'warning',
     title,
     detail: joined(reason, ...causes.slice(0, 3).map((node) => nodes.get(node)?.title)),
-    remedy: ways || (isOfNodes ? remedyOfNodes(facts, service) : remedy),
+    remedy: ways || (isOfNodes ? remedyOfNodes(context, service) : remedy),
     scope: namespaceOf(service),
     service: service.id,
     sinceMs: worst === undefined ? nodes.get(causes[0] ?? '')?.sinceMs : worst.sinceMs,
@@ -90,7 +90,7 @@ export function ofTasks(
   }
 }
 
-function remedyOfNodes({ view, nowMs }: Facts, { id, specVersion }: Service): string {
+function remedyOfNodes({ view, nowMs }: ProblemContext, { id, specVersion }: Service): string {
   const bringBack = "the cluster's admin can bring the node back"
   const isOutOfReach = (task: Task): boolean => homesOfTask(view, task).some(({ node }) => view.node(node)?.state !== 'ready')
   const bound = [...view.tasksOfService(id)].findLast((task) => task.specVersion === specVersion && isOutOfReach(task))
@@ -99,7 +99,7 @@ function remedyOfNodes({ view, nowMs }: Facts, { id, specVersion }: Service): st
 }
 
 /** The last rule, which needs no cause: a service with a route or a port has no task that serves. */
-function ofOutage({ view }: Facts, service: Service, { id, name, job, gate, why }: Shown): Found | undefined {
+function ofOutage({ view }: ProblemContext, service: Service, { id, name, job, gate, why }: Shown): Found | undefined {
   // A gate has an entry of its own.
   if (job !== undefined || gate !== undefined || !isServer(service.spec)) return undefined
   const last = [...view.tasksOfSlot(id, 1)].at(-1)
@@ -117,12 +117,12 @@ function ofOutage({ view }: Facts, service: Service, { id, name, job, gate, why 
   }
 }
 
-export function endOfTasks(facts: Facts, id: string): ProblemOutcome {
-  return askService(facts, id, ({ asleep, job, desired, running, ready = running }, service) => {
+export function endOfTasks(context: ProblemContext, id: string): ProblemOutcome {
+  return askService(context, id, ({ asleep, job, desired, running, ready = running }, service) => {
     if (asleep) return closed('the service has gone to sleep')
     if (job?.state === 'succeeded') return recovered
     if (job !== undefined && job.state !== 'running') return closed('the run has ended without success')
-    const { troubles, finished } = troublesOf(facts, service, slotsRead.most, () => false)
+    const { troubles, finished } = troublesOf(context, service, slotsRead.most, () => false)
     // The finder leaves the tasks of a troubled node to that node's entry.
     const hidden = troubles.find(({ kind }) => kind === 'unhealthy' || kind === 'looping')
     if (hidden !== undefined) return unknown('its node has a problem', nodeProblemId(hidden.task.node ?? ''))
@@ -139,7 +139,7 @@ function isFirstStart({ provenVersion, rollout }: Service, worst: SlotTrouble | 
 }
 
 /** The tasks that are on record as running on nodes that do not respond. `mayServe` counts those that are not known to be gone. */
-function awayTasks({ view, isSilent }: Facts, { id }: Service, troubled: ReadonlyMap<string, Found>) {
+function awayTasks({ view, isSilent }: ProblemContext, { id }: Service, troubled: ReadonlyMap<string, Found>) {
   const away = { count: 0, mayServe: 0, nodes: [] as string[] }
   if (troubled.size === 0) return away
   for (const [at, count] of view.runningOfService(id)) {
@@ -154,8 +154,8 @@ function awayTasks({ view, isSilent }: Facts, { id }: Service, troubled: Readonl
 }
 
 /** `ways` are the ways out for a task that cannot reach its data. */
-function explain(facts: Facts, service: string, { kind, task }: SlotTrouble) {
-  const { view, nowMs } = facts
+function explain(context: ProblemContext, service: string, { kind, task }: SlotTrouble) {
+  const { view, nowMs } = context
   const name = `${service}.${task.slot}`
   const where = task.node === undefined ? '' : ` on ${view.node(task.node)?.name ?? task.node}`
   const logs = `read its output with skein task logs ${taskId(task)}`
@@ -173,7 +173,7 @@ function explain(facts: Facts, service: string, { kind, task }: SlotTrouble) {
   const transfer = activeTransferOf(view, boundVolumesOfTask(view, task))
   const explanation =
     transfer === undefined || transfer.kind === 'copy'
-      ? (facts.waitsFor(task) ?? placementHold(view, task) ?? taskText(task))
+      ? (context.waitsFor(task) ?? placementHold(view, task) ?? taskText(task))
       : `the ${transfer.kind} of its volume to ${transfer.to.nodeName} is in progress`
   // A chat message cuts a long remedy short, so the way that restores the data comes first.
   const notes = copyNote(view, task, nowMs) + (task.observed === 'pending' ? homesNote(view, task, explanation) : '')

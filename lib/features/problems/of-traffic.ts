@@ -1,6 +1,6 @@
 /** Finds the services that respond with errors. Pure. */
 
-import { type Facts, type Found, nodeProblemId, tasksProblemId } from '../../control/manager/problem-facts.js'
+import { type Found, nodeProblemId, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
 import {
   askService,
   closed,
@@ -24,9 +24,14 @@ const shareOfErrors = { warning: 0.05, critical: 0.5, ofFew: 0.25 } as const
 const silentMs = 60_000
 
 /** @param troubled The nodes that have a problem, by id. */
-export function ofErrors(facts: Facts, service: Service, shown: Shown, troubled: ReadonlyMap<string, Found>): Found | undefined {
-  const [{ view }, { id, spec }] = [facts, service]
-  const sample = recentErrors(facts, id) ?? lastErrors(facts, shown)
+export function ofErrors(
+  context: ProblemContext,
+  service: Service,
+  shown: Shown,
+  troubled: ReadonlyMap<string, Found>,
+): Found | undefined {
+  const [{ view }, { id, spec }] = [context, service]
+  const sample = recentErrors(context, id) ?? lastErrors(context, shown)
   if (sample === undefined) return undefined
   // The counts come from rates. Round them first, so that the share is one that whole requests can have.
   const [errors, { agoMs }] = [Math.round(sample.errors), sample]
@@ -37,7 +42,7 @@ export function ofErrors(facts: Facts, service: Service, shown: Shown, troubled:
   const nodes = troubled.size === 0 ? [] : [...view.runningOfService(id).keys()].filter((node) => troubled.has(node))
   const isCut = (node: string, from = ''): boolean => view.runningOfService(id).has(node) || view.runningOfService(id).has(from)
   const undialled = [...view.nodes()].flatMap((node) => {
-    const dial = facts.dialOf(node.id)
+    const dial = context.dialOf(node.id)
     return dial?.fault !== undefined && isCut(node.id, dial.from) ? node.id : []
   })
   return {
@@ -56,7 +61,7 @@ export function ofErrors(facts: Facts, service: Service, shown: Shown, troubled:
   }
 }
 
-function recentErrors({ requestsOf }: Facts, id: string) {
+function recentErrors({ requestsOf }: ProblemContext, id: string) {
   const { requests, errors } = requestsOf(id)
   return Math.round(errors) >= errorsMin && errors >= shareOfErrors.warning * requests
     ? { requests, errors, agoMs: 0 }
@@ -64,7 +69,7 @@ function recentErrors({ requestsOf }: Facts, id: string) {
 }
 
 /** A quiet service is judged by its last requests. A site whose last requests all failed stays listed through its silence. */
-function lastErrors({ lastRequestsOf, wallMs }: Facts, shown: Shown) {
+function lastErrors({ lastRequestsOf, wallMs }: ProblemContext, shown: Shown) {
   const last = lastRequestsOf(shown.id)
   if (last === undefined || Math.round(last.failed) < errorsMin || Math.round(last.servedSince) > 0) return undefined
   const [requests, errors, agoMs] = [last.failed + last.served, last.failed, wallMs - last.atMs]
@@ -74,15 +79,15 @@ function lastErrors({ lastRequestsOf, wallMs }: Facts, shown: Shown) {
     : undefined
 }
 
-export function endOfErrors(facts: Facts, id: string): ProblemOutcome {
-  return askService(facts, id, (shown) => {
-    const [{ requests, errors }, last] = [facts.requestsOf(id), facts.lastRequestsOf(id)]
+export function endOfErrors(context: ProblemContext, id: string): ProblemOutcome {
+  return askService(context, id, (shown) => {
+    const [{ requests, errors }, last] = [context.requestsOf(id), context.lastRequestsOf(id)]
     const isLow = Math.round(errors) <= shareOfErrors.warning * requests
     // A busy site may never have a moment without any error.
     if (last && isLow && (Math.round(last.servedSince) >= servedMin || (last.isMixed && errors >= 1))) return recovered
     if (entrancesOf(shown).length === 0 && !shown.ports?.length) return closed('the service no longer has a route or a port')
     if (last === undefined || last.failed === 0) return unknown('this manager has seen too few of its requests')
-    const [agoMs, hasSuccess] = [facts.wallMs - last.atMs, last.isMixed || last.servedSince > 0]
+    const [agoMs, hasSuccess] = [context.wallMs - last.atMs, last.isMixed || last.servedSince > 0]
     if (agoMs < (hasSuccess || entrancesOf(shown).length === 0 ? silentMs : unknownMsMax))
       return unknown('too few requests have succeeded since')
     return closed(`too few requests have succeeded to tell, and none has come for ${span(agoMs)}`)

@@ -1,6 +1,6 @@
 /** Remembers the listed problems between checks, and lets one go only with an answer. Pure. */
 
-import type { Facts, Found, ProblemId, Topic } from '../../control/manager/problem-facts.js'
+import type { Found, ProblemContext, ProblemId, Topic } from '../../control/manager/problem-context.js'
 import {
   closed,
   type End,
@@ -41,23 +41,23 @@ export class OpenProblems {
   }
 
   /** Returns the problems that are found now, and the earlier ones whose state is unknown. */
-  update(facts: Facts, found: readonly Found[]): readonly Dated[] {
-    const notices = new Map(Array.from(facts.view.notices(), (notice) => [notice.id, notice]))
-    for (const [id, notice] of notices) if (!this.#open.has(id) && !this.#ends.has(id)) this.#inherit(facts, notice)
+  update(context: ProblemContext, found: readonly Found[]): readonly Dated[] {
+    const notices = new Map(Array.from(context.view.notices(), (notice) => [notice.id, notice]))
+    for (const [id, notice] of notices) if (!this.#open.has(id) && !this.#ends.has(id)) this.#inherit(context, notice)
     const cited = new Set(found.flatMap(({ causes = [] }) => causes))
     const relevant = found
       .filter(({ id, isOnlyCause }) => !isOnlyCause || cited.has(id))
       .map((each) => (this.#open.has(each.id) ? { ...each, graceMs: 0 } : each))
-    const { problems, sinceMs } = dated(relevant, this.#sinceMs, facts.nowMs)
+    const { problems, sinceMs } = dated(relevant, this.#sinceMs, context.nowMs)
     this.#sinceMs = sinceMs
-    for (const problem of problems) this.#open.set(problem.id, { problem, foundAtMs: facts.nowMs })
-    const doubted = [...this.#open.values()].flatMap((open) => (sinceMs.has(open.problem.id) ? [] : this.#follow(facts, open)))
+    for (const problem of problems) this.#open.set(problem.id, { problem, foundAtMs: context.nowMs })
+    const doubted = [...this.#open.values()].flatMap((open) => (sinceMs.has(open.problem.id) ? [] : this.#follow(context, open)))
     for (const id of this.#ends.keys()) if (!notices.has(id) || this.#open.has(id)) this.#ends.delete(id)
     return [...problems, ...doubted]
   }
 
   /** A notice does not tell `default` from the cluster itself, so only the notice of a service is shown in `default`. */
-  #inherit({ view, nowMs }: Facts, { id, kind, severity, title, sinceMs, namespace }: Notice): void {
+  #inherit({ view, nowMs }: ProblemContext, { id, kind, severity, title, sinceMs, namespace }: Notice): void {
     const service = view.service(headOf(id)[1])
     const problem: Dated = {
       ...({ kind, severity } as Pick<Problem, 'kind' | 'severity'>),
@@ -72,8 +72,8 @@ export class OpenProblems {
     this.#sinceMs.set(id, sinceMs)
   }
 
-  #follow(facts: Facts, open: Open): readonly Dated[] {
-    const [{ problem }, outcome] = [open, outcomeFor(facts, open, this.#endings)]
+  #follow(context: ProblemContext, open: Open): readonly Dated[] {
+    const [{ problem }, outcome] = [open, outcomeFor(context, open, this.#endings)]
     if (outcome.is === 'unknown') {
       this.#sinceMs.set(problem.id, problem.sinceMs)
       return [{ ...problem, unknown: outcome.why, ...(outcome.cause && { causes: [outcome.cause] }) }]
@@ -84,10 +84,10 @@ export class OpenProblems {
   }
 }
 
-function outcomeFor(facts: Facts, { problem, foundAtMs }: Open, endings: Record<Topic, Ending>): ProblemOutcome {
-  const [[topic, subject], absentMs] = [headOf(problem.id), facts.nowMs - foundAtMs]
+function outcomeFor(context: ProblemContext, { problem, foundAtMs }: Open, endings: Record<Topic, Ending>): ProblemOutcome {
+  const [[topic, subject], absentMs] = [headOf(problem.id), context.nowMs - foundAtMs]
   if (!Object.hasOwn(endings, topic)) return closed("the leader's release has no such check")
-  const outcome = endings[topic as Topic](facts, subject, problem.sinceMs)
+  const outcome = endings[topic as Topic](context, subject, problem.sinceMs)
   if (outcome.is === 'unknown' && absentMs >= unknownMsMax) return closed(`nothing has been known for a day: ${outcome.why}`)
   return outcome.is === 'recovered' && absentMs < (problem.relapseMs ?? 0)
     ? unknown('it has not run for long enough yet')

@@ -1,6 +1,6 @@
 /** Says why slots of a service have no working task. It reads the task counts, and never the steady slots without a failure. Pure. */
 
-import type { Facts } from '../../control/manager/problem-facts.js'
+import type { ProblemContext } from '../../control/manager/problem-context.js'
 import { isCurrent, isSuspended, slotEnd } from '../../control/orchestrator/index.js'
 import { waitsForData } from '../../model/data/volume.js'
 import { isFailing } from '../../model/spec/health.js'
@@ -33,7 +33,7 @@ const outlivedMs = 10_000
 /** Work that repeats on purpose runs, or pauses, at least this long. */
 const repeatMs = 10_000
 
-export function slotsForEach({ view }: Facts): number {
+export function slotsForEach({ view }: ProblemContext): number {
   const unsettled = [...view.services()].filter(({ id }) => view.taskCounts(id).unsteady.size > slotsRead.least).length
   return Math.max(slotsRead.least, Math.min(slotsRead.most, slotsRead.all / Math.max(1, unsettled)))
 }
@@ -42,18 +42,18 @@ export function slotsForEach({ view }: Facts): number {
  * Slots with a recent failure are read first, so that a mass start hides none.
  * @param isTroubled Whether a node has a problem of its own.
  */
-export function troublesOf(facts: Facts, service: Service, slotsMax: number, isTroubled: (node: string) => boolean) {
-  const { failures, unsteady } = facts.view.taskCounts(service.id)
+export function troublesOf(context: ProblemContext, service: Service, slotsMax: number, isTroubled: (node: string) => boolean) {
+  const { failures, unsteady } = context.view.taskCounts(service.id)
   const slots = new Set<number>()
   for (const { slot, observedAtMs } of failures)
-    if (facts.nowMs - observedAtMs < loopMs && slots.add(slot).size >= slotsMax) break
+    if (context.nowMs - observedAtMs < loopMs && slots.add(slot).size >= slotsMax) break
   for (const slot of unsteady) if (slots.add(slot).size >= 2 * slotsMax) break
-  const all = [...slots].sort((a, b) => a - b).map((slot) => ofSlot(facts, service, slot, isTroubled))
+  const all = [...slots].sort((a, b) => a - b).map((slot) => ofSlot(context, service, slot, isTroubled))
   return { troubles: all.filter((each) => typeof each === 'object'), finished: all.filter((each) => each === 'finished').length }
 }
 
 function ofSlot(
-  { view, nowMs }: Facts,
+  { view, nowMs }: ProblemContext,
   service: Service,
   slot: number,
   isTroubled: (node: string) => boolean,

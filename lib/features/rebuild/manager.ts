@@ -2,7 +2,7 @@ import type { Handlers } from '../../control/manager/api/handlers.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
-import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
 import { recovered } from '../../control/manager/problem-outcome.js'
 import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
 import { describeData, isPath, sourceOf } from '../../model/data/volume.js'
@@ -57,7 +57,7 @@ async function machinesOf({ store, engines }: FeatureDeps): Promise<ReadonlyMap<
   )
 }
 
-function* findRebuild({ view }: Facts): Generator<Found> {
+function* findRebuild({ view }: ProblemContext): Generator<Found> {
   const lost = lostBindings(view).map(({ name }) => describeData(name))
   const isAwaited = lost.length > leftOverData(view).size
   if (lost.length > 0)

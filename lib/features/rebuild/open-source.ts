@@ -5,7 +5,7 @@ import { inNamespace } from '../../model/tenants/namespace.js'
 import { rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import { restoredArchive } from '../backup/command-archive.js'
-import type { RunFacts } from '../backup/founded-tables.js'
+import type { BackupRunInfo } from '../backup/founded-tables.js'
 import type { RunVolume } from '../backup/off-site/manifest.js'
 import { openTarget } from '../backup/off-site/open-target.js'
 import type { OpenRun } from '../backup/off-site/read-run.js'
@@ -53,7 +53,7 @@ export function warningsOf(run: OpenRun): readonly string[] {
   ]
 }
 
-export function factsOf({ name, manifest }: OpenRun, isRehearsal: boolean): RunFacts {
+export function backupRunInfoOf({ name, manifest }: OpenRun, isRehearsal: boolean): BackupRunInfo {
   const volumes = manifest.volumes.map(({ binding, nodeName }) => ({ binding, nodeName }))
   const files = (manifest.files ?? []).map(({ stack, namespace, path }) => ({ stack, ...inNamespace(namespace), path }))
   return { run: name, isRehearsal, volumes, files, withoutData: manifest.withoutData }

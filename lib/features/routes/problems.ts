@@ -1,6 +1,6 @@
 /** Finds the certificates of routes that fail or expire. Pure. */
 
-import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
 import { closed, headOf, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { renewalMs } from './certificates.js'
@@ -12,7 +12,7 @@ export const routeProblems = {
   endings: { certificate: endOfCertificate, switch: endOfSwitch, proxy: endOfUntrustedProxy },
 }
 
-function* findCertificates({ view, certificates }: Facts): Generator<Found> {
+function* findCertificates({ view, certificates }: ProblemContext): Generator<Found> {
   for (const certificate of certificates) {
     const { host, source, state, notAfter, problem: detail } = certificate
     if (detail === undefined) continue
@@ -33,7 +33,7 @@ function* findCertificates({ view, certificates }: Facts): Generator<Found> {
 }
 
 /** A new leader does not know that the last order failed. */
-function endOfCertificate({ certificates, wallMs }: Facts, subject: string): ProblemOutcome {
+function endOfCertificate({ certificates, wallMs }: ProblemContext, subject: string): ProblemOutcome {
   const [, host] = headOf(subject)
   const certificate = certificates.find((each) => each.host === host)
   if (certificate === undefined) return closed('no route uses it any more')

@@ -1,12 +1,12 @@
 /** Lists the services whose address rules see a load balancer in place of their clients. Pure. */
 
-import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
 import { closed, type ProblemOutcome } from '../../control/manager/problem-outcome.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
 import { mistakesProxy } from '../../model/traffic/untrusted-proxy.js'
 
 /** Only the cluster's admin can trust a proxy, so the problem belongs to no namespace. */
-export function* findUntrustedProxies({ view, load }: Facts): Generator<Found> {
+export function* findUntrustedProxies({ view, load }: ProblemContext): Generator<Found> {
   const listed = new Set<string>()
   for (const node of view.nodes())
     for (const { service: id, address } of load(node.id)?.untrustedProxies ?? []) {

@@ -29,20 +29,20 @@ export function judgeRouteCertificates(
     const failure = source === 'acme' ? failureOf(host) : 'its secret cannot be read'
     const pem = pemOf(view, route, route.service.namespace, open)
     const validity = readValidity(pem)
-    const facts = { source, validity, failure: source === 'acme' || validity === undefined ? failure : undefined } as const
+    const info = { source, validity, failure: source === 'acme' || validity === undefined ? failure : undefined } as const
     judged.set(key, {
       host,
       service: service.spec.name,
       ...inNamespace(service.namespace),
       source,
       pem,
-      ...judgeCertificate(host, facts, wallMs),
+      ...judgeCertificate(host, info, wallMs),
     })
   }
   return [...judged.values()]
 }
 
-interface Facts {
+interface CertificateInfo {
   readonly source: RouteCertificate['source']
   readonly validity: Validity | undefined
   readonly failure: string | undefined
@@ -50,7 +50,7 @@ interface Facts {
 
 export function judgeCertificate(
   host: string,
-  { source, validity, failure }: Facts,
+  { source, validity, failure }: CertificateInfo,
   wallMs: number,
 ): Omit<Judged, 'host' | 'service' | 'source'> {
   const never = Number.POSITIVE_INFINITY

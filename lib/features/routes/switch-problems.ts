@@ -1,6 +1,6 @@
 /** Lists the routes, ports and certificates that are not served as their specs declare. Pure. */
 
-import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
 import { closed, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import {
@@ -13,7 +13,7 @@ import {
 /** Most switches take a few seconds, and should raise no alert. */
 const graceMs = 30_000
 
-export function* findSwitches({ view }: Facts): Generator<Found> {
+export function* findSwitches({ view }: ProblemContext): Generator<Found> {
   for (const service of view.services()) {
     const { id, spec, served, namespace } = service
     if (served === undefined) continue
@@ -53,6 +53,6 @@ export function* findSwitches({ view }: Facts): Generator<Found> {
   }
 }
 
-export function endOfSwitch({ view }: Facts, id: string): ProblemOutcome {
+export function endOfSwitch({ view }: ProblemContext, id: string): ProblemOutcome {
   return view.service(id) === undefined ? closed('the service was removed') : recovered
 }

@@ -1,6 +1,6 @@
 /** Follows how the last requests of a service ended, so that silence is not taken for success. Pure. */
 
-import type { LastRequests } from '../../control/manager/problem-facts.js'
+import type { LastRequests } from '../../control/manager/problem-context.js'
 import type { Traffic } from '../../model/tasks/usage.js'
 
 /** This many successes in a row end a series of failures. One could be a redirect, or a file that the failing code does not serve. */

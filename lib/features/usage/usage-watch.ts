@@ -1,6 +1,6 @@
 /** Follows the usage rows of all nodes. It runs on every manager, so a new leader has the figures and their last hour at once. */
 import type { Clock } from '../../base/clock.js'
-import type { LastRequests } from '../../control/manager/problem-facts.js'
+import type { LastRequests } from '../../control/manager/problem-context.js'
 import type { Node } from '../../model/nodes/node.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { addKnown, addRows, addTraffic, known, noTraffic, totalOf, type UsageOf, type UsageRow } from '../../model/tasks/usage.js'
@@ -219,11 +219,11 @@ export class UsageWatch {
     this.#nodes.keepOnly((id) => view.node(id) !== undefined)
     for (const [id, integral] of services) {
       const service = view.service(id)
-      const facts = service
+      const info = service
         ? { owner: ownerOf(view, service.namespace), stack: service.spec.labels?.[stackLabel] }
         : this.#measured.get(id)
-      if (facts === undefined || !this.#services.takes(id)) continue
-      this.#measured.set(id, { ...facts, lastStep: step })
+      if (info === undefined || !this.#services.takes(id)) continue
+      this.#measured.set(id, { ...info, lastStep: step })
       this.#services.set(id, step, figuresOf(integral, memory.services.get(id)))
     }
     for (const node of view.nodes()) {

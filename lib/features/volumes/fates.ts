@@ -17,7 +17,7 @@ import { recordsSlotVolumes } from '../../protocol/store/resources/volume/slot-q
 import type { View } from '../../protocol/store/view.js'
 import type { VolumeLook } from '../../runtime/drivers/engine-slots.js'
 import { boundExceededBy } from './slots/bounds.js'
-import { isSkipped } from './slots/facts.js'
+import { isSkipped } from './slots/volume-use.js'
 
 interface Affected {
   readonly fate: DataFate
@@ -80,12 +80,12 @@ function affectedOf(view: View, service: Service, operation: DataOperation, on: 
       const node = home === undefined ? lastNode : view.node(home.node)
       const fate = node && (on ?? node.id) === node.id ? fateOn(view, task, location, operation, node) : 'kept'
       if (node === undefined || fate === 'kept') return []
-      const facts = { ...inNamespace(namespace), service: spec.name, slot, target, kind, fate, nodeName: node.name }
+      const fields = { ...inNamespace(namespace), service: spec.name, slot, target, kind, fate, nodeName: node.name }
       const message =
         fate === 'waits' && isIdleJob ? idleJobMessage(location, node.name) : dataOutcomeMessage(location, fate, node.name)
       const text = `${spec.name}.${slot}: ${message}`
       const unsure = data && (fate === 'retired' || wasEmpty(view, location)) ? { unsure: { node, volume: data.source } } : {}
-      return [{ fate: { ...facts, ...(data && { volume: unscopedData(data.name) }), text }, location, ...unsure }]
+      return [{ fate: { ...fields, ...(data && { volume: unscopedData(data.name) }), text }, location, ...unsure }]
     })
   })
 }

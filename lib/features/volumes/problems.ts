@@ -1,6 +1,6 @@
 /** Finds the problems of volumes and their copies. Pure. */
 
-import { type Facts, type Found, joined, nodeProblemId } from '../../control/manager/problem-facts.js'
+import { type Found, joined, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
 import { closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { overdueCopies, type Schedule, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
 import { endsOf } from '../../control/orchestrator/volumes/work.js'
@@ -38,26 +38,26 @@ export const volumeProblems = {
   },
 }
 
-function* findTransfers(facts: Facts): Generator<Found> {
+function* findTransfers(context: ProblemContext): Generator<Found> {
   // A backup reports its own failures, and its copy replaces no scheduled one.
-  const transfers = [...facts.view.transfers()].filter((each) => !isRunCopy(each))
-  const schedules = schedulesOf(facts.view)
+  const transfers = [...context.view.transfers()].filter((each) => !isRunCopy(each))
+  const schedules = schedulesOf(context.view)
   const explained = new Set<string>()
   for (const transfer of transfers) {
     const isSuperseded = (later: Transfer): boolean =>
       later.startedAtMs > transfer.startedAtMs &&
       (transfer.kind === 'copy' ? coversNames : sharesName)(later, transfer) &&
       (transfer.kind === 'copy' ? later.kind === 'copy' && later.phase === 'done' : later.kind !== 'copy')
-    const problem = ofTransfer(facts, transfer, schedules)
+    const problem = ofTransfer(context, transfer, schedules)
     if (problem === undefined || transfers.some(isSuperseded)) continue
     if (problem.kind === 'copies') for (const name of transfer.names) explained.add(name)
     yield problem
   }
-  for (const [name, schedule] of overdueCopies(facts.view, facts.wallMs))
-    if (!explained.has(name)) yield ofOverdue(facts, name, schedule)
+  for (const [name, schedule] of overdueCopies(context.view, context.wallMs))
+    if (!explained.has(name)) yield ofOverdue(context, name, schedule)
 }
 
-function ofOverdue({ view, nowMs }: Facts, name: string, { service, node }: Schedule): Found {
+function ofOverdue({ view, nowMs }: ProblemContext, name: string, { service, node }: Schedule): Found {
   const transfer = activeTransferOf(view, [name])
   return {
     id: `copies/${name}/overdue`,
@@ -72,12 +72,12 @@ function ofOverdue({ view, nowMs }: Facts, name: string, { service, node }: Sche
   }
 }
 
-function newestCopyMessage(view: Facts['view'], name: string, nowMs: number): string {
+function newestCopyMessage(view: ProblemContext['view'], name: string, nowMs: number): string {
   const newest = newestGoodCopyOf(view, name)
   return newest === undefined ? 'there is no snapshot' : `the newest snapshot is ${ageText(nowMs - newest.atMs)} old`
 }
 
-function ofTransfer({ view, nowMs }: Facts, transfer: Transfer, schedules: readonly Schedule[]): Found | undefined {
+function ofTransfer({ view, nowMs }: ProblemContext, transfer: Transfer, schedules: readonly Schedule[]): Found | undefined {
   const { kind, phase, names, to, phaseAtMs, scheduledAtMs } = transfer
   const cause = transferReasonOf(transfer)
   const reason = cause === undefined ? '' : describeTransferReason(cause)
@@ -122,27 +122,27 @@ function ofTransfer({ view, nowMs }: Facts, transfer: Transfer, schedules: reado
   return { ...volume, title: `The ${kind} of the ${data} to ${to.nodeName} waits`, sinceMs: undefined, causes }
 }
 
-function newestTransfer({ view }: Facts, name: string, kind: string): Transfer | undefined {
+function newestTransfer({ view }: ProblemContext, name: string, kind: string): Transfer | undefined {
   const all = [...view.transfers()].filter((each) => each.kind === kind && each.names.includes(name) && !isRunCopy(each))
   return all.sort((a, b) => a.startedAtMs - b.startedAtMs).at(-1)
 }
 
-function endOfVolume(facts: Facts, subject: string): ProblemOutcome {
+function endOfVolume(context: ProblemContext, subject: string): ProblemOutcome {
   // The name of a directory has slashes too.
   const [, name = '', kind = ''] = /^(.*)\/(\w+)$/s.exec(subject) ?? []
-  if (kind === 'unmeasured') return endOfUnmeasured(facts, name)
-  const transfer = newestTransfer(facts, name, kind)
+  if (kind === 'unmeasured') return endOfUnmeasured(context, name)
+  const transfer = newestTransfer(context, name, kind)
   if (transfer?.phase === 'done') return recovered
   if (transfer !== undefined && isActive(transfer)) return unknown(`a ${kind} is under way`)
   return closed(`the ${kind} was ${transfer?.phase === 'cancelled' ? 'cancelled' : 'not repeated'}`)
 }
 
-function endOfCopies(facts: Facts, subject: string, sinceMs: number): ProblemOutcome {
-  const { view } = facts
+function endOfCopies(context: ProblemContext, subject: string, sinceMs: number): ProblemOutcome {
+  const { view } = context
   const name = view.volume(subject) ? subject : subject.replace(/\/(away|overdue)$/, '')
   if (homeOf(view, name) === undefined) return closed('the data was removed')
   if (subject === `${name}/away`) return copiesOf(view, name).length > 0 ? recovered : closed('its snapshots were removed')
-  const copy = newestTransfer(facts, name, 'copy')
+  const copy = newestTransfer(context, name, 'copy')
   const copiedAtMs = copy?.phase === 'done' ? copy.phaseAtMs : (newestGoodCopyOf(view, name)?.atMs ?? 0)
   if (copiedAtMs >= sinceMs) return recovered
   if (!schedulesOf(view).some(({ names }) => names.includes(name))) return closed('the data no longer has a schedule')
@@ -151,7 +151,7 @@ function endOfCopies(facts: Facts, subject: string, sinceMs: number): ProblemOut
 }
 
 /** Finds data whose copies are all out of reach. */
-function* findVolumes({ view }: Facts): Generator<Found> {
+function* findVolumes({ view }: ProblemContext): Generator<Found> {
   const copied = new Set([...view.spares()].flatMap(({ kind, names }) => (kind === 'copy' ? names : [])))
   for (const name of copied) {
     const [home, copies] = [homeOf(view, name), copiesOf(view, name)]

@@ -1,6 +1,6 @@
 /** Finds scheduled snapshots that pause their tasks for long, or lack disk space. Pure. */
 import { memory } from '../../base/text/size-text.js'
-import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
+import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
 import { closed, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
 import { keepOf, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
 import { longPauseMs, pauseText, snapshotModesAdvice } from '../../model/data/restore-point.js'
@@ -8,7 +8,7 @@ import { describeData } from '../../model/data/volume.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { copiesOf } from '../../protocol/store/resources/transfer/queries.js'
 
-export function* findSnapshotCosts({ view }: Facts): Generator<Found> {
+export function* findSnapshotCosts({ view }: ProblemContext): Generator<Found> {
   const seen = new Set<string>()
   for (const { names, service } of schedulesOf(view)) {
     const name = names.find((each) => !seen.has(each))
@@ -47,7 +47,7 @@ export function* findSnapshotCosts({ view }: Facts): Generator<Found> {
   }
 }
 
-export function endOfSnapshotCost({ view }: Facts, name: string): ProblemOutcome {
+export function endOfSnapshotCost({ view }: ProblemContext, name: string): ProblemOutcome {
   if (!schedulesOf(view).some(({ names }) => names.includes(name))) return closed('the data no longer has a schedule')
   return copiesOf(view, name).length > 0 ? recovered : closed('its snapshots were removed')
 }

@@ -18,20 +18,20 @@ export interface DockerEvent {
 
 export type ObjectChange = Extract<Change, { readonly kind: unknown }>
 
-type Facts = Readonly<Record<string, string | undefined>>
+type Attributes = Readonly<Record<string, string | undefined>>
 
-/** For each kind: the facts of which an update shows the old and the new value, and the rest that counts as an update. */
+/** For each kind: the attributes of which an update shows the old and the new value, and the rest that counts as an update. */
 const watched = {
-  service: (meta: Meta): readonly [Facts, unknown] => {
+  service: (meta: Meta): readonly [Attributes, unknown] => {
     const { spec, update, specVersion } = meta as Service
     const replicas = spec.mode === undefined ? '1' : spec.mode.replicas?.toString()
     return [{ image: spec.task.image, replicas, updatestate: update?.state }, [spec, specVersion]]
   },
-  node: (meta: Meta): readonly [Facts, unknown] => {
+  node: (meta: Meta): readonly [Attributes, unknown] => {
     const { availability, role, becoming = role, labels, state } = meta as Node
     return [{ availability, role, desiredrole: becoming, state: dockerStateOf({ state }) }, labels]
   },
-  network: (meta: Meta): readonly [Facts, unknown] => [{}, (meta as Network).labels],
+  network: (meta: Meta): readonly [Attributes, unknown] => [{}, (meta as Network).labels],
 }
 
 /** Nothing for a change that Docker's objects do not show, such as a step of a rollout. */
@@ -46,10 +46,10 @@ export function eventsOfChange(change: ObjectChange, at: Date): readonly DockerE
   if (was === undefined) return event('create')
   const [before, after] = [watched[type](was), watched[type](object)]
   if (JSON.stringify(before) === JSON.stringify(after)) return []
-  const differing = Object.keys(after[0]).filter((fact) => before[0][fact] !== after[0][fact])
-  const pairs = differing.flatMap((fact) => [
-    [`${fact}.new`, after[0][fact]],
-    [`${fact}.old`, before[0][fact]],
+  const differing = Object.keys(after[0]).filter((attribute) => before[0][attribute] !== after[0][attribute])
+  const pairs = differing.flatMap((attribute) => [
+    [`${attribute}.new`, after[0][attribute]],
+    [`${attribute}.old`, before[0][attribute]],
   ])
   return event('update', Object.fromEntries(pairs.filter(([, value]) => value !== undefined)))
 }

@@ -5,7 +5,7 @@ import { isContainer } from '../../model/nodes/driver-abilities.js'
 import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../model/spec/service.js'
 import { promisesOf } from '../../model/spec/spec-promises.js'
-import { withServiceFacts } from '../../model/tasks/task-templates.js'
+import { withServiceValues } from '../../model/tasks/task-templates.js'
 import { variableOf } from '../../model/traffic/port.js'
 import { withPorts } from '../../model/traffic/resolve-ports.js'
 import { podGapsOf } from '../../runtime/drivers/kubernetes/pod-gaps.js'
@@ -90,7 +90,7 @@ function appsOf(draft: Draft): readonly App[] {
     return {
       name: names.get(spec) as string,
       spec,
-      resolved: { ...resolved, task: withServiceFacts(resolved) },
+      resolved: { ...resolved, task: withServiceValues(resolved) },
       promises: promisesOf(spec),
       isJob,
     }

@@ -19,7 +19,7 @@ export function usesSlot({ resolved }: App): boolean {
 }
 
 export function variablesOf(draft: Draft, payloads: Payloads, app: App, input: readonly EnvVar[] = []): readonly EnvVar[] {
-  const facts = {
+  const values = {
     'Service.ID': app.spec.name,
     'Service.Name': app.spec.name,
     'Node.ID': '$(SKEIN_NODE_NAME)',
@@ -42,7 +42,7 @@ export function variablesOf(draft: Draft, payloads: Payloads, app: App, input: r
     .filter(({ name }) => !hidden.includes(name))
     .map(({ name, value = '' }) => ({
       name,
-      value: name === 'SKEIN_PAYLOAD' ? value : fillTemplates(value, facts),
+      value: name === 'SKEIN_PAYLOAD' ? value : fillTemplates(value, values),
     }))
   for (const { name, value } of filled)
     if (name !== 'SKEIN_PAYLOAD' && hasTemplate(value))

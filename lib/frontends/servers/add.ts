@@ -78,21 +78,21 @@ async function addToCluster(given: AddOptions): Promise<ServerChange & { readonl
   await using opened = await openServers([...targets, ...(o.context?.targets ?? [])], o)
   throwIfAny(targets.flatMap((target) => opened.failures.get(target) ?? []))
   const distinct = opened.servers.filter(
-    ({ facts }, at, all) => all.findIndex((each) => each.facts.machine === facts.machine) === at,
+    ({ info }, at, all) => all.findIndex((each) => each.info.machine === info.machine) === at,
   )
   await claim(distinct)
   const founding = o.restore && (await openFounding(o.restore, distinct, o.signal))
   // A server that responds under a new target replaces its old one.
   const hasMoved = (target: string) =>
-    distinct.some(({ facts }) => facts.identity && facts.identity.node === o.context?.nodes?.[target])
+    distinct.some(({ info }) => info.identity && info.identity.node === o.context?.nodes?.[target])
   const run = { ...prepared, founding, failures: new Map([...opened.failures].filter(([target]) => !hasMoved(target))) }
   const { cluster, outage } = await findCluster(distinct, o)
   if (outage === undefined) return await addTo(cluster, distinct, run, o)
 
-  const members = distinct.filter(({ facts }) => facts.unit !== undefined && facts.identity?.cluster === cluster?.id)
+  const members = distinct.filter(({ info }) => info.unit !== undefined && info.identity?.cluster === cluster?.id)
   const repair = await repairFirewalls(members, { ...prepared.situation, cluster }, outage, o)
   if (!repair.isApplied) return { ...repair, context: o.context }
-  const repaired = await Promise.all(distinct.map(async ({ shell }) => ({ shell, facts: await inspect(shell) })))
+  const repaired = await Promise.all(distinct.map(async ({ shell }) => ({ shell, info: await inspect(shell) })))
   const recovered = await until(repair.plan.servers[0]?.target ?? '', 'the cluster has a quorum', o, async () => {
     const found = await findCluster(repaired, o)
     return found.outage === undefined && found.cluster?.nodes !== undefined && found.cluster
@@ -112,7 +112,7 @@ async function repairFirewalls(
   const { works } = planServers({
     ...situation,
     settings: {},
-    servers: members.map(({ facts }) => facts),
+    servers: members.map(({ info }) => info),
     firewall: o.firewall ?? true,
   })
   const jobs = members.map((server, at) => ({ ...server, work: works[at] as Work })).filter(({ work }) => work.rules.length > 0)
@@ -120,7 +120,7 @@ async function repairFirewalls(
   if (jobs.length === 0) throwIfAny([Object.assign(outage, { message: outage.message + hint })])
   const plan = {
     summary: `repair the firewall rules of the cluster ${situation.cluster?.id}, which has no quorum`,
-    servers: jobs.map(({ facts, work }) => ({ target: facts.target, steps: work.rules.map((rule) => `ufw ${rule}`) })),
+    servers: jobs.map(({ info, work }) => ({ target: info.target, steps: work.rules.map((rule) => `ufw ${rule}`) })),
     notes: ['other changes are planned once the quorum is back'],
   }
   const isApplied = await isConfirmed(o, plan)
@@ -136,11 +136,11 @@ async function addTo(
 ) {
   const [{ build, situation, founding, failures }, { targets, firewall = true }] = [run, o]
   // A server of the context that was emptied or removed is only added when it is named.
-  const isListed = ({ facts }: Server) => facts.identity?.cluster === cluster?.id && isMember(facts, cluster)
-  const servers = distinct.filter((server) => targets.includes(server.facts.target) || isListed(server))
+  const isListed = ({ info }: Server) => info.identity?.cluster === cluster?.id && isMember(info, cluster)
+  const servers = distinct.filter((server) => targets.includes(server.info.target) || isListed(server))
   const { works, problems, skipped, ...shown } = planServers({
     ...situation,
-    servers: servers.map(({ facts }) => facts),
+    servers: servers.map(({ info }) => info),
     cluster,
     firewall,
   })
@@ -156,7 +156,7 @@ async function addTo(
     notes: [...(founding?.notes ?? []), ...shown.notes, ...absent.map(messageOf), ...skipped],
   }
   if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [], context: o.context }
-  const kept = (target: string) => failures.has(target) || servers.some(({ facts }) => facts.target === target)
+  const kept = (target: string) => failures.has(target) || servers.some(({ info }) => info.target === target)
   const known = [...new Set([...(o.context?.targets ?? []), ...targets])].filter(kept)
   const { context, warnings } = await carryOut(jobs, known, build, o, founding)
   return { plan, isApplied: true, context, warnings: [...skipped, ...warnings] }
@@ -167,10 +167,10 @@ async function findCluster(
   servers: readonly Server[],
   o: AddOptions,
 ): Promise<{ cluster?: Situation['cluster']; outage?: Error }> {
-  const members = servers.filter(({ facts }) => facts.identity?.cluster && (o.context?.targets.includes(facts.target) ?? true))
-  const managers = members.filter(({ facts }) => facts.identity?.role === 'manager')
-  const running = managers.find(({ facts }) => facts.unit?.isActive)
-  const { identity, target = '', dir } = (running ?? managers[0] ?? members[0])?.facts ?? {}
+  const members = servers.filter(({ info }) => info.identity?.cluster && (o.context?.targets.includes(info.target) ?? true))
+  const managers = members.filter(({ info }) => info.identity?.role === 'manager')
+  const running = managers.find(({ info }) => info.unit?.isActive)
+  const { identity, target = '', dir } = (running ?? managers[0] ?? members[0])?.info ?? {}
   if (o.context === undefined && identity === undefined) return {}
   const message = `${dir} belongs to a worker of the cluster ${identity?.cluster}. To adopt that cluster, also name a manager. To leave it, run skein server rm --purge`
   if (o.context === undefined && managers.length === 0) throwIfAny([serverError(target, 'other-cluster', message)])
@@ -186,13 +186,13 @@ async function findCluster(
   } catch (error) {
     o.signal?.throwIfAborted()
     if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) throwIfAny([error])
-    if (managers.every(({ facts }) => facts.unit?.isActive)) return { cluster: { id, nodes: undefined }, outage: error as Error }
+    if (managers.every(({ info }) => info.unit?.isActive)) return { cluster: { id, nodes: undefined }, outage: error as Error }
   }
   return { cluster: { id, nodes: stale ? undefined : items, isRouted: await hasRoutedNetwork(client) } }
 }
 
 /** The short-lived key with which commands on a manager reach its peer. */
-async function borrowKey({ shell, facts: { target, dir } }: Server, o: AddOptions): Promise<ServerContext> {
+async function borrowKey({ shell, info: { target, dir } }: Server, o: AddOptions): Promise<ServerContext> {
   const read = () => shell.run('cat "$1/control.json" 2>/dev/null || true', { args: [dir] })
   return {
     connect: await until(target, 'its peer has written control.json', o, async () => /"url": *"([^"]+)"/.exec(await read())?.[1]),
@@ -221,17 +221,17 @@ async function carryOut(
   founding: Founding | undefined,
 ) {
   const starting = (...starts: Work['start'][]) => jobs.filter(({ work }) => starts.includes(work.start))
-  const report = ({ facts }: Job, text: string) => notify('onProgress', o.onProgress, `${facts.target}: ${text}`)
+  const report = ({ info }: Job, text: string) => notify('onProgress', o.onProgress, `${info.target}: ${text}`)
   await onEach(jobs, (job) => addRules(job.shell, job.work.rules))
-  await onEach(jobs, (job) => deleteRules(job.shell, job.facts.ufw ?? [], job.work.staleSources))
+  await onEach(jobs, (job) => deleteRules(job.shell, job.info.ufw ?? [], job.work.staleSources))
   const [blocked] = await dialEachOther(jobs, ({ rules }) => rules.length > 0)
   if (blocked !== undefined) throw blocked
   await onEach(jobs, (job) => bringSoftware(job, job.work, build, o))
   const ofRestore: string[] = []
   await onEach(starting('found', 'resume', undefined), async (job) => {
-    const { facts, name, start } = job.work
+    const { info, name, start } = job.work
     const fill = async (): Promise<void> => {
-      for (const text of (await founding?.prepare(job.shell, facts.dir, name)) ?? []) {
+      for (const text of (await founding?.prepare(job.shell, info.dir, name)) ?? []) {
         // The services start long before the result is there.
         report(job, `warning: ${text}`)
         ofRestore.push(text)
@@ -247,32 +247,30 @@ async function carryOut(
   const isReady = async ({ work }: Job) =>
     (await client.nodes.list()).items.some(({ name, state }) => name === work.name && state === 'ready')
   for (const job of starting('restart')) {
-    await until(job.facts.target, 'the other managers have a quorum without it', o, async () => {
+    await until(job.info.target, 'the other managers have a quorum without it', o, async () => {
       const { quorum } = await client.clusterStatus()
       return !isManager(job.work) || quorum.voters < 3 || quorum.mayLose > 0
     })
     await configure(job, job.work)
-    await until(job.facts.target, 'its node is ready again', o, () => isReady(job))
+    await until(job.info.target, 'its node is ready again', o, () => isReady(job))
     report(job, 'has restarted with its new settings')
   }
   await onEach(starting('join'), async (job) => {
     await configure(job, job.work, {
-      join: await until(job.facts.target, 'the cluster has a leader', o, () => client.invite('worker')),
+      join: await until(job.info.target, 'the cluster has a leader', o, () => client.invite('worker')),
     })
     report(job, 'has joined')
   })
-  await onEach(starting('found', 'join', 'resume'), (job) => until(job.facts.target, 'its node is ready', o, () => isReady(job)))
+  await onEach(starting('found', 'join', 'resume'), (job) => until(job.info.target, 'its node is ready', o, () => isReady(job)))
   for (const job of jobs.filter(({ work }) => work.isPromoted)) {
-    await changeRole(client, job.facts.target, job.work.name, 'promote', o)
+    await changeRole(client, job.info.target, job.work.name, 'promote', o)
     report(job, 'is a manager')
   }
   const { items } = await client.nodes.list()
   // An interrupted run may have left a promotion in progress.
   for (const { name } of items.filter(({ becoming }) => becoming === 'manager'))
     await changeRole(client, name, name, 'promote', o)
-  const ids = jobs.flatMap(({ facts, work }) =>
-    items.filter(({ name }) => name === work.name).map(({ id }) => [facts.target, id]),
-  )
+  const ids = jobs.flatMap(({ info, work }) => items.filter(({ name }) => name === work.name).map(({ id }) => [info.target, id]))
   context = { connect: withManagers(context.connect, items), targets, nodes: { ...context.nodes, ...Object.fromEntries(ids) } }
   await o.onContext?.(context)
   await founding?.finish(client)
@@ -294,13 +292,13 @@ async function createKey(manager: Job, o: AddOptions): Promise<string> {
         .slice(0, 40) || 'laptop'
     }-${makeId(systemRandom).slice(0, 4)}`
   return (
-    await until(manager.facts.target, 'the cluster has a leader', o, () => client.access.create({ name: name(), role: 'admin' }))
+    await until(manager.info.target, 'the cluster has a leader', o, () => client.access.create({ name: name(), role: 'admin' }))
   ).key
 }
 
 /** The dials from this machine, and after a join the cluster's own dials and its checks of the hosts. */
 async function warningsOf(jobs: readonly Job[], client: Client, o: AddOptions): Promise<string[]> {
-  const visitors = await Promise.all(jobs.map(({ facts, work }) => checkVisitors(facts.target, work.webPorts, o)))
+  const visitors = await Promise.all(jobs.map(({ info, work }) => checkVisitors(info.target, work.webPorts, o)))
   const findings = jobs.some(({ work }) => work.isNew) ? (await client.doctor()).findings : []
   const checks = ['addresses', 'datagrams', 'rights', 'firewall', 'names']
   const found = findings.filter(({ check, state }) => state !== 'fine' && checks.includes(check))

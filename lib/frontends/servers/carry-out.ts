@@ -75,7 +75,7 @@ async function checksumOf(node: string): Promise<string> {
 
 /** Brings Docker, WireGuard, Node and skein. No peer is affected yet. */
 export async function bringSoftware(server: Server, work: Work, build: Build, o: InstallOptions): Promise<void> {
-  const { target } = server.facts
+  const { target } = server.info
   if (work.needsDocker) {
     notify('onProgress', o.onProgress, `${target}: installing Docker`)
     await installDocker(server)
@@ -84,7 +84,7 @@ export async function bringSoftware(server: Server, work: Work, build: Build, o:
   if (work.adoptAs !== undefined) await adopt(server, work.adoptAs)
   if (skeinIn(work.folder) === build.skein.name) await upload(server, build, work)
   if (work.needsAcme && build.acme !== undefined) await uploadAcme(server, build.acme)
-  if (work.folder !== server.facts.current) notify('onProgress', o.onProgress, `${target}: has skein ${work.folder}`)
+  if (work.folder !== server.info.current) notify('onProgress', o.onProgress, `${target}: has skein ${work.folder}`)
 }
 
 /**
@@ -97,25 +97,25 @@ export async function configure(
   work: Work,
   first: { join?: string; fill?(): Promise<void> } = {},
 ): Promise<void> {
-  const { shell, facts } = server
+  const { shell, info } = server
   const { start, folder, files } = work
-  if (work.isNew || facts.unit === undefined) await prepareDirectory(server, work.asideAs)
+  if (work.isNew || info.unit === undefined) await prepareDirectory(server, work.asideAs)
   await enableWireGuard(server, work.routing)
   const firstStart = { [paths.firstStart]: changeEnv('', { SKEIN_JOIN: first.join ?? null }) }
   // Both files come before the unit, so that an interrupted run neither forgets the restart nor founds a cluster.
   if (start === 'restart') await writeFiles(shell, { [paths.dueRestart]: '' })
   if (start === 'join') await writeFiles(shell, firstStart)
-  if (folder !== facts.current || Object.keys(files).length > 0) await switchTo(server, folder, files)
+  if (folder !== info.current || Object.keys(files).length > 0) await switchTo(server, folder, files)
   await first.fill?.()
   if (start === 'found') await writeFiles(shell, firstStart)
-  if (start === undefined && facts.unit?.isEnabled === false)
-    await shell.run('systemctl enable -q "$1"', { args: [facts.unit.name] })
+  if (start === undefined && info.unit?.isEnabled === false)
+    await shell.run('systemctl enable -q "$1"', { args: [info.unit.name] })
   try {
     if (start !== undefined) await restart(server)
   } catch (error) {
     if (start !== 'restart') throw error
-    const old = Object.keys(files).flatMap((path) => (path === paths.command ? [] : [[path, facts.files[path] ?? '']]))
-    await switchTo(server, work.adoptAs ?? facts.current ?? folder, Object.fromEntries(old))
+    const old = Object.keys(files).flatMap((path) => (path === paths.command ? [] : [[path, info.files[path] ?? '']]))
+    await switchTo(server, work.adoptAs ?? info.current ?? folder, Object.fromEntries(old))
     await restart(server)
     throw Object.assign(error as Error, { message: `${messageOf(error)}\nit runs as before again` })
   }

@@ -2,7 +2,7 @@
 import { formatHostPort, type HostPort, parseHostPort } from '../../base/host-port.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Node } from '../../protocol/contract/nodes.js'
-import type { Facts } from './inspect.js'
+import type { ServerInfo } from './inspect.js'
 import { setupOf } from './install.js'
 import { folderOf, type NodeOptions, type NodeSource, nodeSource } from './node-source.js'
 import { changeFlags, checkFlags, flagValue, inherited, type ServerSettings, usesAcme, webPorts } from './settings.js'
@@ -12,7 +12,7 @@ export type KnownNode = Pick<Node, 'id' | 'name' | 'role' | 'becoming' | 'state'
   Partial<Pick<Node, 'why' | 'reason' | 'certificateEnds'>>
 
 export interface Situation extends NodeOptions {
-  readonly servers: readonly Facts[]
+  readonly servers: readonly ServerInfo[]
   /** Undefined if the first server founds a cluster. `nodes` is undefined while no leader can list them. */
   readonly cluster:
     | { readonly id: string | undefined; readonly nodes: readonly KnownNode[] | undefined; readonly isRouted?: boolean }
@@ -36,7 +36,7 @@ interface NodeIdentity {
 }
 
 export interface Draft extends NodeIdentity {
-  readonly facts: Facts
+  readonly info: ServerInfo
   /** Whether the server becomes a new node. */
   readonly isNew: boolean
   /** The flags as the peer will receive them. */
@@ -60,7 +60,7 @@ export interface Draft extends NodeIdentity {
 
 const defaultPort = 7470
 
-export function isMember({ identity }: Facts, cluster: Situation['cluster']): boolean {
+export function isMember({ identity }: ServerInfo, cluster: Situation['cluster']): boolean {
   return Boolean(identity?.cluster) && (cluster?.nodes?.some(({ id }) => id === identity?.node) ?? true)
 }
 
@@ -72,74 +72,74 @@ export function realNodes({ cluster }: Situation): readonly KnownNode[] {
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for settings that a peer would refuse */
 export function draftServers(situation: Situation): Draft[] {
   const { servers, cluster } = situation
-  const members = servers.filter((facts) => isMember(facts, cluster))
+  const members = servers.filter((info) => isMember(info, cluster))
   const installed = members.filter(({ unit }) => unit !== undefined)
   // New servers take their settings and their port from the model.
   const model = installed.find(({ identity }) => identity?.role === 'manager') ?? installed[0]
   const names = new Set([...realNodes(situation), ...members.flatMap(({ identity }) => identity ?? [])].map(({ name }) => name))
-  return servers.map((facts) => {
-    const { name = '', address = '' } = facts.identity ?? {}
-    const identity = members.includes(facts)
+  return servers.map((info) => {
+    const { name = '', address = '' } = info.identity ?? {}
+    const identity = members.includes(info)
       ? { name, address: parseHostPort(address) }
-      : newIdentity(facts, situation, model, names)
+      : newIdentity(info, situation, model, names)
     names.add(identity.name)
-    return draft(facts, identity, situation, model)
+    return draft(info, identity, situation, model)
   })
 }
 
-function draft(facts: Facts, nodeIdentity: NodeIdentity, situation: Situation, model: Facts | undefined): Draft {
+function draft(info: ServerInfo, nodeIdentity: NodeIdentity, situation: Situation, model: ServerInfo | undefined): Draft {
   const { build, cluster } = situation
-  const { unit, identity, current } = facts
-  const isNew = !isMember(facts, cluster)
+  const { unit, identity, current } = info
+  const isNew = !isMember(info, cluster)
   const isInstalled = !isNew && unit !== undefined
   const { flags, envText, expanded, isChanged } = settingsOf(
-    facts,
+    info,
     isInstalled ? undefined : { identity: nodeIdentity, model },
     situation.settings,
   )
   const adoptAs = isInstalled && current === undefined ? `${unit.manual?.version}-adopted` : undefined
   const present = adoptAs ?? current ?? ''
-  const folder = isInstalled && !situation.switchesVersion ? present : folderOf(build.skein, facts, situation)
-  const wanted = { [paths.env]: envText, ...unitFiles({ ...setupOf(facts, folder), flags }) }
+  const folder = isInstalled && !situation.switchesVersion ? present : folderOf(build.skein, info, situation)
+  const wanted = { [paths.env]: envText, ...unitFiles({ ...setupOf(info, folder), flags }) }
   // An adopted installation that orders certificates has brought its own acme-client.
-  const lacksAcme = facts.acme === undefined && !(folder.endsWith('-adopted') && usesAcme(unit?.expanded.flags ?? []))
+  const lacksAcme = info.acme === undefined && !(folder.endsWith('-adopted') && usesAcme(unit?.expanded.flags ?? []))
   const startOf = (): Draft['start'] => {
-    if (isNew) return cluster === undefined && facts === situation.servers[0] ? 'found' : 'join'
-    if (hasExpired(facts, situation)) return 'join'
+    if (isNew) return cluster === undefined && info === situation.servers[0] ? 'found' : 'join'
+    if (hasExpired(info, situation)) return 'join'
     if (!unit?.isActive) return 'resume'
-    return isChanged || facts.isRestartDue || folder !== present ? 'restart' : undefined
+    return isChanged || info.isRestartDue || folder !== present ? 'restart' : undefined
   }
   return {
     ...nodeIdentity,
-    facts,
+    info,
     isNew,
     flags: expanded,
     webPorts: webPorts(expanded),
-    needsDocker: facts.docker !== 'running' && !isInstalled && (unit?.isOwn ?? true),
+    needsDocker: info.docker !== 'running' && !isInstalled && (unit?.isOwn ?? true),
     needsAcme: lacksAcme && (usesAcme(expanded) || (isNew && build.acme !== undefined)),
     adoptAs,
     folder,
-    source: nodeSource(facts, situation),
-    files: Object.fromEntries(Object.entries(wanted).filter(([path, text]) => text !== facts.files[path])),
-    asideAs: isNew && identity?.cluster ? `${facts.dir}.removed-${identity.node}` : undefined,
+    source: nodeSource(info, situation),
+    files: Object.fromEntries(Object.entries(wanted).filter(([path, text]) => text !== info.files[path])),
+    asideAs: isNew && identity?.cluster ? `${info.dir}.removed-${identity.node}` : undefined,
     start: startOf(),
   }
 }
 
-function hasExpired({ identity }: Facts, { cluster, wallMs }: Situation): boolean {
+function hasExpired({ identity }: ServerInfo, { cluster, wallMs }: Situation): boolean {
   const ends = cluster?.nodes?.find(({ id }) => id === identity?.node)?.certificateEnds
   return identity?.role === 'worker' && ends !== undefined && ends.getTime() < wallMs
 }
 
 /** The given settings apply to every server. Only a server that is set up now also takes over those of the model. */
 function settingsOf(
-  facts: Facts,
-  fresh: { identity: NodeIdentity; model: Facts | undefined } | undefined,
+  info: ServerInfo,
+  fresh: { identity: NodeIdentity; model: ServerInfo | undefined } | undefined,
   input: ServerSettings,
 ) {
-  const { unit, hostname, files } = facts
+  const { unit, hostname, files } = info
   const shared = inherited(fresh?.model?.unit?.expanded.flags ?? [], fresh?.model?.unit?.expanded.env ?? {})
-  const own = fresh === undefined ? (unit?.flags ?? []) : firstFlags(facts, fresh.identity)
+  const own = fresh === undefined ? (unit?.flags ?? []) : firstFlags(info, fresh.identity)
   const flags = changeFlags(changeFlags(own, shared.flags ?? {}), input.flags ?? {})
   const envText = changeEnv(files[paths.env] ?? '', { ...shared.env, ...input.env, ...(fresh && { SKEIN_JOIN: null }) })
   const env = { ...unit?.expanded.env, ...readEnv(envText) }
@@ -149,7 +149,7 @@ function settingsOf(
   return { flags, envText, expanded, isChanged }
 }
 
-function firstFlags({ unit, dir, addresses, routedAddress }: Facts, { name, address }: NodeIdentity): readonly string[] {
+function firstFlags({ unit, dir, addresses, routedAddress }: ServerInfo, { name, address }: NodeIdentity): readonly string[] {
   // The socket is named, so that a peer that starts while the engine restarts waits for it.
   const flags = unit?.flags ?? ['--dir', literal(dir), '--docker', '/var/run/docker.sock', '--keep-tasks']
   // Without `--advertise`, a peer follows a change of its only address.
@@ -159,18 +159,18 @@ function firstFlags({ unit, dir, addresses, routedAddress }: Facts, { name, addr
 }
 
 function newIdentity(
-  facts: Facts,
+  info: ServerInfo,
   { chosen, cluster }: Situation,
-  model: Facts | undefined,
+  model: ServerInfo | undefined,
   names: ReadonlySet<string>,
 ): NodeIdentity {
-  const input = chosen[facts.target]
-  const flag = (name: string) => flagValue(facts.unit?.expanded.flags ?? [], name)
+  const input = chosen[info.target]
+  const flag = (name: string) => flagValue(info.unit?.expanded.flags ?? [], name)
   // An interrupted join may have been admitted already.
-  const admitted = cluster?.nodes?.find(({ id }) => id === facts.identity?.node)
-  const name = admitted?.name ?? input?.name ?? freeName(facts.hostname, names)
+  const admitted = cluster?.nodes?.find(({ id }) => id === info.identity?.node)
+  const name = admitted?.name ?? input?.name ?? freeName(info.hostname, names)
   const port = parseHostPort(flag('listen') ?? model?.identity?.address ?? '')?.port || defaultPort
-  const address = input?.address ?? flag('advertise') ?? facts.addresses[0]
+  const address = input?.address ?? flag('advertise') ?? info.addresses[0]
   return { name, address: address === undefined ? undefined : (parseHostPort(address) ?? { host: address, port }) }
 }
 

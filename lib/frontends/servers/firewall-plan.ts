@@ -5,7 +5,7 @@ import { missingRules, missingUdpRules } from './firewall.js'
 import { wireGuardPort } from './routing-plan.js'
 import { flagValue } from './settings.js'
 
-type Host = Pick<Draft, 'facts' | 'address' | 'flags'>
+type Host = Pick<Draft, 'info' | 'address' | 'flags'>
 
 /** All nodes of the cluster. `others` are those that none of the servers runs. */
 interface Members {
@@ -14,21 +14,21 @@ interface Members {
 }
 
 export function peerRules(own: Draft, members: Members): string[] {
-  const { ufw } = own.facts
+  const { ufw } = own.info
   return ufw === undefined ? [] : missingRules(ufw, own.webPorts, own.address?.port ?? 0, sourcesOf(own, members))
 }
 
 export function wireGuardRules(own: Host, members: Members): string[] {
-  const { ufw } = own.facts
+  const { ufw } = own.info
   const port = wireGuardPort(own.flags, own.address?.port)
   return ufw === undefined || port === undefined ? [] : missingUdpRules(ufw, port, sourcesOf(own, members))
 }
 
 /** A peer without `--advertise` follows its host's address, so the address that it has stored may be an old one. */
-export function hostsOf({ facts, address, flags }: Host): string[] {
+export function hostsOf({ info, address, flags }: Host): string[] {
   const isCurrent =
-    address && (flagValue(flags, 'advertise') !== undefined || !facts.unit?.isOwn || facts.interfaces.includes(address.host))
-  return [...(isCurrent ? [address.host] : []), ...facts.addresses]
+    address && (flagValue(flags, 'advertise') !== undefined || !info.unit?.isOwn || info.interfaces.includes(address.host))
+  return [...(isCurrent ? [address.host] : []), ...info.addresses]
 }
 
 function sourcesOf(own: Host, { servers, others }: Members): string[] {

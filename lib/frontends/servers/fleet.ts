@@ -84,7 +84,7 @@ export async function openServers(targets: readonly string[], o: SshOptions) {
       return mayAsk ? prompting(() => openShell(target, o)) : Promise.reject(error)
     })
     opened.push(shell)
-    return { shell, facts: await inspect(shell) }
+    return { shell, info: await inspect(shell) }
   }
   const all = [...new Set(targets)].map((target) => inTurn(() => open(target)).catch((error) => void failures.set(target, error)))
   const servers = (await Promise.all(all)).filter((server) => server !== undefined)
@@ -103,8 +103,8 @@ export async function claim(servers: readonly Server[]): Promise<void> {
   const script = `began() { sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | grep -v ^Z | cut -d ' ' -f 20; }
     exec 9>>"$1"; flock 9; read -r pid time <"$1" || true
     if [ -n "$time" ] && [ "$(began "$pid")" = "$time" ]; then echo "$pid"; else echo "$2 $(began "$2")" >"$1"; fi`
-  const installed = new Map(servers.filter(({ facts }) => facts.unit).map((server) => [server.facts.machine, server]))
-  for (const { shell } of [...installed.values()].sort((a, b) => (a.facts.machine < b.facts.machine ? -1 : 1))) {
+  const installed = new Map(servers.filter(({ info }) => info.unit).map((server) => [server.info.machine, server]))
+  for (const { shell } of [...installed.values()].sort((a, b) => (a.info.machine < b.info.machine ? -1 : 1))) {
     const holder = (await shell.run(script, { args: ['/run/skein.upgrade', shell.pid ?? '0'] })).trim()
     const message = `another skein server upgrade, add or rm is running; wait for it. If its machine is gone, run sudo kill ${holder} on this server`
     if (holder !== '') throw serverError(shell.target, 'busy', message)

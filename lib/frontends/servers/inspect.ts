@@ -8,10 +8,10 @@ import { expand, paths, readEnv, readUnit, type UnitText } from './unit.js'
 
 export interface Server {
   readonly shell: Shell
-  readonly facts: Facts
+  readonly info: ServerInfo
 }
 
-export interface Facts {
+export interface ServerInfo {
   readonly target: string
   /** The same for two targets that lead to one machine. */
   readonly machine: string
@@ -108,7 +108,7 @@ const hostQuestions = {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_SERVER, ERR_SKEIN_UNREACHABLE */
-export async function inspect(shell: Shell): Promise<Facts> {
+export async function inspect(shell: Shell): Promise<ServerInfo> {
   const { target } = shell
   const host = await ask(shell, hostQuestions)
   const hostname = host.hostname.trim()
@@ -211,7 +211,7 @@ export function dockerState(host: Record<'dockerGroup' | 'dockerd' | 'dockerSnap
   return group === '' ? 'missing' : 'foreign'
 }
 
-function readIdentity(target: string, dir: string, text: string): Facts['identity'] {
+function readIdentity(target: string, dir: string, text: string): ServerInfo['identity'] {
   try {
     return text === '' ? undefined : v.parse(identitySchema, JSON.parse(text))
   } catch {

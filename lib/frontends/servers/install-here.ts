@@ -39,19 +39,19 @@ async function installOnThisHost(o: InstallServerOptions): Promise<ServerChange>
   if (join !== undefined) parseJoinString(join)
   const shell = localShell(o)
   const { build, situation } = await prepare(o, { [shell.target]: { name: o.name, address: o.advertise } })
-  const facts = await inspect(shell)
-  const isMember = Boolean(facts.identity?.cluster)
+  const info = await inspect(shell)
+  const isMember = Boolean(info.identity?.cluster)
   if (found ? join !== undefined : join === undefined && !isMember)
     throw invalidOption('join', 'join: give either --found, or a join string with --join-stdin or SKEIN_JOIN', undefined)
   const { id, isRouted = false } = join === undefined ? {} : await clusterOf(join, o)
   const cluster = found && !isMember ? undefined : { id, nodes: undefined, isRouted }
   // The Node that runs this command may be on nobody's PATH.
   const isCopyable = !Reflect.get(process.config.variables, 'node_shared')
-  const nodes = [...facts.nodes, ...(isCopyable ? [{ version: process.versions.node, path: process.execPath }] : [])]
-  const server = { shell, facts: { ...facts, nodes } }
+  const nodes = [...info.nodes, ...(isCopyable ? [{ version: process.versions.node, path: process.execPath }] : [])]
+  const server = { shell, info: { ...info, nodes } }
   const { works, problems, servers, notes } = planServers({
     ...situation,
-    servers: [server.facts],
+    servers: [server.info],
     cluster,
     firewall: false,
     switchesVersion: true,
@@ -72,7 +72,7 @@ async function installOnThisHost(o: InstallServerOptions): Promise<ServerChange>
   return {
     plan,
     isApplied: true,
-    warnings: facts.ufw ? closed.map((each) => `ufw is active, and was not changed; allow port ${each}`) : [],
+    warnings: info.ufw ? closed.map((each) => `ufw is active, and was not changed; allow port ${each}`) : [],
   }
 }
 

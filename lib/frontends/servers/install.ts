@@ -2,7 +2,7 @@
 import { createReadStream } from 'node:fs'
 import { commandText } from '../../base/text/command-text.js'
 import { clusterLabel } from '../../model/data/volume.js'
-import type { Facts, Server } from './inspect.js'
+import type { Server, ServerInfo } from './inspect.js'
 import { archOf, type NodeSource, oldestNode } from './node-source.js'
 import type { Build, Parcel } from './parcel.js'
 import { type Shell, serverError } from './ssh.js'
@@ -49,8 +49,8 @@ async function enableLiveRestore(shell: Shell): Promise<void> {
 }
 
 /** Installs Docker if it is missing, and starts it. An existing engine keeps its settings. */
-export async function installDocker({ shell, facts }: Server): Promise<void> {
-  if (facts.docker === 'missing') await enableLiveRestore(shell)
+export async function installDocker({ shell, info }: Server): Promise<void> {
+  if (info.docker === 'missing') await enableLiveRestore(shell)
   const script = `if ! command -v dockerd || dpkg-query -Wf '\${Status}' docker.io | grep -E 'unpacked|half'; then
       ${aptInstall} --install-recommends docker.io
     fi
@@ -75,11 +75,11 @@ function logged(what: string, log: string, script: string): string {
 
 /** Puts this skein and a Node beside the other versions, unless they are there. The peer is not affected. */
 export async function upload(
-  { shell, facts }: Server,
+  { shell, info }: Server,
   { skein }: Build,
   { folder, source }: { readonly folder: string; readonly source: NodeSource },
 ): Promise<void> {
-  if (facts.folders.includes(folder)) return
+  if (info.folders.includes(folder)) return
   const { type, from, sha256 } = source
   const fetch = {
     file: 'cat >node.file',
@@ -98,7 +98,7 @@ export async function upload(
     # With binfmt_misc, a program for another architecture runs in an emulator.
     [ "$(bin/node -p process.arch)" = "$3" ] || fail "is not a Node for $3"
     printf '%s\\n' ${oldestNode} "$version" | sort -CV || fail "is $version, and skein needs ${oldestNode}"`
-  await shell.run(script, { args: [from, sha256, archOf(facts) ?? ''], input: type === 'file' ? createReadStream(from) : '' })
+  await shell.run(script, { args: [from, sha256, archOf(info) ?? ''], input: type === 'file' ? createReadStream(from) : '' })
   const check = `bin/node --input-type=module -e "await import('classic-level'); await import('./dist/npm/index.js')"`
   await unpack(shell, skein, `${paths.versions}/${folder}`, check)
 }
@@ -121,8 +121,8 @@ async function link(shell: Shell, to: string, path: string): Promise<void> {
 }
 
 /** Copies the package that npm has installed, with its neighbours and its Node. An upgrade can then switch back to it. */
-export async function adopt({ shell, facts }: Server, folder: string): Promise<void> {
-  const { root = '', node = '' } = facts.unit?.manual ?? {}
+export async function adopt({ shell, info }: Server, folder: string): Promise<void> {
+  const { root = '', node = '' } = info.unit?.manual ?? {}
   const script = `${locked}; rm -rf ${part}; mkdir -p ${part}/bin ${part}/dist ${part}/node_modules; cd ${part}
     cp "$2/package.json" .; cp -r "$2/dist/npm" dist; cp "$3" bin/node
     for from in "$2/node_modules" "$(dirname "$2")"; do for package in "$from"/*; do
@@ -134,21 +134,17 @@ export async function adopt({ shell, facts }: Server, folder: string): Promise<v
 }
 
 /** The unit that the server has, for the version in this folder. */
-export function setupOf({ unit, dir }: Facts, folder: string): UnitSetup {
+export function setupOf({ unit, dir }: ServerInfo, folder: string): UnitSetup {
   return { name: unit?.name ?? 'skein.service', dir, flags: unit?.flags ?? [], adopted: unit?.isOwn ? undefined : unit, folder }
 }
 
 /** The paths of the unit files that differ from what this release writes. */
-export function outdatedFiles(facts: Facts, folder: string): string[] {
-  return Object.entries(unitFiles(setupOf(facts, folder))).flatMap(([path, text]) => (text === facts.files[path] ? [] : path))
+export function outdatedFiles(info: ServerInfo, folder: string): string[] {
+  return Object.entries(unitFiles(setupOf(info, folder))).flatMap(([path, text]) => (text === info.files[path] ? [] : path))
 }
 
 /** Makes an uploaded version the one that the next start runs, and fits the unit to it. */
-export async function switchTo(
-  { shell, facts }: Server,
-  folder: string,
-  files = unitFiles(setupOf(facts, folder)),
-): Promise<void> {
+export async function switchTo({ shell, info }: Server, folder: string, files = unitFiles(setupOf(info, folder))): Promise<void> {
   await link(shell, folder, `${paths.versions}/current`)
   await writeFiles(shell, files)
 }
@@ -165,28 +161,28 @@ export async function writeFiles(shell: Shell, files: Readonly<Record<string, st
 }
 
 /** Creates the user and its directory. The directory of a node that was removed is moved to `asideAs` first. */
-export async function prepareDirectory({ shell, facts }: Server, asideAs: string | undefined): Promise<void> {
+export async function prepareDirectory({ shell, info }: Server, asideAs: string | undefined): Promise<void> {
   // The removed node's containers would otherwise run on, and share their volumes with the new node's tasks.
-  if (asideAs !== undefined) await stop({ shell, facts })
+  if (asideAs !== undefined) await stop({ shell, info })
   const script = `[ -z "$2" ] || mv -T "$1" "$2"
     getent group skein >/dev/null || groupadd --system skein
     id skein >/dev/null 2>&1 || useradd --system --gid skein --home-dir "$1" --shell /usr/sbin/nologin skein
     [ -e "$1" ] || install -d -m 700 -o skein -g skein "$1"`
-  await shell.run(script, { args: [facts.dir, asideAs ?? ''] })
+  await shell.run(script, { args: [info.dir, asideAs ?? ''] })
 }
 
 /** Starts or restarts the peer, and returns once it is ready. @throws {SkeinError} ERR_SKEIN_SERVER with the peer's last lines */
-export async function restart({ shell, facts }: Server): Promise<void> {
+export async function restart({ shell, info }: Server): Promise<void> {
   const script = `systemctl enable -q "$1"; since=$(date +%s)
     if systemctl restart "$1" 2>/dev/null; then rm -f ${paths.dueRestart}
     else echo failed; journalctl --sync || true; journalctl -q -u "$1" --since "@$since" -n 12 -o cat || true; fi`
-  const { name } = setupOf(facts, '')
+  const { name } = setupOf(info, '')
   const output = (await shell.run(script, { args: [name] })).trim().replace(/^failed/, ':')
   if (output !== '') throw serverError(shell.target, 'start', `the peer does not start (journalctl -u ${name})${output}`)
 }
 
 /** Stops the peer with its containers and its proxy, for good. */
-export async function stop({ shell, facts: { unit, dir, identity } }: Server): Promise<void> {
+export async function stop({ shell, info: { unit, dir, identity } }: Server): Promise<void> {
   if (unit === undefined) return
   // `down` comes first, so that a peer with --keep-tasks stops its containers in order.
   const down = identity === undefined ? ':' : commandText(['skein', 'down', '--dir', dir])
@@ -200,8 +196,8 @@ export async function removeContainers({ shell }: Server, node: string): Promise
 }
 
 /** Removes what skein has installed, except packages. `purge` also deletes the directory, the settings and the cluster's volumes. */
-export async function uninstall({ shell, facts }: Server, { purge }: { readonly purge: boolean }): Promise<void> {
-  const unit = paths.unit(setupOf(facts, '').name)
+export async function uninstall({ shell, info }: Server, { purge }: { readonly purge: boolean }): Promise<void> {
+  const unit = paths.unit(setupOf(info, '').name)
   const data = `if [ -n "$3" ] && command -v docker >/dev/null; then
       docker volume ls -q --filter "label=${clusterLabel}=$3" | xargs -r docker volume rm
     fi
@@ -213,5 +209,5 @@ export async function uninstall({ shell, facts }: Server, { purge }: { readonly 
     rm -f ${paths.wireGuardModule} ${paths.wireGuardSockets}
     rm -rf "$1" "$1.d" ${paths.firstStart} ${paths.dueRestart}; systemctl daemon-reload; systemctl reset-failed "\${1##*/}" 2>/dev/null || true
     if grep -qs 'Written by skein' ${paths.command}; then rm ${paths.command}; fi; rm -rf ${paths.versions}`
-  await shell.run(script, { args: [unit, facts.dir, facts.identity?.cluster ?? ''] })
+  await shell.run(script, { args: [unit, info.dir, info.identity?.cluster ?? ''] })
 }

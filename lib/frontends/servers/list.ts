@@ -37,7 +37,7 @@ export async function listServers(
 ): Promise<readonly ListedServer[]> {
   const o = copyInput(inputOptions)
   await using opened = await openServers(o.context.targets, o)
-  const responsive = opened.servers.map(({ facts }) => facts.target)
+  const responsive = opened.servers.map(({ info }) => info.target)
   let [nodes, trouble] = [[] as readonly Node[], '']
   try {
     if (responsive.length === 0 && opened.failures.size > 0) throw new Error('no server is responding')
@@ -52,32 +52,32 @@ export async function listServers(
     if (o.context.targets.length === 0) throw error
     trouble = messageOf(error)
   }
-  const exits = new Map(await Promise.all(opened.servers.map(async (each) => [each.facts, await lastErrorOf(each)] as const)))
+  const exits = new Map(await Promise.all(opened.servers.map(async (each) => [each.info, await lastErrorOf(each)] as const)))
   const row = (
     target: string | undefined,
     node: Node | undefined,
-    facts: Server['facts'] | undefined,
+    info: Server['info'] | undefined,
     reason: string,
   ): ListedServer => ({
     target,
-    name: node?.name ?? facts?.identity?.name,
-    role: node?.role ?? facts?.identity?.role,
+    name: node?.name ?? info?.identity?.name,
+    role: node?.role ?? info?.identity?.role,
     state: node?.state ?? 'unknown',
-    unit: facts && (facts.unit?.isActive ? 'running' : facts.unit?.isStarting ? 'starting' : facts.unit ? 'stopped' : 'missing'),
-    version: facts?.current === undefined ? node?.description?.software?.version : skeinIn(facts.current),
-    nodeVersion: facts && installedNode(facts)?.version,
-    address: node?.address ?? facts?.identity?.address,
-    why: reason || (facts && exits.get(facts)) || trouble || remarkOn(node, facts),
+    unit: info && (info.unit?.isActive ? 'running' : info.unit?.isStarting ? 'starting' : info.unit ? 'stopped' : 'missing'),
+    version: info?.current === undefined ? node?.description?.software?.version : skeinIn(info.current),
+    nodeVersion: info && installedNode(info)?.version,
+    address: node?.address ?? info?.identity?.address,
+    why: reason || (info && exits.get(info)) || trouble || remarkOn(node, info),
   })
-  const rows = recordsOf(o.context, opened.servers, nodes).map(({ target, node, facts }) =>
-    row(target, node, facts, facts === undefined ? messageOf(opened.failures.get(target)) : ''),
+  const rows = recordsOf(o.context, opened.servers, nodes).map(({ target, node, info }) =>
+    row(target, node, info, info === undefined ? messageOf(opened.failures.get(target)) : ''),
   )
   const others = nodes.filter((node) => !rows.some(({ name }) => name === node.name))
   return [...rows, ...others.map((node) => row(undefined, node, undefined, ''))]
 }
 
 /** The last output of a peer that has failed and does not run. Empty for any other. */
-async function lastErrorOf({ shell, facts: { unit } }: Server): Promise<string> {
+async function lastErrorOf({ shell, info: { unit } }: Server): Promise<string> {
   if (unit === undefined || unit.isActive) return ''
   const script = `[ "$(systemctl show -P Result "$1")" != success ] || [ "$(systemctl show -P NRestarts "$1")" != 0 ] || exit 0
     journalctl -q -b -n 1 -o cat "_SYSTEMD_UNIT=$(systemctl show -P Id "$1")"`
@@ -85,10 +85,10 @@ async function lastErrorOf({ shell, facts: { unit } }: Server): Promise<string> 
   return line && `its peer has failed: ${line}`
 }
 
-function remarkOn(node: Node | undefined, facts: Server['facts'] | undefined): string {
+function remarkOn(node: Node | undefined, info: Server['info'] | undefined): string {
   if (node === undefined) return 'it is not a node of the cluster'
-  if (facts && facts.identity === undefined) return 'its directory is empty; run skein server rm, and then add'
-  if (node.state === 'down' && facts?.unit?.isActive)
+  if (info && info.identity === undefined) return 'its directory is empty; run skein server rm, and then add'
+  if (node.state === 'down' && info?.unit?.isActive)
     return `${node.why}; its peer runs, so check the firewalls: skein server add updates ufw`
   if (node.state !== 'ready') return node.why
   if (node.availability === 'active') return ''

@@ -1,6 +1,6 @@
 /** Chooses the Node that a version of skein gets for itself. Pure. */
 import { passedEndOfLife } from '../../model/nodes/node-releases.js'
-import type { Facts } from './inspect.js'
+import type { ServerInfo } from './inspect.js'
 import { paths } from './unit.js'
 
 /** Where servers get Node. By default a server's own is copied if it is new enough, and otherwise the official archive is downloaded. */
@@ -23,7 +23,7 @@ export interface NodeSource {
   readonly label: string
 }
 
-type Host = Pick<Facts, 'platform' | 'nodes' | 'current'>
+type Host = Pick<ServerInfo, 'platform' | 'nodes' | 'current'>
 
 /** The sums are those of the release's SHASUMS256.txt. */
 export const pinnedNode = {
@@ -36,7 +36,7 @@ const separator = '-node-'
 /** `engines` of package.json. */
 export const oldestNode = '20.19.0'
 
-export function archOf({ platform }: Pick<Facts, 'platform'>): 'x64' | 'arm64' | undefined {
+export function archOf({ platform }: Pick<ServerInfo, 'platform'>): 'x64' | 'arm64' | undefined {
   return ({ 'Linux x86_64': 'x64', 'Linux aarch64': 'arm64' } as const)[platform]
 }
 
@@ -80,7 +80,7 @@ function isBehindPin(version: string): boolean {
 }
 
 /** The private Node of the current version. */
-export function installedNode({ nodes, current }: Host): Facts['nodes'][number] | undefined {
+export function installedNode({ nodes, current }: Host): ServerInfo['nodes'][number] | undefined {
   return nodes.find(({ path }) => path.endsWith(`/${current}/bin/node`))
 }
 

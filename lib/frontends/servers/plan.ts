@@ -30,7 +30,7 @@ export function planServers(situation: Situation) {
   const promoted = toPromote(drafts, nodes)
   const others = nodes.filter(({ id }) => !situation.servers.some(({ identity }) => identity?.node === id))
   const seesAll = situation.cluster?.nodes !== undefined && others.length === 0
-  const inUse = drafts.flatMap((each) => [...hostsOf(each), ...each.facts.interfaces])
+  const inUse = drafts.flatMap((each) => [...hostsOf(each), ...each.info.interfaces])
   const need = routingNeed({ isRequested: situation.routed, isInUse: situation.cluster?.isRouted })
   const members = { servers: drafts, others }
   const rulesOf = (own: Draft) => [...peerRules(own, members), ...(need ? wireGuardRules(own, members) : [])]
@@ -39,13 +39,13 @@ export function planServers(situation: Situation) {
     (each): Work => ({
       ...each,
       rules: situation.firewall ? rulesOf(each) : [],
-      routing: planRouting(each.facts, need),
+      routing: planRouting(each.info, need),
       staleSources:
-        situation.firewall && seesAll ? admittedSources(each.facts.ufw ?? []).filter((source) => !inUse.includes(source)) : [],
+        situation.firewall && seesAll ? admittedSources(each.info.ufw ?? []).filter((source) => !inUse.includes(source)) : [],
       isPromoted: promoted.includes(each),
     }),
   )
-  const servers = works.map((work) => ({ target: work.facts.target, steps: [...stepsOf(work)] }))
+  const servers = works.map((work) => ({ target: work.info.target, steps: [...stepsOf(work)] }))
   return {
     works,
     servers: servers.filter(({ steps }) => steps.length > 0),
@@ -67,7 +67,7 @@ export function planServers(situation: Situation) {
 /** Why a node that none of the servers runs forbids the plan. */
 function conflictWith({ name, role, address }: KnownNode, works: readonly Work[]) {
   // Beside its dead node, a reinstalled server would get another name, and the dead node would keep its vote.
-  const heir = works.find((work) => work.isNew && work.address && formatHostPort(work.address) === address)?.facts.target
+  const heir = works.find((work) => work.isNew && work.address && formatHostPort(work.address) === address)?.info.target
   if (heir !== undefined) {
     const remedy = `if you have reinstalled the server, first run ${commandText(['skein', 'server', 'rm', heir])}`
     return serverError(heir, 'reinstalled', `the cluster still has the node ${name} at ${address}; ${remedy}`)
@@ -77,12 +77,12 @@ function conflictWith({ name, role, address }: KnownNode, works: readonly Work[]
   return serverError(name, 'unlisted', 'this manager would keep the old settings; also name it as user@host, or remove its node')
 }
 
-export function isManager({ start, isNew, facts }: Draft): boolean {
-  return isNew ? start === 'found' : facts.identity?.role === 'manager'
+export function isManager({ start, isNew, info }: Draft): boolean {
+  return isNew ? start === 'found' : info.identity?.role === 'manager'
 }
 
 function toPromote(drafts: readonly Draft[], nodes: readonly KnownNode[]): readonly Draft[] {
-  const nodeOf = ({ facts }: Draft) => nodes.find(({ id }) => id === facts.identity?.node)
+  const nodeOf = ({ info }: Draft) => nodes.find(({ id }) => id === info.identity?.node)
   const unlisted = drafts.filter((each) => nodeOf(each) === undefined && isManager(each))
   const managers = nodes.filter(({ role, becoming }) => (becoming ?? role) === 'manager').length + unlisted.length
   const workers = drafts.filter((each) => !isManager(each) && nodeOf(each)?.becoming === undefined && each.address !== undefined)
@@ -91,12 +91,12 @@ function toPromote(drafts: readonly Draft[], nodes: readonly KnownNode[]): reado
 }
 
 function* stepsOf(work: Work): Generator<string> {
-  const { facts, folder, start, name, address, adoptAs } = work
-  const { unit } = facts
+  const { info, folder, start, name, address, adoptAs } = work
+  const { unit } = info
   if (work.needsDocker)
-    yield facts.docker === 'missing' ? 'install Docker from the distribution (docker.io), with live-restore' : 'start Docker'
-  if (adoptAs) yield `adopt ${unit?.name} with skein ${unit?.manual?.version}, its flags and ${facts.dir}`
-  if (folder !== (adoptAs ?? facts.current)) yield `install skein ${skeinIn(folder)}, with ${describeNodeSource(work.source)}`
+    yield info.docker === 'missing' ? 'install Docker from the distribution (docker.io), with live-restore' : 'start Docker'
+  if (adoptAs) yield `adopt ${unit?.name} with skein ${unit?.manual?.version}, its flags and ${info.dir}`
+  if (folder !== (adoptAs ?? info.current)) yield `install skein ${skeinIn(folder)}, with ${describeNodeSource(work.source)}`
   if (work.needsAcme) yield 'install acme-client'
   yield* routingSteps(work.routing)
   if (work.asideAs) yield `move the directory of the removed node to ${work.asideAs}`
@@ -117,14 +117,14 @@ function* notesOf(
   work: Work,
   { build, cluster, chosen, wallMs, node, nodeMirror, switchesVersion }: Situation,
 ): Generator<string> {
-  const { facts, flags, folder, start, address } = work
-  const before = facts.unit?.expanded.flags ?? []
+  const { info, flags, folder, start, address } = work
+  const before = info.unit?.expanded.flags ?? []
   const shown = (args: readonly string[]) => commandText(expand(changeFlags([], inherited(args, {}).flags ?? {}), '', {}))
   if (shown(flags) !== shown(before)) yield `settings: ${shown(flags) || 'none'}`
   const directory = flagValue(flags, 'acme-directory')
   const authority = directory === letsEncrypt ? "Let's Encrypt (https://letsencrypt.org/repository/)" : directory
   if (directory && directory !== flagValue(before, 'acme-directory')) yield `you accept the terms of ${authority}`
-  if (folder !== (work.adoptAs ?? facts.current)) yield* nodeWarnings(work.source.version, wallMs)
+  if (folder !== (work.adoptAs ?? info.current)) yield* nodeWarnings(work.source.version, wallMs)
   else if ((node ?? nodeMirror) !== undefined && !switchesVersion)
     yield 'installed servers keep their Node; skein server upgrade changes it'
   if (skeinIn(folder) !== build.skein)
@@ -132,22 +132,22 @@ function* notesOf(
   const managers = cluster?.nodes?.filter(({ role }) => role === 'manager').length ?? 1
   if (start === 'restart' && isManager(work) && managers < 3)
     yield 'with fewer than three managers, writes pause while one restarts'
-  if (work.isNew && !facts.isDebian) yield `${facts.target} is neither Debian nor Ubuntu; skein is untested there`
-  const asked = chosen[facts.target]?.address
-  if (!work.isNew && asked !== undefined && asked !== address?.host && asked !== facts.identity?.address)
-    yield `${facts.target} has joined already, and keeps its address; --advertise in its unit changes that`
+  if (work.isNew && !info.isDebian) yield `${info.target} is neither Debian nor Ubuntu; skein is untested there`
+  const asked = chosen[info.target]?.address
+  if (!work.isNew && asked !== undefined && asked !== address?.host && asked !== info.identity?.address)
+    yield `${info.target} has joined already, and keeps its address; --advertise in its unit changes that`
 }
 
 function* problemsOf(work: Work, { cluster, build }: Situation) {
-  const { facts, needsDocker } = work
-  const { identity, unit, docker, dir } = facts
-  const problem = (reason: string, text: string) => serverError(facts.target, reason, text)
+  const { info, needsDocker } = work
+  const { identity, unit, docker, dir } = info
+  const problem = (reason: string, text: string) => serverError(info.target, reason, text)
   if (identity?.cluster && cluster?.id !== undefined && identity.cluster !== cluster.id)
     yield problem(
       'other-cluster',
       `${dir} belongs to another cluster, ${identity.cluster}; first run skein server rm --purge in that one`,
     )
-  if (!facts.hasSystemd || !facts.hasGlibc || archOf(facts) === undefined)
+  if (!info.hasSystemd || !info.hasGlibc || archOf(info) === undefined)
     yield problem(
       'system',
       `it is not Linux on x64 or arm64 with systemd and glibc; install Node ${oldestNode} and skein there, and run skein up`,
@@ -157,7 +157,7 @@ function* problemsOf(work: Work, { cluster, build }: Situation) {
       'engine',
       "its Docker is a snap, or /var/run/docker.sock has no dockerd or is closed to the group docker; remove that engine and its socket, and install Docker from the distribution's packages",
     )
-  if (needsDocker && docker === 'missing' && !facts.isDebian)
+  if (needsDocker && docker === 'missing' && !info.isDebian)
     yield problem('engine', 'it is neither Debian nor Ubuntu; install Docker 20.10 or later there, and run this command again')
   if (work.adoptAs !== undefined && unit?.manual === undefined)
     yield problem(
@@ -171,24 +171,24 @@ function* problemsOf(work: Work, { cluster, build }: Situation) {
 
 /** Ports that are taken, and disks that are full. */
 function* shortagesOf(work: Work, { build }: Situation) {
-  const { facts, address, folder } = work
-  const { target, unit, freeBytes } = facts
+  const { info, address, folder } = work
+  const { target, unit, freeBytes } = info
   // An installed peer holds its own ports, and so may the proxy that it has left running.
   const held = unit === undefined ? [] : [address?.port, ...webPorts(unit.expanded.flags)]
   const ports = { '--advertise': address?.port, '--http-port': work.webPorts[0], '--https-port': work.webPorts[1] }
   for (const [flag, port] of Object.entries(ports).filter(([, port]) => !held.includes(port))) {
-    const { program } = facts.listeners.find((each) => each.port === port && (each.isTcp || port === address?.port)) ?? {}
+    const { program } = info.listeners.find((each) => each.port === port && (each.isTcp || port === address?.port)) ?? {}
     const later = flag === '--advertise' ? '' : `; to keep it running for now, pass ${flag} 0, and later --unset ${flag.slice(2)}`
     if (program)
       yield serverError(target, 'port', `port ${port} is taken by ${program}; stop it, or choose a port with ${flag}${later}`)
   }
-  const isThere = skeinIn(folder) === build.skein ? facts.folders.includes(folder) : work.adoptAs === undefined
+  const isThere = skeinIn(folder) === build.skein ? info.folders.includes(folder) : work.adoptAs === undefined
   const disks = [
     [paths.versions, freeBytes.versions, isThere ? 0 : needed.versions],
     [
-      facts.dir,
+      info.dir,
       freeBytes.dir,
-      (work.isNew ? needed.dir : 0) + (work.needsDocker && facts.docker === 'missing' ? needed.docker : 0),
+      (work.isNew ? needed.dir : 0) + (work.needsDocker && info.docker === 'missing' ? needed.docker : 0),
     ],
   ] as const
   for (const [path, free, bytes] of disks.filter(([, free, bytes]) => free < bytes))

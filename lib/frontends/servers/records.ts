@@ -2,13 +2,13 @@
 import { parseHostPort } from '../../base/host-port.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { ServerContext } from './fleet.js'
-import type { Facts } from './inspect.js'
+import type { ServerInfo } from './inspect.js'
 import { parseTarget } from './ssh.js'
 
 export interface ServerRecord {
   readonly target: string
   /** Undefined if the server does not respond. */
-  readonly facts: Facts | undefined
+  readonly info: ServerInfo | undefined
   /** Undefined if the server is not in the cluster. */
   readonly node: Node | undefined
 }
@@ -16,19 +16,19 @@ export interface ServerRecord {
 /** One record for each target. A server's own identity decides, then what the context remembers, and last a guess. */
 export function recordsOf(
   { targets, nodes: remembered = {} }: Omit<ServerContext, 'connect'>,
-  servers: readonly { readonly facts: Facts }[],
+  servers: readonly { readonly info: ServerInfo }[],
   nodes: readonly Node[],
 ): ServerRecord[] {
-  const unclaimed = nodes.filter(({ id }) => !servers.some(({ facts }) => facts.identity?.node === id))
+  const unclaimed = nodes.filter(({ id }) => !servers.some(({ info }) => info.identity?.node === id))
   return targets.map((target) => {
-    const facts = servers.find((each) => each.facts.target === target)?.facts
-    if (facts?.identity) return { target, facts, node: nodes.find(({ id }) => id === facts.identity?.node) }
+    const info = servers.find((each) => each.info.target === target)?.info
+    if (info?.identity) return { target, info, node: nodes.find(({ id }) => id === info.identity?.node) }
     // A server that responds without an identity was emptied, so its node is down.
-    const candidates = unclaimed.filter(({ state }) => facts === undefined || state === 'down')
+    const candidates = unclaimed.filter(({ state }) => info === undefined || state === 'down')
     const node = nodes.some(({ id }) => id === remembered[target])
       ? candidates.find(({ id }) => id === remembered[target])
-      : guessNode(target, candidates, facts?.addresses)
-    return { target, facts, node }
+      : guessNode(target, candidates, info?.addresses)
+    return { target, info, node }
   })
 }
 
@@ -36,7 +36,7 @@ export function recordsOf(
 export function findRecord(ref: string, records: readonly ServerRecord[]): ServerRecord | undefined {
   const [short, ...more] = records.filter(({ target }) => hostsOf(target).includes(ref))
   return (
-    records.find(({ facts }) => facts?.identity?.name === ref) ??
+    records.find(({ info }) => info?.identity?.name === ref) ??
     records.find(({ target }) => target === ref || parseTarget(target).host === ref) ??
     records.find(({ node }) => node?.name === ref) ??
     (more.length === 0 ? short : undefined)
@@ -44,7 +44,7 @@ export function findRecord(ref: string, records: readonly ServerRecord[]): Serve
 }
 
 export function isSameServer(a: ServerRecord, b: ServerRecord): boolean {
-  if (a.facts && b.facts) return a.facts.machine === b.facts.machine
+  if (a.info && b.info) return a.info.machine === b.info.machine
   return a.target === b.target || (a.node !== undefined && a.node.id === b.node?.id)
 }
 
@@ -52,10 +52,10 @@ export function isSameServer(a: ServerRecord, b: ServerRecord): boolean {
 export function withTargets(
   { connect, nodes }: Omit<ServerContext, 'targets'>,
   targets: readonly string[],
-  servers: readonly { readonly facts: Facts }[],
+  servers: readonly { readonly info: ServerInfo }[],
 ): ServerContext {
   const known = new Map(Object.entries(nodes ?? {}))
-  for (const { facts } of servers) if (facts.identity) known.set(facts.target, facts.identity.node)
+  for (const { info } of servers) if (info.identity) known.set(info.target, info.identity.node)
   return { connect, targets, nodes: Object.fromEntries([...known].filter(([target]) => targets.includes(target))) }
 }
 

@@ -93,7 +93,7 @@ function quorumObstacles(removal: Removal, { voters, reachable }: Status['quorum
   const isUp = (node: Node | undefined) => node?.state === 'ready'
   const staying = removal.staying.filter(isVoter)
   // Raft misses a manager some seconds before its node is marked as down.
-  const absentLeavers = leaving.filter(({ node, facts }) => !isUp(node) || !facts?.unit?.isActive)
+  const absentLeavers = leaving.filter(({ node, info }) => !isUp(node) || !info?.unit?.isActive)
   const away = staying.filter(({ state }) => state === 'down').map(({ name }) => name)
   const missing = Math.max(away.length, voters - reachable - absentLeavers.length)
   const spares = removal.staying.filter((node) => node.raft === 'learner' && isUp(node))

@@ -9,11 +9,11 @@ import type { SpareCopy } from '../../protocol/contract/data/transfers.js'
 import type { Volume } from '../../protocol/contract/data/volumes.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { ServerPlan } from './fleet.js'
-import type { Facts } from './inspect.js'
+import type { ServerInfo } from './inspect.js'
 import type { ServerRecord } from './records.js'
 import { serverError } from './ssh.js'
 
-/** A server that does not respond has a `failure` in place of `facts`. One that is not in the cluster has no `node`. */
+/** A server that does not respond has a `failure` in place of `info`. One that is not in the cluster has no `node`. */
 export interface Leaver extends ServerRecord {
   readonly failure: unknown
   /** Whether the context names it. */
@@ -33,12 +33,12 @@ export interface Removal {
 
 export function obstaclesOf(removal: Removal): unknown[] {
   return removal.leavers.flatMap((leaver) => {
-    const { target, facts, failure, node, isKnown } = leaver
-    if (facts === undefined && node === undefined && !isKnown) return [failure]
+    const { target, info, failure, node, isKnown } = leaver
+    if (info === undefined && node === undefined && !isKnown) return [failure]
     const reason = messageOf(failure).replace(`${target}: `, '').replace(`${target} `, 'it ')
-    if (facts === undefined && !removal.force)
+    if (info === undefined && !removal.force)
       return [serverError(target, 'unreachable', `${reason}; if the server is permanently lost, add --force`)]
-    const other = facts && otherClusterOf(facts, removal.cluster, isKnown)
+    const other = info && otherClusterOf(info, removal.cluster, isKnown)
     if (other) return [serverError(target, 'other-cluster', `it is a node of the cluster ${other}; use that cluster's context`)]
     const message = 'its cluster cannot be asked which data --purge would delete; start the managers, or add --force'
     return isBlindPurge(removal) ? [serverError(target, 'data', message)] : boundData(leaver, removal)
@@ -47,11 +47,15 @@ export function obstaclesOf(removal: Removal): unknown[] {
 
 /** A removal that was interrupted has passed the check of the data, and has disabled a unit. */
 function isBlindPurge({ cluster, leavers, purge, force }: Removal): boolean {
-  return purge && !force && cluster === undefined && leavers.every(({ facts, isKnown }) => isKnown && facts?.unit?.isEnabled)
+  return purge && !force && cluster === undefined && leavers.every(({ info, isKnown }) => isKnown && info?.unit?.isEnabled)
 }
 
 /** The directory that a removal has left behind may be deleted from any context. */
-function otherClusterOf({ identity, unit, listeners }: Facts, cluster: string | undefined, isKnown: boolean): string | undefined {
+function otherClusterOf(
+  { identity, unit, listeners }: ServerInfo,
+  cluster: string | undefined,
+  isKnown: boolean,
+): string | undefined {
   const isRunning = unit?.isActive || listeners.some(({ port }) => port === parseHostPort(identity?.address ?? '')?.port)
   const isForeign =
     cluster === undefined ? isRunning && !isKnown : identity?.cluster !== cluster && (isRunning || unit !== undefined)
@@ -81,11 +85,11 @@ function boundTo(node: Node | undefined, volumes: Removal['volumes']): Removal['
 
 /** In a context that lacks its node's id, a dead server under an ssh alias cannot be matched. Its node then keeps its vote. */
 export function warningsOf({ leavers, staying }: Removal): string[] {
-  const unmatched = leavers.filter(({ node, facts }) => node === undefined && facts?.identity === undefined)
+  const unmatched = leavers.filter(({ node, info }) => node === undefined && info?.identity === undefined)
   const targets = unmatched.map(({ target }) => target).join(' or ')
   const dead = targets === '' ? [] : staying.filter(({ state }) => state === 'down')
   return [
-    ...leavers.flatMap(({ target, facts }) => (facts === undefined ? `${target} still has skein and its data` : [])),
+    ...leavers.flatMap(({ target, info }) => (info === undefined ? `${target} still has skein and its data` : [])),
     ...dead.map(({ name }) => `node ${name} is down, and stays in the cluster; if it was ${targets}, run skein node rm ${name}`),
   ]
 }
@@ -120,7 +124,7 @@ export function removalPlan(removal: Removal, notes: readonly string[] = []): Se
   }
 }
 
-function* stepsOf({ facts, node }: Leaver, { cluster, staying, purge, volumes }: Removal): Generator<string> {
+function* stepsOf({ info, node }: Leaver, { cluster, staying, purge, volumes }: Removal): Generator<string> {
   const moving = node?.state === 'down' ? '' : `move its tasks (${node?.tasks}) and stored images away, and `
   if (node && staying.length > 0) yield `${moving}remove the ${node.role} ${node.name}`
   for (const { name, copies, binding } of boundTo(node, volumes)) {
@@ -132,11 +136,11 @@ function* stepsOf({ facts, node }: Leaver, { cluster, staying, purge, volumes }:
     const isAdopted = copies.some((each) => each.node === node?.id && each.labels[clusterLabel] !== cluster)
     const isDeleted =
       purge &&
-      facts !== undefined &&
-      (isPath(sourceOf(name)) && !isSlotVolumeShown(name) ? name.startsWith(`${facts.dir}/`) : !isAdopted)
+      info !== undefined &&
+      (isPath(sourceOf(name)) && !isSlotVolumeShown(name) ? name.startsWith(`${info.dir}/`) : !isAdopted)
     yield `${isDeleted ? 'DELETE' : 'LEAVE BEHIND'} the data of ${name}`
   }
-  if (facts === undefined) return yield 'forget it; it is not responding'
+  if (info === undefined) return yield 'forget it; it is not responding'
   yield 'stop the peer, and uninstall skein with its ufw rules; Docker stays'
-  yield `${purge ? 'DELETE' : 'keep'} ${facts.dir}, /etc/skein.env, and the cluster's volumes on this server`
+  yield `${purge ? 'DELETE' : 'keep'} ${info.dir}, /etc/skein.env, and the cluster's volumes on this server`
 }

@@ -20,7 +20,7 @@ import {
   until,
   withManagers,
 } from './fleet.js'
-import type { Facts, Server } from './inspect.js'
+import type { Server, ServerInfo } from './inspect.js'
 import { removeContainers, stop, uninstall } from './install.js'
 import { findRecord, isSameServer, recordsOf, withTargets } from './records.js'
 import { checkDrain, checkRemoval } from './remove-checks.js'
@@ -63,18 +63,18 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   await using further = await openServers(unstored, o)
   const servers = [...known.servers, ...further.servers]
   await claim(servers)
-  const serverOf = (target: string) => servers.find(({ facts }) => facts.target === target)
+  const serverOf = (target: string) => servers.find(({ info }) => info.target === target)
   const recordsFor = (targets: readonly string[], nodes: readonly Node[]) => recordsOf({ ...context, targets }, servers, nodes)
   const leaving = recordsFor(named, lookedUp)
   const rest = stock.filter((each) => !leaving.some((other) => isSameServer(each, other))).map(({ target }) => target)
   const stayers = rest.flatMap((target) => serverOf(target) ?? [])
   // An interrupted removal of the last servers has left no cluster to ask. But the context may lack the other managers.
-  const mayBeOver = stored.length > 0 && rest.length === 0 && !hasQuorum(stored.map((target) => serverOf(target)?.facts))
+  const mayBeOver = stored.length > 0 && rest.length === 0 && !hasQuorum(stored.map((target) => serverOf(target)?.info))
   const connecting = context && connectTo({ ...context, targets: stayers.length > 0 ? rest : stored }, o)
   await using connected = await (mayBeOver ? connecting?.catch(() => undefined) : connecting)
   const client = mayBeOver && !(await isLed(connected)) ? undefined : connected
   const nodes = (await client?.nodes.list())?.items ?? []
-  const unclaimed = nodes.filter(({ id }) => !known.servers.some(({ facts }) => facts.identity?.node === id))
+  const unclaimed = nodes.filter(({ id }) => !known.servers.some(({ info }) => info.identity?.node === id))
   const leavers = recordsFor(named, nodes)
     .filter((each, at, all) => all.findIndex((other) => isSameServer(each, other)) === at)
     .map((record): Leaver => {
@@ -98,14 +98,10 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   const connect = client && context && staying.length > 0 ? withManagers(context.connect, (await client.nodes.list()).items) : ''
   for (const leaver of leavers) {
     await cleanUp(leaver, serverOf(leaver.target), stayers, purge)
-    notify(
-      'onProgress',
-      o.onProgress,
-      `${leaver.target}: ${leaver.facts === undefined ? 'is forgotten' : 'skein is uninstalled'}`,
-    )
+    notify('onProgress', o.onProgress, `${leaver.target}: ${leaver.info === undefined ? 'is forgotten' : 'skein is uninstalled'}`)
   }
   if (context !== undefined) await o.onContext?.(withTargets({ ...context, connect }, rest, servers))
-  const unmatched = recordsFor(rest, nodes).filter(({ facts, node }) => facts === undefined && node === undefined)
+  const unmatched = recordsFor(rest, nodes).filter(({ info, node }) => info === undefined && node === undefined)
   const leftOver = unmatched.map(
     ({ target }) => `${target} does not respond, and stays in the context; skein server rm ${target} --force forgets it`,
   )
@@ -114,7 +110,7 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
 
 /** Only the cluster can name the node of a server that is dead or was emptied. Empty if there is no such server. */
 async function lookUpNodes(servers: readonly Server[], o: RemoveOptions): Promise<readonly Node[]> {
-  const targets = servers.flatMap(({ facts }) => (facts.identity ? facts.target : []))
+  const targets = servers.flatMap(({ info }) => (info.identity ? info.target : []))
   if (o.context === undefined || targets.length === 0 || targets.length === o.context.targets.length) return []
   try {
     await using client = await connectTo({ ...o.context, targets }, o)
@@ -130,9 +126,9 @@ async function isLed(client: Client | undefined): Promise<boolean> {
 }
 
 /** A server whose role is not known counts as a stopped manager. */
-function hasQuorum(all: readonly (Facts | undefined)[]): boolean {
-  const managers = all.filter((facts) => facts?.identity?.role !== 'worker')
-  return managers.filter((facts) => facts?.unit?.isActive).length * 2 > managers.length
+function hasQuorum(all: readonly (ServerInfo | undefined)[]): boolean {
+  const managers = all.filter((info) => info?.identity?.role !== 'worker')
+  return managers.filter((info) => info?.unit?.isActive).length * 2 > managers.length
 }
 
 async function dataOf(client: Client | undefined): Promise<Pick<Removal, 'volumes' | 'copies'>> {
@@ -201,7 +197,7 @@ async function leave(client: Client, target: string, node: Node, server: Server 
     if (node.role === 'manager') await changeRole(client, target, node.id, 'demote', o)
   }
   if (server !== undefined) await stop(server)
-  if (server?.facts.docker === 'running' && server.facts.identity === undefined) await removeContainers(server, node.id)
+  if (server?.info.docker === 'running' && server.info.identity === undefined) await removeContainers(server, node.id)
   await until(target, 'its node is removed', o, async () => {
     if ((await client.nodes.list()).items.some(({ id }) => id === node.id)) await client.nodes.remove(node.id, { force: true })
     return true
@@ -209,13 +205,13 @@ async function leave(client: Client, target: string, node: Node, server: Server 
   notify('onProgress', o.onProgress, `${target}: has left the cluster`)
 }
 
-async function cleanUp({ facts, node }: Leaver, server: Server | undefined, stayers: readonly Server[], purge: boolean) {
-  const sources = [...(facts?.addresses ?? []), parseHostPort(node?.address ?? '')?.host ?? '']
-  for (const each of stayers) await deleteRules(each.shell, each.facts.ufw ?? [], sources)
+async function cleanUp({ info, node }: Leaver, server: Server | undefined, stayers: readonly Server[], purge: boolean) {
+  const sources = [...(info?.addresses ?? []), parseHostPort(node?.address ?? '')?.host ?? '']
+  for (const each of stayers) await deleteRules(each.shell, each.info.ufw ?? [], sources)
   if (server === undefined) return
   await stop(server)
-  await deleteRules(server.shell, server.facts.ufw ?? [])
-  const { docker, identity } = server.facts
+  await deleteRules(server.shell, server.info.ufw ?? [])
+  const { docker, identity } = server.info
   if (purge && docker === 'running' && identity !== undefined) await removeContainers(server, identity.node)
   await uninstall(server, { purge })
 }

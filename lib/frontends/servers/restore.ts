@@ -1,7 +1,7 @@
 /** `server add --restore`. This machine reads the target, so the servers get neither its credentials nor the passphrase. */
 import { systemClock } from '../../base/system.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'
-import { factsOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
+import { backupRunInfoOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
 import { differenceOf, type RunHead, type RunRequest, runNoteFile } from '../../peer/offline/run-note.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
@@ -41,7 +41,7 @@ export async function openFounding(o: RestoreServersOptions, servers: readonly S
       const head: RunHead = {
         url: source.url,
         key: Buffer.from(run.key.key).toString('base64'),
-        facts: factsOf(run, isRehearsal),
+        facts: backupRunInfoOf(run, isRehearsal),
         skipCompletedJobs,
       }
       async function* input(): AsyncGenerator<Uint8Array> {
@@ -57,13 +57,13 @@ export async function openFounding(o: RestoreServersOptions, servers: readonly S
 }
 
 async function earlierRun(servers: readonly Server[], asked: RunRequest): Promise<string | undefined> {
-  const members = servers.filter(({ facts }) => facts.identity?.cluster)
-  const read = ({ shell, facts }: Server) => shell.run('cat "$1" 2>/dev/null || true', { args: [`${facts.dir}/${runNoteFile}`] })
+  const members = servers.filter(({ info }) => info.identity?.cluster)
+  const read = ({ shell, info }: Server) => shell.run('cat "$1" 2>/dev/null || true', { args: [`${info.dir}/${runNoteFile}`] })
   const [text] = (await Promise.all(members.map(read))).filter(Boolean)
   const note = text === undefined ? undefined : (JSON.parse(text) as RunRequest)
   const difference = note && differenceOf(note, asked)
   if (members[0] === undefined || (note !== undefined && difference === undefined)) return note?.run
-  const { target, dir, identity } = members[0].facts
+  const { target, dir, identity } = members[0].info
   const message = `${dir} belongs to the cluster ${identity?.cluster}${difference ? `, which was restored ${difference}` : ''}; restore onto other servers, or empty this one with skein server rm --purge`
   throw serverError(target, 'other-cluster', message)
 }

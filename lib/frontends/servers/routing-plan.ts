@@ -1,6 +1,6 @@
 /** Decides what a server needs for routed networks. Pure. */
 import { parseHostPort } from '../../base/host-port.js'
-import type { Facts } from './inspect.js'
+import type { ServerInfo } from './inspect.js'
 import { flagValue } from './settings.js'
 import { serverError } from './ssh.js'
 import { paths } from './unit.js'
@@ -22,13 +22,13 @@ export function routingNeed(o: Readonly<Record<'isRequested' | 'isInUse', boolea
   return o.isInUse ? 'in-use' : undefined
 }
 
-export function planRouting(facts: Facts, need: RoutingNeed | undefined): RoutingWork {
+export function planRouting(info: ServerInfo, need: RoutingNeed | undefined): RoutingWork {
   if (need === undefined) return { packages: [], bootFile: undefined }
-  const bootFile = facts.hasWireGuardModule ? paths.wireGuardModule : paths.wireGuardSockets
-  return { packages: facts.isDebian ? missingPackages(facts) : [], bootFile: facts.files[bootFile] ? undefined : bootFile }
+  const bootFile = info.hasWireGuardModule ? paths.wireGuardModule : paths.wireGuardSockets
+  return { packages: info.isDebian ? missingPackages(info) : [], bootFile: info.files[bootFile] ? undefined : bootFile }
 }
 
-function missingPackages({ networkTools, hasWireGuardModule }: Facts): string[] {
+function missingPackages({ networkTools, hasWireGuardModule }: ServerInfo): string[] {
   return Object.entries(packageOfProgram)
     .filter(([program]) => !networkTools.includes(program) && !(program === 'wireguard-go' && hasWireGuardModule))
     .map(([, name]) => name)
@@ -41,12 +41,12 @@ export function* routingSteps({ packages, bootFile }: RoutingWork): Generator<st
 }
 
 /** A server that skein cannot prepare stops only a run that has asked for routed networks. */
-export function routingObstacles(servers: readonly Facts[], need: RoutingNeed | undefined) {
+export function routingObstacles(servers: readonly ServerInfo[], need: RoutingNeed | undefined) {
   const errors = servers
-    .filter((facts) => !facts.isDebian && missingPackages(facts).length > 0)
-    .map((facts) => {
-      const message = `it is neither Debian nor Ubuntu; for routed networks, install ${missingPackages(facts).join(', ')} there`
-      return serverError(facts.target, 'system', message)
+    .filter((info) => !info.isDebian && missingPackages(info).length > 0)
+    .map((info) => {
+      const message = `it is neither Debian nor Ubuntu; for routed networks, install ${missingPackages(info).join(', ')} there`
+      return serverError(info.target, 'system', message)
     })
   return { problems: need === 'requested' ? errors : [], notes: need === 'in-use' ? errors.map(({ message }) => message) : [] }
 }

@@ -21,14 +21,14 @@ export async function hasRoutedNetwork(client: Client): Promise<boolean> {
 }
 
 /** Needs the peer's user to exist. The file is written last, so that the next run repeats an interrupted step. */
-export async function enableWireGuard({ shell, facts }: Server, { bootFile }: RoutingWork): Promise<void> {
+export async function enableWireGuard({ shell, info }: Server, { bootFile }: RoutingWork): Promise<void> {
   if (bootFile === paths.wireGuardModule) {
     await shell.run('[ -d /sys/module/wireguard ] || modprobe wireguard')
     await writeFiles(shell, { [bootFile]: `${ownMark}\nwireguard\n` })
   }
   if (bootFile === paths.wireGuardSockets) {
     // Not the unit's RuntimeDirectory, which systemd deletes when the peer stops: wireguard-go exits when its socket goes.
-    const user = facts.unit ? await shell.run('systemctl show -p User --value "$1"', { args: [facts.unit.name] }) : 'skein'
+    const user = info.unit ? await shell.run('systemctl show -p User --value "$1"', { args: [info.unit.name] }) : 'skein'
     const input = `${ownMark}\nd /run/wireguard 0700 ${user.trim() || 'root'} - -\n`
     await shell.run('systemd-tmpfiles --create -', { input })
     await writeFiles(shell, { [bootFile]: input })

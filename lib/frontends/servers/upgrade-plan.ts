@@ -12,7 +12,7 @@ import type { Task } from '../../protocol/contract/tasks.js'
 
 type Member = Pick<Node, 'id' | 'name' | 'role' | 'raft' | 'state'> & { readonly load?: Load | undefined }
 
-export interface GateFacts {
+export interface UpgradeCheckInput {
   /** The node that is to restart. */
   readonly next: Member
   readonly nodes: readonly Member[]
@@ -29,7 +29,7 @@ const restartChecks: readonly Finding['check'][] = ['quorum', 'nodes', 'addresse
  * Why the node must not restart now. A check that `doctor` could not make on this node or on a manager is an obstacle, unless
  * `dials` replace it.
  */
-export function gateObstacles({ next, nodes, status: { quorum, stale }, findings, dials }: GateFacts): string[] {
+export function gateObstacles({ next, nodes, status: { quorum, stale }, findings, dials }: UpgradeCheckInput): string[] {
   const isPauseAgreed = quorum.voters < 3 && quorum.reachable === quorum.voters && !stale
   const isBystander = (name: string) => name !== next.name && nodes.some((node) => node.name === name && node.role === 'worker')
   const counts = ({ check, state, unknown, reasons }: Finding): boolean => {

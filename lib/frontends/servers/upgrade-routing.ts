@@ -21,16 +21,16 @@ export function routingJobs(
   { need, firewall }: { readonly need: RoutingNeed | undefined; readonly firewall: boolean },
 ): readonly RoutingJob[] {
   if (need === undefined) return []
-  const servers = all.map(({ shell, facts }) => ({
+  const servers = all.map(({ shell, info }) => ({
     shell,
-    facts,
-    address: parseHostPort(facts.identity?.address ?? ''),
-    flags: facts.unit?.expanded.flags ?? [],
+    info,
+    address: parseHostPort(info.identity?.address ?? ''),
+    flags: info.unit?.expanded.flags ?? [],
   }))
-  const others = nodes.filter(({ id }) => !all.some(({ facts }) => facts.identity?.node === id))
+  const others = nodes.filter(({ id }) => !all.some(({ info }) => info.identity?.node === id))
   return servers.map((server) => ({
     ...server,
-    work: planRouting(server.facts, need),
+    work: planRouting(server.info, need),
     rules: firewall ? wireGuardRules(server, { servers, others }) : [],
   }))
 }
@@ -38,11 +38,11 @@ export function routingJobs(
 /** Puts the jobs' steps before each server's other steps. */
 export function withRoutingSteps(planned: ServerPlan['servers'], jobs: readonly RoutingJob[]): ServerPlan['servers'] {
   const byTarget = new Map(planned.map(({ target, steps }) => [target, steps]))
-  for (const { facts, work, rules } of jobs)
-    byTarget.set(facts.target, [
+  for (const { info, work, rules } of jobs)
+    byTarget.set(info.target, [
       ...routingSteps(work),
       ...rules.map((rule) => `ufw ${rule}`),
-      ...(byTarget.get(facts.target) ?? []),
+      ...(byTarget.get(info.target) ?? []),
     ])
   return [...byTarget].flatMap(([target, steps]) => (steps.length > 0 ? { target, steps } : []))
 }

@@ -20,13 +20,13 @@ export interface Running {
 const previousLink = `${paths.versions}/previous`
 
 /** Waits for a restart that an interrupted run has left to systemd. */
-export async function runningOn({ shell, facts }: Server): Promise<Running> {
+export async function runningOn({ shell, info }: Server): Promise<Running> {
   const script = `set +e; show() { systemctl show -p "$2" --value "$1"; }
     for try in $(seq 400); do [ -n "$(show "$1" Job)" ] || break; sleep 1; done
     pid=$(show "$1" MainPID); systemctl -q is-active "$1" || pid=0; echo $pid
     echo "$(readlink /proc/$pid/exe | sed -n 's|^${paths.versions}/\\([^/]*\\)/bin/node$|\\1|p')"
     echo "$(readlink ${previousLink})"; echo "$(sed -n 's/.*"format": *"*\\([0-9]*\\).*/\\1/p' "$2/identity.json")"; show "$1" KillMode`
-  const response = await shell.run(script, { args: [setupOf(facts, '').name, facts.dir] })
+  const response = await shell.run(script, { args: [setupOf(info, '').name, info.dir] })
   const [pid, folder, previous, format, killMode = ''] = response.split('\n')
   return {
     pid: Number(pid) || undefined,
@@ -51,7 +51,7 @@ export async function endSwitch({ shell }: Server): Promise<void> {
 
 /** Starts the earlier version again, and returns a sentence on the outcome. Never rejects. */
 export async function switchBack(server: Server, awaitReturn: () => Promise<unknown>): Promise<string> {
-  const { target, dir } = server.facts
+  const { target, dir } = server.info
   try {
     const { previous, format } = await runningOn(server)
     if (previous === undefined) return `${target} was not switched`
@@ -72,11 +72,9 @@ export async function switchBack(server: Server, awaitReturn: () => Promise<unkn
 }
 
 /** The unit itself may be what has failed, so the files that this run has found return as they were. */
-function filesBefore({ facts }: Server, previous: string): Record<string, string> {
-  const found = facts.current === previous ? facts.files : {}
-  return Object.fromEntries(
-    Object.entries(unitFiles(setupOf(facts, previous))).map(([path, text]) => [path, found[path] || text]),
-  )
+function filesBefore({ info }: Server, previous: string): Record<string, string> {
+  const found = info.current === previous ? info.files : {}
+  return Object.fromEntries(Object.entries(unitFiles(setupOf(info, previous))).map(([path, text]) => [path, found[path] || text]))
 }
 
 /** The version of the Node in an uploaded folder. */

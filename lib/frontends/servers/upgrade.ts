@@ -88,7 +88,7 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
   const skein = build.skein.name
   await using opened = await openServers(o.context.targets, o)
   throwIfAny([...opened.failures.values()])
-  const distinct = [...new Map(opened.servers.map((server) => [server.facts.machine, server])).values()]
+  const distinct = [...new Map(opened.servers.map((server) => [server.info.machine, server])).values()]
   await claim(distinct)
   const servers = await Promise.all(distinct.map(async (server) => ({ ...server, running: await runningOn(server) })))
   // The cluster may have no quorum until an interrupted switch is undone.
@@ -101,14 +101,14 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
   const [{ cluster, level = 1 }, { items: nodes }] = await Promise.all([client.clusterStatus(), client.nodes.list()])
   const jobs = servers.map((server) => ({
     ...server,
-    node: nodes.find(({ id }) => id === server.facts.identity?.node) as Node,
-    folder: folderOf(skein, server.facts, situation),
-    source: nodeSource(server.facts, situation),
+    node: nodes.find(({ id }) => id === server.info.identity?.node) as Node,
+    folder: folderOf(skein, server.info, situation),
+    source: nodeSource(server.info, situation),
   }))
   throwIfAny(jobs.flatMap((job) => obstacleOf(job, level) ?? []))
   const need = routingNeed({ isRequested: o.routed, isInUse: await hasRoutedNetwork(client) })
   const obstacles = routingObstacles(
-    jobs.map(({ facts }) => facts),
+    jobs.map(({ info }) => info),
     need,
   )
   throwIfAny(obstacles.problems)
@@ -133,7 +133,7 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
     await backUp(client, o)
     const uploads = due.map(async (job) => {
       await upload(job, build, job)
-      if (build.acme !== undefined && job.facts.acme !== undefined && job.facts.acme !== build.acme.name)
+      if (build.acme !== undefined && job.info.acme !== undefined && job.info.acme !== build.acme.name)
         await uploadAcme(job, build.acme)
     })
     throwIfAny((await Promise.allSettled(uploads)).flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason : [])))
@@ -151,27 +151,27 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
   return { plan, isApplied: true, warnings: [...skipped, ...unprepared, ...oldArchives, ...(await finish(client, jobs, o))] }
 }
 
-function needsRestart({ facts, running, folder }: Job): boolean {
-  return facts.current !== folder || running.folder !== folder || facts.isRestartDue || outdatedFiles(facts, folder).length > 0
+function needsRestart({ info, running, folder }: Job): boolean {
+  return info.current !== folder || running.folder !== folder || info.isRestartDue || outdatedFiles(info, folder).length > 0
 }
 
-function obstacleOf({ facts, node, folder }: Job, level: number): Error | undefined {
-  const obstacle = (reason: string, message: string) => serverError(facts.target, reason, message)
+function obstacleOf({ info, node, folder }: Job, level: number): Error | undefined {
+  const obstacle = (reason: string, message: string) => serverError(info.target, reason, message)
   if (level > releaseLevel)
     return obstacle(
       'downgrade',
       `the cluster is at feature level ${level}, which skein ${releaseVersion} cannot run; use a newer skein`,
     )
   if (node === undefined) return obstacle('other-cluster', 'it is not a node of this cluster; use skein server add or rm')
-  if (facts.current === undefined || facts.unit === undefined)
+  if (info.current === undefined || info.unit === undefined)
     return obstacle('not-adopted', 'skein was installed by hand; adopt the server first with skein server add')
-  if (!facts.folders.includes(folder) && facts.freeBytes.versions < versionBytes)
+  if (!info.folders.includes(folder) && info.freeBytes.versions < versionBytes)
     return obstacle('disk', `another version needs ${versionBytes / 2 ** 20} MiB in /opt/skein; free some disk space`)
   return undefined
 }
 
 async function undoSwitch(server: Server, o: UpgradeOptions): Promise<ServerChange> {
-  const { target } = server.facts
+  const { target } = server.info
   const steps = ['switch back, because its peer has not returned from an interrupted upgrade']
   const plan = { summary: 'undo an interrupted switch', servers: [{ target, steps }], notes: [] }
   if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [] }
@@ -182,9 +182,9 @@ async function undoSwitch(server: Server, o: UpgradeOptions): Promise<ServerChan
 async function describe(client: Client, due: readonly Job[], nodes: readonly Node[], o: UpgradeOptions) {
   const all = client.namespace(allNamespaces)
   const [{ items: tasks }, { items: services }] = await Promise.all([all.tasks.list(), all.services.list()])
-  const servers = inTurn(due, nodes).map(({ facts, node, running, folder, source }) => {
-    const { target, current, unit } = facts
-    const [installed, files] = [installedNode(facts), outdatedFiles(facts, folder)]
+  const servers = inTurn(due, nodes).map(({ info, node, running, folder, source }) => {
+    const { target, current, unit } = info
+    const [installed, files] = [installedNode(info), outdatedFiles(info, folder)]
     const keepsNode = folder === current || source.from === installed?.path
     const changes = [
       ...(keepsNode ? [] : [`replace Node ${installed?.version ?? '?'} with ${describeNodeSource(source)}`]),
@@ -228,22 +228,22 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
   for (let left = due; left.length > 0; ) {
     // The leader may have changed since the plan.
     const [job, ...rest] = inTurn(left, (await client.nodes.list()).items) as [Job, ...Job[]]
-    const { facts, running, folder } = job
+    const { info, running, folder } = job
     if (needsRestart(job) && running.pid !== undefined)
       await waitFor(job, 'gate', 'it cannot be stopped safely', gateMs, o, () => checkGate(client, job, jobs))
     const before = await services()
-    notify('onProgress', o.onProgress, `${facts.target}: switching`)
+    notify('onProgress', o.onProgress, `${info.target}: switching`)
     try {
-      if (needsRestart(job)) await beginSwitch(job, running.folder ?? facts.current ?? '', folder)
+      if (needsRestart(job)) await beginSwitch(job, running.folder ?? info.current ?? '', folder)
       await awaitReturn(client, job, o)
     } catch (error) {
       o.signal?.throwIfAborted()
       const outcome = await switchBack(job, () => awaitReturn(client, job, o))
       const message = `the upgrade has stopped, and the feature level stays held\n${messageOf(error)}\n${outcome}`
-      throw serverError(facts.target, 'switched-back', message)
+      throw serverError(info.target, 'switched-back', message)
     }
     await endSwitch(job)
-    notify('onProgress', o.onProgress, `${facts.target}: runs skein ${folder}`)
+    notify('onProgress', o.onProgress, `${info.target}: runs skein ${folder}`)
     await waitFor(job, 'tasks', 'its tasks have not returned', gateMs, o, async () => weakened(before, await services()))
     left = rest
   }
@@ -279,11 +279,7 @@ async function awaitReturn(client: Client, job: Job, o: UpgradeOptions): Promise
   })
   if (!(await hasEnded())) await pause(systemClock, trialMs, o.signal)
   if (await hasEnded())
-    throw serverError(
-      job.facts.target,
-      'return',
-      `its peer has exited after its start; see journalctl -u ${job.facts.unit?.name}`,
-    )
+    throw serverError(job.info.target, 'return', `its peer has exited after its start; see journalctl -u ${job.info.unit?.name}`)
 }
 
 /** Repeats the check until it finds no obstacle. An error is an obstacle too, because managers come and go meanwhile. */
@@ -295,7 +291,7 @@ async function waitFor(
   o: UpgradeOptions,
   check: () => Promise<string[]>,
 ) {
-  const { target } = job.facts
+  const { target } = job.info
   for (let [sinceMs, lastReported] = [systemClock.now(), '']; ; await pause(systemClock, 1_000, o.signal)) {
     const explanation = (await check().catch((error: unknown) => [messageOf(error)])).join('; ')
     o.signal?.throwIfAborted()
@@ -317,7 +313,7 @@ async function finish(client: Client, jobs: readonly Job[], o: UpgradeOptions): 
   if (own.length > 0) notify('onProgress', o.onProgress, 'the feature level is released')
   const kept = jobs.map(async (job) =>
     (await removeOldVersions(job)).map(
-      (old) => `${job.facts.target}: ${old} is still in use; the next skein server upgrade removes it`,
+      (old) => `${job.info.target}: ${old} is still in use; the next skein server upgrade removes it`,
     ),
   )
   return (await Promise.all(kept)).flat()

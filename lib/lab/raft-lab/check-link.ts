@@ -52,19 +52,19 @@ function linkIn(text: string): string {
 export function judge(link: Link, challenge: Challenge): LinkVerdict {
   const { id, title, actionsMax, withinMs, goal } = challenge
   const start = parseLink(challenge.link)
-  const facts = { challenge: { id, title, actionsMax }, actions: Math.max(0, link.script.length - start.script.length) }
+  const info = { challenge: { id, title, actionsMax }, actions: Math.max(0, link.script.length - start.script.length) }
   const foul = findFoul(link, start, challenge)
-  if (foul !== undefined) return { outcome: 'unsolved', reason: foul, ...facts }
+  if (foul !== undefined) return { outcome: 'unsolved', reason: foul, ...info }
   const timeline = new Timeline({ ...link, atMs: start.atMs })
   const { cluster } = timeline
   while (!isMet(goal, cluster)) {
     if (cluster.nowMs >= withinMs || timeline.isOver)
-      return { outcome: 'unsolved', reason: `The goal is not met by ${seconds(cluster.nowMs)}: ${goalText(goal)}.`, ...facts }
+      return { outcome: 'unsolved', reason: `The goal is not met by ${seconds(cluster.nowMs)}: ${goalText(goal)}.`, ...info }
     timeline.seek(cluster.nowMs + stepMs)
   }
   const how = (goal.break && cluster.safety.broken.get(goal.break)) ?? `The goal is met: ${goalText(goal)}.`
-  const reason = `Solved at ${seconds(cluster.nowMs)} with ${facts.actions} of ${actionsMax} actions. ${how}`
-  return { outcome: 'solved', reason, ...facts, solvedAtMs: cluster.nowMs }
+  const reason = `Solved at ${seconds(cluster.nowMs)} with ${info.actions} of ${actionsMax} actions. ${how}`
+  return { outcome: 'solved', reason, ...info, solvedAtMs: cluster.nowMs }
 }
 
 /** The first way in which the link leaves the terms of the challenge. */

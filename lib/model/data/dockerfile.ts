@@ -1,7 +1,7 @@
 /** Reads from a Dockerfile what decides how it is built. The engine reports syntax errors. Pure. @see Docker's "Dockerfile reference" */
 import { readImage } from './image.js'
 
-export interface DockerfileFacts {
+export interface DockerfileInfo {
   /** The image in `# syntax=`, which reads the file in place of BuildKit's own parser. */
   readonly frontend: string | undefined
   /** The images after `FROM` and `from=` that the target needs. */
@@ -45,7 +45,7 @@ export interface Instruction {
 const classicFlags: Readonly<Record<string, readonly string[]>> = { RUN: [], COPY: ['from', 'chown'], ADD: ['chown'] }
 const directiveForm = /^\s*#\s*(syntax|escape|check)\s*=\s*(\S.*)$/i
 
-export function readDockerfile(text: string, args: Readonly<Record<string, string>> = {}, target?: string): DockerfileFacts {
+export function readDockerfile(text: string, args: Readonly<Record<string, string>> = {}, target?: string): DockerfileInfo {
   const { instructions, frontend } = readInstructions(text)
   const stages = stagesOf(instructions, args)
   const named = [...stages.flatMap(({ images }) => images.map(({ image }) => image)), frontend ?? '']

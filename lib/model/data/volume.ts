@@ -4,7 +4,7 @@ import { posix } from 'node:path'
 import { oneOffLabel, preDeployLabels } from '../spec/one-off.js'
 import type { ResolvedServiceSpec } from '../spec/service.js'
 import { type Explained, hasReason } from '../tasks/task-status.js'
-import { fillTemplates, hasTemplate, withServiceFacts } from '../tasks/task-templates.js'
+import { fillTemplates, hasTemplate, withServiceValues } from '../tasks/task-templates.js'
 import { ownerOf, type Scoped, scopeOf } from '../tenants/scope.js'
 import { copyNameOf, copyPathOf, filesVolumeOf, isCopyPath } from './files.js'
 import type { Mount, VolumeMount } from './mount.js'
@@ -72,7 +72,7 @@ const none: readonly never[] = []
 /** The names of a slot's volumes. A name that depends on the node or on the attempt keeps those templates. */
 export function volumesOf(spec: ResolvedServiceSpec, service: string, slot: number): readonly string[] {
   if (spec.task.mounts === undefined) return none
-  return (withServiceFacts(spec).mounts ?? []).flatMap((mount) =>
+  return (withServiceValues(spec).mounts ?? []).flatMap((mount) =>
     mount.type === 'volume' && mount.source !== undefined ? [fillForSlot(mount.source, spec, service, slot)] : [],
   )
 }
@@ -81,7 +81,7 @@ export function volumesOf(spec: ResolvedServiceSpec, service: string, slot: numb
 export function dataOf(spec: ResolvedServiceSpec, service: string, slot: number): readonly SlotData[] {
   if (spec.task.mounts === undefined || spec.mode.isGlobal) return none
   const isOneOff = spec.mode.job !== undefined && (oneOffLabel in spec.labels || preDeployLabels.service in spec.labels)
-  return (withServiceFacts(spec).mounts ?? []).flatMap((mount): readonly SlotData[] => {
+  return (withServiceValues(spec).mounts ?? []).flatMap((mount): readonly SlotData[] => {
     if (mount.type === 'tmpfs' || mount.source === undefined || mount.shared === true) return none
     if (mount.type === 'files' && mount.copy === undefined) return none
     const source = mount.type === 'files' ? copyPathOf(mount.copy ?? '') : fillForSlot(mount.source, spec, service, slot)

@@ -1,7 +1,7 @@
 /** The rows of a task as a worker gets it. They differ from `spec-fields` only where resolving renames or adds a field. */
 
 import type { ResolvedServiceSpec } from './service.js'
-import type { FactTable } from './spec-field.js'
+import type { MetadataTable } from './spec-field.js'
 import { fileAccessFields, specFields } from './spec-fields.js'
 
 const { resources, secrets, configs, ...task } = specFields.task.fields
@@ -16,7 +16,7 @@ const engine = { internal: first, subnet: first, driverOptions: first, existing:
  * The fields of level 3 inside `limit`, `secrets`, `configs` and `networks` concern only containers, whose `image` already asks
  * for that level. So they stand here as 1, and a process may still run on any worker.
  */
-export const resolvedTaskFields: FactTable<ResolvedServiceSpec['task']> = {
+export const resolvedTaskFields: MetadataTable<ResolvedServiceSpec['task']> = {
   ...task,
   ports: { ...third, fields: { name: third, target: third, published: third, protocol: third, address: third } },
   usesImageStopSignal: third,

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { resolvedTaskFields } from './resolved-fields.js'
 import type { ResolvedServiceSpec } from './service.js'
-import type { Facts, TaskChange } from './spec-field.js'
+import type { FieldMetadata, TaskChange } from './spec-field.js'
 import { specFields } from './spec-fields.js'
 
 type Comparison = (a: unknown, b: unknown) => boolean
@@ -20,8 +20,9 @@ function comparisonOfSpecs(changes: readonly TaskChange[]): (a: ResolvedServiceS
 }
 
 /** Compares only the fields that have one of these changes. The planners call the result often, so it is built once. */
-export function comparisonOf(row: Facts, changes: readonly TaskChange[]): Comparison {
-  const counts = ({ change, fields = {} }: Facts): boolean => changes.includes(change) && Object.values(fields).every(counts)
+export function comparisonOf(row: FieldMetadata, changes: readonly TaskChange[]): Comparison {
+  const counts = ({ change, fields = {} }: FieldMetadata): boolean =>
+    changes.includes(change) && Object.values(fields).every(counts)
   if (counts(row)) return isDeepStrictEqual
   const parts = Object.entries(row.fields ?? {})
     .filter(([, { change }]) => changes.includes(change))

@@ -12,15 +12,15 @@ export type TaskChange =
   | 'ports'
   | 'keep'
 
-export interface Facts {
+export interface FieldMetadata {
   /** The first level at which managers store the field and workers obey it. A new field writes down the current `releaseLevel`. */
   readonly level: number
   readonly change: TaskChange
   /** The rows of the object, or of the objects in the list, that the field holds. */
-  readonly fields?: Readonly<Record<string, Facts>>
+  readonly fields?: Readonly<Record<string, FieldMetadata>>
 }
 
-export interface Field extends Facts {
+export interface Field extends FieldMetadata {
   /** With `fields`, the default is an object of those fields, and a function receives that object's schema to wrap it. */
   readonly schema?: Schema | ((ofFields: Schema) => Schema)
   readonly isRequired?: true
@@ -52,9 +52,11 @@ type RowFor<Value> = Field & { readonly default?: Value } & (undefined extends V
 export type Table<Union> = { readonly [Name in Names<Union>]: RowFor<ValueOf<Union, Name>> }
 
 /** Like `Table`, for fields that no user writes. */
-export type FactTable<Union> = {
-  readonly [Name in Names<Union>]: Facts &
-    ([Objects<ValueOf<Union, Name>>] extends [never] ? unknown : { readonly fields: FactTable<Objects<ValueOf<Union, Name>>> })
+export type MetadataTable<Union> = {
+  readonly [Name in Names<Union>]: FieldMetadata &
+    ([Objects<ValueOf<Union, Name>>] extends [never]
+      ? unknown
+      : { readonly fields: MetadataTable<Objects<ValueOf<Union, Name>>> })
 }
 
 /** The schema of an object with these fields. It checks them in the table's order. */

@@ -7,7 +7,7 @@ import { slotVolumesLevel } from '../data/slot-volume.js'
 import { isWildcard } from '../traffic/http-route.js'
 import { resolvedTaskFields } from './resolved-fields.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
-import type { Facts } from './spec-field.js'
+import type { FieldMetadata } from './spec-field.js'
 import { specFields } from './spec-fields.js'
 import { dayMs } from './spec-values.js'
 
@@ -49,7 +49,7 @@ function isOfSlotVolume({ task }: ServiceSpec, { target, mode }: MountBackup): b
   return mode !== 'skip' && (mount === undefined || (mount.type === 'volume' && mount.source === undefined))
 }
 
-function newestIn(value: unknown, table: Readonly<Record<string, Facts>>): NewestField {
+function newestIn(value: unknown, table: Readonly<Record<string, FieldMetadata>>): NewestField {
   let newest: NewestField = { path: '', level: 1 }
   for (const item of Array.isArray(value) ? value : [value]) {
     if (typeof item !== 'object' || item === null) continue

@@ -4,7 +4,7 @@ import { digestOf, withSortedKeys } from '../data/slot-volume.js'
 import { isContainer } from '../nodes/driver-abilities.js'
 import { oneOffLabel, preDeployLabels } from '../spec/one-off.js'
 import type { ResolvedServiceSpec } from '../spec/service.js'
-import { withServiceFacts } from '../tasks/task-templates.js'
+import { withServiceValues } from '../tasks/task-templates.js'
 import { modeOfService } from './stack-mode.js'
 
 export const containerReuseLevel = 9
@@ -80,7 +80,7 @@ function isReusable({ labels, mode, task }: ResolvedServiceSpec): boolean {
 
 /** Leaves out the contents of secrets, configs and writable uploads, which the node writes before each start. */
 function fixedPartOf(spec: ResolvedServiceSpec): object {
-  const task = withServiceFacts(spec)
+  const task = withServiceValues(spec)
   return {
     ...task,
     secrets: task.secrets.map(({ id: _, ...file }) => file),

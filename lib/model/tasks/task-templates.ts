@@ -25,7 +25,7 @@ export const templateNames = [
 export const templateAdvice = `use one of ${templateNames.map((name) => `{{.${name}}}`).join(' ')}, and put conditions in the entrypoint`
 
 /** The values that templates can refer to. */
-export type TaskFacts = Readonly<Record<(typeof templateNames)[number], string>>
+export type TemplateValues = Readonly<Record<(typeof templateNames)[number], string>>
 
 type Texts = Readonly<Record<string, string>>
 type TaskSpec = ResolvedServiceSpec['task']
@@ -36,9 +36,9 @@ const labelTemplate = /\{\{\s*(?:\.Service\.Labels(?:\.(\w+))?|index\s+\.Service
 /** Matches any template that refers to Swarm's Service, Node or Task objects. */
 const likeTemplate = /\{\{(?=[^{}]*\.(?:Service|Node|Task)\b)[^{}]*\}\}/g
 
-/** A template whose fact is missing stays unchanged. */
-export function fillTemplates(text: string, facts: Partial<TaskFacts>): string {
-  return text.replace(template, (whole, name: keyof TaskFacts) => facts[name] ?? whole)
+/** A template whose value is missing stays unchanged. */
+export function fillTemplates(text: string, values: Partial<TemplateValues>): string {
+  return text.replace(template, (whole, name: keyof TemplateValues) => values[name] ?? whole)
 }
 
 /** A missing label expands to nothing. The whole map is printed as Go prints it. */
@@ -89,11 +89,11 @@ const labelled = new WeakMap<ResolvedServiceSpec, TaskSpec>()
  * Fills in what a worker does not know of the service, and gives volumes their names in the engine. Cached, because all tasks of a
  * service share the result.
  */
-export function withServiceFacts(spec: ResolvedServiceSpec): TaskSpec {
+export function withServiceValues(spec: ResolvedServiceSpec): TaskSpec {
   // As in Swarm, the slot of a global task is its node.
-  const facts = spec.mode.isGlobal ? { 'Task.Slot': '{{.Node.ID}}' } : {}
+  const values = spec.mode.isGlobal ? { 'Task.Slot': '{{.Node.ID}}' } : {}
   const task =
-    labelled.get(spec) ?? fillTask(withScopedVolumes(spec.task), (text) => fillLabels(fillTemplates(text, facts), spec.labels))
+    labelled.get(spec) ?? fillTask(withScopedVolumes(spec.task), (text) => fillLabels(fillTemplates(text, values), spec.labels))
   labelled.set(spec, task)
   return task
 }

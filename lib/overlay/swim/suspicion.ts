@@ -30,8 +30,8 @@ export interface Case {
  * The last timeout grows if we are the only accuser and our health score is poor.
  * @see Lifeguard (arXiv 1707.00788) §IV-B
  */
-export function deadAtMs(facts: Case, options: ResolvedSwimOptions): number {
-  const { credible, members, sinceMs, refusedMs, degradedMs, heardMs, doubt } = facts
+export function deadAtMs(evidence: Case, options: ResolvedSwimOptions): number {
+  const { credible, members, sinceMs, refusedMs, degradedMs, heardMs, doubt } = evidence
   if (credible.length === 0) return Number.POSITIVE_INFINITY
   const refusals = credible.filter(({ saw }) => saw === 'refused').length
   if (refusedMs !== undefined && (heardMs === undefined || heardMs < refusedMs) && refusals >= witnessesNeeded(members)) {

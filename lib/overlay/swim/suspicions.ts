@@ -222,8 +222,16 @@ export class Suspicions {
     const { table, options, awareness, id: own } = this.#local
     const credible = this.#credible(accusations)
     const doubt = credible.every(({ by }) => by === own) ? awareness.score : 0
-    const facts = { credible, members: table.hereCount, sinceMs, refusedMs, heardMs, degradedMs: this.#degraded.get(id), doubt }
-    return deadAtMs(facts, options)
+    const evidence = {
+      credible,
+      members: table.hereCount,
+      sinceMs,
+      refusedMs,
+      heardMs,
+      degradedMs: this.#degraded.get(id),
+      doubt,
+    }
+    return deadAtMs(evidence, options)
   }
 
   #recheckLater(id: NodeId): void {

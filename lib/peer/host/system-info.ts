@@ -9,7 +9,7 @@ import { freeMemoryGauge, hostShare } from '../../runtime/drivers/host-share.js'
 /** Any port would do. */
 const discardPort = 9
 
-export interface HostFacts {
+export interface SystemInfo {
   readonly hostname: string
   readonly os: string
   readonly arch: string
@@ -19,7 +19,7 @@ export interface HostFacts {
 }
 
 /** Processors and memory are those that this process may use. */
-export function thisHost(): HostFacts {
+export function thisHost(): SystemInfo {
   const { cpus, memoryBytes } = hostShare()
   return {
     hostname: hostname(),

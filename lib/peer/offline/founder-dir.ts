@@ -8,7 +8,7 @@ import type { Random } from '../../base/random.js'
 import { LevelStorage } from '../../base/storage/index.js'
 import { systemClock } from '../../base/system.js'
 import { releaseLevel } from '../../base/version.js'
-import { certificateFacts, writeFirstLog } from '../../control/manager/index.js'
+import { certificateFields, writeFirstLog } from '../../control/manager/index.js'
 import type { CopyPart, Founder } from '../../features/backup/index.js'
 import { KeyStore, keyFile, type StoredKeys, sealSecret } from '../../protocol/security/index.js'
 import { AppliedNote } from '../../protocol/store/applied-note.js'
@@ -50,7 +50,7 @@ export async function planFounder({ dir, name, nowMs, random }: FounderOptions):
     dataKey,
     cluster,
     access,
-    node: { id, name, raftId, certificate: certificateFacts(certificate, access) },
+    node: { id, name, raftId, certificate: certificateFields(certificate, access) },
     sealSecret: (secret, data) => sealSecret(secret, data, { cluster, dataKey }),
     nowMs,
     random,

@@ -216,17 +216,17 @@ function entryLine(
 ): Omit<DumpLine, 'file' | 'offset'> {
   const { sealing, remedy } = opener
   const { index, term, data } = entry
-  const facts = { index, term, sizeBytes: data.length, ...(replaced && { replaced }) }
-  if (entry.type !== 'EntryNormal') return { type: 'conf', ...facts, change: Buffer.from(data).toString('latin1') }
-  if (data.length === 0) return { type: 'empty', ...facts }
+  const fields = { index, term, sizeBytes: data.length, ...(replaced && { replaced }) }
+  if (entry.type !== 'EntryNormal') return { type: 'conf', ...fields, change: Buffer.from(data).toString('latin1') }
+  if (data.length === 0) return { type: 'empty', ...fields }
   try {
-    if (isSealed(data) && sealing === undefined) return { type: 'sealed', ...facts, remedy }
+    if (isSealed(data) && sealing === undefined) return { type: 'sealed', ...fields, remedy }
     const command = sealing === undefined ? data : sealing.open(data, index, term)
-    return { type: 'command', ...facts, ops: opsOf(decodeEntry(command), opener) }
+    return { type: 'command', ...fields, ops: opsOf(decodeEntry(command), opener) }
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
-    if (error.code === 'ERR_SKEIN_CORRUPT') return { type: 'sealed', ...facts, remedy: isContinuation(data) ? noStart : remedy }
-    return { type: 'data', ...facts } // an entry of a custom state machine
+    if (error.code === 'ERR_SKEIN_CORRUPT') return { type: 'sealed', ...fields, remedy: isContinuation(data) ? noStart : remedy }
+    return { type: 'data', ...fields } // an entry of a custom state machine
   }
 }
 

@@ -6,7 +6,7 @@ import { SkeinError } from '../../base/errors.js'
 import { writeWhole } from '../../base/storage/index.js'
 import { systemClock } from '../../base/system.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'
-import { factsOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
+import { backupRunInfoOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { forOwner } from '../directory/owner.js'
 import { openStateDir, readIdentity, stateDirAt } from '../directory/state-dir.js'
@@ -31,7 +31,7 @@ export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCl
     ...founder,
     url: source.url,
     key: run.key.key,
-    facts: factsOf(run, isRehearsal),
+    facts: backupRunInfoOf(run, isRehearsal),
     skipCompletedJobs,
   })
   for (const text of restored.warnings ?? []) warn(text)

@@ -4,7 +4,7 @@ import { createReadStream } from 'node:fs'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'
-import type { CopyPart, RunFacts } from '../../features/backup/index.js'
+import type { BackupRunInfo, CopyPart } from '../../features/backup/index.js'
 import { runWithOptions } from '../../model/call-warnings.js'
 import { checkNodeName } from '../../model/nodes/check-node.js'
 import type { WarningListener, WarningOptions } from '../../model/warning.js'
@@ -118,7 +118,7 @@ interface Founding {
   readonly dir: string
   readonly name: string
   keyOf(salt: Uint8Array): Promise<Uint8Array>
-  readonly run?: RunFacts
+  readonly run?: BackupRunInfo
   readonly skipCompletedJobs?: boolean | undefined
 }
 

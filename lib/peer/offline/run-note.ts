@@ -1,5 +1,5 @@
 /** The note by which a directory remembers its off-site run, so that the same restore can be repeated for ever. Pure. */
-import type { RunFacts } from '../../features/backup/index.js'
+import type { BackupRunInfo } from '../../features/backup/index.js'
 
 export const runNoteFile = 'restored-run.json'
 
@@ -16,7 +16,7 @@ export interface RunFounding {
   readonly name: string
   readonly url: string
   readonly key: Uint8Array
-  readonly facts: RunFacts
+  readonly facts: BackupRunInfo
   readonly skipCompletedJobs?: boolean | undefined
 }
 

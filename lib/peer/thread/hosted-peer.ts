@@ -7,7 +7,7 @@ import type { Peer, PeerEvents } from '../types.js'
 import { type PeerState, started } from '../wiring/peer-state.js'
 import type { Argument } from './channel.js'
 import type { Host } from './host.js'
-import type { Facts, Readings, ThreadCalls } from './protocol.js'
+import type { PeerProperties, Readings, ThreadCalls } from './protocol.js'
 
 /** `stall` is measured in the app. */
 const forwarded = { leader: 0, role: 0, member: 0 } satisfies Record<Exclude<keyof PeerEvents, 'stall'>, 0>
@@ -83,7 +83,7 @@ export class HostedPeer implements RemoteApp, Holders {
       stop: (o) => peer.stop(o),
       leave: (o) => peer.leave(o),
       ended: async () => ({ failure: await peer.ended, readings: this.#readings(peer) }),
-      facts: () => this.#facts(peer),
+      facts: () => this.#properties(peer),
       status: () => peer.status(),
       metrics: () => peer.metrics(),
       link: (o) => started(peer.dashboard, 'dashboard').link(o),
@@ -119,10 +119,10 @@ export class HostedPeer implements RemoteApp, Holders {
   }
 
   #readings(peer: Peer): Readings {
-    return { facts: this.#facts(peer), status: peer.status(), metrics: peer.metrics() }
+    return { facts: this.#properties(peer), status: peer.status(), metrics: peer.metrics() }
   }
 
-  #facts(peer: Peer): Facts {
+  #properties(peer: Peer): PeerProperties {
     const { id, name, role, address, leading, monitoring, dashboard } = peer
     const mayLead = this.#state?.usableManager !== undefined
     return { id, name, role, address, leading, monitoring, dashboard, mayLead, isReady: peer.ready(), isLive: peer.live() }

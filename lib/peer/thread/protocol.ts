@@ -47,7 +47,7 @@ export type Notice =
   | { readonly type: 'event'; readonly event: keyof PeerEvents; readonly value: unknown }
   | { readonly type: 'task left'; readonly task: string }
 
-export interface Facts extends Pick<Peer, 'id' | 'name' | 'role' | 'address' | 'leading' | 'monitoring'> {
+export interface PeerProperties extends Pick<Peer, 'id' | 'name' | 'role' | 'address' | 'leading' | 'monitoring'> {
   readonly dashboard: Omit<Dashboard, 'link'> | undefined
   readonly isReady: boolean
   readonly isLive: boolean
@@ -56,7 +56,7 @@ export interface Facts extends Pick<Peer, 'id' | 'name' | 'role' | 'address' | '
 
 /** What a peer still answers after its thread has ended. */
 export interface Readings {
-  readonly facts: Facts
+  readonly facts: PeerProperties
   readonly status: Status
   readonly metrics: Metrics
 }
@@ -95,7 +95,7 @@ export interface ThreadCalls
   }): Promise<Pick<LeaseRenewal, 'id' | 'ttlMs'>>
   followLease(request: StreamRequest & { readonly lease: number }, signal: AbortSignal): Promise<void>
   closeLease(id: number): Promise<void> | undefined
-  facts(): Facts
+  facts(): PeerProperties
   listen(event: keyof PeerEvents): void
   announce(request: Parameters<Peer['announce']>): void
   withdraw(name: string): void

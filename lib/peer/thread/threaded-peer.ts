@@ -16,13 +16,13 @@ import { sampleStalls } from '../event-sources.js'
 import { type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from '../options.js'
 import { checkLeaveOptions, checkStop, type LeaveOptions, type StopOptions } from '../stopping/stop-options.js'
 import type { Dashboard, Peer, PeerEvents } from '../types.js'
-import type { Facts, Readings } from './protocol.js'
+import type { PeerProperties, Readings } from './protocol.js'
 import { RemoteCaller } from './remote-caller.js'
 import { remoteClients, remoteEndpoints } from './remote-endpoints.js'
 import { responseMsMax, Thread } from './thread.js'
 
 /** An idle thread responds in a fraction of a millisecond. */
-const factsWithinMs = 20
+const propertiesTimeoutMs = 20
 
 /** @param network For tests: the URL of a module whose export `network` is a `PeerNetwork`. */
 export async function createPeerInThread(inputOptions: PeerOptions, hangMs: number, network?: string): Promise<Peer> {
@@ -82,7 +82,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     this.#options = options
     this.#last = readings
     this.#endpoints = publicEndpoints(remoteEndpoints(thread, caller, clients))
-    const [self, mayLead] = [() => ({ node: this.id }), () => this.#facts.mayLead]
+    const [self, mayLead] = [() => ({ node: this.id }), () => this.#properties.mayLead]
     this.#app = new AppSide({ ...caller.makeDeps(), self, mayLead, rejectsMachines: true })
     ClusterMembers.forward(this.#app)
     thread.onLeads = (term) => {
@@ -108,16 +108,16 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     return this.#last.facts.id
   }
   get name() {
-    return this.#facts.name
+    return this.#properties.name
   }
   get role() {
-    return this.#facts.role
+    return this.#properties.role
   }
   get address() {
-    return this.#facts.address
+    return this.#properties.address
   }
   get leading() {
-    return this.#leadsInEvent ?? this.#facts.leading
+    return this.#leadsInEvent ?? this.#properties.leading
   }
   get ended() {
     return this.#ended
@@ -133,37 +133,37 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     return dashboard && { ...dashboard, link: (o) => this.#thread.ask('link', o) }
   }
 
-  /** Health routes read these at each request. While the thread is busy, they get the last known facts without a wait. */
-  get #facts(): Facts {
+  /** Health routes read these at each request. While the thread is busy, they get the last known values without a wait. */
+  get #properties(): PeerProperties {
     const thread = this.#thread
-    const facts = this.#busySinceMs === undefined ? thread.tryAsk('facts', undefined, factsWithinMs)?.value : undefined
-    if (facts !== undefined) return this.#remember(facts)
+    const properties = this.#busySinceMs === undefined ? thread.tryAsk('facts', undefined, propertiesTimeoutMs)?.value : undefined
+    if (properties !== undefined) return this.#remember(properties)
     thread.catchUp()
-    if (this.#busySinceMs === undefined) void this.#awaitFacts()
+    if (this.#busySinceMs === undefined) void this.#awaitProperties()
     const isOverdue = systemClock.now() - (this.#busySinceMs ?? 0) > responseMsMax
     if (!thread.ended.aborted && !isOverdue) return this.#last.facts
     // The response may only have been held up by a block of the app.
     const down = { ...this.#last.facts, leading: false, isReady: false, isLive: false, mayLead: false }
-    return thread.tryAsk('facts', undefined, factsWithinMs)?.value ?? down
+    return thread.tryAsk('facts', undefined, propertiesTimeoutMs)?.value ?? down
   }
 
-  async #awaitFacts(): Promise<void> {
+  async #awaitProperties(): Promise<void> {
     this.#busySinceMs = systemClock.now()
     this.#remember(await this.#thread.channel.call('facts').catch(() => ({})))
     this.#busySinceMs = undefined
   }
 
-  #remember(facts: Partial<Facts>): Facts {
-    this.#last = { ...this.#last, facts: { ...this.#last.facts, ...facts } }
+  #remember(properties: Partial<PeerProperties>): PeerProperties {
+    this.#last = { ...this.#last, facts: { ...this.#last.facts, ...properties } }
     return this.#last.facts
   }
 
   ready(): boolean {
-    return !this.#isStopping && this.#facts.isReady
+    return !this.#isStopping && this.#properties.isReady
   }
 
   live(): boolean {
-    return this.#facts.isLive
+    return this.#properties.isLive
   }
 
   status() {

@@ -1,6 +1,6 @@
 /** Both ends of `agent.report`, by which a manager fetches a peer's part of a bug report. */
 
-import { processFacts } from '../../features/problems/report/process-facts.js'
+import { processInfo } from '../../features/problems/report/process-info.js'
 import { noLinkTo } from '../../overlay/transport/index.js'
 import { type PeerReport, peerReportSchema } from '../../protocol/contract/insight/bug-report.js'
 import { read } from '../rpc/read-parameters.js'
@@ -11,7 +11,7 @@ const deadlineMs = 4_000
 
 export function ownReport(peer: PeerState): PeerReport {
   const figures = Object.entries(peer.manager?.raft.metrics() ?? {}).filter(([, value]) => Number.isFinite(value))
-  return { name: peer.known().name, process: processFacts(), raft: Object.fromEntries(figures), log: peer.recentLog.entries() }
+  return { name: peer.known().name, process: processInfo(), raft: Object.fromEntries(figures), log: peer.recentLog.entries() }
 }
 
 /** A worker has links to some managers only, so the others dial it. */

@@ -6,7 +6,7 @@ import { array, badMessage, bytes, natural, number, object, optional, read, stri
 import { numbersPerPrefix } from '../../model/apps/put-run.js'
 import { opReader, type StoreCommand } from './command.js'
 import type { PutRun } from './put-run.js'
-import { auditFacts } from './resources/audit/ops.js'
+import { auditFields } from './resources/audit/ops.js'
 
 /** The largest encoded command: one value of maximum size plus headroom, as in Swarm's store. */
 export const commandBytesMax = 1.5 * 1024 * 1024
@@ -96,6 +96,6 @@ const commandReader = object({
   wallMs: optional(number),
   by: string,
   who: optional(string),
-  audit: optional(auditFacts),
+  audit: optional(auditFields),
   ops: array(opReader),
 })

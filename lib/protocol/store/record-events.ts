@@ -11,7 +11,7 @@ import { shownTime } from './shown-time.js'
 export function recordEvents(draft: Draft, command: StoreCommand): void {
   const { tables } = draft
   if (levelOf(tables.cluster) < 3) return
-  for (const op of command.ops) if (op.op === 'events.add') for (const facts of op.events) add(draft, command, facts)
+  for (const op of command.ops) if (op.op === 'events.add') for (const fields of op.events) add(draft, command, fields)
   for (const was of draft.previous) {
     if (was.kind === 'namespace' && tables.namespace(was.key) === undefined) forgetEvents(draft, was.key)
     const { events } = kinds[was.kind]

@@ -340,8 +340,8 @@ export function rejectionOf({ code, message, detail }: Extract<Outcome, { ok: fa
  */
 function rejectionMessage(code: string, detail: unknown): string {
   const entries = typeof detail === 'object' && detail !== null ? Object.entries(detail) : []
-  const facts = entries.map(([key, value]) => `${key} ${typeof value === 'object' ? JSON.stringify(value) : String(value)}`)
-  return `this request was refused already (${[code, ...facts].join(', ')}); check the current state and send a new request`
+  const details = entries.map(([key, value]) => `${key} ${typeof value === 'object' ? JSON.stringify(value) : String(value)}`)
+  return `this request was refused already (${[code, ...details].join(', ')}); check the current state and send a new request`
 }
 
 /** Returns the command, or for malformed bytes a rejection that is the same on every replica. */

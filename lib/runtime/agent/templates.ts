@@ -1,13 +1,13 @@
 import { hostname, machine, platform } from 'node:os'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
 import { genericVariables } from '../../model/nodes/generic.js'
-import { fillTask, fillTemplates, type TaskFacts } from '../../model/tasks/task-templates.js'
+import { fillTask, fillTemplates, type TemplateValues } from '../../model/tasks/task-templates.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 
 /** The task's spec, with templates such as `{{.Task.Slot}}` expanded. */
 export function filledSpec(task: AssignedTask, node: string): AssignedTask['spec'] {
   const { id, service, serviceName, slot, spec, genericIds } = task
-  const facts: TaskFacts = {
+  const values: TemplateValues = {
     'Service.ID': service,
     'Service.Name': serviceName,
     'Node.ID': node,
@@ -19,7 +19,7 @@ export function filledSpec(task: AssignedTask, node: string): AssignedTask['spec
     'Task.Name': isContainer(spec) ? `${serviceName}.${slot}.${id}` : `${serviceName}.${slot}`,
     'Task.Slot': String(slot),
   }
-  const filled = fillTask(spec, (text) => fillTemplates(text, facts))
+  const filled = fillTask(spec, (text) => fillTemplates(text, values))
   if (spec.payload === undefined && genericIds === undefined) return filled
   const ids = genericIds && genericVariables(genericIds, { isContainer: isContainer(spec) })
   return { ...filled, env: { ...filled.env, ...ids, ...(spec.payload !== undefined && { SKEIN_PAYLOAD: spec.payload }) } }

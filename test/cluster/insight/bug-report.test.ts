@@ -101,6 +101,6 @@ t.test('no planted value reaches the report, although errors, events and logs qu
     missing: { length: 0 },
     sections: { peers: [{ name: 'm1' }, { name: 'w1', process: { node: process.versions.node } }] },
   })
-  for (const fact of ['"exitCode": 3', '"duty": "export"', '"id": "webhook"', '"action": "failed"', '"session opened"'])
-    t.ok(text.includes(fact), fact)
+  for (const expected of ['"exitCode": 3', '"duty": "export"', '"id": "webhook"', '"action": "failed"', '"session opened"'])
+    t.ok(text.includes(expected), expected)
 })

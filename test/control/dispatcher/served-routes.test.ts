@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import type { Facts } from '../../../lib/control/manager/problem-facts.js'
+import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { findSwitches } from '../../../lib/features/routes/switch-problems.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 import { acmeSecretName, type Route, routeKey } from '../../../lib/model/traffic/http-route.js'
@@ -59,10 +59,10 @@ t.test('a wider route serves a pending path with the rules of both', async (t) =
   await write('office', [admin])
   t.same(who('/', '/admin'), ['web allow', 'web allow basicAuth'])
   t.match(who('/ADMIN'), [/^web .*basicAuth/])
-  t.match([...findSwitches({ view: store.view() } as Facts)], [{ detail: 'shop.test/admin stays with web' }])
+  t.match([...findSwitches({ view: store.view() } as ProblemContext)], [{ detail: 'shop.test/admin stays with web' }])
   await act('routes.switch', 'office')
   t.same(who('/admin'), ['office basicAuth'])
-  t.same([...findSwitches({ view: store.view() } as Facts)], [])
+  t.same([...findSwitches({ view: store.view() } as ProblemContext)], [])
 })
 
 t.test('a pending path is closed if one route cannot have the rules of both', async (t) => {

@@ -12,8 +12,8 @@ const entry = { by: 'key shop/ci', from: '10.0.0.9', action: 'services.scale', n
 const key = { id: 'k', name: 'ci', role: 'deployer', namespace: 'shop' } as const
 const principal: Principal = { role: 'key', key, name: entry.by, from: entry.from }
 
-function add(tables: Tables, count: number, factsOf: (at: number) => Partial<AuditFacts>): void {
-  const entries = Array.from({ length: count }, (_, at) => ({ ...entry, ...factsOf(at) }))
+function add(tables: Tables, count: number, fieldsOf: (at: number) => Partial<AuditFacts>): void {
+  const entries = Array.from({ length: count }, (_, at) => ({ ...entry, ...fieldsOf(at) }))
   const index = tables.version + 1
   applyCommand(tables, { requestId: String(index), atMs: 0, by: 'leader', ops: [{ op: 'audit.add', entries }] }, index)
 }

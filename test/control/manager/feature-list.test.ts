@@ -1,7 +1,7 @@
 import t from 'tap'
 import { managerFeature } from '../../../lib/control/manager/feature.js'
 import { type CompleteFeatures, type FeatureDeps, featureList } from '../../../lib/control/manager/feature-list.js'
-import { features } from '../../features/problems/facts.js'
+import { features } from '../../features/problems/problem-context.js'
 
 const empty = featureList({} as FeatureDeps, {})
 

@@ -11,7 +11,7 @@ import {
 } from '../../../lib/control/orchestrator/index.js'
 import { judgeStops } from '../../../lib/control/orchestrator/stops/judge.js'
 import { Standings } from '../../../lib/control/orchestrator/stops/standing.js'
-import { hasLostItsSlot } from '../../../lib/features/volumes/slots/facts.js'
+import { hasLostItsSlot } from '../../../lib/features/volumes/slots/volume-use.js'
 import { instantReports } from '../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../lib/model/tasks/task.js'
 import { decide } from '../../../lib/protocol/store/resources/service/decide.js'

@@ -116,7 +116,7 @@ export class PretendedDriver implements RuntimeDriver {
     const [named] = Object.entries(volumes).map(([path, name]) => namedVolume(name, owner, path))
     const held = named ?? chooseSlotVolume(engine, task, this.#leader, paths, wanted)
     const labels = held && { ...held.labels, ...(isAnonymous && { [volumeLabel.anonymous]: 'true' }) }
-    const facts = {
+    const info = {
       task: task.id,
       node: this.#leader.node,
       service: task.service,
@@ -124,7 +124,7 @@ export class PretendedDriver implements RuntimeDriver {
       program,
       source: held?.source ?? (isAnonymous ? anonymousPrefix + task.id : source),
     }
-    return this.#unit(engine.create(facts, this.#isOld ? undefined : this.#leader.cluster, labels))
+    return this.#unit(engine.create(info, this.#isOld ? undefined : this.#leader.cluster, labels))
   }
 
   async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {

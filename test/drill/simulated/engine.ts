@@ -72,11 +72,11 @@ export class Engine {
   }
 
   create(
-    facts: Pick<Container, 'task' | 'node' | 'service' | 'slot' | 'program' | 'source'>,
+    info: Pick<Container, 'task' | 'node' | 'service' | 'slot' | 'program' | 'source'>,
     cluster: string | undefined,
     labels?: Data['labels'],
   ): Container {
-    const { source } = facts
+    const { source } = info
     if (source !== undefined && !this.data.has(source)) {
       this.data.set(source, {
         id: this.#sim.serial(),
@@ -87,7 +87,7 @@ export class Engine {
       })
       this.#sim.tell(`${this.host}: ${source} is created`)
     }
-    const container: Container = { ...facts, state: 'created', endedWithEngine: false, exit: deferred<number>() }
+    const container: Container = { ...info, state: 'created', endedWithEngine: false, exit: deferred<number>() }
     this.containers.add(container)
     return container
   }

@@ -76,15 +76,15 @@ export abstract class Site {
 
   /** A peer logs an error only for what it does not expect, and for a long time without a leader, which needs a recent fault. */
   loggerOf(host: string): Logger {
-    const describe = (facts: object, message: string): string => `${host}: ${message} ${JSON.stringify(facts)}`
+    const describe = (fields: object, message: string): string => `${host}: ${message} ${JSON.stringify(fields)}`
     return {
       debug: () => undefined,
       info: () => undefined,
-      warn: (facts, message) => this.tell(describe(facts, message)),
-      error: (facts, message) =>
+      warn: (fields, message) => this.tell(describe(fields, message)),
+      error: (fields, message) =>
         message.startsWith('this manager has no leader') && this.#hadFaultWithin(reportLossEveryMs)
-          ? this.tell(describe(facts, message))
-          : this.judge.escaped(describe(facts, message)),
+          ? this.tell(describe(fields, message))
+          : this.judge.escaped(describe(fields, message)),
     }
   }
 

@@ -1,6 +1,6 @@
 /** What becomes of a problem that is no longer found. */
 import t from 'tap'
-import type { Facts, LastRequests } from '../../../lib/control/manager/problem-facts.js'
+import type { LastRequests, ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { listFor } from '../../../lib/features/problems/list.js'
 import { ListenerWatch } from '../../../lib/features/problems/listener-watch.js'
 import { findUnchecked } from '../../../lib/features/problems/of-nodes.js'
@@ -16,7 +16,7 @@ import type { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
 import { JobCluster } from '../../control/orchestrator/job-cluster.js'
 import { RolloutSimulation } from '../../control/orchestrator/rollout/simulation.js'
 import { mounting } from '../../scheduler/data-cluster.js'
-import { factsOf, features, findAll } from './facts.js'
+import { features, findAll, problemContextOf } from './problem-context.js'
 
 const dayMs = 86_400_000
 const site = { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] }
@@ -28,20 +28,20 @@ function follow(cluster: BenchCluster, id: string) {
   const open = new OpenProblems(features.endings)
   const record = { id, kind: 'tasks', severity: 'warning', title: id, sinceMs: cluster.nowMs }
   cluster.tables.write({ kind: 'notice', key: id, record })
-  return (more?: Partial<Facts>): string => {
-    const facts = factsOf(cluster, more)
-    const [problem, end] = [open.update(facts, findAll(facts)).find((each) => each.id === id), open.endOf(id)]
+  return (more?: Partial<ProblemContext>): string => {
+    const context = problemContextOf(cluster, more)
+    const [problem, end] = [open.update(context, findAll(context)).find((each) => each.id === id), open.endOf(id)]
     if (problem !== undefined) return problem.unknown === undefined ? 'bad' : `unknown: ${problem.unknown}`
     return end?.is === 'closed' ? `closed: ${end.reason}` : `${end?.is}`
   }
 }
 
 /** The list after the grace times. */
-function lastingList(sim: RolloutSimulation, more?: Partial<Facts>, seesCluster = true) {
+function lastingList(sim: RolloutSimulation, more?: Partial<ProblemContext>, seesCluster = true) {
   const open = new OpenProblems(features.endings)
-  const check = (facts: Facts) => listFor(open.update(facts, findAll(facts)), { seesCluster })
-  for (let step = 0; step < 40; step++) check(factsOf(sim.run(250), more))
-  return check(factsOf(sim, more))
+  const check = (context: ProblemContext) => listFor(open.update(context, findAll(context)), { seesCluster })
+  for (let step = 0; step < 40; step++) check(problemContextOf(sim.run(250), more))
+  return check(problemContextOf(sim, more))
 }
 
 t.test('what was removed has not recovered', async (t) => {
@@ -219,7 +219,7 @@ t.test('a site is listed when no task serves, or no node listens', async (t) => 
   t.same(titles(sim, nodes(taken, off), false), ['critical: No node accepts traffic for web'])
   t.same(titles(sim, nodes(off, off)), ['critical: No node accepts traffic for web'])
   t.same(titles(sim, nodes([], off)), [])
-  const results = (problem: string) => [{}, nodes(off), nodes([])].map((facts) => follow(sim, problem)(facts).split(':')[0])
+  const results = (problem: string) => [{}, nodes(off), nodes([])].map((context) => follow(sim, problem)(context).split(':')[0])
   t.same(results(`ports/${id}/http`), ['unknown', 'closed', 'recovered'])
   t.same(results(`reach/${sim.id}`), ['unknown', 'unknown', 'recovered'])
 })
@@ -302,14 +302,15 @@ t.test('a move or a copy has recovered only when one is done', async (t) => {
 
 t.test('the status has no tick while nodes do not report', async (t) => {
   const sim = web().run(10_000)
-  const lines = (more: Partial<Facts>) =>
-    problemLines({ items: [], omitted: 0, stale: false, unchecked: findUnchecked(factsOf(sim, more), []) }, 0)
+  const lines = (more: Partial<ProblemContext>) =>
+    problemLines({ items: [], omitted: 0, stale: false, unchecked: findUnchecked(problemContextOf(sim, more), []) }, 0)
   t.same(lines(loaded({ closedPorts: [] })), ['problems ✔ none'])
   t.same(lines(loaded({})), ['problems none found', '? not checked because reports are missing: the ports of n1, n2, n3'])
 })
 
 t.test("a controller's problem ends only when a leader's controller has succeeded", async (t) => {
-  const endWith = (controllers: Facts['controllers']) => features.endings.keeper({ controllers } as Facts, 'level').is
+  const endWith = (controllers: ProblemContext['controllers']) =>
+    features.endings.keeper({ controllers } as ProblemContext, 'level').is
   const only = (name: string, isWell: boolean) => [{ name, isWell, lastingError: undefined }]
   t.equal(endWith(undefined), 'unknown', 'a follower')
   t.equal(endWith(only('level', false)), 'unknown', 'a new leader')
@@ -321,15 +322,15 @@ t.test("a controller's problem ends only when a leader's controller has succeede
 t.test('an overloaded node is listed instead of its disk and its firewall', async (t) => {
   const sim = web()
   const id = sim.node('m2', { role: 'manager' })
-  const symptoms = (sustainedLagMs: number, syncMs = 600): Partial<Facts> => ({
+  const symptoms = (sustainedLagMs: number, syncMs = 600): Partial<ProblemContext> => ({
     load: (node) => (node === id ? loaded({ sustainedLagMs, syncMs, datagrams: false }).load() : undefined),
     dialOf: (to) => (to === id ? { from: sim.named('n1').id, to, address: '', fault: 'no answer' } : undefined),
   })
-  const listAfter = (ms: number, more: Partial<Facts>) => {
+  const listAfter = (ms: number, more: Partial<ProblemContext>) => {
     const open = new OpenProblems(features.endings)
-    const check = (facts: Facts) => listFor(open.update(facts, findAll(facts)), { seesCluster: true })
-    check(factsOf(sim, more))
-    return check(factsOf(sim.run(ms), more)).filter(({ kind }) => kind === 'host')
+    const check = (context: ProblemContext) => listFor(open.update(context, findAll(context)), { seesCluster: true })
+    check(problemContextOf(sim, more))
+    return check(problemContextOf(sim.run(ms), more)).filter(({ kind }) => kind === 'host')
   }
   t.match(listAfter(30_000, symptoms(200)), { length: 1, 0: { id: `lag/${id}`, severity: 'critical', detail: /lags by 200 ms/ } })
   t.match(listAfter(120_000, symptoms(40, 120)), { length: 1, 0: { id: `lag/${id}`, severity: 'warning' } })

@@ -2,7 +2,7 @@ import t from 'tap'
 import { recordFailovers } from '../../../lib/features/problems/failovers.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
-import { factsOf, findAll } from './facts.js'
+import { findAll, problemContextOf } from './problem-context.js'
 
 /** Starts a manager six times, and takes it through these roles to the leadership. */
 function afterSixElections(roles: string, level = 7): BenchCluster {
@@ -22,7 +22,7 @@ function afterSixElections(roles: string, level = 7): BenchCluster {
 }
 
 const isListed = (cluster: BenchCluster, laterMs = 0) =>
-  findAll(factsOf(cluster, { nowMs: cluster.nowMs + laterMs })).some(({ id }) => id === 'elections')
+  findAll(problemContextOf(cluster, { nowMs: cluster.nowMs + laterMs })).some(({ id }) => id === 'elections')
 
 t.test('only elections after the loss of a leader count, for an hour', async (t) => {
   const failover = 'follower pre-candidate candidate leader'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Facts } from '../../../lib/control/manager/problem-facts.js'
+import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { type Audience, dated, listFor } from '../../../lib/features/problems/list.js'
 import type { Run } from '../../../lib/model/apps/lease.js'
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
@@ -7,10 +7,14 @@ import { type BenchCluster, specOf } from '../../control/orchestrator/bench-clus
 import { JobCluster } from '../../control/orchestrator/job-cluster.js'
 import { RolloutSimulation } from '../../control/orchestrator/rollout/simulation.js'
 import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
-import { factsOf, findAll } from './facts.js'
+import { findAll, problemContextOf } from './problem-context.js'
 
-function listOf(cluster: BenchCluster, more?: Partial<Facts>, audience: Audience = { seesCluster: true }): readonly Problem[] {
-  return listFor(dated(findAll(factsOf(cluster, more)), new Map(), cluster.nowMs).problems, audience)
+function listOf(
+  cluster: BenchCluster,
+  more?: Partial<ProblemContext>,
+  audience: Audience = { seesCluster: true },
+): readonly Problem[] {
+  return listFor(dated(findAll(problemContextOf(cluster, more)), new Map(), cluster.nowMs).problems, audience)
 }
 
 const titlesOf = (...args: Parameters<typeof listOf>) => listOf(...args).map(({ severity, title }) => `${severity}: ${title}`)
@@ -38,7 +42,7 @@ t.test('a crash loop is one entry with one id and one beginning, also in the mom
   let before: ReadonlyMap<string, number> = new Map()
   const seen = new Set<string>()
   for (let step = 0; step < 400; step++) {
-    const { problems, sinceMs } = dated(findAll(factsOf(sim.run(1_000))), before, sim.nowMs)
+    const { problems, sinceMs } = dated(findAll(problemContextOf(sim.run(1_000))), before, sim.nowMs)
     before = sinceMs
     seen.add(JSON.stringify(listFor(problems, { seesCluster: true }).map(({ id, severity, since }) => [id, severity, since])))
   }
@@ -107,7 +111,7 @@ t.test('a drained worker may be down', async (t) => {
 t.test('a lost quorum comes first, names the silent managers, and marks what may be old', async (t) => {
   const sim = web(1, 'missing')
   for (const name of ['m1', 'm2', 'm3']) sim.node(name, { role: 'manager' })
-  const isSilent: Facts['isSilent'] = ({ name }) => ['m2', 'm3'].includes(name)
+  const isSilent: ProblemContext['isSilent'] = ({ name }) => ['m2', 'm3'].includes(name)
   const lost = { leaderlessSinceMs: 5, quorum: { voters: 3, reachable: 1 }, isSilent }
   const [quorum, tasks, ...rest] = listOf(sim, lost).filter(({ kind }) => kind !== 'releases')
   t.match(quorum, { title: 'm1 is cut off and reaches no quorum: m2, m3 do not respond', since: new Date(5), stale: undefined })
@@ -137,8 +141,8 @@ t.test('a failed rollout holds its failing tasks, and an old rollback hides noth
 t.test('a service that waits for a failing dependency is part of that entry', async (t) => {
   const sim = web(1, 'missing')
   const id = sim.service('front', { dependsOn: ['web'] })
-  const { sinceMs } = dated(findAll(factsOf(sim)), new Map(), sim.nowMs)
-  const { problems } = dated(findAll(factsOf(sim.run(5_000))), sinceMs, sim.nowMs)
+  const { sinceMs } = dated(findAll(problemContextOf(sim)), new Map(), sim.nowMs)
+  const { problems } = dated(findAll(problemContextOf(sim.run(5_000))), sinceMs, sim.nowMs)
   t.same(
     listFor(problems, { seesCluster: true }).map(({ service, affects }) => [service, affects]),
     [[sim.id, [id]]],
@@ -219,7 +223,7 @@ t.test('hosts, certificates, copies, autoscalers and the webhook are listed, the
     ...counts,
   } as const
   tables.write({ kind: 'transfer', key: 'c', record: { ...copy, phase: 'failed', reason: 'no other node' } })
-  const facts: Partial<Facts> = {
+  const context: Partial<ProblemContext> = {
     load: (id) =>
       id === node ? { cpu: 0, memoryFreeBytes: 0, lagMs: 0, diskFreeBytes: 2 ** 20, clockAheadMs: 20_000 } : undefined,
     certificates: [
@@ -227,7 +231,7 @@ t.test('hosts, certificates, copies, autoscalers and the webhook are listed, the
     ],
     webhookFailure: 'the receiver responded with 500',
   }
-  t.same(titlesOf(sim, facts), [
+  t.same(titlesOf(sim, context), [
     'critical: The certificate for a.test has expired',
     'critical: The disk of n1 has little free space',
     'warning: web needs more replicas than its maximum',
@@ -277,11 +281,11 @@ t.test('the slots that a look reads do not grow with the tasks', async (t) => {
   cluster.apply({ op: 'tasks.create', service: id, specVersion: 1, slotFrom: 1, slotTo: 20_000, desired: 'running' })
   cluster.nowMs += 10_000
   let reads = 0
-  const tasksOfSlot: Facts['view']['tasksOfSlot'] = (...slot) => {
+  const tasksOfSlot: ProblemContext['view']['tasksOfSlot'] = (...slot) => {
     reads++
     return cluster.tables.tasksOfSlot(...slot)
   }
-  const view = new Proxy({} as Facts['view'], {
+  const view = new Proxy({} as ProblemContext['view'], {
     get: (_, name) => (name === 'tasksOfSlot' ? tasksOfSlot : Reflect.get(cluster.tables, name)),
   })
   t.same(titlesOf(cluster, { view }), ['critical: many runs 0 of 20000 tasks'])

@@ -1,19 +1,19 @@
 import t from 'tap'
-import type { Facts } from '../../../lib/control/manager/problem-facts.js'
+import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { endOfExpiringKey, findExpiringKeys } from '../../../lib/features/problems/of-keys.js'
 
 const [day, wallMs] = [86_400_000, Date.UTC(2030, 0, 1)]
 
-function factsOf(lifeDays: number, leftDays: number, idleDays: number): Facts {
+function problemContextOf(lifeDays: number, leftDays: number, idleDays: number): ProblemContext {
   const expiresAtMs = wallMs + leftDays * day
   const times = { createdAtMs: expiresAtMs - lifeDays * day, expiresAtMs, usedAtMs: wallMs - idleDays * day }
   const key = { id: 'k1', name: 'app', role: 'coordinator', namespace: 'shop', ...times }
-  return { wallMs, view: { accessKeys: () => [key], accessKey: () => key } } as unknown as Facts
+  return { wallMs, view: { accessKeys: () => [key], accessKey: () => key } } as unknown as ProblemContext
 }
 
 t.test('a key is listed in its last week, if it is in use and was meant to last', async (t) => {
   t.match(
-    [...findExpiringKeys(factsOf(90, 6, 0))],
+    [...findExpiringKeys(problemContextOf(90, 6, 0))],
     [{ id: 'accessKey/k1', scope: 'shop', title: /key shop\/app .*6 days/, remedy: /access revoke app --namespace shop/ }],
   )
   for (const [life, left, idle] of [
@@ -23,6 +23,6 @@ t.test('a key is listed in its last week, if it is in use and was meant to last'
     [1, 0.5, 0],
     [90, -1, 1],
   ] as const)
-    t.same([...findExpiringKeys(factsOf(life, left, idle))], [], `${life} ${left} ${idle}`)
-  t.same(endOfExpiringKey(factsOf(90, -1, 1), 'k1'), { is: 'closed', reason: 'the key has expired' })
+    t.same([...findExpiringKeys(problemContextOf(life, left, idle))], [], `${life} ${left} ${idle}`)
+  t.same(endOfExpiringKey(problemContextOf(90, -1, 1), 'k1'), { is: 'closed', reason: 'the key has expired' })
 })

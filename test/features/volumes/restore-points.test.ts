@@ -13,7 +13,7 @@ import type { Op } from '../../../lib/protocol/store/command.js'
 import { restorePointsOf } from '../../../lib/protocol/store/resources/backup/restore-points.js'
 import { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
 import { mounting } from '../../scheduler/data-cluster.js'
-import { factsOf, findAll } from '../problems/facts.js'
+import { findAll, problemContextOf } from '../problems/problem-context.js'
 
 const gib = 2 ** 30
 const { signal } = new AbortController()
@@ -68,7 +68,7 @@ function site({ level = 7, keep = 24 } = {}) {
       },
     }) as never
   const ids = (name = 'rows') => restorePointsOf(tables, name).map(({ id }) => id)
-  const problems = (topic: string) => findAll(factsOf(cluster)).filter(({ id }) => id.startsWith(`${topic}/`))
+  const problems = (topic: string) => findAll(problemContextOf(cluster)).filter(({ id }) => id.startsWith(`${topic}/`))
   return { cluster, tables, db, home, third, begin, snapshot, backUp, depsWith, ids, problems }
 }
 

@@ -1,6 +1,6 @@
 /** What the leader makes of the sizes that nodes report. */
 import t from 'tap'
-import type { Facts } from '../../../lib/control/manager/problem-facts.js'
+import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { findUnmeasured } from '../../../lib/features/volumes/disks/problems.js'
 import { measuredOps } from '../../../lib/features/volumes/disks/sizes.js'
 import { taskId } from '../../../lib/model/tasks/task.js'
@@ -58,7 +58,7 @@ t.test('the quota needs level 6', async (t) => {
 
 t.test('data that a quota cannot count is a problem', async (t) => {
   const { cluster, a, report, bind } = site()
-  const titles = () => Array.from(findUnmeasured({ view: cluster.tables } as unknown as Facts), ({ title }) => title)
+  const titles = () => Array.from(findUnmeasured({ view: cluster.tables } as unknown as ProblemContext), ({ title }) => title)
   const name = `${scope}rows`
   bind(name, a)
   t.same(titles(), [])

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Engines } from '../../../lib/control/manager/engines/engines.js'
-import { hasLostItsSlot } from '../../../lib/features/volumes/slots/facts.js'
+import { hasLostItsSlot } from '../../../lib/features/volumes/slots/volume-use.js'
 import { chooseCopies } from '../../../lib/features/volumes/transfers/adopt.js'
 import { imageVolumeWarning } from '../../../lib/features/volumes/transfers/foresee.js'
 import { homesNote } from '../../../lib/features/volumes/transfers/homes-note.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Facts } from '../../../lib/features/problems/doctor/findings.js'
+import type { DoctorContext } from '../../../lib/features/problems/doctor/findings.js'
 import { findSafety } from '../../../lib/features/problems/doctor/safety.js'
 import { limits } from '../../../lib/model/nodes/host-measures.js'
 import type { Check, Finding } from '../../../lib/protocol/contract/insight/doctor.js'
@@ -29,7 +29,7 @@ const w1 = nodeOf('w1', { role: 'worker', raft: undefined })
 const firstRelease = { ...fakeNode('old').description, software: { version: '0.1.0', level: 1 } } as Node['description']
 const busyOnly: NodeLoad = { cpu: 0.1, memoryFreeBytes: 1e9, lagMs: 1 }
 
-function factsWith(nodes: readonly Node[], more: Partial<Facts> = {}, reachable = 3, voters = 3): Facts {
+function contextWith(nodes: readonly Node[], more: Partial<DoctorContext> = {}, reachable = 3, voters = 3): DoctorContext {
   const state = fakeState()
   const quorum = { voters, reachable, mayLose: 0 }
   const { authority } = state
@@ -63,123 +63,141 @@ const withLoad = (node: Node, load: Partial<NodeLoad>): Node => ({ ...node, load
 const down = { state: 'down', load: undefined } as const
 
 t.test('findings are classified as fine, watch or stop', async (t) => {
-  type Row = readonly [what: string, facts: Facts, check: Check, state: Finding['state'], message: RegExp]
+  type Row = readonly [what: string, context: DoctorContext, check: Check, state: Finding['state'], message: RegExp]
   const rows: readonly Row[] = [
-    ['three managers', factsWith(all), 'quorum', 'fine', /^3 of 3 managers respond, and 2 are needed$/],
-    ['one server, as it is', factsWith([m1], { isHealthCheck: true }, 1, 1), 'quorum', 'fine', /^1 of 1/],
+    ['three managers', contextWith(all), 'quorum', 'fine', /^3 of 3 managers respond, and 2 are needed$/],
+    ['one server, as it is', contextWith([m1], { isHealthCheck: true }, 1, 1), 'quorum', 'fine', /^1 of 1/],
     [
       'two of three, as they are',
-      factsWith([m1, m2, { ...m3, ...down }], { isHealthCheck: true }, 2),
+      contextWith([m1, m2, { ...m3, ...down }], { isHealthCheck: true }, 2),
       'quorum',
       'fine',
       /^2 of 3/,
     ],
-    ['one of three, as it is', factsWith(all, { isHealthCheck: true }, 1), 'quorum', 'stop', /^1 of 3/],
-    ['one is away', factsWith([m1, m2, { ...m3, ...down }], {}, 2), 'quorum', 'stop', /^2 of 3 .* bring back m3$/],
-    ['the one that is away is to stop', factsWith([m1, m2, { ...m3, ...down }], { next: m3.id }, 2), 'quorum', 'fine', /2 of 3/],
-    ['another one is to stop', factsWith([m1, m2, { ...m3, ...down }], { next: m2.id }, 2), 'quorum', 'stop', /bring back m3/],
-    ['a worker is to stop', factsWith([m1, w1], { next: w1.id }, 1, 1), 'quorum', 'fine', /1 of 1/],
-    ['the only manager is to stop', factsWith([m1, w1], {}, 1, 1), 'quorum', 'stop', /promote nodes until three managers vote/],
+    ['one of three, as it is', contextWith(all, { isHealthCheck: true }, 1), 'quorum', 'stop', /^1 of 3/],
+    ['one is away', contextWith([m1, m2, { ...m3, ...down }], {}, 2), 'quorum', 'stop', /^2 of 3 .* bring back m3$/],
+    [
+      'the one that is away is to stop',
+      contextWith([m1, m2, { ...m3, ...down }], { next: m3.id }, 2),
+      'quorum',
+      'fine',
+      /2 of 3/,
+    ],
+    ['another one is to stop', contextWith([m1, m2, { ...m3, ...down }], { next: m2.id }, 2), 'quorum', 'stop', /bring back m3/],
+    ['a worker is to stop', contextWith([m1, w1], { next: w1.id }, 1, 1), 'quorum', 'fine', /1 of 1/],
+    ['the only manager is to stop', contextWith([m1, w1], {}, 1, 1), 'quorum', 'stop', /promote nodes until three managers vote/],
     [
       'one is still learning',
-      factsWith([m1, m2, { ...m3, raft: 'learner' }], {}, 2, 2),
+      contextWith([m1, m2, { ...m3, raft: 'learner' }], {}, 2, 2),
       'quorum',
       'stop',
       /wait until m3 may vote/,
     ],
-    ['a learner is away', factsWith([m1, m2, { ...m3, ...down, raft: 'learner' }], {}, 2, 2), 'quorum', 'stop', /bring back m3/],
-    ['no quorum', factsWith(all, { isStale: true, next: w1.id }, 1), 'quorum', 'stop', /1 of 3/],
-    ['all are ready', factsWith(all), 'nodes', 'fine', /^4 of 4 are ready$/],
-    ['a worker is down', factsWith([m1, m2, m3, { ...w1, ...down }]), 'nodes', 'watch', /w1 is down: start/],
-    ['one just came', factsWith([m1, m2, m3, { ...w1, load: undefined }]), 'nodes', 'watch', /w1 is yet to report: try again/],
+    [
+      'a learner is away',
+      contextWith([m1, m2, { ...m3, ...down, raft: 'learner' }], {}, 2, 2),
+      'quorum',
+      'stop',
+      /bring back m3/,
+    ],
+    ['no quorum', contextWith(all, { isStale: true, next: w1.id }, 1), 'quorum', 'stop', /1 of 3/],
+    ['all are ready', contextWith(all), 'nodes', 'fine', /^4 of 4 are ready$/],
+    ['a worker is down', contextWith([m1, m2, m3, { ...w1, ...down }]), 'nodes', 'watch', /w1 is down: start/],
+    ['one just came', contextWith([m1, m2, m3, { ...w1, load: undefined }]), 'nodes', 'watch', /w1 is yet to report: try again/],
     [
       'one of release 0.1.0',
-      factsWith([m1, m2, m3, { ...w1, description: firstRelease, load: busyOnly }]),
+      contextWith([m1, m2, m3, { ...w1, description: firstRelease, load: busyOnly }]),
       'nodes',
       'watch',
       /w1 is on a release .* manually/,
     ],
-    ['one release', factsWith(all), 'releases', 'fine', /^all run 0.2.0, level 2$/],
+    ['one release', contextWith(all), 'releases', 'fine', /^all run 0.2.0, level 2$/],
     [
       'two releases',
-      factsWith([m3, { ...m2, description: firstRelease }, m1]),
+      contextWith([m3, { ...m2, description: firstRelease }, m1]),
       'releases',
       'watch',
       /^0.1.0 on m2, 0.2.0 on m1, m3: upgrade the older ones too/,
     ],
     [
       'the level is held',
-      factsWith([{ ...m1, labels: { 'skein.hold-level': '1' } }], { status: { ...fakeState().status, level: 1 } }),
+      contextWith([{ ...m1, labels: { 'skein.hold-level': '1' } }], { status: { ...fakeState().status, level: 1 } }),
       'releases',
       'watch',
       /level 1 is held: skein level release/,
     ],
-    ['certificates are young', factsWith(all), 'certificates', 'fine', /^the first expires in 60 days$/],
+    ['certificates are young', contextWith(all), 'certificates', 'fine', /^the first expires in 60 days$/],
     [
       'one is not renewed',
-      factsWith([withLoad(m1, { certificateEnds: new Date(epochMs + 1.5 * dayMs) }), m2]),
+      contextWith([withLoad(m1, { certificateEnds: new Date(epochMs + 1.5 * dayMs) }), m2]),
       'certificates',
       'watch',
       /m1 has one for 36 h: see why/,
     ],
     [
       'one ends tonight',
-      factsWith([withLoad(m1, { certificateEnds: new Date(epochMs + dayMs / 4) }), m2]),
+      contextWith([withLoad(m1, { certificateEnds: new Date(epochMs + dayMs / 4) }), m2]),
       'certificates',
       'stop',
       /m1 has one for 6 h/,
     ],
-    ['one ended', factsWith([withLoad(m1, { certificateEnds: new Date(0) })]), 'certificates', 'stop', /m1 has one that ended/],
+    ['one ended', contextWith([withLoad(m1, { certificateEnds: new Date(0) })]), 'certificates', 'stop', /m1 has one that ended/],
     [
       'the root is being replaced',
-      factsWith(all, { authority: { roots: [], waitingFor: [w1.id] } }),
+      contextWith(all, { authority: { roots: [], waitingFor: [w1.id] } }),
       'certificates',
       'watch',
       /w1 must renew for a new root: wait/,
     ],
-    ['clocks agree', factsWith(all), 'clocks', 'fine', /^within 20 ms of the leader's$/],
+    ['clocks agree', contextWith(all), 'clocks', 'fine', /^within 20 ms of the leader's$/],
     [
       'one is behind',
-      factsWith([m1, withLoad(m2, { clockAheadMs: -15_000 })]),
+      contextWith([m1, withLoad(m2, { clockAheadMs: -15_000 })]),
       'clocks',
       'watch',
       /m2 is 15 s behind: have it set/,
     ],
-    ['one is hours ahead', factsWith([m1, withLoad(m2, { clockAheadMs: 3 * 3_600_000 })]), 'clocks', 'stop', /m2 is 3 h ahead/],
+    ['one is hours ahead', contextWith([m1, withLoad(m2, { clockAheadMs: 3 * 3_600_000 })]), 'clocks', 'stop', /m2 is 3 h ahead/],
     [
       'one is not known yet',
-      factsWith([m1, { ...m2, load: { ...busyOnly, certificateEnds: new Date(epochMs + 60 * dayMs) } }]),
+      contextWith([m1, { ...m2, load: { ...busyOnly, certificateEnds: new Date(epochMs + 60 * dayMs) } }]),
       'clocks',
       'watch',
       /not compared yet with m2: try again/,
     ],
-    ['the log is fast', factsWith(all), 'log', 'fine', /within 3 ms$/],
-    ['a slow disk', factsWith([m1, withLoad(m2, { syncMs: 100 })]), 'log', 'watch', /m2 takes 100 ms to write and sync/],
-    ['too slow to elect', factsWith([m1, withLoad(m2, { syncMs: 1_500 })]), 'log', 'stop', /m2 takes 2 s/],
-    ['datagrams pass', factsWith(all), 'datagrams', 'fine', /^they pass$/],
+    ['the log is fast', contextWith(all), 'log', 'fine', /within 3 ms$/],
+    ['a slow disk', contextWith([m1, withLoad(m2, { syncMs: 100 })]), 'log', 'watch', /m2 takes 100 ms to write and sync/],
+    ['too slow to elect', contextWith([m1, withLoad(m2, { syncMs: 1_500 })]), 'log', 'stop', /m2 takes 2 s/],
+    ['datagrams pass', contextWith(all), 'datagrams', 'fine', /^they pass$/],
     [
       'they are blocked',
-      factsWith([m1, withLoad(w1, { datagrams: false })]),
+      contextWith([m1, withLoad(w1, { datagrams: false })]),
       'datagrams',
       'watch',
       /blocked at w1: open UDP port 7946/,
     ],
-    ['nobody says whether they pass', factsWith([{ ...m1, load: busyOnly }]), 'datagrams', 'watch', /not known of any node/],
-    ['room on all disks', factsWith(all), 'disks', 'fine', /^at least 50 GiB free$/],
+    ['nobody says whether they pass', contextWith([{ ...m1, load: busyOnly }]), 'datagrams', 'watch', /not known of any node/],
+    ['room on all disks', contextWith(all), 'disks', 'fine', /^at least 50 GiB free$/],
     [
       'little room',
-      factsWith([m1, withLoad(m2, { diskFreeBytes: 1_000 * mebibyte })]),
+      contextWith([m1, withLoad(m2, { diskFreeBytes: 1_000 * mebibyte })]),
       'disks',
       'watch',
       /m2 has 1000 MiB free: free disk space/,
     ],
-    ['no room', factsWith([m1, withLoad(m2, { diskFreeBytes: 90 * mebibyte })]), 'disks', 'stop', /m2 has 90 MiB free/],
-    ['no room at a worker', factsWith([m1, withLoad(w1, { diskFreeBytes: 0 })]), 'disks', 'watch', /w1 has 0 B free/],
-    ['the same, and it is to stop', factsWith([m1, withLoad(w1, { diskFreeBytes: 0 })], { next: w1.id }), 'disks', 'stop', /w1/],
-    ['nobody says', factsWith([{ ...m1, load: busyOnly }]), 'disks', 'watch', /not known of any node/],
+    ['no room', contextWith([m1, withLoad(m2, { diskFreeBytes: 90 * mebibyte })]), 'disks', 'stop', /m2 has 90 MiB free/],
+    ['no room at a worker', contextWith([m1, withLoad(w1, { diskFreeBytes: 0 })]), 'disks', 'watch', /w1 has 0 B free/],
+    [
+      'the same, and it is to stop',
+      contextWith([m1, withLoad(w1, { diskFreeBytes: 0 })], { next: w1.id }),
+      'disks',
+      'stop',
+      /w1/,
+    ],
+    ['nobody says', contextWith([{ ...m1, load: busyOnly }]), 'disks', 'watch', /not known of any node/],
   ]
-  for (const [what, facts, check, state, message] of rows) {
-    const found = findSafety(facts).find((finding) => finding.check === check) as Finding
+  for (const [what, context, check, state, message] of rows) {
+    const found = findSafety(context).find((finding) => finding.check === check) as Finding
     t.equal(found.state, state, `${what}: ${found.text}`)
     t.match([found.text, found.remedy].filter(Boolean).join(': '), message, what)
   }
@@ -193,14 +211,14 @@ t.test('the thresholds match what the cluster tolerates', async (t) => {
 
 t.test('many nodes with the same trouble are counted, the worst is named first', async (t) => {
   const many = Array.from({ length: 8 }, (_, at) => withLoad(nodeOf(`m${at}`), { diskFreeBytes: (9 - at) * mebibyte }))
-  const found = findSafety(factsWith(many)).find(({ check }) => check === 'disks')
+  const found = findSafety(contextWith(many)).find(({ check }) => check === 'disks')
   t.match(found?.text, /^m7 has 2 MiB free, .* and 3 more$/)
 })
 
 function depsOf(nodes: readonly Node[], reachable = 3): FakeDeps {
   const deps = fakeDeps()
   deps.state.nodes = [...nodes]
-  deps.state.status = factsWith(nodes, {}, reachable).status
+  deps.state.status = contextWith(nodes, {}, reachable).status
   deps.state.dials = dialsAmong(nodes)
   return deps
 }
@@ -263,7 +281,7 @@ t.test('doctor judges by who can dial whom, and gives no tick to what it has not
   const older = { why: 'older', remedy: 'upgrade', isLasting: true }
   const silent = [m1, m2, m3, { ...w1, load: undefined }]
   const behindNat = [m1, m2, m3, withLoad(w1, { datagrams: false })]
-  const rows: readonly (readonly [Partial<Facts>, Check, string, RegExp])[] = [
+  const rows: readonly (readonly [Partial<DoctorContext>, Check, string, RegExp])[] = [
     [{ dials: apart }, 'quorum', 'stop', /m2 and m3 cannot dial each other: open port 7946/],
     [{ dials: apart, next: m1.id }, 'quorum', 'stop', /m2 and m3/],
     [{ dials: apart, next: m2.id }, 'quorum', 'fine', /3 of 3/],
@@ -293,7 +311,7 @@ t.test('doctor judges by who can dial whom, and gives no tick to what it has not
     [{ isStale: true }, 'nodes', 'watch unknown', /without a leader/],
   ]
   for (const [more, check, state, message] of rows) {
-    const found = findSafety(factsWith(all, more)).find((finding) => finding.check === check) as Finding
+    const found = findSafety(contextWith(all, more)).find((finding) => finding.check === check) as Finding
     t.equal(`${found.state}${found.unknown ? ' unknown' : ''}`, state, found.text)
     t.match(`${found.text}: ${found.remedy}`, message)
   }
@@ -321,7 +339,7 @@ t.test('doctor blames the load of a lagging node, not its disk or firewall, and 
 })
 
 t.test('during an election, doctor does not ask to bring back managers that answer', async (t) => {
-  t.match(findSafety(factsWith(all, { isStale: true }))[0], {
+  t.match(findSafety(contextWith(all, { isStale: true }))[0], {
     state: 'stop',
     text: /^3 of 3/,
     remedy: /^no leader is elected yet/,

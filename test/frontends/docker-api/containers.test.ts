@@ -149,10 +149,10 @@ t.test('the events between two states of a task', async (t) => {
 })
 
 t.test('containers follow Docker’s definition', needsDefinition, async (t) => {
-  const [facts, sent] = [{ address: undefined, networks }, (value: unknown) => JSON.parse(JSON.stringify(value))]
+  const [info, sent] = [{ address: undefined, networks }, (value: unknown) => JSON.parse(JSON.stringify(value))]
   const found = all.flatMap((each) => [
-    ...departuresFrom('ContainerSummary', sent(summaryOf(each, facts, 0))),
-    ...departuresFrom('ContainerInspectResponse', sent(detailsOf(each, facts))),
+    ...departuresFrom('ContainerSummary', sent(summaryOf(each, info, 0))),
+    ...departuresFrom('ContainerInspectResponse', sent(detailsOf(each, info))),
   ])
   t.same(found, [])
 })

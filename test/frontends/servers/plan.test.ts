@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import type { Situation } from '../../../lib/frontends/servers/draft.js'
 import { missingRules } from '../../../lib/frontends/servers/firewall.js'
-import type { Facts } from '../../../lib/frontends/servers/inspect.js'
+import type { ServerInfo } from '../../../lib/frontends/servers/inspect.js'
 import { prepareDirectory } from '../../../lib/frontends/servers/install.js'
 import { planServers } from '../../../lib/frontends/servers/plan.js'
 import { findRecord, guessNode, recordsOf, withTargets } from '../../../lib/frontends/servers/records.js'
@@ -10,16 +10,16 @@ import { obstaclesOf, type Removal, removalPlan, warningsOf } from '../../../lib
 import { checkSettings, flagValue, letsEncrypt } from '../../../lib/frontends/servers/settings.js'
 import { paths } from '../../../lib/frontends/servers/unit.js'
 import type { Node } from '../../../lib/index.js'
-import { bare, build, done, situationOf } from './facts.js'
+import { bare, build, done, situationOf } from './server-info.js'
 
-const plan = (servers: readonly Facts[], more?: Partial<Situation>) => planServers(situationOf(servers, more))
-const added = (servers: readonly Facts[], more?: Partial<Situation>) => plan(servers, more).works.map(done)
+const plan = (servers: readonly ServerInfo[], more?: Partial<Situation>) => planServers(situationOf(servers, more))
+const added = (servers: readonly ServerInfo[], more?: Partial<Situation>) => plan(servers, more).works.map(done)
 const several = (count: number) => Array.from({ length: count }, (_, at) => bare(at + 1))
-const managersOf = (servers: readonly Facts[]) => servers.filter(({ identity }) => identity?.role === 'manager').length
+const managersOf = (servers: readonly ServerInfo[]) => servers.filter(({ identity }) => identity?.role === 'manager').length
 const email = { settings: { flags: { 'acme-email': 'a@example.com' } } }
 
 t.test('three or more servers give three managers, at once or one at a time', async (t) => {
-  let grown: readonly Facts[] = []
+  let grown: readonly ServerInfo[] = []
   for (const [at, managers] of [1, 1, 3, 3, 3].entries()) {
     grown = added([...grown, bare(at + 1)])
     t.strictSame([managersOf(added(several(at + 1))), managersOf(grown)], [managers, managers], `${at + 1} servers`)
@@ -27,9 +27,9 @@ t.test('three or more servers give three managers, at once or one at a time', as
 })
 
 t.test('each obstacle has its reason', async (t) => {
-  const [member] = added([bare(1)]) as [Facts]
+  const [member] = added([bare(1)]) as [ServerInfo]
   const listener = (port: number, isTcp = true) => ({ listeners: [{ port, isTcp, program: 'nginx' }] })
-  const cases: readonly (readonly [Partial<Facts>, string, Partial<Situation>?])[] = [
+  const cases: readonly (readonly [Partial<ServerInfo>, string, Partial<Situation>?])[] = [
     [{}, ''],
     [{ platform: 'Linux aarch64' }, ''],
     [{ platform: 'Linux riscv64' }, 'system'],
@@ -49,9 +49,9 @@ t.test('each obstacle has its reason', async (t) => {
     [{ addresses: [] }, 'address'],
     [{ identity: { cluster: 'c2', node: 'x', name: 'x', role: 'worker', address: '' } }, 'other-cluster'],
   ]
-  for (const [facts, reason, more] of cases) {
-    const { problems } = plan([member, bare(2, facts)], more)
-    t.equal(problems.map(({ detail }) => detail.reason).join(), reason, JSON.stringify(facts))
+  for (const [info, reason, more] of cases) {
+    const { problems } = plan([member, bare(2, info)], more)
+    t.equal(problems.map(({ detail }) => detail.reason).join(), reason, JSON.stringify(info))
   }
 })
 
@@ -68,7 +68,7 @@ t.test("an email address leads to Let's Encrypt, and the plan names its terms", 
 
 t.test('no server gets settings of ACME without acme-client', async (t) => {
   const without = { build: { ...build, acme: undefined } }
-  const lacking = (servers: readonly Facts[], more = {}) =>
+  const lacking = (servers: readonly ServerInfo[], more = {}) =>
     plan(servers, { ...without, ...more }).problems.map(({ detail }) => detail.target)
   t.strictSame(lacking([bare(1)]), [])
   t.strictSame(lacking([bare(1)], email), ['admin@h1'])
@@ -78,9 +78,9 @@ t.test('no server gets settings of ACME without acme-client', async (t) => {
 })
 
 t.test('an interrupted run goes on', async (t) => {
-  const [first, second] = added(several(2)) as [Facts, Facts]
-  const starts = (...servers: Facts[]) => plan(servers).works.map(({ start }) => start)
-  const stopped = (facts: Facts) => ({ ...facts, unit: facts.unit && { ...facts.unit, isActive: false } })
+  const [first, second] = added(several(2)) as [ServerInfo, ServerInfo]
+  const starts = (...servers: ServerInfo[]) => plan(servers).works.map(({ start }) => start)
+  const stopped = (info: ServerInfo) => ({ ...info, unit: info.unit && { ...info.unit, isActive: false } })
   t.strictSame(starts({ ...stopped(first), identity: undefined }, bare(2)), ['found', 'join'])
   t.strictSame(starts(stopped(first), { ...stopped(second), identity: undefined }), ['resume', 'join'])
   t.strictSame(starts(first, { ...second, isRestartDue: true }), [undefined, 'restart'])
@@ -92,8 +92,8 @@ t.test('an interrupted run goes on', async (t) => {
 })
 
 t.test('a node that none of the servers runs is named, or forbids the plan', async (t) => {
-  const [h1, h2, h3, h4] = added(several(4)) as [Facts, Facts, Facts, Facts]
-  const partly = (servers: readonly Facts[], more = {}) => planServers({ ...situationOf([h1, h2, h3, h4], more), servers })
+  const [h1, h2, h3, h4] = added(several(4)) as [ServerInfo, ServerInfo, ServerInfo, ServerInfo]
+  const partly = (servers: readonly ServerInfo[], more = {}) => planServers({ ...situationOf([h1, h2, h3, h4], more), servers })
   t.match(partly([h1, h2, bare(3), h4]).problems, [{ message: /node h3 at 10.0.0.3:7470; .* skein server rm admin@h3$/ }])
   t.match(partly([h2, h3, h4], email).problems, [{ detail: { target: 'h1', reason: 'unlisted' } }])
   t.match(partly([h1, h2, h3], email), { problems: { length: 0 }, skipped: [/node h4 /] })
@@ -109,10 +109,10 @@ t.test('after a restore, a server joins under its old name', async (t) => {
 })
 
 t.test("a removed node's containers end before its directory is moved aside", async (t) => {
-  const [facts] = added([bare(1)]) as [Facts]
+  const [info] = added([bare(1)]) as [ServerInfo]
   const scriptsOf = async (asideAs: string | undefined) => {
     const scripts: string[] = []
-    await prepareDirectory({ facts, shell: { target: 'h1', run: async (script) => String(scripts.push(script)) } }, asideAs)
+    await prepareDirectory({ info, shell: { target: 'h1', run: async (script) => String(scripts.push(script)) } }, asideAs)
     return scripts.join()
   }
   t.match(await scriptsOf('/var/lib/skein.removed-x'), /skein down --dir \/var\/lib\/skein.* mv -T/s)
@@ -132,23 +132,23 @@ t.test('the node of a lost server is found by its short name or its address, unl
 })
 
 t.test('a dead server is one record, by its target or by its node', async (t) => {
-  const servers = added([bare(1), bare(2, { target: 'admin@10.0.0.2' }), bare(3, { target: 'prod' })]).map((facts) => ({ facts }))
-  const nodes = situationOf(servers.map(({ facts }) => facts)).cluster?.nodes as Node[]
+  const servers = added([bare(1), bare(2, { target: 'admin@10.0.0.2' }), bare(3, { target: 'prod' })]).map((info) => ({ info }))
+  const nodes = situationOf(servers.map(({ info }) => info)).cluster?.nodes as Node[]
   const context = withTargets({ connect: '' }, ['admin@h1', 'admin@10.0.0.2', 'prod'], servers)
   const records = recordsOf(context, servers.slice(0, 1), nodes)
   for (const ref of ['h3', 'prod']) t.match(findRecord(ref, records), { target: 'prod', node: { name: 'h3' } })
   const old = recordsOf({ targets: context.targets }, servers.slice(0, 1), nodes)
   t.strictSame([findRecord('h2', old)?.target, findRecord('h3', old)], ['admin@10.0.0.2', undefined], 'a context of 0.6.0')
-  const moved = servers.slice(2).map(({ facts }) => ({ facts: { ...facts, target: 'new' } }))
+  const moved = servers.slice(2).map(({ info }) => ({ info: { ...info, target: 'new' } }))
   t.equal(recordsOf(context, moved, nodes)[2]?.node, undefined, 'a stale target does not stand for a node that runs elsewhere')
   t.strictSame(withTargets(context, ['prod'], []).nodes, { prod: 'id-h3' })
 })
 
 t.test('the ufw rule for an old address goes, once every server is seen', async (t) => {
   const before = added([bare(1, { ufw: ['ufw allow from 10.9.9.9 to any port 7470'] }), bare(2), bare(3)])
-  const [h1, h2, h3] = before as [Facts, Facts, Facts]
+  const [h1, h2, h3] = before as [ServerInfo, ServerInfo, ServerInfo]
   const moved = { ...h3, addresses: ['10.0.0.33'], identity: h3.identity && { ...h3.identity, address: '10.0.0.33:7470' } }
-  const workOf = (...servers: Facts[]) => planServers({ ...situationOf(before), servers }).works[0]
+  const workOf = (...servers: ServerInfo[]) => planServers({ ...situationOf(before), servers }).works[0]
   t.strictSame(workOf(h1, h2, moved)?.rules, ['allow from 10.0.0.33 to any port 7470'])
   t.strictSame(workOf(h1, h2, moved)?.staleSources, ['10.0.0.3'])
   t.strictSame(workOf(h1, moved)?.staleSources, [])
@@ -172,11 +172,11 @@ t.test('settings arrive as they were given on every server, and a second plan is
   const property = fc.property(text, text, fc.integer({ min: 1, max: 4 }), fc.boolean(), (command, secret, count, hasUfw) => {
     const settings = { flags: { 'acme-directory': 'https://ca.example', 'acme-dns-command': command }, env: { TOKEN: secret } }
     const first = added(
-      several(count).map((facts) => ({ ...facts, ufw: hasUfw ? [] : undefined })),
+      several(count).map((info) => ({ ...info, ufw: hasUfw ? [] : undefined })),
       { settings },
     )
     const all = added([...first, bare(9)])
-    const isRight = ({ unit }: Facts) =>
+    const isRight = ({ unit }: ServerInfo) =>
       flagValue(unit?.expanded.flags ?? [], 'acme-dns-command') === command && unit?.expanded.env.TOKEN === secret
     return all.every(isRight) && plan(all, { settings }).servers.length + plan(all).servers.length === 0
   })
@@ -215,7 +215,7 @@ t.test("ufw gets only what it lacks, and the user's own rules decide", async (t)
 t.test('a removal refuses while data is bound, and replaces a manager', async (t) => {
   const servers = added(several(4))
   const nodes = (situationOf(servers).cluster?.nodes ?? []).map((node) => ({ ...node, availability: 'active', tasks: 0 }) as Node)
-  const leaver = { target: 'admin@h1', facts: servers[0], failure: undefined, node: nodes[0], isKnown: true }
+  const leaver = { target: 'admin@h1', info: servers[0], failure: undefined, node: nodes[0], isKnown: true }
   const base: Removal = {
     leavers: [leaver],
     cluster: 'c1',
@@ -226,7 +226,7 @@ t.test('a removal refuses while data is bound, and replaces a manager', async (t
     force: false,
   }
   const volumes = [{ name: 'db', namespace: 'shop', node: 'id-h1', copies: [] }]
-  const dead = [{ ...leaver, facts: undefined, failure: new Error('no route'), node: { ...nodes[0], state: 'down' } as Node }]
+  const dead = [{ ...leaver, info: undefined, failure: new Error('no route'), node: { ...nodes[0], state: 'down' } as Node }]
   const cases: readonly (readonly [Partial<Removal>, RegExp])[] = [
     [{}, /^$/],
     [{ volumes, force: true, purge: true }, /move it first: skein volume move db --to h2 --namespace shop$/],
@@ -237,7 +237,7 @@ t.test('a removal refuses while data is bound, and replaces a manager', async (t
     [{ leavers: dead, volumes, force: true }, /^$/],
     [{ cluster: undefined, purge: true }, /cannot be asked which data --purge would delete/],
     [{ cluster: undefined, purge: true, force: true }, /^$/],
-    [{ cluster: undefined, purge: true, leavers: [leaver, { ...leaver, facts: bare(2) }] }, /^$/],
+    [{ cluster: undefined, purge: true, leavers: [leaver, { ...leaver, info: bare(2) }] }, /^$/],
     [{ cluster: 'c2' }, /use that cluster's context/],
   ]
   for (const [more, message] of cases) t.match(obstaclesOf({ ...base, ...more }).join(), message)
@@ -260,7 +260,7 @@ t.test('a removal refuses while data is bound, and replaces a manager', async (t
     'LEAVE BEHIND the data of /srv/files@web.1',
     'LEAVE BEHIND the data of old',
   ])
-  const alias = { ...leaver, target: 'prod', facts: undefined, node: undefined }
+  const alias = { ...leaver, target: 'prod', info: undefined, node: undefined }
   const warnings = warningsOf({ ...base, leavers: [alias], staying: dead.map(({ node }) => node) })
   t.match(warnings[1], 'if it was prod, run skein node rm h1')
   t.match(removalPlan({ ...base, staying: nodes.slice(1, 3) }).notes, [/two managers are left/])

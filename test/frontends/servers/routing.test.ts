@@ -1,14 +1,14 @@
 import t from 'tap'
 import type { Situation } from '../../../lib/frontends/servers/draft.js'
 import { admittedSources, missingUdpRules } from '../../../lib/frontends/servers/firewall.js'
-import type { Facts } from '../../../lib/frontends/servers/inspect.js'
+import type { ServerInfo } from '../../../lib/frontends/servers/inspect.js'
 import { planServers } from '../../../lib/frontends/servers/plan.js'
 import type { Shell } from '../../../lib/frontends/servers/ssh.js'
 import { paths } from '../../../lib/frontends/servers/unit.js'
 import { routingJobs, runRoutingJobs, withRoutingSteps } from '../../../lib/frontends/servers/upgrade-routing.js'
-import { bare, done, situationOf } from './facts.js'
+import { bare, done, situationOf } from './server-info.js'
 
-const plan = (servers: readonly Facts[], more?: Partial<Situation>) => planServers(situationOf(servers, more))
+const plan = (servers: readonly ServerInfo[], more?: Partial<Situation>) => planServers(situationOf(servers, more))
 const pair = plan([bare(1, { ufw: [] }), bare(2, { ufw: [] })]).works.map(done)
 const inUse = { cluster: { id: 'c1', nodes: situationOf(pair).cluster?.nodes, isRouted: true } }
 const steps = [
@@ -27,7 +27,7 @@ t.test('prepared servers only get the rules for a new one', async (t) => {
   const networkTools = ['wg', 'ip', 'iptables-restore']
   const prepared = plan(pair, inUse)
     .works.map(done)
-    .map((facts) => ({ ...facts, networkTools, files: { ...facts.files, [paths.wireGuardModule]: 'wireguard' } }))
+    .map((info) => ({ ...info, networkTools, files: { ...info.files, [paths.wireGuardModule]: 'wireguard' } }))
   t.strictSame(plan(prepared, inUse).servers, [])
   const { works } = plan([...prepared, bare(3, { ufw: [] })], { ...inUse, chosen: { 'admin@h3': { address: '10.0.0.3:9000' } } })
   t.strictSame(works[0]?.rules, ['allow from 10.0.0.3 to any port 7470', 'allow from 10.0.0.3 to any port 7471 proto udp'])
@@ -60,7 +60,7 @@ t.test("the user's own rule for the port counts, unless it is for TCP", async (t
 
 t.test('an upgrade has the same steps, and their failure stops it only if they were requested', async (t) => {
   const shell = { run: () => Promise.reject(new Error('no mirror')) } as unknown as Shell
-  const servers = pair.map((facts) => ({ shell, facts }))
+  const servers = pair.map((info) => ({ shell, info }))
   t.strictSame(routingJobs(servers, [], { need: undefined, firewall: true }), [])
   const jobs = routingJobs(servers, [], { need: 'in-use', firewall: true })
   const [first, second] = withRoutingSteps([{ target: 'admin@h2', steps: ['switch'] }], jobs)

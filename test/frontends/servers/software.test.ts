@@ -6,7 +6,7 @@ import { folderOf, type NodeOptions, nodeSource, nodeWarnings, pinnedNode } from
 import { planServers, type Work } from '../../../lib/frontends/servers/plan.js'
 import { paths } from '../../../lib/frontends/servers/unit.js'
 import { passedEndOfLife } from '../../../lib/model/nodes/node-releases.js'
-import { bare, done, situationOf } from './facts.js'
+import { bare, done, situationOf } from './server-info.js'
 
 const pin = pinnedNode.version
 const file = { node: '/n.tgz', nodeSha256: 'f'.repeat(64) }
@@ -36,11 +36,11 @@ t.test('Node is the given file, the newest on the server, or the pinned download
     ['an earlier file wins a tie', host('22.0.0', '22.0.0', '0.6.9-a-node-ffffffffff'), 'copy ffffffffff'],
     ['an earlier file needs no network', host('', '24.1.0', '0.6.9-a-node-ffffffffff'), 'copy ffffffffff'],
   ]
-  for (const [name, facts, expected, o = {}] of cases) {
-    const { type, label, version = '22.0.0' } = nodeSource(facts, o)
+  for (const [name, info, expected, o = {}] of cases) {
+    const { type, label, version = '22.0.0' } = nodeSource(info, o)
     t.equal(`${type} ${label}`, expected, name)
-    const folder = folderOf('0.7.0-a', facts, o)
-    const after = host(facts.nodes.find(({ path }) => path === '/usr/bin/node')?.version ?? '', version, folder)
+    const folder = folderOf('0.7.0-a', info, o)
+    const after = host(info.nodes.find(({ path }) => path === '/usr/bin/node')?.version ?? '', version, folder)
     t.strictSame([folderOf('0.7.0-a', after, o), folderOf('0.7.0-a', after, {})], [folder, folder], `${name}, again`)
   }
   t.match(nodeSource(host(''), {}), {

@@ -1,11 +1,11 @@
 import t from 'tap'
 import {
-  type GateFacts,
   gateObstacles,
   holderOf,
   ownHold,
   restartedTasks,
   turnOf,
+  type UpgradeCheckInput,
   weakened,
 } from '../../../lib/frontends/servers/upgrade-plan.js'
 import { findLevel, holdLabel, ownSoftware } from '../../../lib/model/level.js'
@@ -31,7 +31,7 @@ t.test('the gate never takes unknown for good', async (t) => {
   const usual = { next: a, nodes: [a, b, c, w], status: quorum(3, 3), findings: [], dials: [dial('b', 'c')] }
   const uncompared: Finding = { ...finding('clocks', 'watch', true), reasons: [{ code: 'clocks-uncompared', nodes: ['w'] }] }
   const alone = { nodes: [a], status: quorum(1, 1), findings: [finding('quorum', 'stop')] }
-  const cases: readonly (readonly [string, Partial<GateFacts>, RegExp])[] = [
+  const cases: readonly (readonly [string, Partial<UpgradeCheckInput>, RegExp])[] = [
     ['all is fine', {}, /^$/],
     ['a warning', { findings: [finding('releases', 'watch')] }, /^$/],
     ['a stop', { findings: [finding('disks', 'stop')] }, /^disks/],
@@ -60,7 +60,7 @@ t.test('the gate never takes unknown for good', async (t) => {
     ['one of two managers is away', { ...alone, status: quorum(2, 1) }, /^quorum/],
     ['three managers have no pause', { findings: alone.findings }, /^quorum/],
   ]
-  for (const [name, facts, expected] of cases) t.match(gateObstacles({ ...usual, ...facts }).join(), expected, name)
+  for (const [name, info, expected] of cases) t.match(gateObstacles({ ...usual, ...info }).join(), expected, name)
 })
 
 t.test('a begun step comes first, and the leader last', async (t) => {

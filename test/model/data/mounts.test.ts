@@ -1,6 +1,6 @@
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
-import { withServiceFacts } from '../../../lib/model/tasks/task-templates.js'
+import { withServiceValues } from '../../../lib/model/tasks/task-templates.js'
 
 t.test('a bad mount is refused with its path', async (t) => {
   const cases: readonly (readonly [readonly unknown[], RegExp])[] = [
@@ -25,5 +25,5 @@ t.test('a bad mount is refused with its path', async (t) => {
 t.test('the leader fills in labels, and gives a global task its node as the slot', async (t) => {
   const env = { A: '{{index .Service.Labels "a.b"}} {{.Service.Labels.constructor}}{{.Service.Labels}} {{.Task.Slot}}' }
   const { resolved } = resolveServiceSpec({ name: 'a', mode: 'global', labels: { 'a.b': '$&' }, task: { image: 'a', env } })
-  t.same(withServiceFacts(resolved).env, { A: '$& map[a.b:$&] {{.Node.ID}}' })
+  t.same(withServiceValues(resolved).env, { A: '$& map[a.b:$&] {{.Node.ID}}' })
 })

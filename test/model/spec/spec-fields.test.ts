@@ -1,7 +1,7 @@
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { comparisonOf, haveSameProgram, haveSameVersion } from '../../../lib/model/spec/spec-change.js'
-import { type Facts, type Table, withDefaults } from '../../../lib/model/spec/spec-field.js'
+import { type FieldMetadata, type Table, withDefaults } from '../../../lib/model/spec/spec-field.js'
 import { specFields } from '../../../lib/model/spec/spec-fields.js'
 import { flag } from '../../../lib/model/validate.js'
 
@@ -18,7 +18,7 @@ void ({ a: { ...row, default: 1 } } satisfies Table<{ a?: boolean }>)
 
 t.test('a field that holds objects has the strongest change of their fields', async (t) => {
   const order = ['keep', 'ports', 'version', 'replace']
-  const wrong = (path: string, { change, fields }: Facts): string[] => {
+  const wrong = (path: string, { change, fields }: FieldMetadata): string[] => {
     if (fields === undefined) return []
     const strongest = order.findLast((each) => Object.values(fields).some((inner) => inner.change === each))
     return [

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { fillTemplates, hasTemplate, templateNames, unknownTemplates } from '../../../lib/model/tasks/task-templates.js'
 
-const facts = {
+const values = {
   'Service.ID': 'i',
   'Service.Name': 'web',
   'Node.ID': 'n',
@@ -21,7 +21,7 @@ t.test('known templates are expanded, and other text in braces stays unchanged',
     ['{{.Taskforce}} {{.constructor.name}}', '{{.Taskforce}} {{.constructor.name}}', []],
   ]
   for (const [text, filled, unknown] of cases) {
-    t.equal(fillTemplates(text, facts), filled, text)
+    t.equal(fillTemplates(text, values), filled, text)
     t.strictSame(unknownTemplates(text), unknown, text)
   }
   for (const name of templateNames) t.ok(hasTemplate(`x {{.${name}}}`), name)

@@ -29,7 +29,7 @@ function record(number: number, change: Partial<MemberRecord> = {}): MemberRecor
 
 const options = resolveSwimOptions()
 const silent = (count: number): Accusation[] => Array.from({ length: count }, (_, by) => ({ by: nodeId(by), saw: 'silent' }))
-const facts: Case = {
+const evidence: Case = {
   credible: silent(1),
   members: 100,
   sinceMs: 1000,
@@ -56,7 +56,7 @@ t.test('the end of a suspicion, case by case', async (t) => {
     ['of two, refused: asked ten times', { credible: refused(1), members: 2, refusedMs: 1500 }, 2500],
     ['our word alone, and we are unwell', { doubt: 4 }, 1000 + 48_000],
   ]
-  for (const [name, change, atMs] of table) t.equal(deadAtMs({ ...facts, ...change }, options), atMs, name)
+  for (const [name, change, atMs] of table) t.equal(deadAtMs({ ...evidence, ...change }, options), atMs, name)
 })
 
 t.test('merging accusations is independent of order and idempotent', async (t) => {

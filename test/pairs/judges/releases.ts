@@ -68,8 +68,8 @@ export class ReleasesJudge {
       this.#finds(`${migration.program.name} is killed while it runs`, { kind: 'killed-migration', hosts, sinceMs })
   }
 
-  #finds(text: string, facts: Partial<Finding> = {}): void {
-    this.#sim.judge.finds({ promise: 'releases', about: this.#stack, text, ...facts })
+  #finds(text: string, info: Partial<Finding> = {}): void {
+    this.#sim.judge.finds({ promise: 'releases', about: this.#stack, text, ...info })
   }
 }
 

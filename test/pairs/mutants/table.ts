@@ -35,7 +35,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'progress',
   },
   "the wrong slot's data is deleted": {
-    file: 'features/volumes/slots/facts',
+    file: 'features/volumes/slots/volume-use',
     returns: ['hasLostItsSlot', 'slot === 1'],
     pair: 'image-volume: scale-down + sleep',
     promise: 'data',
@@ -86,7 +86,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'serving',
   },
   'a slot without a task loses its data': {
-    file: 'features/volumes/slots/facts',
+    file: 'features/volumes/slots/volume-use',
     returns: ['hasLostItsSlot', '[...view.tasksOfSlot(id, slot)].length === 0'],
     pair: 'image-volume: sleep; grow',
     promise: 'data',

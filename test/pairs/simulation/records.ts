@@ -1,6 +1,6 @@
 /** Follows the leader's records for what the engines do not show, such as the slots that a scale-down removes. */
 
-import { isServing } from '../../../lib/control/orchestrator/task-facts.js'
+import { isServing } from '../../../lib/control/orchestrator/task-predicates.js'
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import { isTerminal, type Task } from '../../../lib/model/tasks/task.js'
 import type { View } from '../../../lib/protocol/store/view.js'

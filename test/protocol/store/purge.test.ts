@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Facts } from '../../../lib/control/manager/problem-facts.js'
+import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { findPurges } from '../../../lib/features/namespaces/problems.js'
 import { awaitedNodes, nextPurgeOps } from '../../../lib/features/namespaces/purge-plan.js'
 import { scopedData } from '../../../lib/model/data/volume.js'
@@ -23,6 +23,6 @@ t.test('a purge awaits the deletion of copies, and unbound volumes on a node tha
   t.strictSame(awaited(), [])
   cluster.apply({ op: 'node.status', id: node, state: 'down', message: '' })
   t.strictSame([awaited(), awaited(24 * 3_600_000)], [['w1'], []])
-  const facts: Pick<Facts, 'view' | 'nowMs'> = { view: tables, nowMs: cluster.nowMs }
-  t.match([...findPurges(facts as Facts)], [{ title: /purge of namespace shop/, detail: 'data on w1 which is down' }])
+  const context: Pick<ProblemContext, 'view' | 'nowMs'> = { view: tables, nowMs: cluster.nowMs }
+  t.match([...findPurges(context as ProblemContext)], [{ title: /purge of namespace shop/, detail: 'data on w1 which is down' }])
 })

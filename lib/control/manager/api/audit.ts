@@ -34,11 +34,11 @@ export function auditHandlers(view: () => View, { submit }: Writer): Handlers<ke
   }
 }
 
-function present({ atMs, wallMs = atMs, ...facts }: StoredAudit): AuditEntry {
-  const { by, from, action, name, detail, error, count } = facts
+function present({ atMs, wallMs = atMs, ...fields }: StoredAudit): AuditEntry {
+  const { by, from, action, name, detail, error, count } = fields
   const who = from === '' || by.endsWith(` at ${from}`) ? by : `${by} at ${from}`
-  const what = [action, name, facts.namespace && `in ${facts.namespace}`, detail && `(${detail})`].filter(Boolean).join(' ')
+  const what = [action, name, fields.namespace && `in ${fields.namespace}`, detail && `(${detail})`].filter(Boolean).join(' ')
   const rejection = error === undefined ? '' : `: refused${count === undefined ? '' : ` ${count} times`} with ${error}`
   const outcome = error === undefined ? 'allowed' : 'refused'
-  return { ...facts, at: new Date(wallMs), namespace: namespaceOf(facts), outcome, text: `${who}: ${what}${rejection}` }
+  return { ...fields, at: new Date(wallMs), namespace: namespaceOf(fields), outcome, text: `${who}: ${what}${rejection}` }
 }

@@ -22,9 +22,9 @@ import type { Survey } from '../dials/survey.js'
 import type { Engines } from '../engines/engines.js'
 import type { Features } from '../feature.js'
 import type { Proxies } from '../proxies.js'
-import type { LiveFacts } from './present/present.js'
+import type { LiveClusterState } from './present/present.js'
 
-export interface ControlDeps extends LiveFacts {
+export interface ControlDeps extends LiveClusterState {
   /** Exists only once all features are built. */
   features(): Features
   readonly clock: Clock

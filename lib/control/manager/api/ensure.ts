@@ -64,7 +64,7 @@ function earlierSpecs(view: View, { id, previous, kept = [] }: ServiceRecord): r
 }
 
 function notConfirmed(name: string, service: ServiceRecord | undefined, role: string): SkeinError<'ERR_SKEIN_FORBIDDEN'> {
-  const fact = service === undefined ? 'does not exist' : 'has never had this spec'
-  const message = `service ${name} ${fact}, and a worker’s key can only confirm a service; call services.ensure on a manager first`
+  const summary = service === undefined ? 'does not exist' : 'has never had this spec'
+  const message = `service ${name} ${summary}, and a worker’s key can only confirm a service; call services.ensure on a manager first`
   return new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role, verb: 'control.services.ensure' })
 }

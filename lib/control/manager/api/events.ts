@@ -26,8 +26,8 @@ export function eventHandlers(view: () => View): Handlers<keyof typeof eventMeth
   }
 }
 
-function presentEvent({ atMs, wallMs = atMs, by, ...facts }: StoredEvent): ClusterEvent {
-  const { kind, name, action, detail } = facts
+function presentEvent({ atMs, wallMs = atMs, by, ...fields }: StoredEvent): ClusterEvent {
+  const { kind, name, action, detail } = fields
   const text = `${kind} ${name} ${action}${by && ` by ${by}`}${detail && `: ${detail}`}`
-  return { ...facts, at: new Date(wallMs), ...(by !== '' && { by }), text }
+  return { ...fields, at: new Date(wallMs), ...(by !== '' && { by }), text }
 }

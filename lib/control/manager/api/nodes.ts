@@ -13,7 +13,7 @@ import { retire } from '../members/retire.js'
 import type { ControlDeps } from './deps.js'
 import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
-import { type LiveFacts, presentNode, withOwnTasks } from './present/present.js'
+import { type LiveClusterState, presentNode, withOwnTasks } from './present/present.js'
 import type { Writer } from './writer.js'
 
 /** Longer node lists omit the health fields of workers, so that the largest allowed cluster still fits in one message. */
@@ -24,10 +24,10 @@ type NodeMethod = keyof typeof nodeMethods
 export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<NodeMethod> {
   const { clock, store, survey } = deps
   /** Asked once for each response. */
-  const facts = (): LiveFacts => ({ ...deps, isSilent: deps.features().offers.unrecordedSilence() })
+  const liveState = (): LiveClusterState => ({ ...deps, isSilent: deps.features().offers.unrecordedSilence() })
   const view = () => store.view()
   const shown = (ref: string, { principal }: CallContext): Node =>
-    withOwnTasks(presentNode(view(), findNode(view(), ref), facts()), principal)
+    withOwnTasks(presentNode(view(), findNode(view(), ref), liveState()), principal)
   const remove: Handlers<NodeMethod>['nodes.remove'] = async ({ ref, force }, context) =>
     await once(context, async () => {
       const record = findNode(view(), ref)
@@ -46,7 +46,7 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handl
   return {
     'nodes.list': async (_, { principal }) => {
       const nodes = [...view().nodes()].sort(byName)
-      const live = facts()
+      const live = liveState()
       const items = nodes.map((each) => withOwnTasks(presentNode(view(), each, live), principal))
       const isLong = nodes.length > wholeLoadsMax
       return { items: isLong ? items.map(withBusynessOnly) : items, version: view().version, stale: false }

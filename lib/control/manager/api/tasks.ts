@@ -17,20 +17,20 @@ import { type NamespaceView, within } from '../../../protocol/store/within.js'
 import { describeTurn } from '../../../scheduler/index.js'
 import type { ControlDeps } from './deps.js'
 import type { Handlers } from './handlers.js'
-import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from './present/present.js'
+import { bySlotNewestFirst, type LiveClusterState, presentTask, serviceNameOf } from './present/present.js'
 
 /** Tasks in one page: some hundred KiB, and a few milliseconds of the manager's time. */
 export const pageTasks = 500
 
 export function taskHandlers(
   deps: ControlDeps,
-  silence: () => LiveFacts['isSilent'] = () => undefined,
+  silence: () => LiveClusterState['isSilent'] = () => undefined,
 ): Handlers<Exclude<keyof typeof taskMethods, StreamMethod | 'tasks.addresses' | 'tasks.containers'>> {
   const view = () => deps.store.view()
-  const facts = (): ControlDeps => ({ ...deps, isSilent: silence() })
+  const liveState = (): ControlDeps => ({ ...deps, isSilent: silence() })
   return {
     'tasks.list': async ({ after, ...filter }, context) => {
-      const [{ version }, now] = [view(), facts()]
+      const [{ version }, now] = [view(), liveState()]
       const shown = (task: TaskRecord): Task => presentTask(view(), task, now)
       if (after === undefined) {
         const tasks = tasksFor(seenBy(view(), context), filter).map(shown).sort(bySlotNewestFirst)
@@ -46,9 +46,9 @@ export function taskHandlers(
         ...(next !== undefined && { next }),
       }
     },
-    'tasks.get': async ({ ref }, context) => presentTask(view(), findTask(within(view(), context), ref), facts()),
+    'tasks.get': async ({ ref }, context) => presentTask(view(), findTask(within(view(), context), ref), liveState()),
     'tasks.why': async ({ ref }, context) =>
-      explainTask(view(), taskToExplain(within(view(), context), ref), facts(), context.principal),
+      explainTask(view(), taskToExplain(within(view(), context), ref), liveState(), context.principal),
   }
 }
 

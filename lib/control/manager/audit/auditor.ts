@@ -55,13 +55,13 @@ export class Auditor {
     head: StreamHead & { readonly principal: Principal },
     error: unknown,
   ): Promise<void> {
-    const facts = describeRejection(this.#deps.view(), method, params, head, error)
-    if (facts !== undefined) await this.recordRejection(facts)
+    const fields = describeRejection(this.#deps.view(), method, params, head, error)
+    if (fields !== undefined) await this.recordRejection(fields)
   }
 
   /** Never rejects. */
-  async recordRejection(facts: AuditFacts): Promise<void> {
-    if (this.#isKept) await this.#rejections.add(facts)
+  async recordRejection(fields: AuditFacts): Promise<void> {
+    if (this.#isKept) await this.#rejections.add(fields)
   }
 
   stop(): void {

@@ -58,7 +58,7 @@ export function describeCall(
   const input = names.map((path) => textAt(params, path)).find((each) => each !== undefined) ?? ''
   const seen = within(view, { namespace })
   const named = seen.secret(input) ?? seen.config(input) ?? seen.network(input) ?? view.node(input)
-  const facts = Object.entries(details).flatMap(([label, path]) => {
+  const parts = Object.entries(details).flatMap(([label, path]) => {
     const value = textAt(params, path)
     return value === undefined || value === 'false' ? [] : `${label} ${value}`
   })
@@ -67,7 +67,7 @@ export function describeCall(
     from: principal.from ?? '',
     action: method,
     name: seen.service(input)?.spec.name ?? named?.name ?? input,
-    detail: facts
+    detail: parts
       .join(', ')
       .slice(0, 2 * charsMax)
       .toWellFormed(),
@@ -96,10 +96,10 @@ export function describeRejection(
     const isWatched = principal.key !== undefined || namespace !== defaultNamespace
     if (isOpen || !isWatched || !isAudited(method)) return undefined
   }
-  const facts = describeCall(view, method, params, principal, namespace)
+  const fields = describeCall(view, method, params, principal, namespace)
   const cause =
     named !== undefined && named !== namespace ? `namespace ${named}` : (textAt(detail, 'path') ?? textAt(detail, 'what'))
-  return { ...facts, detail: [facts.detail, cause].filter(Boolean).join(', '), error: code }
+  return { ...fields, detail: [fields.detail, cause].filter(Boolean).join(', '), error: code }
 }
 
 /** `stacks.get` also asks for the names of the stack's secrets, and does without them for a viewer. */

@@ -41,11 +41,11 @@ export class RejectionRecorder {
   }
 
   /** Resolves when the entry is in the trail, or a moment later if that takes long. Never rejects. */
-  async add(facts: AuditFacts): Promise<void> {
+  async add(fields: AuditFacts): Promise<void> {
     if (this.#stopping.signal.aborted) return
     this.#next ??= { callers: new Map(), recorded: deferred() }
     const { callers, recorded } = this.#next
-    gather(callers, facts)
+    gather(callers, fields)
     if (!this.#isReporting) void this.#report()
     await settlesWithin(recorded.promise, this.#deps.clock, waitMs)
   }
@@ -75,13 +75,13 @@ export class RejectionRecorder {
 }
 
 /** Counts equal rejections in one entry. Past a limit, it keeps only who was refused, and past the next only how often. */
-function gather(callers: Round['callers'], facts: AuditFacts): void {
-  const isCrowded = callers.size >= callersMax && !callers.has(facts.by)
-  const [by, from, where] = isCrowded ? ['other callers', '', undefined] : [facts.by, facts.from, inNamespace(facts.namespace)]
+function gather(callers: Round['callers'], fields: AuditFacts): void {
+  const isCrowded = callers.size >= callersMax && !callers.has(fields.by)
+  const [by, from, where] = isCrowded ? ['other callers', '', undefined] : [fields.by, fields.from, inNamespace(fields.namespace)]
   const own = callers.get(by) ?? new Map<string, AuditFacts>()
-  const isSummed = isCrowded || (own.size >= entriesPerCaller && !own.has(JSON.stringify(facts)))
-  const key = isSummed ? '' : JSON.stringify(facts)
+  const isSummed = isCrowded || (own.size >= entriesPerCaller && !own.has(JSON.stringify(fields)))
+  const key = isSummed ? '' : JSON.stringify(fields)
   const was = own.get(key)
-  const entry = isSummed ? { by, from, action: 'other calls', name: '', detail: '', error: facts.error ?? '', ...where } : facts
+  const entry = isSummed ? { by, from, action: 'other calls', name: '', detail: '', error: fields.error ?? '', ...where } : fields
   callers.set(by, own.set(key, was === undefined ? entry : { ...was, count: (was.count ?? 1) + 1 }))
 }

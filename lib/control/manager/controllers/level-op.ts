@@ -1,7 +1,7 @@
 /** Builds the operation that raises the cluster's level. Pure. */
 import type { Op } from '../../../protocol/store/command.js'
 
-export interface LevelFacts {
+export interface LevelOpInput {
   /** The cluster's level so far. */
   readonly from: number
   readonly wallMs: number
@@ -13,12 +13,12 @@ export interface LevelFacts {
 
 /** The first level with fences. */
 const fencesLevel = 3
-/** The first level whose managers apply the facts of a founding. */
-const factsLevel = 5
+/** The first level whose managers apply the fields of a founding. */
+const bootstrapFieldsLevel = 5
 
-/** The facts travel with the level, so that no fence is granted before its base is set. */
-export function levelOp(level: number, { from, wallMs, expect, isEphemeral }: LevelFacts): Op {
-  if (level < factsLevel) return { op: 'cluster.level', level }
+/** The fields travel with the level, so that no fence is granted before its base is set. */
+export function levelOp(level: number, { from, wallMs, expect, isEphemeral }: LevelOpInput): Op {
+  if (level < bootstrapFieldsLevel) return { op: 'cluster.level', level }
   const fences = isEphemeral && from < fencesLevel && { fencesFromMs: wallMs }
   return { op: 'cluster.level', level, ...(expect !== undefined && { expect }), ...fences }
 }

@@ -29,7 +29,7 @@ import {
 } from '../../../protocol/contract/peers/dials.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import type { Store } from '../../../protocol/store/index.js'
-import { joined } from '../problem-facts.js'
+import { joined } from '../problem-context.js'
 import { DialBook } from './book.js'
 
 export interface SurveyDeps {

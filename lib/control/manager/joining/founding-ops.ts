@@ -2,23 +2,23 @@
 import { releaseLevel } from '../../../base/version.js'
 import { defaultClusterSettings } from '../../../model/cluster.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { type LevelFacts, levelOp } from '../controllers/level-op.js'
+import { type LevelOpInput, levelOp } from '../controllers/level-op.js'
 import type { Founding } from '../options.js'
-import { certificateFacts } from './join-server.js'
+import { certificateFields } from './join-server.js'
 
 export function foundingOps(
   cluster: string,
   { access, members }: Founding,
-  facts: Pick<LevelFacts, 'wallMs' | 'expect'>,
+  fields: Pick<LevelOpInput, 'wallMs' | 'expect'>,
 ): readonly Op[] {
   const isEphemeral = members.some((member) => member.isEphemeral === true)
   return [
     { op: 'cluster.found', id: cluster, access, settings: defaultClusterSettings },
     // A sole founder knows that all managers support its level.
-    ...(members.length === 1 ? [levelOp(releaseLevel, { ...facts, from: 1, isEphemeral })] : []),
+    ...(members.length === 1 ? [levelOp(releaseLevel, { ...fields, from: 1, isEphemeral })] : []),
     ...members.flatMap(({ certificate, ...member }) => [
       { op: 'node.create', role: 'manager', ...member } as const,
-      { op: 'node.certify', id: member.id, ...certificateFacts(certificate, access) } as const,
+      { op: 'node.certify', id: member.id, ...certificateFields(certificate, access) } as const,
     ]),
   ]
 }

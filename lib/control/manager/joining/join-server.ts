@@ -344,9 +344,9 @@ export class JoinServer implements JoinApi {
       publicKey,
       isEphemeral ? lifetimes.ephemeralMs : lifetimes.nodeMs,
     )
-    const facts = certificateFacts(certificate, access)
+    const fields = certificateFields(certificate, access)
     const moved = address === was ? [] : [{ op: 'node.update', id, address } as const]
-    await this.#deps.store.submit([...before, ...moved, { op: 'node.certify', id, ...facts, before: keyBefore }], { by: id })
+    await this.#deps.store.submit([...before, ...moved, { op: 'node.certify', id, ...fields, before: keyBefore }], { by: id })
     return certificate
   }
 
@@ -423,7 +423,7 @@ function rejectOldKey(node: Node, key: string): void {
 }
 
 /** The certificate fields that are stored in a node's record. */
-export function certificateFacts(certificate: Uint8Array, access: Access): NodeCertificate {
+export function certificateFields(certificate: Uint8Array, access: Access): NodeCertificate {
   const { fingerprint: key, notAfterMs } = readCertificate(certificate)
   return { key, root: digestOf(issuingRoot(access).certificate), notAfterMs }
 }

@@ -105,12 +105,12 @@ export class KeyLinks implements KeyDesk {
     const key = this.holder(fingerprint)
     if (key === undefined) return
     const from = parseHostPort(remote)?.host ?? remote
-    const facts = { by: labelOfKey(key), from, action: 'connect', name: '', detail: detail.reason, error: code }
+    const fields = { by: labelOfKey(key), from, action: 'connect', name: '', detail: detail.reason, error: code }
     // A later namespace of the same name must not learn of its predecessor's keys.
     const view = this.#deps.view()
     const isFormer =
       (view.revokedKey(key.id)?.revokedAtMs ?? Number.POSITIVE_INFINITY) <= (view.namespace(namespaceOf(key))?.createdAtMs ?? 0)
-    void this.#deps.control.audit.recordRejection({ ...facts, ...(!isFormer && inNamespace(key.namespace)) })
+    void this.#deps.control.audit.recordRejection({ ...fields, ...(!isFormer && inNamespace(key.namespace)) })
   }
 
   #check(): void {

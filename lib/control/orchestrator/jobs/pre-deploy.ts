@@ -17,7 +17,7 @@ import { resolveIn } from '../../../protocol/store/resources/service/ops.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { PlanStep } from '../plan.js'
 import type { Gate } from '../start-condition-state.js'
-import { isMeantToRun } from '../task-facts.js'
+import { isMeantToRun } from '../task-predicates.js'
 import { runOf } from './run.js'
 
 const timeoutDefaultMs = specFields.preDeploy.fields.timeoutMs.default

@@ -13,7 +13,7 @@ import { globalSlots } from '../global.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { isSameProgram } from '../program.js'
 import { occupancyOf, slotsOf } from '../slots.js'
-import { isLingering, isMeantToRun, isOver, nodeIsGone } from '../task-facts.js'
+import { isLingering, isMeantToRun, isOver, nodeIsGone } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
 
 /** The version of a service that its slots follow. */

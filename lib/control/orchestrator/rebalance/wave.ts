@@ -9,7 +9,7 @@ import type { View } from '../../../protocol/store/view.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
 import { silentPreparingMs } from '../rollout/failure.js'
 import { type Policy, timeToHealthMs } from '../rollout/policy.js'
-import { isMeantToRun, isServing, nodeIsGone } from '../task-facts.js'
+import { isMeantToRun, isServing, nodeIsGone } from '../task-predicates.js'
 
 export interface Wave {
   isOver: boolean

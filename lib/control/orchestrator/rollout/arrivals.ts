@@ -10,7 +10,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/index.js'
 import { portWaitOf, routedIn } from '../../../protocol/store/resources/service/port-wait.js'
 import { ableTasks } from '../slots.js'
-import { isServing } from '../task-facts.js'
+import { isServing } from '../task-predicates.js'
 import { isCurrent } from '../update.js'
 
 /** The ports on which the successor has yet to accept. Empty unless it has the program of the task that it relieves. */

@@ -8,7 +8,7 @@ import { trafficDoubt, trafficFault, trafficText } from '../../../model/tasks/ca
 import { trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
-import { isMeantToRun, isOver, isServing, mayFailForever, nodeIsGone } from '../task-facts.js'
+import { isMeantToRun, isOver, isServing, mayFailForever, nodeIsGone } from '../task-predicates.js'
 import type { Canaries } from './canary-tasks.js'
 import { hasCanariesBeside, type RolloutContext } from './context.js'
 import { type Failure, nameOf } from './failure.js'

@@ -8,7 +8,7 @@ import { isPeriodic, keptRunning, lastSuccessIn, runsOnce } from '../../../model
 import type { Task } from '../../../model/tasks/task.js'
 import type { View } from '../../../protocol/store/view.js'
 import { isSameProgram } from '../program.js'
-import { isMigrating } from '../task-facts.js'
+import { isMigrating } from '../task-predicates.js'
 
 /** True if the service is periodic, and the slot's last run was a success of the current template. */
 export function hasRunPeriodically(view: View, service: Service, spec: ResolvedServiceSpec, tasks: readonly Task[]): boolean {

@@ -13,7 +13,7 @@ import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js
 import type { View } from '../../../protocol/store/view.js'
 import { capacityFor } from '../../../scheduler/index.js'
 import type { PlanStep } from '../plan.js'
-import { isLingering, isMigrating, isNodeAway, isOfGlobalService, isServing } from '../task-facts.js'
+import { isLingering, isMigrating, isNodeAway, isOfGlobalService, isServing } from '../task-predicates.js'
 import { policyOf, policyOfSpec } from './policy.js'
 
 /**

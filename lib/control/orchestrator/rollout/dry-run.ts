@@ -34,7 +34,7 @@ import { type PlacementReport, placementSteps } from '../../../scheduler/index.j
 import { chunksOf } from '../chunks.js'
 import { newDeploy } from '../new-try.js'
 import { planService } from '../replicated.js'
-import { isMeantToRun, nodeIsGone } from '../task-facts.js'
+import { isMeantToRun, nodeIsGone } from '../task-predicates.js'
 import { arrivalOps, arrivalsOf } from './arrivals.js'
 import { drainOps, rejectUpdateOverBudget } from './drain.js'
 import { promotionOps } from './rollback.js'

@@ -6,7 +6,7 @@ import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js
 import { hasCapacityFor, nodeIsLost } from '../../../scheduler/index.js'
 import { isSameProgram } from '../program.js'
 import { ableTasks, holderOf, type Slot } from '../slots.js'
-import { isMeantToRun, lostItsNode } from '../task-facts.js'
+import { isMeantToRun, lostItsNode } from '../task-predicates.js'
 import { isHeld, type RolloutContext } from './context.js'
 import { timeToHealthMs } from './policy.js'
 import { precedesStart } from './trial-slots.js'

@@ -11,7 +11,7 @@ import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js
 import { hasCapacityFor, hasCapacityToReplace, volumeGiverOf } from '../../../scheduler/index.js'
 import { waitsForDisk } from '../stalled-nodes.js'
 import { inOrderOfGoing, judgeStops } from '../stops/judge.js'
-import { isServing, leavesAtShutdown, mustLeave } from '../task-facts.js'
+import { isServing, leavesAtShutdown, mustLeave } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
 import { awaitedPortsOf } from './arrivals.js'
 import { awaitsNetwork, isHeld, type RolloutContext } from './context.js'

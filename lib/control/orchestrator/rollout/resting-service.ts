@@ -8,7 +8,7 @@ import { hasEnded, isProven, trialFromMs } from '../../../model/tasks/rollout.js
 import { stopOf } from '../../../protocol/store/resources/service/stopped.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nodeIsLost } from '../../../scheduler/index.js'
-import { mustLeave } from '../task-facts.js'
+import { mustLeave } from '../task-predicates.js'
 import { policyOfSpec, settleMs } from './policy.js'
 
 /** Receives the unstarted plan of each skipped service. Tests run it, and fail if it yields an operation or a timer. */

@@ -5,7 +5,7 @@ import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js
 import type { View } from '../../../protocol/store/view.js'
 import { hasCapacityFor } from '../../../scheduler/index.js'
 import { ableTasks } from '../slots.js'
-import { endedByItself, isMeantToRun, isMigrating, leavesAtShutdown } from '../task-facts.js'
+import { endedByItself, isMeantToRun, isMigrating, leavesAtShutdown } from '../task-predicates.js'
 import { orderAcrossNodes } from './policy.js'
 
 /** After this many failed successors, the task evidently runs nowhere else, for example because only its node has the image. */

@@ -3,7 +3,7 @@ import type { PlannedStep, ServicePlan } from '../../../model/tasks/service-plan
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
-import { isMeantToRun, isServing } from '../task-facts.js'
+import { isMeantToRun, isServing } from '../task-predicates.js'
 
 /** More steps are too many to read, and would make the plan of a large service slow. */
 const stepsMax = 1_000

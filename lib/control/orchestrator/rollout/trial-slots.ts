@@ -14,7 +14,7 @@ import type { View } from '../../../protocol/store/view.js'
 import { isHomeless, lostCapacityEarlier } from '../../../scheduler/index.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { ableTasks, holderOf } from '../slots.js'
-import { isMeantToRun, isServing, lostItsNode } from '../task-facts.js'
+import { isMeantToRun, isServing, lostItsNode } from '../task-predicates.js'
 import { isHeld, type RolloutContext, type Trial } from './context.js'
 import { placementMs } from './policy.js'
 

@@ -16,7 +16,7 @@ import type { Silence } from '../fencing.js'
 import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'
 import { standing } from '../stops/standing.js'
-import { isLeftUnhealthy } from '../task-facts.js'
+import { isLeftUnhealthy } from '../task-predicates.js'
 import type { CanaryVerdict } from './canary-verdict.js'
 import { awaitsNetwork, type RolloutContext } from './context.js'
 import { type Failure, nameOf } from './failure.js'
@@ -130,8 +130,8 @@ function followCanary(
   if (verdict.type === 'waits') return record(context, rollout, { ...step, reason: tally.unobserved ?? verdict.reason })
   if (verdict.type === 'doubted') return stuck(context, rollout, step, verdict.failure)
   if (verdict.type === 'stuck') return blocked(context, rollout, step, tally, unreadyIn(context, verdict.task))
-  const { type: stage, ...facts } = verdict
-  const advance: Op = { op: 'rollout.canary', id: context.service.id, specVersion: rollout.specVersion, stage, ...facts }
+  const { type: stage, ...fields } = verdict
+  const advance: Op = { op: 'rollout.canary', id: context.service.id, specVersion: rollout.specVersion, stage, ...fields }
   return { ...noVerdict, ops: [...record(context, rollout, step).ops, advance] }
 }
 

@@ -7,7 +7,7 @@ import { isUnderWay } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import { desiredOf } from '../global.js'
-import { isMeantToRun, isOver, nodeIsGone } from '../task-facts.js'
+import { isMeantToRun, isOver, nodeIsGone } from '../task-predicates.js'
 import { type Standings, standing } from './standing.js'
 import { waitText } from './uncertainty.js'
 

@@ -13,7 +13,7 @@ import { portWaitOf } from '../../../protocol/store/resources/service/port-wait.
 import { transferHolding } from '../../../protocol/store/resources/transfer/queries.js'
 import { isSameProgram, runsGoodProgram } from '../program.js'
 import { type Policy, policyOf } from '../rollout/policy.js'
-import { isServing, nodeIsGone } from '../task-facts.js'
+import { isServing, nodeIsGone } from '../task-predicates.js'
 import { brokenTunnel, type Uncertainty, uncertaintyOf } from './uncertainty.js'
 
 /** From the task that is missed least to the one that is missed most. */

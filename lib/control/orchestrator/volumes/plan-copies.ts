@@ -15,7 +15,7 @@ import { activeTransferOf, sourcesWithData, standsFor } from '../../../protocol/
 import type { View } from '../../../protocol/store/view.js'
 import { onWallClock } from '../jobs/schedule.js'
 import type { PlanStep } from '../plan.js'
-import { isMeantToRun } from '../task-facts.js'
+import { isMeantToRun } from '../task-predicates.js'
 import { listedMs } from './plan-transfers.js'
 import { dueAfter, keepOf, type Schedule, schedulesOf, servingTaskOf } from './schedules.js'
 import { absenceOf } from './targets.js'

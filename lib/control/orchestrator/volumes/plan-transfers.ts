@@ -18,7 +18,7 @@ import { awaitedTasks, isReleasable, leftBehindBy, tasksWithData } from '../../.
 import { pathOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { PlanStep } from '../plan.js'
-import { isMeantToRun, isServing } from '../task-facts.js'
+import { isMeantToRun, isServing } from '../task-predicates.js'
 import { planSpares } from './plan-spares.js'
 import { stopObstacleOf, unsuitabilityOf } from './targets.js'
 import { isJobTask, nameOfTask, trialOf } from './trial.js'

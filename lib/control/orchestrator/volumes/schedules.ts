@@ -9,7 +9,7 @@ import { isRehearsal } from '../../../protocol/store/resources/cluster/rebuild.j
 import { closureOf, copiesOf, newestGoodCopies, sourcesWithData } from '../../../protocol/store/resources/transfer/queries.js'
 import { boundDataOfTask, homeOf, type SlotRef } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { isServing } from '../task-facts.js'
+import { isServing } from '../task-predicates.js'
 
 /** The data of one slot on one node, which is copied together. */
 export interface Schedule {

@@ -27,7 +27,7 @@ import type { View } from '../../../protocol/store/view.js'
 import { hasCapacityToReplace } from '../../../scheduler/index.js'
 import { judgeStops, type StopVerdict } from '../stops/judge.js'
 import { Standings } from '../stops/standing.js'
-import { isMeantToRun, isServing } from '../task-facts.js'
+import { isMeantToRun, isServing } from '../task-predicates.js'
 
 /** The slots that will run with the data. A job without a schedule runs only once. */
 export function followersOf(view: View, names: readonly string[]): readonly SlotRef[] {

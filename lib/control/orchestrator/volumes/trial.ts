@@ -12,7 +12,7 @@ import { tasksWithData, usesData } from '../../../protocol/store/resources/trans
 import { homeOf, homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { policyOf } from '../rollout/policy.js'
-import { isMeantToRun, isServing } from '../task-facts.js'
+import { isMeantToRun, isServing } from '../task-predicates.js'
 import { followersOf } from './targets.js'
 
 export type Trial =

@@ -1,6 +1,6 @@
 /** Finds the mounts that off-site backups miss, the volumes whose tasks they pause for long, and unsafe backup scripts. Pure. */
 
-import { type Facts, type Found, joined } from '../../../control/manager/problem-facts.js'
+import { type Found, joined, type ProblemContext } from '../../../control/manager/problem-context.js'
 import { closed, type ProblemOutcome, recovered } from '../../../control/manager/problem-outcome.js'
 import { backupModesOf } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { knownBackups } from '../../../model/data/known-backups.js'
@@ -22,11 +22,11 @@ import { errexitAdvice, pipefailAdvice, pipefailCheck } from './script-risks.js'
 const inUseMs = 8 * 86_400_000
 const notInUse = closed('the cluster no longer takes off-site backups')
 
-export function* findMissedMounts(facts: Facts): Generator<Found> {
-  if (!takesBackups(facts)) return
+export function* findMissedMounts(context: ProblemContext): Generator<Found> {
+  if (!takesBackups(context)) return
   const missed = new Map<Service, readonly LeftOut[]>()
-  for (const each of [...omissionsOf(facts.view).filter(({ isWritten }) => isWritten), ...unsavedFiles(facts.view)]) {
-    const service = facts.view.serviceByName(each.service, namespaceOf(each))
+  for (const each of [...omissionsOf(context.view).filter(({ isWritten }) => isWritten), ...unsavedFiles(context.view)]) {
+    const service = context.view.serviceByName(each.service, namespaceOf(each))
     if (service === undefined || isOneOff(service.spec)) continue
     missed.set(service, [...(missed.get(service) ?? []), each])
   }
@@ -46,14 +46,14 @@ export function* findMissedMounts(facts: Facts): Generator<Found> {
     }
 }
 
-export function endOfMissedMounts(facts: Facts, service: string): ProblemOutcome {
-  if (facts.view.service(service) === undefined) return closed('the service was removed')
-  return takesBackups(facts) ? recovered : notInUse
+export function endOfMissedMounts(context: ProblemContext, service: string): ProblemOutcome {
+  if (context.view.service(service) === undefined) return closed('the service was removed')
+  return takesBackups(context) ? recovered : notInUse
 }
 
-export function* findBackupPauses(facts: Facts): Generator<Found> {
-  if (!takesBackups(facts)) return
-  const { view } = facts
+export function* findBackupPauses(context: ProblemContext): Generator<Found> {
+  if (!takesBackups(context)) return
+  const { view } = context
   // Volumes that are saved together share one pause.
   const seen = new Set<string>()
   for (const { name } of view.volumes()) {
@@ -73,15 +73,15 @@ export function* findBackupPauses(facts: Facts): Generator<Found> {
   }
 }
 
-export function endOfBackupPause(facts: Facts, name: string): ProblemOutcome {
-  if (!takesBackups(facts)) return notInUse
-  const backup = newestBackupOf(facts.view, name)
+export function endOfBackupPause(context: ProblemContext, name: string): ProblemOutcome {
+  if (!takesBackups(context)) return notInUse
+  const backup = newestBackupOf(context.view, name)
   if (backup === undefined) return closed('the backup is gone')
   return (backup.pausedMs ?? 0) < longPauseMs ? recovered : closed('the volume has another backup mode, or was removed')
 }
 
 /** Nobody reads the result of a scheduled backup, so its warning is listed too. */
-export function* findCarelessScripts({ view }: Facts): Generator<Found> {
+export function* findCarelessScripts({ view }: ProblemContext): Generator<Found> {
   if (view.backupSchedule() === undefined) return
   const names = Array.from(view.volumes(), ({ name }) => name)
   const piped = (view.backupHistory().withoutPipefail ?? [])
@@ -105,7 +105,7 @@ export function* findCarelessScripts({ view }: Facts): Generator<Found> {
 }
 
 /** False below feature level 7, where no mode can be set to resolve these problems. */
-function takesBackups({ view, wallMs }: Facts): boolean {
+function takesBackups({ view, wallMs }: ProblemContext): boolean {
   const isRecent = knownBackups(view.backupHistory()).some(({ atMs }) => wallMs - atMs < inUseMs)
   return recordsRestorePoints(view) && (view.backupSchedule() !== undefined || isRecent)
 }

@@ -1,6 +1,6 @@
 /** What the tables say of off-site backups: their status and their problems. Pure. */
 
-import { type Facts, type Found, joined } from '../../../control/manager/problem-facts.js'
+import { type Found, joined, type ProblemContext } from '../../../control/manager/problem-context.js'
 import { closed, type ProblemOutcome, recovered, unknown } from '../../../control/manager/problem-outcome.js'
 import { isOverdue, nextRunMs } from '../../../model/data/off-site.js'
 import { ageText } from '../../../model/data/transfer.js'
@@ -59,7 +59,7 @@ export function unsavedData(view: View): readonly string[] {
   ]
 }
 
-function* findProblems({ view, wallMs }: Facts): Generator<Found> {
+function* findProblems({ view, wallMs }: ProblemContext): Generator<Found> {
   const [schedule, history] = [view.backupSchedule(), view.backupHistory()]
   if (schedule === undefined) return
   const { good, running, ended, verified, pruned } = history
@@ -91,7 +91,7 @@ function* findProblems({ view, wallMs }: Facts): Generator<Found> {
 }
 
 /** A new schedule hides an overdue run, but only a complete run is evidence. */
-function endOfProblem({ view, nowMs, wallMs }: Facts, subject: string, sinceMs: number): ProblemOutcome {
+function endOfProblem({ view, nowMs, wallMs }: ProblemContext, subject: string, sinceMs: number): ProblemOutcome {
   if (view.backupSchedule() === undefined) return closed('the schedule was removed')
   const { atMs = 0 } = view.backupHistory().succeeded ?? {}
   return subject !== 'run' || wallMs - atMs <= nowMs - sinceMs ? recovered : unknown('no backup has succeeded since')

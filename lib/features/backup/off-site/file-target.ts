@@ -80,9 +80,9 @@ async function read(file: string): Promise<Uint8Array> {
 async function list(root: string, prefix: string): Promise<StoredObject[]> {
   const found: StoredObject[] = []
   for (const name of (await readdir(join(root, prefix)).catch(unless('ENOENT'))) ?? []) {
-    const [key, facts] = [prefix + name, await stat(join(root, prefix, name)).catch(unless('ENOENT'))]
-    if (facts?.isFile()) found.push({ key, sizeBytes: facts.size, modifiedAtMs: facts.mtimeMs })
-    else if (facts?.isDirectory()) for (const each of await list(root, `${key}/`)) found.push(each)
+    const [key, stats] = [prefix + name, await stat(join(root, prefix, name)).catch(unless('ENOENT'))]
+    if (stats?.isFile()) found.push({ key, sizeBytes: stats.size, modifiedAtMs: stats.mtimeMs })
+    else if (stats?.isDirectory()) for (const each of await list(root, `${key}/`)) found.push(each)
   }
   return found
 }

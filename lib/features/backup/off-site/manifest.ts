@@ -61,18 +61,18 @@ export type SavedFiles = Read<typeof files>
 export type Manifest = Read<typeof readManifest>
 
 export function headLine(head: RunHead): string {
-  const facts = JSON.stringify(head)
+  const json = JSON.stringify(head)
   const format = head.level >= compressionLevel ? newestFormat : 1
-  return `skein run ${format} ${checksum(facts)} ${facts}\n`
+  return `skein run ${format} ${checksum(json)} ${json}\n`
 }
 
 /** Undefined if the line is damaged. @throws {SkeinError} ERR_SKEIN_PRECONDITION (of a newer release) */
 export function headIn(line: string, location: string): RunHead | undefined {
   if (Number(/^skein run (\d{1,9}) /.exec(line)?.[1]) > newestFormat) throw ofNewerRelease(location, undefined)
-  const [, crc, facts = ''] = /^skein run [12] ([0-9a-f]{8}) (\{.*\})\n$/.exec(line) ?? []
+  const [, crc, json = ''] = /^skein run [12] ([0-9a-f]{8}) (\{.*\})\n$/.exec(line) ?? []
   let head: RunHead | undefined
   try {
-    if (crc === checksum(facts)) head = readHead(JSON.parse(facts), 'head')
+    if (crc === checksum(json)) head = readHead(JSON.parse(json), 'head')
   } catch {
     return undefined // the caller names the object
   }

@@ -1,6 +1,6 @@
 /** Finds the singletons, schedules and leader work of apps that throw, and scheduled runs that were cut short. Pure. */
 
-import type { Facts, Found } from '../../../control/manager/problem-facts.js'
+import type { Found, ProblemContext } from '../../../control/manager/problem-context.js'
 import { closed, headOf, type ProblemOutcome, recovered, unknown } from '../../../control/manager/problem-outcome.js'
 import { failedRuns } from '../../../model/apps/failed-runs.js'
 import { type DutyRecord, nameKey } from '../../../model/apps/lease.js'
@@ -18,14 +18,14 @@ const kindLabels = { singleton: 'Singleton', schedule: 'Schedule', leader: 'Lead
 
 export const dutyProblems = { finders: [findDuties], endings: { duty: endOfDuty } }
 
-function* findDuties(facts: Facts): Generator<Found> {
-  for (const duty of facts.view.leases.duties()) {
-    const problem = ofDuty(facts, duty) ?? ofLostRun(facts, duty) ?? ofHungRun(facts, duty)
+function* findDuties(context: ProblemContext): Generator<Found> {
+  for (const duty of context.view.leases.duties()) {
+    const problem = ofDuty(context, duty) ?? ofLostRun(context, duty) ?? ofHungRun(context, duty)
     if (problem !== undefined) yield problem
   }
 }
 
-function ofDuty({ view, wallMs }: Facts, duty: DutyRecord): Found | undefined {
+function ofDuty({ view, wallMs }: ProblemContext, duty: DutyRecord): Found | undefined {
   const { name, kind, runs } = duty
   const [newest] = runs
   // A schedule's failure stays until a run succeeds. Work that is meant to last may also end by moving to another peer.
@@ -52,7 +52,7 @@ function ofDuty({ view, wallMs }: Facts, duty: DutyRecord): Found | undefined {
   }
 }
 
-function ofLostRun({ view }: Facts, duty: DutyRecord): Found | undefined {
+function ofLostRun({ view }: ProblemContext, duty: DutyRecord): Found | undefined {
   const last = duty.runs.find(({ outcome }) => outcome !== 'running')
   if (duty.kind !== 'schedule' || last?.outcome !== 'lost' || view.leases.isIdle(nameKey(duty))) return undefined
   return {
@@ -67,7 +67,7 @@ function ofLostRun({ view }: Facts, duty: DutyRecord): Found | undefined {
   }
 }
 
-function ofHungRun({ view, wallMs }: Facts, duty: DutyRecord): Found | undefined {
+function ofHungRun({ view, wallMs }: ProblemContext, duty: DutyRecord): Found | undefined {
   const [run, skip] = [duty.runs[0], duty.skips?.[0]]
   if (run?.outcome !== 'running' || skip?.why !== 'busy' || skip.toMs <= run.startedMs) return undefined
   return {
@@ -82,7 +82,7 @@ function ofHungRun({ view, wallMs }: Facts, duty: DutyRecord): Found | undefined
   }
 }
 
-function endOfDuty({ view, wallMs }: Facts, subject: string): ProblemOutcome {
+function endOfDuty({ view, wallMs }: ProblemContext, subject: string): ProblemOutcome {
   const [namespace, name] = headOf(subject)
   const key = nameKey({ ...inNamespace(namespace), name })
   const duty = view.leases.duty(key)

@@ -15,10 +15,10 @@ import {
 import { isLagging, overloadRemedy, remedyUnlessLagging } from '../../../model/nodes/overload.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
-import { type Facts, findingOf, namesOf, nodeNames, type Remark, remarkOn, unknown, watch } from './findings.js'
+import { type DoctorContext, findingOf, namesOf, nodeNames, type Remark, remarkOn, unknown, watch } from './findings.js'
 
 /** Empty if a majority of the voters that stay are known to reach each other. */
-export function remarksOnLinks({ status, nodes, next, dials }: Facts): readonly Remark[] {
+export function remarksOnLinks({ status, nodes, next, dials }: DoctorContext): readonly Remark[] {
   const unchecked = { code: 'links-unchecked' } as const
   // An upgrade from an older release must be able to begin.
   if ('remedy' in dials) return [{ ...unknown(unchecked, dials.remedy), state: dials.isLasting ? 'watch' : 'stop' }]
@@ -40,28 +40,28 @@ export function remarksOnLinks({ status, nodes, next, dials }: Facts): readonly 
   ]
 }
 
-export function findAddresses(facts: Facts): Finding {
-  const { nodes, dials } = facts
+export function findAddresses(context: DoctorContext): Finding {
+  const { nodes, dials } = context
   if ('remedy' in dials) return findingOf('addresses', '', [unknown({ code: 'unchecked', why: dials.why }, dials.remedy)])
   const untried = among(nodes, dials.untried)
   const remedy = untried.every(isOlder) ? 'upgrade them' : 'try again in a minute'
   const others = nodes.some(({ state }) => state === 'down') ? 'other nodes that are up' : 'other nodes'
   const fine = nodes.length === 1 ? 'there is no other node to connect to' : `the managers and the ${others} can reach each other`
   return findingOf('addresses', nodes.some(({ address }) => address === '') ? `${fine}, where they listen` : fine, [
-    ...(facts.isHealthCheck ? [] : remarksOnDependants(facts, dials)),
-    ...remarksOnClosed(facts, dials),
+    ...(context.isHealthCheck ? [] : remarksOnDependants(context, dials)),
+    ...remarksOnClosed(context, dials),
     ...remarkOn(untried, 'dials-untried', remedy, unknown),
   ])
 }
 
 /** The nodes that are up, and that some node has failed to dial. */
-export function undiallable({ nodes, dials }: Facts): readonly Node[] {
+export function undiallable({ nodes, dials }: DoctorContext): readonly Node[] {
   const ids = 'remedy' in dials ? [] : dials.dials.filter(isFailed).map(({ to }) => to)
   return among(nodes, ids).filter(({ state }) => state !== 'down')
 }
 
 /** A worker without a manager counts as down, and its tasks are replaced. */
-function remarksOnDependants({ nodes, next }: Facts, { dials }: DialReport): readonly Remark[] {
+function remarksOnDependants({ nodes, next }: DoctorContext, { dials }: DialReport): readonly Remark[] {
   const managers = nodes.filter(({ role, state }) => role === 'manager' && state !== 'down')
   const ids = managers.map(({ id }) => id)
   const byManager = dependants(ids, dials)
@@ -79,15 +79,15 @@ function remarksOnDependants({ nodes, next }: Facts, { dials }: DialReport): rea
   return [{ state: 'stop', reason: { code: 'no-manager-reachable', nodes: nodeNames(cutOff) }, remedy }, ...ofSingle]
 }
 
-function remarksOnClosed(facts: Facts, { dials }: DialReport): readonly Remark[] {
-  const closed = undiallable(facts)
+function remarksOnClosed(context: DoctorContext, { dials }: DialReport): readonly Remark[] {
+  const closed = undiallable(context)
   if (closed.length === 0) return []
   const details = closed.map(({ id, name, address }) => {
     const diallers = dials.filter((dial) => dial.to === id && isFailed(dial)).map(({ from }) => from)
-    return `${name} cannot be reached at ${address} (by ${namesOf(among(facts.nodes, diallers))})`
+    return `${name} cannot be reached at ${address} (by ${namesOf(among(context.nodes, diallers))})`
   })
   const witnesses = among(
-    facts.nodes,
+    context.nodes,
     dials.filter(isFailed).map(({ from }) => from),
   )
   const ofWitnesses = witnesses.every(({ load }) => isLagging(load)) ? overloadRemedy(witnesses) : undefined

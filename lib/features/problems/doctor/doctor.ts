@@ -1,4 +1,4 @@
-/** The public `doctor`: gathers the facts that its neighbours judge. */
+/** The public `doctor`: gathers the state that its neighbours judge. */
 
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { byFilter, type ClientDeps, callsOver } from '../../../control/client/calls.js'
@@ -14,7 +14,7 @@ import type { Diagnosis, DoctorOptions, Finding } from '../../../protocol/contra
 import type { HostReport, Node } from '../../../protocol/contract/nodes.js'
 import { problemsIfKnown } from '../service-health.js'
 import { findCopies, findFailedCopies, findMissedSchedules, findUnsaved } from './copies.js'
-import { type Facts, listedWarning } from './findings.js'
+import { type DoctorContext, listedWarning } from './findings.js'
 import { findHosts } from './hosts.js'
 import { findScope, problemsForHealth, withOutages } from './outages.js'
 import { findOverload } from './overload.js'
@@ -96,7 +96,7 @@ async function findAll(
   return [...(health ? withOutages(findings, problems) : findings), ...findScope(await list.catch(() => undefined))]
 }
 
-function withoutDials(error: unknown): Facts['dials'] {
+function withoutDials(error: unknown): DoctorContext['dials'] {
   if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
     return { why: 'the peer runs an older release', remedy: 'connect to an upgraded manager', isLasting: true }
   const isLasting = isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')

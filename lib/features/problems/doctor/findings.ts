@@ -9,7 +9,7 @@ import type { Problem } from '../../../protocol/contract/insight/problems.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { Status } from '../../../protocol/contract/status.js'
 
-export interface Facts {
+export interface DoctorContext {
   readonly status: Status
   readonly nodes: readonly Node[]
   /** The list of nodes comes from a manager without quorum. */

@@ -17,56 +17,59 @@ import type { CertificateAuthority } from '../../../protocol/contract/authority.
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { Node, NodeLoad } from '../../../protocol/contract/nodes.js'
 import { findAddresses, remarksOnLinks, undiallable } from './addresses.js'
-import { type Facts, findingOf, namesOf, nodeNames, type Remark, remarkOn, unknown, watch } from './findings.js'
+import { type DoctorContext, findingOf, namesOf, nodeNames, type Remark, remarkOn, unknown, watch } from './findings.js'
 
-export function findSafety(unsorted: Facts): readonly Finding[] {
+export function findSafety(unsorted: DoctorContext): readonly Finding[] {
   // A manager of release 0.1.0 returns the nodes unsorted.
-  const facts = { ...unsorted, nodes: [...unsorted.nodes].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })) }
+  const context = {
+    ...unsorted,
+    nodes: [...unsorted.nodes].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
+  }
   return [
-    findQuorum(facts),
-    findSilent(facts),
-    findAddresses(facts),
-    findReleases(facts),
-    findCertificates(facts),
-    findClocks(facts),
-    findSyncs(facts),
-    findDatagrams(facts),
-    findDisks(facts),
+    findQuorum(context),
+    findSilent(context),
+    findAddresses(context),
+    findReleases(context),
+    findCertificates(context),
+    findClocks(context),
+    findSyncs(context),
+    findDatagrams(context),
+    findDisks(context),
   ]
 }
 
 /** More than half of the voters must respond while the peer is away. */
-function findQuorum(facts: Facts): Finding {
-  const { status, nodes, isStale, next } = facts
+function findQuorum(context: DoctorContext): Finding {
+  const { status, nodes, isStale, next } = context
   const { voters } = status.quorum
-  const reachable = Math.max(0, status.quorum.reachable - stalledVoters(facts).length)
+  const reachable = Math.max(0, status.quorum.reachable - stalledVoters(context).length)
   const needed = Math.floor(voters / 2) + 1
   const stopping = nodes.find(({ id }) => id === next)
   const isVoting = stopping?.raft === 'leader' || stopping?.raft === 'voter'
   const isMissed =
-    !facts.isHealthCheck && (stopping === undefined || (isVoting && stopping.state !== 'down' && !isStalled(stopping.load)))
+    !context.isHealthCheck && (stopping === undefined || (isVoting && stopping.state !== 'down' && !isStalled(stopping.load)))
   const isLed = !status.stale && !isStale
   if (!isLed || reachable - Number(isMissed) < needed)
     return findingOf('quorum', '', [
       {
         state: 'stop',
         reason: { code: 'quorum-at-risk', reachable, voters, needed },
-        remedy: quorumRemedy(facts, isLed),
+        remedy: quorumRemedy(context, isLed),
       },
     ])
   const text = describeQuorum({ reachable, voters, needed })
-  const finding = findingOf('quorum', text, isMissed ? remarksOnLinks(facts) : [])
+  const finding = findingOf('quorum', text, isMissed ? remarksOnLinks(context) : [])
   return finding.state === 'fine' ? finding : { ...finding, text: `${text}; ${finding.text}` }
 }
 
 /** The voters that respond, but cannot commit. */
-function stalledVoters({ nodes }: Facts): readonly Node[] {
+function stalledVoters({ nodes }: DoctorContext): readonly Node[] {
   return nodes.filter(({ raft, state, load }) => (raft === 'leader' || raft === 'voter') && state === 'ready' && isStalled(load))
 }
 
-function quorumRemedy(facts: Facts, isLed: boolean): string {
-  const { nodes, status } = facts
-  const stalled = stalledVoters(facts)
+function quorumRemedy(context: DoctorContext, isLed: boolean): string {
+  const { nodes, status } = context
+  const stalled = stalledVoters(context)
   if (stalled.length > 0) return `${describeStall(nodeNames(stalled))}; repair or restart ${namesOf(stalled)} first`
   const isWhole = status.quorum.reachable === status.quorum.voters
   const away = nodes.filter(({ role, state }) => role === 'manager' && state !== 'ready')
@@ -81,7 +84,7 @@ function quorumRemedy(facts: Facts, isLed: boolean): string {
 }
 
 /** Finds nodes that are not ready, and nodes that report no health data for the other checks. */
-function findSilent({ nodes, isStale }: Facts): Finding {
+function findSilent({ nodes, isStale }: DoctorContext): Finding {
   const ready = nodes.filter(({ state }) => state === 'ready')
   return findingOf('nodes', `${nodes.length} of ${nodes.length} are ready`, [
     ...(isStale ? [unknown({ code: 'no-leader' }, 'see quorum')] : []),
@@ -110,7 +113,7 @@ function findSilent({ nodes, isStale }: Facts): Finding {
   ])
 }
 
-function findReleases({ status: { level = 1 }, nodes }: Facts): Finding {
+function findReleases({ status: { level = 1 }, nodes }: DoctorContext): Finding {
   const byVersion = new Map<string, Node[]>()
   for (const node of nodes) {
     const version = softwareOf(node)?.version
@@ -134,12 +137,12 @@ function findReleases({ status: { level = 1 }, nodes }: Facts): Finding {
   ])
 }
 
-function findCertificates(facts: Facts): Finding {
-  const { authority, nodes, nowMs } = facts
+function findCertificates(context: DoctorContext): Finding {
+  const { authority, nodes, nowMs } = context
   const leftMs = ({ certificateEnds }: Node): number => (certificateEnds?.getTime() ?? Number.POSITIVE_INFINITY) - nowMs
   const expired = nodes.filter((node) => leftMs(node) < 0)
   const renewing = nodes.filter(({ id }) => authority.waitingFor.includes(id))
-  return findMeasured(facts, {
+  return findMeasured(context, {
     check: 'certificates',
     fine: (least) => `the first expires in ${span(nodes.reduce((first, node) => Math.min(first, leftMs(node)), least))}`,
     without: 'none is shown',
@@ -162,9 +165,9 @@ function remarksOnRoutes({ routes = [] }: CertificateAuthority): readonly Remark
   })
 }
 
-function findClocks(facts: Facts): Finding {
-  const missing = facts.nodes.filter(({ load }) => load !== undefined && isTelling(load) && load.clockAheadMs === undefined)
-  return findMeasured(facts, {
+function findClocks(context: DoctorContext): Finding {
+  const missing = context.nodes.filter(({ load }) => load !== undefined && isTelling(load) && load.clockAheadMs === undefined)
+  return findMeasured(context, {
     check: 'clocks',
     fine: (most) => `within ${span(most)} of the leader's`,
     without: 'not compared yet',
@@ -172,13 +175,13 @@ function findClocks(facts: Facts): Finding {
   })
 }
 
-function findSyncs(facts: Facts): Finding {
-  return findMeasured(facts, {
+function findSyncs(context: DoctorContext): Finding {
+  return findMeasured(context, {
     check: 'log',
     fine: (most) => `written and synced within ${span(most)}`,
     without: 'nothing was written yet',
     more: remarkOn(
-      facts.nodes.filter(({ load }) => isStalled(load)),
+      context.nodes.filter(({ load }) => isStalled(load)),
       'disks-stalled',
       stallRemedy,
     ),
@@ -186,10 +189,10 @@ function findSyncs(facts: Facts): Finding {
 }
 
 /** Blocked datagrams never prevent a stop. Peers fall back to their links and detect failures a little later. */
-function findDatagrams(facts: Facts): Finding {
-  const { nodes } = facts
+function findDatagrams(context: DoctorContext): Finding {
+  const { nodes } = context
   const blocked = nodes.filter(({ load }) => load?.datagrams === false)
-  const closed = undiallable(facts)
+  const closed = undiallable(context)
   const remedy = remedyUnlessLagging(blocked, (others) => {
     const [withoutTcp, withTcp] = [
       others.filter((each) => closed.includes(each)),
@@ -208,8 +211,8 @@ function findDatagrams(facts: Facts): Finding {
   return findingOf('datagrams', isUsed ? 'they pass' : 'not used', remarksOnUntold(nodes))
 }
 
-function findDisks(facts: Facts): Finding {
-  return findMeasured(facts, {
+function findDisks(context: DoctorContext): Finding {
+  return findMeasured(context, {
     check: 'disks',
     fine: (least) => `at least ${memory(least)} free`,
     without: 'no node reports its free disk space',
@@ -225,7 +228,7 @@ interface Measure {
   readonly more?: readonly Remark[]
 }
 
-function findMeasured({ nodes, next, nowMs }: Facts, { check, fine, without, more = [] }: Measure): Finding {
+function findMeasured({ nodes, next, nowMs }: DoctorContext, { check, fine, without, more = [] }: Measure): Finding {
   const measure: HostMeasure = hostMeasures[check]
   const { badness, value, describe } = measure
   const sign = badness === 'high' ? 1 : -1

@@ -10,7 +10,7 @@ import type { BugReport, BugReportOptions, PeerReport } from '../../../protocol/
 import type { ClusterEvent } from '../../../protocol/contract/insight/events.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import { allowed } from './allowed-fields.js'
-import { processFacts } from './process-facts.js'
+import { processInfo } from './process-info.js'
 
 /** These keep the file small enough to attach. */
 const [itemsMax, peersMax] = [1_000, 32]
@@ -41,7 +41,7 @@ export async function collectBugReport(deps: ClientDeps, o: BugReportOptions | u
     ),
   ])
   const sections = {
-    client: processFacts(),
+    client: processInfo(),
     status: status && allowed.status(status),
     doctor: diagnosis?.findings.map(allowed.finding),
     problems: problems.map(allowed.problem),

@@ -1,6 +1,6 @@
 /** Finds the queues that have dead jobs, hung or blocking handlers, schedules that add no jobs, or jobs that no worker takes. Pure. */
 
-import { counted, type Facts, type Found } from '../../../control/manager/problem-facts.js'
+import { counted, type Found, type ProblemContext } from '../../../control/manager/problem-context.js'
 import { closed, headOf, type ProblemOutcome, recovered, unknown } from '../../../control/manager/problem-outcome.js'
 import { nameKey } from '../../../model/apps/lease.js'
 import { isFinished, type QueueRecord } from '../../../model/apps/queue.js'
@@ -16,14 +16,14 @@ const skippingMs = 30_000
 
 export const queueProblems = { finders: [findQueues], endings: { queue: endOfQueue } }
 
-export function* findQueues(facts: Facts): Generator<Found> {
-  for (const queue of facts.view.queues.all())
+export function* findQueues(context: ProblemContext): Generator<Found> {
+  for (const queue of context.view.queues.all())
     yield* [ofDeadJobs, ofHungHandlers, ofBlockedWorker, ofDelayedSchedules, ofSkippingSchedules, ofNoWorker].flatMap(
-      (find) => find(facts, queue) ?? [],
+      (find) => find(context, queue) ?? [],
     )
 }
 
-function ofDeadJobs({ view }: Facts, queue: QueueRecord): Found | undefined {
+function ofDeadJobs({ view }: ProblemContext, queue: QueueRecord): Found | undefined {
   const index = view.queues.index(nameKey(queue))
   const [oldest, name] = [index.first('dead'), asArgument(queue)]
   if (oldest === undefined) return undefined
@@ -36,7 +36,7 @@ function ofDeadJobs({ view }: Facts, queue: QueueRecord): Found | undefined {
   }
 }
 
-function ofHungHandlers({ view, nowMs }: Facts, queue: QueueRecord): Found | undefined {
+function ofHungHandlers({ view, nowMs }: ProblemContext, queue: QueueRecord): Found | undefined {
   const [{ revoked }, name] = [view.queues.index(nameKey(queue)), asArgument(queue)]
   const hung = [...revoked].filter(({ hold }) => nowMs - (hold?.revokedAtMs ?? nowMs) >= hungMs)
   if (hung.length === 0) return undefined
@@ -47,7 +47,7 @@ function ofHungHandlers({ view, nowMs }: Facts, queue: QueueRecord): Found | und
   }
 }
 
-function ofBlockedWorker({ hasBlockedWorker }: Facts, queue: QueueRecord): Found | undefined {
+function ofBlockedWorker({ hasBlockedWorker }: ProblemContext, queue: QueueRecord): Found | undefined {
   if (!hasBlockedWorker(nameKey(queue))) return undefined
   return {
     ...about(queue, 'blocked', 'has a worker that blocks its event loop'),
@@ -56,7 +56,7 @@ function ofBlockedWorker({ hasBlockedWorker }: Facts, queue: QueueRecord): Found
   }
 }
 
-function ofDelayedSchedules({ view }: Facts, queue: QueueRecord): Found | undefined {
+function ofDelayedSchedules({ view }: ProblemContext, queue: QueueRecord): Found | undefined {
   const delayed = view.queues.schedules.delayedOf(nameKey(queue))
   const [first] = delayed ?? []
   if (delayed === undefined || first === undefined) return undefined
@@ -75,7 +75,7 @@ function ofDelayedSchedules({ view }: Facts, queue: QueueRecord): Found | undefi
   }
 }
 
-function ofSkippingSchedules({ view, nowMs }: Facts, queue: QueueRecord): Found | undefined {
+function ofSkippingSchedules({ view, nowMs }: ProblemContext, queue: QueueRecord): Found | undefined {
   if (queue.isPaused) return undefined
   const [key, name] = [nameKey(queue), asArgument(queue)]
   const skipping = [...view.queues.schedules.skippingOf(key)].filter(({ lastJob = '' }) => {
@@ -90,7 +90,7 @@ function ofSkippingSchedules({ view, nowMs }: Facts, queue: QueueRecord): Found 
   }
 }
 
-function ofNoWorker({ view, workersOf }: Facts, queue: QueueRecord): Found | undefined {
+function ofNoWorker({ view, workersOf }: ProblemContext, queue: QueueRecord): Found | undefined {
   const key = nameKey(queue)
   const waiting = view.queues.index(key).count('waiting')
   if (waiting === 0 || queue.isPaused || workersOf(key) !== 0) return undefined
@@ -108,7 +108,7 @@ function ofNoWorker({ view, workersOf }: Facts, queue: QueueRecord): Found | und
   }
 }
 
-function endOfQueue({ view, workersOf }: Facts, subject: string): ProblemOutcome {
+function endOfQueue({ view, workersOf }: ProblemContext, subject: string): ProblemOutcome {
   const [what, path] = headOf(subject)
   const [namespace, name] = headOf(path)
   const key = nameKey({ ...inNamespace(namespace), name })

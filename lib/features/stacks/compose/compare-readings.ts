@@ -17,17 +17,17 @@ export interface Difference {
   readonly compose: unknown
 }
 
-type Fact = Pick<Difference, 'setting' | 'key'> & { readonly value: unknown }
+type SettingValue = Pick<Difference, 'setting' | 'key'> & { readonly value: unknown }
 
 /** In all other lists the order means nothing. */
 const orderedLists = /(?:command|entrypoint|args)$/
 
 /** Both readings must have the same stack name. */
 export function differencesOf(swarm: ParsedFiles, compose: ParsedFiles): readonly Difference[] {
-  const [first, second] = [factsOfFiles(swarm), factsOfFiles(compose)]
-  const all = [...new Map([...first, ...second])].flatMap(([id, { value: _, ...fact }]) => {
+  const [first, second] = [settingsOfFiles(swarm), settingsOfFiles(compose)]
+  const all = [...new Map([...first, ...second])].flatMap(([id, { value: _, ...entry }]) => {
     const values = { swarm: first.get(id)?.value, compose: second.get(id)?.value }
-    return isDeepStrictEqual(values.swarm, values.compose) ? [] : { ...fact, ...values }
+    return isDeepStrictEqual(values.swarm, values.compose) ? [] : { ...entry, ...values }
   })
   const lacking = new Set(all.filter(isWholeService).map(({ setting }) => setting.name))
   return all.filter((each) => isWholeService(each) || !lacking.has(each.setting.name))
@@ -38,9 +38,9 @@ export function evidenceIn(
   running: readonly ServiceSpec[],
   differences: readonly Difference[],
 ): 'swarm' | 'compose' | 'partly-compose' {
-  const facts = byId(running.flatMap(factsOfService))
+  const settings = byId(running.flatMap(settingsOfService))
   const found = differences.map((each) => {
-    const { value } = facts.get(idOf(each)) ?? {}
+    const { value } = settings.get(idOf(each)) ?? {}
     // A deploy pins the image.
     const unpinned = typeof value === 'string' && each.setting.path === 'task.image' ? value.replace(/@sha256:.*/, '') : value
     const is = (read: unknown): boolean => isDeepStrictEqual(read, value) || read === unpinned
@@ -105,34 +105,37 @@ function isWholeService({ setting }: Pick<Difference, 'setting'>): boolean {
   return setting.kind === 'service' && setting.path === ''
 }
 
-function factsOfFiles({ services, builds, secrets, configs, networks }: ParsedFiles): ReadonlyMap<string, Fact> {
-  const whole = (kind: Setting['kind'], name: string, value: unknown): Fact => ({ setting: { kind, name, path: '' }, value })
+function settingsOfFiles({ services, builds, secrets, configs, networks }: ParsedFiles): ReadonlyMap<string, SettingValue> {
+  const whole = (kind: Setting['kind'], name: string, value: unknown): SettingValue => ({
+    setting: { kind, name, path: '' },
+    value,
+  })
   return byId([
-    ...services.flatMap(factsOfService),
-    ...builds.flatMap(({ service, hasImage: _, ...build }) => factsIn(build, { kind: 'build', name: service, path: '' })),
+    ...services.flatMap(settingsOfService),
+    ...builds.flatMap(({ service, hasImage: _, ...build }) => settingValuesIn(build, { kind: 'build', name: service, path: '' })),
     ...secrets.map(({ name, labels, from }) => whole('secret', name, { labels, from })),
     ...configs.map(({ name, labels, from }) => whole('config', name, { labels, from })),
     ...networks.map((network) => whole('network', network.name, network)),
   ])
 }
 
-function factsOfService({
+function settingsOfService({
   name,
   task: { env = {}, mounts = [], container = {}, ...task },
   ...spec
-}: ServiceSpec): readonly Fact[] {
+}: ServiceSpec): readonly SettingValue[] {
   const at = (path: string): Setting => ({ kind: 'service', name, path })
   return [
     { setting: at(''), value: true },
     ...Object.entries(env).map(([key, value]) => ({ setting: at('task.env'), key, value })),
     ...mounts.map((value) => ({ setting: at('task.mounts'), key: value.target, value })),
-    ...factsIn(task, at('task.')),
-    ...factsIn(container, at('task.container.')),
-    ...factsIn(spec, at('')),
+    ...settingValuesIn(task, at('task.')),
+    ...settingValuesIn(container, at('task.container.')),
+    ...settingValuesIn(spec, at('')),
   ]
 }
 
-function factsIn(part: object, setting: Setting): readonly Fact[] {
+function settingValuesIn(part: object, setting: Setting): readonly SettingValue[] {
   return Object.entries(part).flatMap(([key, value]: [string, unknown]) => {
     const isSet = Array.isArray(value) && !orderedLists.test(key)
     const text = (item: unknown): string => JSON.stringify(item)
@@ -140,8 +143,8 @@ function factsIn(part: object, setting: Setting): readonly Fact[] {
   })
 }
 
-function byId(facts: readonly Fact[]): ReadonlyMap<string, Fact> {
-  return new Map(facts.map((fact) => [idOf(fact), fact]))
+function byId(settings: readonly SettingValue[]): ReadonlyMap<string, SettingValue> {
+  return new Map(settings.map((entry) => [idOf(entry), entry]))
 }
 
 function idOf({ setting: { kind, name, path }, key }: Pick<Difference, 'setting' | 'key'>): string {

@@ -62,10 +62,10 @@ function rejectWrongExternals({ externalRouting = {}, services }: Stack, stored:
   for (const [name, routed] of Object.entries(externalRouting)) {
     if (routed === Boolean(stored.get(name)?.routed) || !services.some(({ task }) => task.networks?.includes(name))) continue
     const create = `skein network create${routed ? ' --routed' : ''}`
-    const fact = stored.has(name)
+    const summary = stored.has(name)
       ? `is ${routed ? 'not ' : ''}routed; remove the key, or use a new network from \`${create}\``
       : `does not exist; create it with \`${create} ${name}\``
-    throw conflict(`the external network ${name} has \`x-skein-routed: ${routed}\`, but ${fact}; nothing was changed`)
+    throw conflict(`the external network ${name} has \`x-skein-routed: ${routed}\`, but ${summary}; nothing was changed`)
   }
 }
 
@@ -73,13 +73,13 @@ function rejectWrongExternals({ externalRouting = {}, services }: Stack, stored:
 function conversionText(stack: Stack, networks: readonly Network[]): string {
   const keys = new Map([...(originOf(stack)?.networks() ?? [])].map(([key, { name }]) => [name, key]))
   const own = networks.filter(({ labels }) => labels[stackLabel] === stack.name)
-  const facts = networks.map(({ name, routed }) => `network ${name} exists and is ${routed ? '' : 'not '}routed`)
+  const details = networks.map(({ name, routed }) => `network ${name} exists and is ${routed ? '' : 'not '}routed`)
   const renames = networks.map(({ name, routed }) => {
     const key = keys.get(name) ?? name.replace(`${stack.name}_`, '')
     return `networks.${key}.name to ${name.slice(0, 56)}_${routed ? 'local' : 'routed'}`
   })
   const lines = [
-    `${facts.join(', ')}, and a deploy cannot change that; nothing was changed`,
+    `${details.join(', ')}, and a deploy cannot change that; nothing was changed`,
     networks.some(({ routed }) => routed) && 'To keep a network routed, give it `x-skein-routed: true`.',
     'To convert the stack with a short outage, keeping its volumes:',
     `  1. in the stack file, set ${renames.join(' and ')}`,

@@ -35,14 +35,14 @@ export function routingHints(stack: Stack, routed: readonly string[], deployed: 
     const isNew = !maySpanNodes(before(members))
     const proxied = members.filter((spec) => isRouted(spec) && !isDnsrr(spec))
     if (members.some(isUndecided)) {
-      const fact = `the members of ${server} exchange their addresses, which work only within one node on this network`
-      add('warning', `${namesOf(members)}: ${fact}; ${remedyFor(members)}`, isNew)
+      const summary = `the members of ${server} exchange their addresses, which work only within one node on this network`
+      add('warning', `${namesOf(members)}: ${summary}; ${remedyFor(members)}`, isNew)
       warned.push(...members)
     } else if (proxied.length > 0) {
-      const fact = `a service's virtual address hides the members of ${server} from each other`
+      const summary = `a service's virtual address hides the members of ${server} from each other`
       add(
         'warning',
-        `${namesOf(proxied)}: ${fact}; set \`deploy.endpoint_mode: dnsrr\``,
+        `${namesOf(proxied)}: ${summary}; set \`deploy.endpoint_mode: dnsrr\``,
         isNew || !before(members).every(isRouted),
       )
     }
@@ -55,17 +55,17 @@ export function routingHints(stack: Stack, routed: readonly string[], deployed: 
   }
   const direct = containers.filter((spec) => isDnsrr(spec) && isUndecided(spec) && !warned.includes(spec))
   if (direct.length > 0) {
-    const fact = "`endpoint_mode: dnsrr` gives the containers' own addresses only on a routed network"
-    add('warning', `${namesOf(direct)}: ${fact}; ${remedyFor(direct)}`, before(direct).length < direct.length)
+    const summary = "`endpoint_mode: dnsrr` gives the containers' own addresses only on a routed network"
+    add('warning', `${namesOf(direct)}: ${summary}; ${remedyFor(direct)}`, before(direct).length < direct.length)
   }
   const isUsedBy = (specs: readonly ServiceSpec[], name: string) => specs.some((spec) => networksOf(spec).includes(name))
   const overlays = written
     .filter(({ name, driver, brought }) => driver === 'overlay' && brought && !routed.includes(name) && !declined.includes(name))
     .filter(({ name }) => isUsedBy(containers, name) && !isUsedBy([...warned, ...direct], name))
   if (overlays.length > 0) {
-    const fact = "with `driver: overlay`, service names work across nodes, but containers' own addresses do not"
+    const summary = "with `driver: overlay`, service names work across nodes, but containers' own addresses do not"
     const isNew = overlays.some(({ name }) => !isUsedBy(before(containers), name))
-    add('note', `network ${namesOf(overlays)}: ${fact}; if your software needs them, deploy with --routed`, isNew)
+    add('note', `network ${namesOf(overlays)}: ${summary}; if your software needs them, deploy with --routed`, isNew)
   }
   return hints
 }

@@ -61,13 +61,13 @@ function sharedVolumes({ spec, stack, origin }: Member): readonly string[] {
     !isDeepStrictEqual(constraintsOf(other), constraintsOf(spec))
   return boundVolumes(spec).flatMap((source) => {
     const [key = source] = [...origin.volumes()].find(([, volume]) => volume.source === source) ?? []
-    const fact = `share the volume ${source} on one node, where Swarm gives each node its own`
+    const summary = `share the volume ${source} on one node, where Swarm gives each node its own`
     const edit = (suffix: string) =>
       `set \`name: "${source}-${suffix}"\` under volumes.${key}, and copy existing data to those names`
-    if (maySpanNodes([spec])) return `all replicas ${fact}; for one each, ${edit('{{.Task.Slot}}')}`
+    if (maySpanNodes([spec])) return `all replicas ${summary}; for one each, ${edit('{{.Task.Slot}}')}`
     const hasRival = stack.services.some((other) => boundVolumes(other).includes(source) && isApart(other))
     return hasRival && !dependsOnService(source)
-      ? `despite their different constraints, they ${fact}; for one each, ${edit('{{.Service.Name}}')}`
+      ? `despite their different constraints, they ${summary}; for one each, ${edit('{{.Service.Name}}')}`
       : []
   })
 }

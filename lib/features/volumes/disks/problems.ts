@@ -1,6 +1,6 @@
 /** Finds namespaces over their quota, writers that filled a disk, and the data of earlier namespaces. Pure. */
 
-import { type Facts, type Found, joined, type ProblemId } from '../../../control/manager/problem-facts.js'
+import { type Found, joined, type ProblemContext, type ProblemId } from '../../../control/manager/problem-context.js'
 import {
   askNode,
   askService,
@@ -20,7 +20,7 @@ import { earlierData } from './earlier.js'
 import { excessOf, holdsOn, remedyOf } from './holds.js'
 import { bindingsByNode } from './sizes.js'
 
-export function* findDisks({ view }: Facts): Generator<Found> {
+export function* findDisks({ view }: ProblemContext): Generator<Found> {
   const holds = [...view.disks()].flatMap(({ node, holds }) =>
     holds.flatMap(({ service: id, cause }) => {
       const service = view.service(id)
@@ -56,31 +56,31 @@ export function* findDisks({ view }: Facts): Generator<Found> {
   }
 }
 
-export function endOfFiller(facts: Facts, subject: string): ProblemOutcome {
+export function endOfFiller(context: ProblemContext, subject: string): ProblemOutcome {
   const [node, service] = headOf(subject)
-  const freeBytes = facts.load(node)?.diskFreeBytes ?? 0
+  const freeBytes = context.load(node)?.diskFreeBytes ?? 0
   const result =
     freeBytes > limits.diskFreeBytes.stop
       ? recovered
       : closed('its tasks may start again, but the disk is not known to have free space')
-  return askService(facts, service, () => askNode(facts, node, () => result))
+  return askService(context, service, () => askNode(context, node, () => result))
 }
 
-export function endOfQuota({ view }: Facts, namespace: string): ProblemOutcome {
+export function endOfQuota({ view }: ProblemContext, namespace: string): ProblemOutcome {
   return quotaOf(view, namespace, 'volumeBytes') === undefined ? closed('the quota or its namespace was removed') : recovered
 }
 
-export function endOfUnmeasured(facts: Facts, name: string): ProblemOutcome {
-  const { view } = facts
+export function endOfUnmeasured(context: ProblemContext, name: string): ProblemOutcome {
+  const { view } = context
   const node = homeOf(view, name)?.node
   if (node === undefined) return closed('the data was removed')
   if (view.disk(node)?.sizes.some((size) => size.name === name)) return recovered
   if (quotaOf(view, namespaceOfData(view, name), 'volumeBytes') === undefined) return closed('the quota was removed')
-  return askNode(facts, node, () => unknown('no size has been reported'))
+  return askNode(context, node, () => unknown('no size has been reported'))
 }
 
 /** A quota counts data without a size as empty. */
-export function* findUnmeasured({ view }: Facts): Generator<Found> {
+export function* findUnmeasured({ view }: ProblemContext): Generator<Found> {
   for (const [id, names] of bindingsByNode(view)) {
     const node = view.node(id)
     const measured = new Set(view.disk(id)?.sizes.map(({ name }) => name))
@@ -103,7 +103,7 @@ export function* findUnmeasured({ view }: Facts): Generator<Found> {
 }
 
 /** The problems that explain why a task waits, or was stopped. */
-export function holdProblemIds({ view }: Facts, task: Task): readonly string[] {
+export function holdProblemIds({ view }: ProblemContext, task: Task): readonly string[] {
   return holdsOn(view, task).map(({ cause }) =>
     cause === 'disk' ? fillerProblemId(task.service, task.node ?? '') : quotaProblemId(namespaceOf(task)),
   )
@@ -118,7 +118,7 @@ function quotaProblemId(namespace: string): ProblemId {
 }
 
 /** These are problems of the cluster, because the present namespace of that name may be a stranger's. */
-export function* findEarlierData({ view }: Facts): Generator<Found> {
+export function* findEarlierData({ view }: ProblemContext): Generator<Found> {
   for (const [name, all] of earlierData(view))
     for (const { id, volumes, nodeNames } of all)
       yield {

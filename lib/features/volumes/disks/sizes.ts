@@ -1,6 +1,6 @@
 /** Turns a node's report into recorded sizes, and stops the writers whose data grows over their namespace's quota. Pure. */
 
-import { isMeantToRun } from '../../../control/orchestrator/task-facts.js'
+import { isMeantToRun } from '../../../control/orchestrator/task-predicates.js'
 import { isPath, sourceOf, waitsForData } from '../../../model/data/volume.js'
 import type { DataSize, WriteHold } from '../../../model/nodes/disk.js'
 import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'

@@ -6,7 +6,7 @@ import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
 import { isInUse } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { VolumeLook } from '../../../runtime/drivers/engine-slots.js'
-import { slotOf } from './facts.js'
+import { slotOf } from './volume-use.js'
 
 export interface Eviction {
   readonly spare: Spare

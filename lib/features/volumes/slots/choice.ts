@@ -13,7 +13,7 @@ import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import { holdsItsSlot, ownVolumesOfTask, pathOf, scopedServiceOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { FoundVolume } from '../../../runtime/drivers/engine-slots.js'
-import { isAtWork, lastUseOf } from './facts.js'
+import { isAtWork, lastUseOf } from './volume-use.js'
 
 /** What decides which tasks share a volume. */
 export interface Use {

@@ -15,7 +15,6 @@ import type { View } from '../../../protocol/store/view.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
 import type { SlotVolume } from '../../../runtime/drivers/engine-store.js'
 import { expiringIn, inOrderOfEviction } from './bounds.js'
-import { hasLostItsSlot, hasStarted, isAtWork, usersOf } from './facts.js'
 import { planSlotVolumes } from './plan.js'
 import {
   automaticOn,
@@ -28,6 +27,7 @@ import {
   retiredOn,
   surveyOps,
 } from './survey.js'
+import { hasLostItsSlot, hasStarted, isAtWork, usersOf } from './volume-use.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
 

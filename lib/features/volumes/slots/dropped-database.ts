@@ -15,8 +15,8 @@ import { namespaceOf } from '../../../model/tenants/namespace.js'
 import { scopedIn } from '../../../protocol/store/resources/namespace/queries.js'
 import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import { pathOf, recordsSlotVolumes, slotVolumesOf } from '../../../protocol/store/resources/volume/slot-queries.js'
-import { hasStarted } from './facts.js'
 import { databaseIn } from './hidden-database.js'
+import { hasStarted } from './volume-use.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
 

@@ -14,7 +14,7 @@ import type { Service, ServiceSpec } from '../../../model/spec/service.js'
 import { scopeOf } from '../../../model/tenants/scope.js'
 import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import { pathOf, slotVolumesOf } from '../../../protocol/store/resources/volume/slot-queries.js'
-import { isMountedNext, slotOf } from './facts.js'
+import { isMountedNext, slotOf } from './volume-use.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
 

@@ -10,7 +10,7 @@ import { isCalled, isPath, ownerOfData, sourceOf, unscopedData } from '../../../
 import { currentAmong } from '../../../protocol/store/resources/volume/locations.js'
 import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { slotOf } from './facts.js'
+import { slotOf } from './volume-use.js'
 
 /**
  * Undefined if the name is not that of a slot's own volume. If the slot has none, the result is the binding that a restore creates.

@@ -29,7 +29,7 @@ import {
   slotOf,
   tasksAt,
   usersOf,
-} from './facts.js'
+} from './volume-use.js'
 
 /** An automatic binding, and the id of its node. */
 interface Subject {

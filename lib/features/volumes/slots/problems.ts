@@ -1,14 +1,14 @@
 /** Finds the single replicas that run without the data of their image's VOLUME. Pure. */
 
-import { type Facts, type Found, joined } from '../../../control/manager/problem-facts.js'
+import { type Found, joined, type ProblemContext } from '../../../control/manager/problem-context.js'
 import { closed, type ProblemOutcome, recovered } from '../../../control/manager/problem-outcome.js'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
 import { pathOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import { restoreCommand } from './events.js'
-import { isSkipped } from './facts.js'
+import { isSkipped } from './volume-use.js'
 
-export function* findMissedData({ view }: Facts): Generator<Found> {
+export function* findMissedData({ view }: ProblemContext): Generator<Found> {
   for (const spare of view.spares()) {
     const {
       id,
@@ -38,7 +38,7 @@ export function* findMissedData({ view }: Facts): Generator<Found> {
   }
 }
 
-export function endOfMissedData({ view }: Facts, id: string): ProblemOutcome {
+export function endOfMissedData({ view }: ProblemContext, id: string): ProblemOutcome {
   const spare = view.spare(id)
   const isRestored = spare !== undefined && [...view.transfers()].some((each) => each.spare === id && each.phase !== 'failed')
   return isRestored ? recovered : closed('the data is in use again, was given up, or is marked skip')

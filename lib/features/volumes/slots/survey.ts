@@ -14,8 +14,8 @@ import type { View } from '../../../protocol/store/view.js'
 import type { FoundVolume, VolumeLook } from '../../../runtime/drivers/engine-slots.js'
 import { anonymousUseOf, isGivenUp, mayBelongTo } from './choice.js'
 import { evictedEvent, retiredEvent } from './events.js'
-import { hasStarted, mayHoldDatabase, rivalsOf, slotOf, tasksAt, usersOf } from './facts.js'
 import { dropOp } from './plan.js'
+import { hasStarted, mayHoldDatabase, rivalsOf, slotOf, tasksAt, usersOf } from './volume-use.js'
 
 /** An engine's response. It says nothing about records that were written since the question. */
 export interface Survey {

@@ -7,7 +7,7 @@ import type { CallContext, Handlers } from '../../../control/manager/api/handler
 import { idFrom } from '../../../control/manager/api/object-id.js'
 import type { Writer } from '../../../control/manager/api/writer.js'
 import { isOrdinary } from '../../../control/manager/controllers/health.js'
-import { isServing } from '../../../control/orchestrator/task-facts.js'
+import { isServing } from '../../../control/orchestrator/task-predicates.js'
 import { copyPlan, copyTargetFor, noOtherNode } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { copiedWith, schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'

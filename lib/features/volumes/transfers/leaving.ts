@@ -7,7 +7,7 @@ import { groupOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { isMountedNext } from '../slots/facts.js'
+import { isMountedNext } from '../slots/volume-use.js'
 
 /** The names of the bindings. A loose volume that cannot move refuses no drain: it stays, and is named. */
 export function leavingData(view: View, from: Node, nowMs: number): readonly string[] {

@@ -8,7 +8,7 @@ import { isWithin, type Spare, type TransferPart, type TransferPlan } from '../.
 import { describeData, isPath, sourceOf } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
-import { withServiceFacts } from '../../../model/tasks/task-templates.js'
+import { withServiceValues } from '../../../model/tasks/task-templates.js'
 import { rejectBusy } from '../../../protocol/store/resources/transfer/ends.js'
 import { taken } from '../../../protocol/store/resources/transfer/ops.js'
 import { closureOf, groupOf, nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
@@ -144,7 +144,7 @@ function targetsOf(view: View, names: readonly string[], home: Node | undefined,
 export function labelsOf(view: View, source: string): Readonly<Record<string, string>> {
   const [slot] = isPath(source) ? [] : followersOf(view, [source])
   const spec = slot && view.spec(slot.service, slot.specVersion)
-  const mount = spec && withServiceFacts(spec).mounts?.find((each) => each.type === 'volume' && each.source === source)
+  const mount = spec && withServiceValues(spec).mounts?.find((each) => each.type === 'volume' && each.source === source)
   const labels = mount?.type === 'volume' ? mount.labels : undefined
   return Object.fromEntries(Object.entries(labels ?? {}).filter(([key]) => !key.startsWith('skein.')))
 }

@@ -2,7 +2,7 @@
 
 import { controllerLoop, type Next, type Round } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
-import type { Facts, Found } from '../../../control/manager/problem-facts.js'
+import type { Found, ProblemContext } from '../../../control/manager/problem-context.js'
 import { type ProblemOutcome, recovered, unknown } from '../../../control/manager/problem-outcome.js'
 import { describeData } from '../../../model/data/volume.js'
 import { listOf } from '../../../model/nodes/host-measures.js'
@@ -37,7 +37,7 @@ export class DatabaseWriters {
     })
   }
 
-  *find({ view }: Facts): Generator<Found> {
+  *find({ view }: ProblemContext): Generator<Found> {
     for (const { key, node, name, writers, isDatabase } of sharedData(view)) {
       const [service, other] = new Set(writers.values())
       if (service === undefined || !(isDatabase || this.#searches.get(key)?.isFound)) continue
@@ -57,7 +57,7 @@ export class DatabaseWriters {
     }
   }
 
-  end({ view }: Facts, key: string): ProblemOutcome {
+  end({ view }: ProblemContext, key: string): ProblemOutcome {
     const isShared = sharedData(view).some((data) => data.key === key)
     return isShared ? unknown('it still has several writers, but its node has not reported a database') : recovered
   }

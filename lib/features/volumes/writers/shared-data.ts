@@ -8,7 +8,7 @@ import { isSystemPath } from '../../../model/data/storage-locations.js'
 import { fillForSlot, isDatabasePath } from '../../../model/data/volume.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { isMeantToRun, isTerminal, type Task } from '../../../model/tasks/task.js'
-import { fillTemplates, withServiceFacts } from '../../../model/tasks/task-templates.js'
+import { fillTemplates, withServiceValues } from '../../../model/tasks/task-templates.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { View } from '../../../protocol/store/view.js'
 
@@ -51,7 +51,7 @@ function writtenBy(view: View, service: Service, task: Task): readonly Omit<Shar
   if (node === undefined || spec === undefined || !isMeantToRun(task) || isTerminal(task.observed)) return []
   const ids = { 'Node.ID': node, 'Task.ID': String(task.handle), 'Task.Name': String(task.handle) }
   const fill = (text: string) => fillTemplates(fillForSlot(text, spec, service.id, task.slot), ids)
-  return (withServiceFacts(spec).mounts ?? []).filter(isWritable).map((mount) => {
+  return (withServiceValues(spec).mounts ?? []).filter(isWritable).map((mount) => {
     const target = posix.resolve('/', mount.target)
     const name = fill(nameOf(mount))
     const source = mount.type === 'files' ? filesVolumeOf(spec.task, name) : name

@@ -80,8 +80,8 @@ export class TopicChannel {
     const { app } = this.#settings
     if (this.#hasWarned || app === undefined || typeof other !== 'string' || other === app) return
     this.#hasWarned = true
-    const fact = `the packages ${app} and ${visible(other)} both use the default prefix, so each one's clients get the other's broadcasts`
-    warn('createAdapter', `${fact}; give each app its own prefix, or pass prefix: 'socket.io/' if they are one app`)
+    const summary = `the packages ${app} and ${visible(other)} both use the default prefix, so each one's clients get the other's broadcasts`
+    warn('createAdapter', `${summary}; give each app its own prefix, or pass prefix: 'socket.io/' if they are one app`)
   }
 
   #topicOf(to: string): string {

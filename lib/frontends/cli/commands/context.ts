@@ -50,7 +50,7 @@ async function add(session: Session, name: string, input: string | undefined, fl
   const ssh = await sshOf(deps.cwd, flags)
   const connect = (input === '-' ? undefined : input) ?? options.connect ?? (await keyOfStdin(session))
   const added: Context = { name, connect: connect.trim(), namespace: options.namespace, ssh }
-  const facts = factsOf(added.connect)
+  const info = connectionInfo(added.connect)
   const file = await changeContexts(deps, (all) => {
     const others = all.contexts.filter((each) => each.name !== name)
     if (others.length < all.contexts.length && !flags.force)
@@ -61,7 +61,7 @@ async function add(session: Session, name: string, input: string | undefined, fl
     return { ...all, contexts: [...others, added] }
   })
   output.value(
-    { name, ...facts, namespace: added.namespace, ...(ssh && { ssh }), file },
+    { name, ...info, namespace: added.namespace, ...(ssh && { ssh }), file },
     `context ${name} is stored in ${file}`,
     name,
   )
@@ -108,7 +108,7 @@ async function list({ deps, output }: Session): Promise<ExitCode> {
     .map(({ name, connect, namespace, ssh }) => ({
       name,
       current: name === current,
-      ...factsOrDamage(connect),
+      ...connectionInfoOrDamaged(connect),
       namespace,
       ...(ssh && { ssh }),
     }))
@@ -134,15 +134,15 @@ async function remove({ deps, output }: Session, removed: readonly string[]): Pr
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING */
-function factsOf(connect: string): Pick<Shown, 'kind' | 'addresses'> {
+function connectionInfo(connect: string): Pick<Shown, 'kind' | 'addresses'> {
   if (isAccessString(connect)) return { kind: 'access key', addresses: parseAccessString(connect).addresses }
   const { token, addresses } = parseJoinString(connect)
   return { kind: `${token.role} join string`, addresses }
 }
 
-function factsOrDamage(connect: string): Pick<Shown, 'kind' | 'addresses'> {
+function connectionInfoOrDamaged(connect: string): Pick<Shown, 'kind' | 'addresses'> {
   try {
-    return factsOf(connect)
+    return connectionInfo(connect)
   } catch {
     return { kind: 'damaged', addresses: [] } // a command that uses the context says what is wrong
   }

@@ -53,12 +53,17 @@ export function outcomeValues(outcomes: readonly ServiceOutcome[]): readonly obj
   })
 }
 
-/** Reports rollbacks, and returns the error to throw. In JSON, first prints the error with `facts` and each service's outcome. */
-export function failureWith(session: Session, thrown: unknown, outcomes: readonly ServiceOutcome[], facts: object = {}): unknown {
+/** Reports rollbacks, and returns the error to throw. In JSON, first prints the error with `fields` and each service's outcome. */
+export function failureWith(
+  session: Session,
+  thrown: unknown,
+  outcomes: readonly ServiceOutcome[],
+  fields: object = {},
+): unknown {
   const { output, signal } = session
   for (const { service, state } of outcomes) if (state === 'rolled-back') reportRollback(session, service)
   if (output.options.format === 'table' || outcomes.length === 0) return thrown
   const error: unknown = signal.aborted ? signal.reason : thrown
-  output.value({ ...jsonFailure(error), ...facts, services: outcomeValues(outcomes) }, '', '')
+  output.value({ ...jsonFailure(error), ...fields, services: outcomeValues(outcomes) }, '', '')
   return new FailureInJson(error)
 }

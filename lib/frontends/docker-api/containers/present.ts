@@ -6,7 +6,7 @@ import { hasReason } from '../../../model/tasks/task-status.js'
 import { shownImage } from '../service-spec/container-fields.js'
 import { type Container, labelsOf } from './identity.js'
 
-export interface Facts {
+export interface ContainerNetworkInfo {
   readonly address: string | undefined
   /** The ids of the networks, by name. */
   readonly networks: ReadonlyMap<string, string>
@@ -14,7 +14,7 @@ export interface Facts {
 
 const never = '0001-01-01T00:00:00Z'
 
-export function summaryOf(container: Container, facts: Facts, nowMs: number) {
+export function summaryOf(container: Container, info: ContainerNetworkInfo, nowMs: number) {
   const { id, name, state, task } = container
   return {
     Id: id,
@@ -30,12 +30,12 @@ export function summaryOf(container: Container, facts: Facts, nowMs: number) {
     State: state,
     Status: statusOf(container, nowMs),
     HostConfig: { NetworkMode: networksOf(container)[0] ?? 'default' },
-    NetworkSettings: { Networks: endpointsOf(container, facts) },
+    NetworkSettings: { Networks: endpointsOf(container, info) },
     Mounts: mountsOf(container),
   }
 }
 
-export function detailsOf(container: Container, facts: Facts) {
+export function detailsOf(container: Container, info: ContainerNetworkInfo) {
   const { id, name, task, template } = container
   const { container: settings = {}, env = {}, resources, stopGraceMs } = template
   const [path = '', ...args] = argsOf(container)
@@ -84,7 +84,7 @@ export function detailsOf(container: Container, facts: Facts) {
       StopSignal: template.stopSignal,
       StopTimeout: stopGraceMs === undefined ? undefined : Math.ceil(stopGraceMs / 1000),
     },
-    NetworkSettings: { Ports: bindings, Networks: endpointsOf(container, facts) },
+    NetworkSettings: { Ports: bindings, Networks: endpointsOf(container, info) },
   }
 }
 
@@ -181,7 +181,7 @@ function stateDetailsOf(container: Container) {
   }
 }
 
-function endpointsOf(container: Container, { address, networks }: Facts) {
+function endpointsOf(container: Container, { address, networks }: ContainerNetworkInfo) {
   const IPAddress = container.template.container?.networkMode === undefined ? (address ?? '') : ''
   return Object.fromEntries(
     networksOf(container).map((name) => [

@@ -25,12 +25,12 @@ export interface BugReport {
 export const peerLogLimits = { lines: 200, textChars: 200 } as const
 
 const text = v.pipe(v.string(), v.maxLength(peerLogLimits.textChars))
-const facts = v.record(text, v.union([text, v.number(), v.boolean()]))
+const fields = v.record(text, v.union([text, v.number(), v.boolean()]))
 const logEntry = v.object({
   at: v.date(),
   level: v.picklist(['info', 'warn', 'error']),
   phrase: text,
-  fields: facts,
+  fields,
   /** How often the entry has occurred in a row. `at` is the last time. */
   count: v.number(),
 })
@@ -38,8 +38,8 @@ const logEntry = v.object({
 /** What a peer says about itself. @internal */
 export const peerReportSchema = v.object({
   name: text,
-  process: facts,
-  raft: facts,
+  process: fields,
+  raft: fields,
   log: v.pipe(v.array(logEntry), v.maxLength(peerLogLimits.lines)),
 })
 

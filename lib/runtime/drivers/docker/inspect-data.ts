@@ -100,24 +100,24 @@ async function isEmptyDirectory(path: string): Promise<boolean> {
 
 /** False if the peer runs in a container, or the engine in a virtual machine. */
 async function seesEngineFiles(engine: Engine, signal: AbortSignal): Promise<boolean> {
-  const { DockerRootDir } = await factsOf(engine, signal)
+  const { DockerRootDir } = await engineIdentityOf(engine, signal)
   return await stat(DockerRootDir).then(
     () => true,
     ({ code }: NodeJS.ErrnoException) => code !== 'ENOENT',
   )
 }
 
-interface EngineFacts {
+interface EngineIdentity {
   readonly ID?: string
   readonly Name?: string
   readonly DockerRootDir: string
 }
 
-const facts = new WeakMap<Engine, EngineFacts>()
+const identities = new WeakMap<Engine, EngineIdentity>()
 
 /** Cached, because the engine spawns processes to respond. */
-export async function factsOf(engine: Engine, signal: AbortSignal): Promise<EngineFacts> {
-  const found = facts.get(engine) ?? (await engine.read<EngineFacts>('/info', { signal }))
-  facts.set(engine, found)
+export async function engineIdentityOf(engine: Engine, signal: AbortSignal): Promise<EngineIdentity> {
+  const found = identities.get(engine) ?? (await engine.read<EngineIdentity>('/info', { signal }))
+  identities.set(engine, found)
   return found
 }

@@ -9,7 +9,7 @@ import type { Scoped } from '../../../model/tenants/scope.js'
 import type { EngineVolume } from '../engine-store.js'
 import { type Engine, ignoring, statusOf } from './engine.js'
 import { failureOf } from './images/image-requests.js'
-import { factsOf } from './inspect-data.js'
+import { engineIdentityOf } from './inspect-data.js'
 import { label, namespaceLabels, volumeLabel } from './labels.js'
 
 export interface EngineMounts {
@@ -20,7 +20,7 @@ export interface EngineMounts {
   readonly Tmpfs: Readonly<Record<string, string>>
 }
 
-export interface MountFacts extends Scoped {
+export interface MountContext extends Scoped {
   readonly cluster: string
   /** Marks the volumes that this container creates. */
   readonly volumeId: string
@@ -29,13 +29,15 @@ export interface MountFacts extends Scoped {
 }
 
 /** The engine creates missing volumes together with the container. Pure. */
-export function engineMounts(all: readonly Mount[], facts: MountFacts): EngineMounts {
+export function engineMounts(all: readonly Mount[], context: MountContext): EngineMounts {
   const mounts = all.filter((mount) => mount.type !== 'files')
   const createsSource = (mount: Mount): mount is BindMount =>
-    mount.type === 'bind' && mount.createSource === true && !facts.existing.includes(posix.resolve(mount.source))
+    mount.type === 'bind' && mount.createSource === true && !context.existing.includes(posix.resolve(mount.source))
   const hasOptions = (mount: Mount): mount is TmpfsMount => mount.type === 'tmpfs' && mount.options !== undefined
   return {
-    Mounts: mounts.filter((mount): boolean => !createsSource(mount) && !hasOptions(mount)).map((mount) => longForm(mount, facts)),
+    Mounts: mounts
+      .filter((mount): boolean => !createsSource(mount) && !hasOptions(mount))
+      .map((mount) => longForm(mount, context)),
     Binds: mounts.filter(createsSource).map(shortForm),
     Tmpfs: Object.fromEntries(mounts.filter(hasOptions).map((mount) => [mount.target, tmpfsOptions(mount)])),
   }
@@ -50,7 +52,7 @@ function shortForm({ source, target, readOnly, propagation }: BindMount): string
   return `${source}:${target}:${readOnly === true ? 'ro' : 'rw'}${propagation === undefined ? '' : `,${propagation}`}`
 }
 
-function longForm(mount: Exclude<Mount, FilesMount>, { cluster, volumeId, ...owner }: MountFacts): Dockerode.MountSettings {
+function longForm(mount: Exclude<Mount, FilesMount>, { cluster, volumeId, ...owner }: MountContext): Dockerode.MountSettings {
   const common = { Type: mount.type, Source: '', Target: mount.target, ReadOnly: mount.readOnly ?? false }
   switch (mount.type) {
     case 'bind':
@@ -79,7 +81,7 @@ function longForm(mount: Exclude<Mount, FilesMount>, { cluster, volumeId, ...own
 
 /** Leaves out anonymous volumes, those of images, and driver options, which may hold passwords. */
 export async function listVolumes(engine: Engine, cluster: string, signal: AbortSignal): Promise<readonly EngineVolume[]> {
-  const [volumes, { ID }] = await Promise.all([readVolumes(engine, [], signal), factsOf(engine, signal)])
+  const [volumes, { ID }] = await Promise.all([readVolumes(engine, [], signal), engineIdentityOf(engine, signal)])
   return volumes
     .filter(({ Name, Labels }) => !isAnonymous(Name) && Labels?.[volumeLabel.slot] === undefined)
     .map(({ Name, Driver, Mountpoint, Labels, Options, CreatedAt }) => ({

@@ -1,13 +1,13 @@
 import type { EventEmitter } from 'node:events'
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 
-/** Connections or responses, each with some facts, until they emit `close`. */
-export class OpenConnections<Facts> {
+/** Connections or responses, each with some metadata, until they emit `close`. */
+export class OpenConnections<Info> {
   /**
    * Each entry is emptied at its end. V8 keeps the outgrown tables of a busy set until a full collection, and through them it
    * would keep nearly every finished request.
    */
-  readonly #open = new Set<Facts[]>()
+  readonly #open = new Set<Info[]>()
   #emptied: Deferred<void> | undefined
   #emptiedAtMs = Number.NEGATIVE_INFINITY
 
@@ -20,8 +20,8 @@ export class OpenConnections<Facts> {
     return this.#open.size
   }
 
-  add(connection: EventEmitter, facts: Facts): void {
-    const entry = [facts]
+  add(connection: EventEmitter, info: Info): void {
+    const entry = [info]
     this.#open.add(entry)
     connection.on('close', () => {
       this.#open.delete(entry)
@@ -33,7 +33,7 @@ export class OpenConnections<Facts> {
     })
   }
 
-  all(): readonly Facts[] {
+  all(): readonly Info[] {
     return [...this.#open].flat()
   }
 

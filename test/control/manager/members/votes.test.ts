@@ -97,7 +97,7 @@ t.test('who loses a vote, and who is removed', async (t) => {
     ['nothing', 'up up up', 'up up', 3, true],
     ['nothing', 'up up stopping', 'up', undefined, true],
   ]
-  for (const [step, ...facts] of table) t.equal(planned(viewOf(...facts)), step, facts.join(' | '))
+  for (const [step, ...info] of table) t.equal(planned(viewOf(...info)), step, info.join(' | '))
 })
 
 t.test('a stopping leader hands over only if it can then lose its vote', async (t) => {
@@ -119,8 +119,8 @@ t.test('no step costs the majority, removes a node that can return, or undercuts
     )
   const wrong: string[] = []
   for (let round = 0; round < 20_000; round++) {
-    const facts = [['up', ...some(below(random, 7))].join(' '), some(below(random, 3)).join(' ')] as const
-    const view = viewOf(...facts, pick(random, [undefined, 3, 5]), random() < 0.3)
+    const info = [['up', ...some(below(random, 7))].join(' '), some(below(random, 3)).join(' ')] as const
+    const view = viewOf(...info, pick(random, [undefined, 3, 5]), random() < 0.3)
     const [act, id] = planned(view).split(' ')
     const target = view.managers[Number(id) - 1]
     if (target === undefined) continue
@@ -133,7 +133,7 @@ t.test('no step costs the majority, removes a node that can return, or undercuts
         (target.isStopping || !target.isResponsive) &&
         (after.length >= (view.floor ?? Number.POSITIVE_INFINITY) || target.isEphemeral),
     }[act as string]
-    if (isRight !== true) wrong.push(`${facts.join(' | ')}: ${act} ${id}`)
+    if (isRight !== true) wrong.push(`${info.join(' | ')}: ${act} ${id}`)
   }
   t.strictSame(wrong.slice(0, 5), [])
 })

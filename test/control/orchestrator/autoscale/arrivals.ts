@@ -61,7 +61,7 @@ export function replay(arrivals: readonly number[], scaler: Scaler): Outcome {
 /** The leader's real decisions, on a rate that is measured as the nodes do it, and that takes half a second to arrive. */
 export function skeinScaler(): Scaler {
   const autoscale = { ...bounds, requestsPerSecond: target, downAfterMs }
-  const facts = {
+  const info = {
     name: 'web',
     autoscale,
     reserve: { cpuNanos: 0, memoryBytes: 0 },
@@ -75,7 +75,7 @@ export function skeinScaler(): Scaler {
     const measuredAtMs = Math.floor((nowMs - stepMs) / reportMs) * reportMs
     const count = { replicas, atMs: 0, reason: '' }
     const service = {
-      ...facts,
+      ...info,
       count,
       running,
       isGrowing: nowMs - grewAtMs < surgeMs,

@@ -175,12 +175,12 @@ t.test(
       fc.array(figure, { maxLength: 80, size: 'max' }),
       (min, more, loads) => {
         const autoscale = { min, max: min + more, requestsPerSecond: 10, downAfterMs: 3_000 }
-        const facts = { name: 'web', autoscale, reserve, least: min, isGrowing: false, hasYoungTask: false, isOnTrial: false }
+        const info = { name: 'web', autoscale, reserve, least: min, isGrowing: false, hasYoungTask: false, isOnTrial: false }
         let [replicas, history]: [number, History | undefined] = [autoscale.max, undefined]
         return loads.every((load, at) => {
           const was = replicas
           const service = {
-            ...facts,
+            ...info,
             count: { replicas, atMs: 0, reason: '' },
             running: replicas,
             wakeBlocker: undefined,

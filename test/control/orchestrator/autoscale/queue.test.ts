@@ -1,6 +1,6 @@
 /** What the cluster does around a queue: autoscaling, quotas, backups and problems. */
 import t from 'tap'
-import type { Facts } from '../../../../lib/control/manager/problem-facts.js'
+import type { ProblemContext } from '../../../../lib/control/manager/problem-context.js'
 import { countOp } from '../../../../lib/control/orchestrator/index.js'
 import { keptRows } from '../../../../lib/features/backup/kept-rows.js'
 import { findQueues } from '../../../../lib/features/queues/leader/problems.js'
@@ -124,9 +124,13 @@ t.test('in a backup an active job waits again', async (t) => {
 t.test('dead jobs are a problem, and so are waiting jobs without a worker', async (t) => {
   const { cluster, add, take, end, configure } = open()
   const found = (workers: number | undefined) =>
-    [...findQueues({ view: cluster.tables, workersOf: () => workers, hasBlockedWorker: () => false } as unknown as Facts)].map(
-      ({ title, graceMs }) => [title, graceMs],
-    )
+    [
+      ...findQueues({
+        view: cluster.tables,
+        workersOf: () => workers,
+        hasBlockedWorker: () => false,
+      } as unknown as ProblemContext),
+    ].map(({ title, graceMs }) => [title, graceMs])
   add(2)
   t.same([found(0), found(1), found(undefined)], [[['Queue team/mail has no worker', 60_000]], [], []])
   take(1)

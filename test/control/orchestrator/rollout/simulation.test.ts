@@ -20,7 +20,7 @@ import {
 } from '../../../../lib/control/orchestrator/index.js'
 import { wholeLayoutOf } from '../../../../lib/control/orchestrator/layout.js'
 import { planService } from '../../../../lib/control/orchestrator/replicated.js'
-import { isMeantToRun, isServing, nodeIsGone } from '../../../../lib/control/orchestrator/task-facts.js'
+import { isMeantToRun, isServing, nodeIsGone } from '../../../../lib/control/orchestrator/task-predicates.js'
 import { ownSoftware } from '../../../../lib/model/level.js'
 import type { Service } from '../../../../lib/model/spec/service.js'
 import { type CanaryPolicy, canaryCountOf, openCanaryOf, periodOf } from '../../../../lib/model/tasks/canary.js'

@@ -9,7 +9,7 @@ import {
   opsAfterProbe,
   portProbeOf,
 } from '../../../../lib/control/orchestrator/index.js'
-import { isMeantToRun, isServing } from '../../../../lib/control/orchestrator/task-facts.js'
+import { isMeantToRun, isServing } from '../../../../lib/control/orchestrator/task-predicates.js'
 import type { Node } from '../../../../lib/model/nodes/node.js'
 import { isUnready } from '../../../../lib/model/spec/health.js'
 import type { Service } from '../../../../lib/model/spec/service.js'

@@ -36,8 +36,8 @@ t.test('only an external volume keeps its name, and a template cannot leave the 
   )
   t.throws(() => resolve(volume('v'.repeat(193))), { message: /at most 192 characters/ })
   const labels = { 'skein.slot': 'other.1', own: '1' }
-  const facts = { ...shop, cluster: 'c', volumeId: 'v', existing: [] }
-  t.strictSame(engineMounts([{ type: 'volume', target: '/d', labels }], facts).Mounts[0]?.VolumeOptions?.Labels, {
+  const context = { ...shop, cluster: 'c', volumeId: 'v', existing: [] }
+  t.strictSame(engineMounts([{ type: 'volume', target: '/d', labels }], context).Mounts[0]?.VolumeOptions?.Labels, {
     own: '1',
     'skein.namespace': 'shop',
   })

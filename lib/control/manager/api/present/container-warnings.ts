@@ -6,7 +6,7 @@ import { hasEnded } from '../../../../model/tasks/rollout.js'
 import { hasRollouts } from '../../../../model/tasks/rollout-policy.js'
 import type { View } from '../../../../protocol/store/view.js'
 import { policyOf } from '../../../orchestrator/rollout/policy.js'
-import { isServing } from '../../../orchestrator/task-facts.js'
+import { isServing } from '../../../orchestrator/task-predicates.js'
 
 /** @param was The service before the command. */
 export function containerWarnings(view: View, was: Service): readonly string[] {

@@ -35,12 +35,12 @@ function presentRun(view: View, service: ServiceRecord, gate: Gate): Pick<Servic
   const run = runOf(view, service)
   const history = presentHistory(view, service)
   if (run === undefined) return { job: { state: 'scheduled', completed: 0, ...history } }
-  const facts = { completed: run.succeeded.length, ...history }
-  if (gate.state === 'failed') return { job: { state: 'failed', ...facts, exitCode: 1 } }
+  const fields = { completed: run.succeeded.length, ...history }
+  if (gate.state === 'failed') return { job: { state: 'failed', ...fields, exitCode: 1 } }
   const outcome = outcomeOf(run)
   const { state } = outcome
-  if (state === 'failed') return { job: { state, ...facts, exitCode: outcome.exitCode }, why: outcome.reason }
-  return { job: { state, ...facts, ...(state === 'succeeded' && { exitCode: 0 }) } }
+  if (state === 'failed') return { job: { state, ...fields, exitCode: outcome.exitCode }, why: outcome.reason }
+  return { job: { state, ...fields, ...(state === 'succeeded' && { exitCode: 0 }) } }
 }
 
 function presentStoppedRun(view: View, service: ServiceRecord): Pick<Service, 'job'> {
@@ -60,13 +60,13 @@ function presentHistory(view: View, service: ServiceRecord): Partial<JobStatus> 
   }
 }
 
-function presentPastRun({ startedAtMs, endedAtMs, scheduledForMs, ...facts }: RunRecord): PastRun {
+function presentPastRun({ startedAtMs, endedAtMs, scheduledForMs, ...fields }: RunRecord): PastRun {
   return {
-    ...facts,
+    ...fields,
     startedAt: new Date(startedAtMs),
     ...(endedAtMs !== undefined && { endedAt: new Date(endedAtMs) }),
     ...(scheduledForMs !== undefined && { scheduledFor: new Date(scheduledForMs) }),
-    ...(facts.state === 'succeeded' && { exitCode: 0 }),
+    ...(fields.state === 'succeeded' && { exitCode: 0 }),
   }
 }
 

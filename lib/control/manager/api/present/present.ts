@@ -44,8 +44,8 @@ import { waitsForDisk } from '../../../orchestrator/stalled-nodes.js'
 import { presentMode } from './present-mode.js'
 import { presentRollout } from './present-rollout.js'
 
-/** Facts that are not in the replicated records: Raft roles, gossiped load and the leader's scheduling reasons. */
-export interface LiveFacts {
+/** State that is not in the replicated records: Raft roles, gossiped load and the leader's scheduling reasons. */
+export interface LiveClusterState {
   /** Node id of the leader as this manager knows it. */
   leaderNode(): string | undefined
   raftRole(raftId: number): Node['raft']
@@ -61,7 +61,7 @@ export interface LiveFacts {
   slotEnd(view: View, task: TaskRecord): 'exhausted' | 'finished' | undefined
 }
 
-export function presentService(view: View, service: ServiceRecord, isSilent?: LiveFacts['isSilent']): Service {
+export function presentService(view: View, service: ServiceRecord, isSilent?: LiveClusterState['isSilent']): Service {
   const ports = view.spec(service.id, service.specVersion)?.ports
   const [stop, cancelled] = [stopOf(view, service), cancellationOf(service) ?? cancelledPreDeployOf(view, service)]
   const networkProblem = stop ? undefined : networkProblemOf(view, service)
@@ -127,11 +127,11 @@ function presentReadiness(view: View, { id, spec }: ServiceRecord, running: numb
   return { ready, ...(first && { why: `${spec.name}.${first.slot} is ${taskText(first)}` }) }
 }
 
-export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Task {
+export function presentTask(view: View, task: TaskRecord, liveState: LiveClusterState): Task {
   const serviceName = serviceNameOf(view, task)
-  const end = facts.slotEnd(view, task)
+  const end = liveState.slotEnd(view, task)
   const node = task.node === undefined || isTerminal(task.observed) ? undefined : view.node(task.node)
-  const live = liveReasonOf(view, task, facts)
+  const live = liveReasonOf(view, task, liveState)
   const { message, reason } = live === undefined ? task : taskStatus(live)
   return {
     id: taskId(task),
@@ -155,10 +155,10 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
     why: message,
     ...(reason && { reason }),
     exitCode: task.exitCode,
-    current: facts.current(view, task),
+    current: liveState.current(view, task),
     exhausted: end === 'exhausted',
     finished: end === 'finished',
-    away: isAway(view, task) || isLeftBehind(view, task) || (node !== undefined && facts.isSilent?.(node) === true),
+    away: isAway(view, task) || isLeftBehind(view, task) || (node !== undefined && liveState.isSilent?.(node) === true),
     ...(isSuspended(view, task) && { suspended: true }),
     ...readyOf(view, task),
     ...(isCanary(view, task) && { canary: true }),
@@ -166,8 +166,8 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
 }
 
 /** What the manager knows beyond the task's last report. It never hides a failing check. */
-function liveReasonOf(view: View, task: TaskRecord, facts: LiveFacts): TaskReason | undefined {
-  if (task.observed === 'pending') return facts.pendingReason(task)
+function liveReasonOf(view: View, task: TaskRecord, liveState: LiveClusterState): TaskReason | undefined {
+  if (task.observed === 'pending') return liveState.pendingReason(task)
   const obstacle = nodeObstacleOf(view, task)
   if (obstacle !== undefined) return obstacle
   const held = heldUpdate(view, task)
@@ -262,9 +262,9 @@ function presentLoad(load: ReportedLoad | undefined): ReportedLoad | undefined {
 
 const silentNode = { state: 'unknown', why: legacyNodeText['no-leader'], reason: { code: 'no-leader' }, load: undefined } as const
 
-export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Node {
+export function presentNode(view: View, node: NodeRecord, liveState: LiveClusterState): Node {
   const troubles = node.state === 'ready' ? driverTroubles(node) : undefined
-  const diskError = node.state === 'ready' ? undefined : facts.diskError?.(node.id)
+  const diskError = node.state === 'ready' ? undefined : liveState.diskError?.(node.id)
   const exit = diskError && describeDiskError(diskError)
   const endsMs = returnsUntilMs(node)
   return {
@@ -281,15 +281,15 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
     why: troubles ?? node.message,
     reason: troubles === undefined ? nodeReason(node) : { code: 'driver-problem', detail: troubles },
     ...(exit && { why: exit, reason: { code: 'disk-error', detail: exit } }),
-    leader: facts.leaderNode() === node.id,
-    raft: node.raftId === undefined ? undefined : facts.raftRole(node.raftId),
+    leader: liveState.leaderNode() === node.id,
+    raft: node.raftId === undefined ? undefined : liveState.raftRole(node.raftId),
     address: node.address,
     labels: node.labels,
     description: node.description,
     ...reservationsOf(view, node.id),
-    load: presentLoad(facts.load(node.id)),
+    load: presentLoad(liveState.load(node.id)),
     ...(endsMs !== undefined && { certificateEnds: new Date(endsMs) }),
-    ...(node.state !== 'down' && facts.isSilent?.(node) && silentNode),
+    ...(node.state !== 'down' && liveState.isSilent?.(node) && silentNode),
   }
 }
 

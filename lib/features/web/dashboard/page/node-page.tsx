@@ -2,7 +2,7 @@ import type { NodeRow } from '../protocol.js'
 import { amount, bytes } from './format.js'
 import { Graphs } from './graphs.js'
 import { Meters, NodeBadges, NodeButton } from './nodes.js'
-import { Badge, Facts, labelsOf, Title } from './parts.js'
+import { Badge, DetailList, labelsOf, Title } from './parts.js'
 import { Problems } from './problems.js'
 import { useSite } from './site.js'
 import { Tasks } from './tasks.js'
@@ -17,7 +17,7 @@ export function NodePage({ node }: { node: NodeRow }) {
     reserved.cpus > 0 && `${amount(reserved.cpus)} cores`,
     reserved.memoryBytes > 0 && bytes(reserved.memoryBytes),
   ]
-  const facts = {
+  const details = {
     Why: !isExplained && why !== state && why,
     Address: address || 'outbound only',
     Host: node.facts.join(' · '),
@@ -34,7 +34,7 @@ export function NodePage({ node }: { node: NodeRow }) {
             <NodeButton node={node} />
           </span>
         </Title>
-        <Facts facts={facts} />
+        <DetailList facts={details} />
         <Meters node={node} />
       </div>
       <Problems about={[id]} here={id} />

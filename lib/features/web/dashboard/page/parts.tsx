@@ -47,7 +47,7 @@ export function Fault({ text }: { text: string | undefined }) {
 }
 
 /** A list of terms and values. Terms without a value are left out. */
-export function Facts({ facts }: { facts: Readonly<Record<string, ComponentChildren>> }) {
+export function DetailList({ facts }: { facts: Readonly<Record<string, ComponentChildren>> }) {
   const input = Object.entries(facts).filter(([, value]) => (Array.isArray(value) ? value.length > 0 : value))
   return (
     <dl class="facts">

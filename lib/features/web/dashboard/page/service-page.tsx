@@ -4,7 +4,7 @@ import { ActionButton, ServiceButtons } from './confirm.js'
 import { duration } from './format.js'
 import { Graphs } from './graphs.js'
 import { LogPanel } from './logs/logs.js'
-import { Badge, Changes, Facts, Fault, labelsOf, linksOf, Panel, Time, Title, useFirst } from './parts.js'
+import { Badge, Changes, DetailList, Fault, labelsOf, linksOf, Panel, Time, Title, useFirst } from './parts.js'
 import { Problems } from './problems.js'
 import { Replicas, ServiceState } from './services.js'
 import { useSite } from './site.js'
@@ -22,7 +22,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
   const previous = answer?.versions.find(
     ({ state, tone, changesOnRollback }) => state !== 'current' && tone !== 'bad' && changesOnRollback?.length !== 0,
   )
-  const facts = {
+  const details = {
     URLs: linksOf(answer?.urls),
     Runs: runs && <code>{runs}</code>,
     Mode: `${mode}${policy ? `, ${policy}` : ''}${targets ? `, at ${targets} each` : ''}`,
@@ -49,7 +49,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
             )}
           </span>
         </Title>
-        <Facts facts={facts} />
+        <DetailList facts={details} />
         <Fault text={fault} />
       </div>
       <Problems about={[id]} here={id} />
@@ -67,7 +67,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
       {answer !== undefined && (
         <Panel title="Spec">
           <div class="spec">
-            <Facts facts={Object.fromEntries(spec)} />
+            <DetailList facts={Object.fromEntries(spec)} />
           </div>
           {moreOfSpec}
         </Panel>

@@ -2,7 +2,7 @@ import type { ServiceActionName, ServiceRow } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { ActionButton } from './confirm.js'
 import { Graphs } from './graphs.js'
-import { Badge, Changes, Facts, Fault, linksOf, Panel, Time, Title } from './parts.js'
+import { Badge, Changes, DetailList, Fault, linksOf, Panel, Time, Title } from './parts.js'
 import { Problems } from './problems.js'
 import { Services } from './services.js'
 import { useSite } from './site.js'
@@ -34,7 +34,7 @@ export function StackPage({ name, services }: { name: string; services: readonly
           {identity.mayOperate && offers('start') && <ActionButton name={name} action={{ verb: 'startStack', target: name }} />}
           {identity.mayOperate && offers('stop') && <ActionButton name={name} action={{ verb: 'stopStack', target: name }} />}
         </Title>
-        <Facts facts={{ URLs: linksOf(answer?.urls) }} />
+        <DetailList facts={{ URLs: linksOf(answer?.urls) }} />
         <Fault text={fault} />
       </div>
       <Problems about={[...ids]} />

@@ -23,8 +23,8 @@ export async function warnOfEdits(session: Session, stack: string, services: rea
     const files = await loadQuietly(session, keys)
     for (const kind of kinds) await compare(session, kind, files[`${kind}s`], specs)
   } catch (error) {
-    const fact = 'secrets and configs keep their content until skein compose up -d'
-    session.output.warn(`${fact}, and were not checked for edits: ${messageOf(error)}`)
+    const summary = 'secrets and configs keep their content until skein compose up -d'
+    session.output.warn(`${summary}, and were not checked for edits: ${messageOf(error)}`)
   }
 }
 
@@ -40,7 +40,7 @@ async function compare(session: Session, kind: PayloadKind, input: readonly Stac
     for (const { id, name } of generationsOf(payload, items)) {
       const users = specs.flatMap((spec) => (namesUsed(spec, kind).includes(name) ? spec.name : []))
       if (users.length === 0 || (await holds(id, payload.data))) continue
-      const fact = `${kind} ${payload.name} was edited, but the old content stays in ${users.join(', ')}`
-      output.warn(`${fact}; to apply the edit, run skein compose up -d`)
+      const summary = `${kind} ${payload.name} was edited, but the old content stays in ${users.join(', ')}`
+      output.warn(`${summary}; to apply the edit, run skein compose up -d`)
     }
 }

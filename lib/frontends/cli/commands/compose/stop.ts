@@ -74,9 +74,9 @@ async function resolved(session: Session, stack: string, refs: readonly string[]
 
 /** As in Compose, only a start fails. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
 function nothingDeployed({ output }: Session, subcommand: StopCommand, stack: string, missing: readonly string[]): ExitCode {
-  const fact = `${missing.join(', ') || stack}: not deployed`
+  const summary = `${missing.join(', ') || stack}: not deployed`
   if (subcommand === 'start')
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${fact}; use skein compose up -d`, { kind: 'stack', ref: stack })
-  output.value({ stack, changed: [], services: [] }, `${fact}, so there is nothing to ${subcommand}`, [])
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${summary}; use skein compose up -d`, { kind: 'stack', ref: stack })
+  output.value({ stack, changed: [], services: [] }, `${summary}, so there is nothing to ${subcommand}`, [])
   return exitCodes.done
 }

@@ -77,7 +77,7 @@ export async function showDeploy(
   } catch (error) {
     if (partial?.release !== undefined)
       session.output.print(`this is release ${partial.release}; see skein stack history ${partial.stack}`)
-    if (partial !== undefined) throw failureWith(session, error, partial.services, factsOf(partial))
+    if (partial !== undefined) throw failureWith(session, error, partial.services, resultFields(partial))
     if (!isDeclined(error)) throw error
     session.output.print('nothing was changed')
     return exitCodes.failed
@@ -92,7 +92,7 @@ function printResult({ output }: Session, result: DeployResult): void {
     ...services.flatMap(({ service, addresses }) => addressLines(service, addresses)),
     ...releaseLines(result),
   ]
-  output.value({ ...factsOf(result), converged, services: outcomeValues(services) }, lines, stack)
+  output.value({ ...resultFields(result), converged, services: outcomeValues(services) }, lines, stack)
 }
 
 function releaseLines({ stack, release, converged }: DeployResult): readonly string[] {
@@ -104,6 +104,6 @@ function releaseLines({ stack, release, converged }: DeployResult): readonly str
   ]
 }
 
-function factsOf({ converged: _converged, services: _services, ended: _ended, ...facts }: DeployResult): object {
-  return facts
+function resultFields({ converged: _converged, services: _services, ended: _ended, ...fields }: DeployResult): object {
+  return fields
 }

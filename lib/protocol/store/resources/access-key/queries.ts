@@ -34,7 +34,7 @@ export function unknownKey(): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> {
 
 function ended(reason: 'expired' | 'revoked', key: KeyHolder, atMs = 0): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> {
   const admin = key.namespace === undefined ? "the cluster's admin" : `an admin of namespace ${key.namespace}`
-  const fact = `${reason === 'revoked' ? 'was revoked' : 'expired'} at ${new Date(atMs).toISOString()}`
-  const message = `access ${labelOfKey(key)} ${fact}; ${admin} can make another with skein access create`
+  const summary = `${reason === 'revoked' ? 'was revoked' : 'expired'} at ${new Date(atMs).toISOString()}`
+  const message = `access ${labelOfKey(key)} ${summary}; ${admin} can make another with skein access create`
   return new SkeinError('ERR_SKEIN_BAD_ACCESS_KEY', message, { reason })
 }

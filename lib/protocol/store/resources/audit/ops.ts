@@ -7,7 +7,7 @@ import { operation } from '../../operation.js'
 import { shownTime } from '../../shown-time.js'
 import { auditKey } from './table.js'
 
-export const auditFacts: Reader<AuditFacts> = object({
+export const auditFields: Reader<AuditFacts> = object({
   by: string,
   from: string,
   action: string,
@@ -21,22 +21,22 @@ export const auditFacts: Reader<AuditFacts> = object({
 export const auditOps = {
   /** For calls that change no table. A change carries its entry in `CommandHead.audit`. */
   'audit.add': operation(
-    { level: auditLevel, isAnonymous: true, fields: { entries: array(auditFacts) } },
+    { level: auditLevel, isAnonymous: true, fields: { entries: array(auditFields) } },
     (draft, { entries }) => {
-      for (const facts of entries) addToAudit(draft, facts)
+      for (const fields of entries) addToAudit(draft, fields)
     },
   ),
 }
 
 /** Writes past the draft, so the command must not be refused afterwards. */
-export function addToAudit({ tables, atMs, wallMs }: Draft, facts: AuditFacts): void {
+export function addToAudit({ tables, atMs, wallMs }: Draft, fields: AuditFacts): void {
   const [id, displaced] = [tables.audit.newest + 1, tables.audit.displaced()]
   if (displaced !== undefined) tables.write({ kind: 'audit', key: displaced, record: undefined })
   // On Node 20, a spread with further keys gives each entry a hidden class of its own, which is larger than the entry.
   const record = Object.assign(
     {},
-    facts,
-    { by: tables.node(facts.by)?.name ?? facts.by, id, atMs },
+    fields,
+    { by: tables.node(fields.by)?.name ?? fields.by, id, atMs },
     shownTime(tables, { atMs, wallMs }),
   )
   tables.write({ kind: 'audit', key: auditKey(id), record })

@@ -25,8 +25,8 @@ export const problemOps = {
     { level: 5, isAnonymous: true, fields: { receiver: string, began: array(notice), ended: array(string) } },
     (draft, { receiver, began, ended }) => {
       if (draft.tables.webhook()?.receiver !== receiver) return
-      for (const { namespace, ...facts } of began)
-        draft.write({ kind: 'notice', key: facts.id, record: { ...facts, ...inNamespace(namespace) } })
+      for (const { namespace, ...fields } of began)
+        draft.write({ kind: 'notice', key: fields.id, record: { ...fields, ...inNamespace(namespace) } })
       for (const id of ended) draft.write({ kind: 'notice', key: id, record: undefined })
     },
   ),

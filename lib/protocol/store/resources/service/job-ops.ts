@@ -14,8 +14,8 @@ export const jobOps = {
     { level: 3, fields: { id: string, specVersion: natural, job: optional(string) } },
     (draft, { id, specVersion, job }) => {
       const was = draft.tables.service(id)
-      const facts = { preDeployedVersion: specVersion, ...(job !== undefined && { preDeployJob: job }) }
-      if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, ...facts } })
+      const fields = { preDeployedVersion: specVersion, ...(job !== undefined && { preDeployJob: job }) }
+      if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, ...fields } })
     },
     ({ job }) => (job === undefined ? undefined : { what: 'the output of a pre-deploy task', level: 8 }),
   ),

@@ -61,7 +61,7 @@ export function isInner(spec: ResolvedServiceSpec, path: string): boolean {
 }
 
 export function anonymousPathsOf(spec: ResolvedServiceSpec): readonly string[] {
-  return mountFactsOf(spec).anonymousPaths
+  return mountInfoOf(spec).anonymousPaths
 }
 
 /** The path in the container. @param name The name of the binding of a slot's own volume. */
@@ -89,17 +89,17 @@ export function returnsToItsNode({ imageVolumesVersion }: Service, spec: Resolve
 
 /** The part of `returnsToItsNode` that the spec shows. */
 export function hasUnboundMounts(spec: ResolvedServiceSpec): boolean {
-  return mountFactsOf(spec).hasUnbound
+  return mountInfoOf(spec).hasUnbound
 }
 
 /** The scheduler asks for each task, and an inventory fills in every template of the spec. */
-const mountFacts = new WeakMap<
+const mountInfoCache = new WeakMap<
   ResolvedServiceSpec,
   { readonly anonymousPaths: readonly string[]; readonly hasUnbound: boolean }
 >()
 
-function mountFactsOf(spec: ResolvedServiceSpec) {
-  const known = mountFacts.get(spec)
+function mountInfoOf(spec: ResolvedServiceSpec) {
+  const known = mountInfoCache.get(spec)
   if (known !== undefined) return known
   const locations = storageLocationsOf(spec).filter(({ mount }) => mount !== undefined)
   const anonymous = locations.filter(({ kind }) => kind === 'anonymous' || kind === 'compose-anonymous')
@@ -107,7 +107,7 @@ function mountFactsOf(spec: ResolvedServiceSpec) {
   const isReplica = spec.mode.job === undefined && !spec.mode.isGlobal
   const isUnbound = (location: StorageLocation): boolean =>
     location.kind === 'compose-anonymous' || (isReplica && fateOf(location, 'move') === 'named')
-  const facts = { anonymousPaths: anonymous.map(({ target }) => target), hasUnbound: locations.some(isUnbound) }
-  mountFacts.set(spec, facts)
-  return facts
+  const fields = { anonymousPaths: anonymous.map(({ target }) => target), hasUnbound: locations.some(isUnbound) }
+  mountInfoCache.set(spec, fields)
+  return fields
 }

@@ -1,7 +1,7 @@
 /** Builds one image: with BuildKit where it can be used, and otherwise with the classic builder. */
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
-import { type DockerfileFacts, readDockerfile, withoutFrontend } from '../../../../model/data/dockerfile.js'
+import { type DockerfileInfo, readDockerfile, withoutFrontend } from '../../../../model/data/dockerfile.js'
 import { canonicalImage, parseImage, readImage } from '../../../../model/data/image.js'
 import type { EngineCalls } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
@@ -37,10 +37,10 @@ export async function buildImage(ledger: ImageLedger, job: BuildJob): Promise<vo
   const { engine, settings, signal } = job
   const entries = await job.context.entries()
   const dockerfile = await withFrontend(job, await dockerfileOf(job, entries))
-  const facts = readDockerfile(dockerfile, settings.args, settings.target)
-  await runBuilder(job, dockerfile, facts, entries)
+  const info = readDockerfile(dockerfile, settings.args, settings.target)
+  await runBuilder(job, dockerfile, info, entries)
   // The classic builder pulls for itself, so the bases are only now sure to be there.
-  for (const { image } of facts.bases) {
+  for (const { image } of info.bases) {
     try {
       const base = await inspectImage(engine, image, signal)
       if (base !== undefined) await fetchSkippedLayers(ledger, job, image, base.Id)
@@ -55,13 +55,13 @@ export async function buildImage(ledger: ImageLedger, job: BuildJob): Promise<vo
 async function runBuilder(
   job: BuildJob,
   dockerfile: string,
-  facts: DockerfileFacts,
+  info: DockerfileInfo,
   entries: readonly ContextEntry[],
 ): Promise<void> {
   const { engine, settings, signal } = job
-  if (chooseBuilder(facts, settings, await engine.version(signal)) === 'classic') return await buildClassic(job, facts)
+  if (chooseBuilder(info, settings, await engine.version(signal)) === 'classic') return await buildClassic(job, info)
   // BuildKit keeps no base image, so the next build would need the registry again.
-  for (const base of facts.bases) {
+  for (const base of info.bases) {
     const failure = await fetchImage(job, base.image, platformOf(base, settings))
     // Otherwise the builder decides, because the name may mean something else to it.
     if (failure !== undefined && settings.pull) throw new Error(failure)
@@ -71,9 +71,9 @@ async function runBuilder(
     await buildWithKit(job, dockerfile, context)
   } catch (error) {
     const { why } = failureOf(error)
-    if (signal.aborted || !mayRetryClassic(facts, why, job.output)) throw error
+    if (signal.aborted || !mayRetryClassic(info, why, job.output)) throw error
     job.print(`BuildKit failed, so the classic builder takes over: ${why}`)
-    await buildClassic(job, facts)
+    await buildClassic(job, info)
   }
 }
 
@@ -139,9 +139,9 @@ async function buildWithKit(job: BuildJob, dockerfile: string, context: readonly
   }
 }
 
-export async function buildClassic(job: BuildJob, facts: DockerfileFacts, archive = job.context.archive()): Promise<void> {
+export async function buildClassic(job: BuildJob, info: DockerfileInfo, archive = job.context.archive()): Promise<void> {
   const { engine, settings, logins, signal } = job
-  const query = queryOf(job, platformArgs(facts, settings, await engine.version(signal)))
+  const query = queryOf(job, platformArgs(info, settings, await engine.version(signal)))
   // The engine's response carries the failure, if the file is closed under a cancelled upload.
   const file = Readable.from(archive).on('error', () => undefined)
   const joiner = new LineJoiner()

@@ -1,5 +1,5 @@
 /** Decides which of an engine's builders gets a Dockerfile. Pure. */
-import type { BaseImage, DockerfileFacts } from '../../../../model/data/dockerfile.js'
+import type { BaseImage, DockerfileInfo } from '../../../../model/data/dockerfile.js'
 import type { BuildSettings } from '../../../../model/data/image-build.js'
 import { type EngineVersion, isPodman, minorOf } from '../engine.js'
 
@@ -8,7 +8,7 @@ const heredocMinor = 42
 
 /** @throws {Error} if no builder of this engine would build the file as it is written */
 export function chooseBuilder(
-  { buildKitSyntax, hasHeredoc, frontend }: DockerfileFacts,
+  { buildKitSyntax, hasHeredoc, frontend }: DockerfileInfo,
   { network = 'default' }: BuildSettings,
   version: EngineVersion,
 ): 'buildkit' | 'classic' {
@@ -28,14 +28,14 @@ export function chooseBuilder(
  * Whether the classic builder gets a file that BuildKit failed to build. A failed command would fail again, unless it wrote to
  * /etc/hosts or /etc/resolv.conf, which only BuildKit mounts read-only, or looked for /.dockerenv, which BuildKit omits.
  */
-export function mayRetryClassic({ buildKitSyntax }: DockerfileFacts, failure: string, output: readonly string[]): boolean {
+export function mayRetryClassic({ buildKitSyntax }: DockerfileInfo, failure: string, output: readonly string[]): boolean {
   if (buildKitSyntax !== undefined) return false
   return !/exit code: \d+/.test(failure) || output.some((line) => /read-only file system|\/\.dockerenv/i.test(line))
 }
 
 /** The arguments that BuildKit sets by itself, as far as the file asks for them. The classic builder would leave them empty. */
 export function platformArgs(
-  { openArgs }: DockerfileFacts,
+  { openArgs }: DockerfileInfo,
   { platform }: BuildSettings,
   { Os = 'linux', Arch = '' }: EngineVersion,
 ): Readonly<Record<string, string>> {

@@ -32,9 +32,9 @@ const baseKeptMs = 4 * 3_600_000
 export async function buildForTenant(deps: TenantDeps, job: BuildJob): Promise<void> {
   const { engine, settings, signal } = job
   const original = await dockerfileOf(job, await job.context.entries())
-  const facts = readDockerfile(original, settings.args, settings.target)
+  const info = readDockerfile(original, settings.args, settings.target)
   const openArgs = ['BUILD', 'TARGET'].flatMap((side) => ['PLATFORM', 'OS', 'ARCH', 'VARIANT'].map((part) => side + part))
-  const args = { ...platformArgs({ ...facts, openArgs }, settings, await engine.version(signal)), ...settings.args }
+  const args = { ...platformArgs({ ...info, openArgs }, settings, await engine.version(signal)), ...settings.args }
   const { text, bases } = confineDockerfile(original, { ...settings, args }, job)
   for (const base of bases) await fetchBase(deps, job, base)
   // The context cannot hold a file of this name. The engine removes both files before it builds, because the ignore file lists them.
@@ -43,7 +43,7 @@ export async function buildForTenant(deps: TenantDeps, job: BuildJob): Promise<v
   const archive = job.context.archiveBetween([dockerfile, text], ['.dockerignore', ignored], settings.dockerfile)
   const build = (network: string): Promise<void> => {
     const own = { ...settings, dockerfile, network, target: undefined, pull: false }
-    return buildClassic({ ...job, settings: own, logins: {} }, facts, archive)
+    return buildClassic({ ...job, settings: own, logins: {} }, info, archive)
   }
   const { network = 'default' } = settings
   await (network === 'default' ? deps.withNetwork(job, build) : build(network))

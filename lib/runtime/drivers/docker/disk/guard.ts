@@ -126,10 +126,10 @@ export class DiskGuard {
   }
 
   async #stop({ task, kill }: Writer, space: DiskSpace): Promise<void> {
-    const facts = { task: task.id, namespace: task.spec.namespace, freeBytes: space.freeBytes }
+    const fields = { task: task.id, namespace: task.spec.namespace, freeBytes: space.freeBytes }
     this.#holds.set(task.service, { program: programOf(task), resumeBytes: resumeBytesAfter(space) })
     await kill().catch(() => undefined) // the next sample finds it again
-    this.#deps.logger.warn(facts, 'killed a task that was filling the disk')
+    this.#deps.logger.warn(fields, 'killed a task that was filling the disk')
   }
 
   /** Keeps the baselines of writers that came during the sample, and of sources that it could not measure. */

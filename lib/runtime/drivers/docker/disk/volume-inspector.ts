@@ -47,8 +47,8 @@ export class VolumeInspector {
     const sizes = await byteGauge(engine, signal).measure(filled, [])
     return names.map((name) => {
       if (!peeks.has(name)) return { state: 'missing' }
-      const [{ isEmpty, ...facts } = { isEmpty: false }, sizeBytes] = [peeks.get(name), sizes.get(name)]
-      return { state: isEmpty ? 'empty' : 'data', ...facts, ...(sizeBytes !== undefined && { sizeBytes }) }
+      const [{ isEmpty, ...info } = { isEmpty: false }, sizeBytes] = [peeks.get(name), sizes.get(name)]
+      return { state: isEmpty ? 'empty' : 'data', ...info, ...(sizeBytes !== undefined && { sizeBytes }) }
     })
   }
 

@@ -28,8 +28,8 @@ export function markOf(cluster: string, id: string, name: string): string {
  * - `held`: a user's image that a version needs. Without a name, it would be lost to a rebuild or to `docker image prune`
  * - `lent`: this cluster has given the image the tag `name`, for a namespace
  */
-export function noteOf(cluster: string, fact: 'building' | 'built' | 'pushed' | 'held' | 'lent', id: string, name = id): string {
-  return `${markPrefix}${cluster}:${fact}-${hashOf(`${id} ${spellingOf(name)}`)}`
+export function noteOf(cluster: string, kind: 'building' | 'built' | 'pushed' | 'held' | 'lent', id: string, name = id): string {
+  return `${markPrefix}${cluster}:${kind}-${hashOf(`${id} ${spellingOf(name)}`)}`
 }
 
 /** On an image that has the public `name` only while a namespace pushes it. */

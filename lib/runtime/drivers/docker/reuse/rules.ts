@@ -84,7 +84,7 @@ export function isFailedRun({ hasCrashed }: RunHistory, { ending, exitCode, last
   return lastedMs < settledMs && !killedCodes.includes(exitCode) && (exitCode !== 0 || hasCrashed)
 }
 
-export interface StartFacts {
+export interface ContainerStartInfo {
   /** The names of the container's volumes. Undefined if the engine no longer has the container. */
   readonly volumes: readonly string[] | undefined
   readonly wantedVolumes: readonly string[]
@@ -95,8 +95,8 @@ export interface StartFacts {
 }
 
 /** Anything but `reuse` gives the task a new container. A reason sets the old one aside. */
-export function startOf(record: ContainerRecord, facts: StartFacts): 'reuse' | 'discard' | SetAsideContainer['reason'] {
-  const { volumes, wantedVolumes, wantedIds, failuresMax = Number.POSITIVE_INFINITY, hasSetAside } = facts
+export function startOf(record: ContainerRecord, info: ContainerStartInfo): 'reuse' | 'discard' | SetAsideContainer['reason'] {
+  const { volumes, wantedVolumes, wantedIds, failuresMax = Number.POSITIVE_INFINITY, hasSetAside } = info
   const { history = noRuns, genericIds = wantedIds } = record
   if (volumes === undefined) return 'missing'
   if (!wantedVolumes.every((name) => volumes.includes(name)) || !isDeepStrictEqual({ ...genericIds }, { ...wantedIds }))

@@ -16,10 +16,10 @@ const lacksEarlier = lacksRelease('0.7.0')
 t.setTimeout(900_000)
 
 /** Flattens the stack to paths and values, without what Compose's output spells out or reorders. */
-function factsOf({ name, services, builds, networks }: Stack): Map<string, unknown> {
-  const facts = new Map<string, unknown>([['name', name]])
+function settingsOf({ name, services, builds, networks }: Stack): Map<string, unknown> {
+  const settings = new Map<string, unknown>([['name', name]])
   const add = (path: string, value: unknown): void => {
-    if (typeof value !== 'object' || value === null) facts.set(path, value)
+    if (typeof value !== 'object' || value === null) settings.set(path, value)
     else for (const [key, inner] of Object.entries(value)) add(`${path}.${key}`, inner)
   }
   const sorted = (items: readonly unknown[] = []) =>
@@ -45,11 +45,11 @@ function factsOf({ name, services, builds, networks }: Stack): Map<string, unkno
   }
   for (const build of builds) add(`${build.service}.build`, { dockerfile: 'Dockerfile', ...build })
   for (const network of networks) add(network.name, network)
-  return facts
+  return settings
 }
 
 function differing(wanted: Stack, got: Stack): readonly string[] {
-  const [first, second] = [factsOf(wanted), factsOf(got)]
+  const [first, second] = [settingsOf(wanted), settingsOf(got)]
   return [...new Set([...first.keys(), ...second.keys()])]
     .filter((path) => first.get(path) !== second.get(path))
     .map((path) => `${path}: ${first.get(path)} in Compose, ${second.get(path)} in skein`)

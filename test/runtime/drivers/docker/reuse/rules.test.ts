@@ -2,7 +2,7 @@ import t from 'tap'
 import { resolveServiceSpec } from '../../../../../lib/model/spec/resolve-service.js'
 import { resolvedTaskFields } from '../../../../../lib/model/spec/resolved-fields.js'
 import type { ServiceSpec } from '../../../../../lib/model/spec/service.js'
-import type { Facts } from '../../../../../lib/model/spec/spec-field.js'
+import type { FieldMetadata } from '../../../../../lib/model/spec/spec-field.js'
 import { containerKeyOf, type Retention, reuseLabel } from '../../../../../lib/model/stacks/container-reuse.js'
 import type { ContainerRecord } from '../../../../../lib/runtime/drivers/docker/reuse/records.js'
 import { historyAfter, noRuns, type Run, startOf, verdictOn } from '../../../../../lib/runtime/drivers/docker/reuse/rules.js'
@@ -37,7 +37,7 @@ t.test('the key changes only with what a container cannot change', async (t) => 
 })
 
 t.test('every field of the key replaces tasks, so the key of a running container never changes', async (t) => {
-  const changesOf = (rows: Readonly<Record<string, Facts>>): readonly string[] =>
+  const changesOf = (rows: Readonly<Record<string, FieldMetadata>>): readonly string[] =>
     Object.values(rows).flatMap(({ change, fields = {} }) => [change, ...changesOf(fields)])
   t.strictSame([...new Set(changesOf(resolvedTaskFields))], ['replace'])
 })
@@ -83,7 +83,7 @@ t.test('only short runs that end by themselves count as failures', async (t) => 
 })
 
 t.test('a container that may hold data is never discarded at a start', async (t) => {
-  const facts = { volumes: ['a'], wantedVolumes: ['a'], wantedIds: undefined, failuresMax: undefined, hasSetAside: false }
+  const info = { volumes: ['a'], wantedVolumes: ['a'], wantedIds: undefined, failuresMax: undefined, hasSetAside: false }
   const failed = (failures: number, hasWorked: boolean) => ({ history: { ...noRuns, failures, hasWorked } })
   for (const [own, input, start] of [
     [{}, {}, 'reuse'],
@@ -96,5 +96,5 @@ t.test('a container that may hold data is never discarded at a start', async (t)
     [failed(3, true), { failuresMax: 3, hasSetAside: true }, 'failing'],
     [failed(3, false), { failuresMax: 3, hasSetAside: true }, 'discard'],
   ] as const)
-    t.equal(startOf({ ...record, ...own }, { ...facts, ...input }), start, JSON.stringify([own, input]))
+    t.equal(startOf({ ...record, ...own }, { ...info, ...input }), start, JSON.stringify([own, input]))
 })

@@ -2,7 +2,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { JobDetails, JobRow } from '../../protocol.js'
 import { queryOf } from '../address.js'
 import { ActionButton } from '../confirm.js'
-import { Badge, Bar, Facts, Fault, Panel, Time } from '../parts.js'
+import { Badge, Bar, DetailList, Fault, Panel, Time } from '../parts.js'
 import { useSite } from '../site.js'
 import { useRead } from '../use-cluster.js'
 import { jobStateStyles } from './states.js'
@@ -54,7 +54,7 @@ export function Job({ queue, id, backHref }: { queue: string; id: string; backHr
 
 function Details(job: JobDetails) {
   const { state, atMs, addedAtMs, attempts, attemptsMax, priority, group, node, data, result, errors, progress, logs } = job
-  const facts = {
+  const details = {
     Added: <Time atMs={addedAtMs} />,
     [jobStateStyles[state].time]: <Time atMs={atMs} />,
     Attempts: `${attempts} (attemptsMax is ${attemptsMax})`,
@@ -68,7 +68,7 @@ function Details(job: JobDetails) {
   }
   return (
     <>
-      <Facts facts={facts} />
+      <DetailList facts={details} />
       {errors.map(({ attempt, atMs, node, reason, message, stack }, at) => (
         <details key={`${attempt} ${reason}`} open={at === 0}>
           <summary>

@@ -3,7 +3,7 @@ import type { QueueRow, Throughput } from '../../protocol.js'
 import { hrefOf } from '../address.js'
 import { duration, rate, whole } from '../format.js'
 import { Graph } from '../graphs.js'
-import { Badge, Facts, Panel, Title } from '../parts.js'
+import { Badge, DetailList, Panel, Title } from '../parts.js'
 import { Problems } from '../problems.js'
 import { useSite } from '../site.js'
 import { Job } from './job.js'
@@ -36,7 +36,7 @@ export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) 
         <Title kind="Queue" name={name}>
           <Badge tone={queue.tone}>{queue.state}</Badge>
         </Title>
-        <Facts
+        <DetailList
           facts={{
             Workers: workers?.toString() ?? 'unknown',
             Backlog: backlog || 'none',

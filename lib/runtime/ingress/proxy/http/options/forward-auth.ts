@@ -84,12 +84,13 @@ function questionOf({ headers, method, target }: RequestContext, { requestHeader
       (wanted?.includes(name.toLowerCase()) === false && !ofProxy.test(name)),
   })
   // The host and the path are those that chose the route, whatever a proxy in front has passed on.
-  const facts = {
+  const forwarded = {
     'X-Forwarded-Method': method,
     'X-Forwarded-Host': target.authority,
     'X-Forwarded-Uri': target.path + target.query,
   }
-  for (const [name, value] of Object.entries({ Host: url.host, ...facts, [marker]: '1' })) replaceHeader(question, name, [value])
+  for (const [name, value] of Object.entries({ Host: url.host, ...forwarded, [marker]: '1' }))
+    replaceHeader(question, name, [value])
   return question
 }
 

@@ -1,6 +1,6 @@
 /** What the tables say about the use of a slot's own volume. Pure. */
 
-import { isMeantToRun, nodeIsGone } from '../../../control/orchestrator/task-facts.js'
+import { isMeantToRun, nodeIsGone } from '../../../control/orchestrator/task-predicates.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { slotVolumeOf } from '../../../model/data/slot-volume.js'
 import { mountAround, type VolumeBinding } from '../../../model/data/volume.js'

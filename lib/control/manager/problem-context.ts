@@ -10,7 +10,7 @@ import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import type { View } from '../../protocol/store/view.js'
 import type { ControllerHealth } from './controllers/health.js'
 
-export interface Facts {
+export interface ProblemContext {
   readonly view: View
   /** On the leader's time, like the times of records. */
   readonly nowMs: number
@@ -74,7 +74,7 @@ export type Listening = { readonly atMs: number } & (
   | { readonly state: 'refused'; readonly why: string; readonly sinceMs: number }
 )
 
-export type Finder = (facts: Facts) => Iterable<Found>
+export type Finder = (context: ProblemContext) => Iterable<Found>
 
 /** The first word of a problem's id. Each topic needs an ending in a feature's `problems`. */
 export type Topic =

@@ -2,7 +2,7 @@ import { release } from 'node:os'
 import { ownSoftware } from '../../../model/level.js'
 
 /** The versions and the size of this process. */
-export function processFacts(): Record<string, string | number> {
+export function processInfo(): Record<string, string | number> {
   return {
     skein: ownSoftware.version,
     node: process.versions.node,

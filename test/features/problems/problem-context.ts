@@ -1,11 +1,11 @@
-import type { Facts } from '../../../lib/control/manager/problem-facts.js'
+import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { managerFeatures } from '../../../lib/features/manager-list.js'
 import { findAll as findAmong } from '../../../lib/features/problems/list.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { Store } from '../../../lib/protocol/store/store.js'
 import type { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
 
-/** Finders and endings read only their facts, so the features need next to no dependencies. */
+/** Finders and endings read only their context, so the features need next to no dependencies. */
 export const features = managerFeatures(
   {
     clock: new ManualClock(),
@@ -16,11 +16,11 @@ export const features = managerFeatures(
   {} as never,
 )
 
-export function findAll(facts: Facts) {
-  return findAmong(facts, features.all)
+export function findAll(context: ProblemContext) {
+  return findAmong(context, features.all)
 }
 
-export function factsOf({ tables, nowMs }: BenchCluster, more: Partial<Facts> = {}): Facts {
+export function problemContextOf({ tables, nowMs }: BenchCluster, more: Partial<ProblemContext> = {}): ProblemContext {
   return {
     view: tables,
     nowMs,

@@ -1,13 +1,13 @@
 /** Servers as `inspect` would find them. */
 import type { Situation } from '../../../lib/frontends/servers/draft.js'
-import type { Facts } from '../../../lib/frontends/servers/inspect.js'
+import type { ServerInfo } from '../../../lib/frontends/servers/inspect.js'
 import type { Work } from '../../../lib/frontends/servers/plan.js'
 import { expand, paths, readEnv, readUnit } from '../../../lib/frontends/servers/unit.js'
 import { ownMark } from '../../../lib/model/legacy-text/markers.js'
 
 export const build = { skein: '0.6.0-aaaaaaaaaa', acme: '5.4.0-bbbbbbbbbb', acmeCommand: 'npm install acme-client' }
 
-export function bare(n: number, more: Partial<Facts> = {}): Facts {
+export function bare(n: number, more: Partial<ServerInfo> = {}): ServerInfo {
   return {
     target: `admin@h${n}`,
     machine: `m${n}`,
@@ -39,29 +39,29 @@ export function bare(n: number, more: Partial<Facts> = {}): Facts {
 }
 
 /** The server after its work is done. */
-export function done(work: Work): Facts {
-  const { facts, name, address, folder } = work
-  const files = { ...facts.files, ...work.files }
+export function done(work: Work): ServerInfo {
+  const { info, name, address, folder } = work
+  const files = { ...info.files, ...work.files }
   const text = files[paths.unit('skein.service')] ?? ''
   const unit = readUnit(`# ${paths.unit('skein.service')}\n${text}`)
   const env = readEnv(files[paths.env] ?? '')
-  const role = work.start === 'found' || work.isPromoted ? 'manager' : (facts.identity?.role ?? 'worker')
+  const role = work.start === 'found' || work.isPromoted ? 'manager' : (info.identity?.role ?? 'worker')
   const state = { name: 'skein.service', isOwn: text.startsWith(ownMark), isActive: true, isEnabled: true, manual: undefined }
   return {
-    ...facts,
+    ...info,
     docker: 'running',
     files,
     folders: [folder],
     current: folder,
-    acme: work.needsAcme ? build.acme : facts.acme,
-    ufw: facts.ufw?.concat(work.rules.map((rule) => `ufw ${rule} comment 'skein'`)),
-    unit: unit && { ...unit, ...state, expanded: { flags: expand(unit.flags, facts.hostname, env), env } },
+    acme: work.needsAcme ? build.acme : info.acme,
+    ufw: info.ufw?.concat(work.rules.map((rule) => `ufw ${rule} comment 'skein'`)),
+    unit: unit && { ...unit, ...state, expanded: { flags: expand(unit.flags, info.hostname, env), env } },
     identity: { cluster: 'c1', node: `id-${name}`, name, role, address: `${address?.host}:${address?.port}` },
   }
 }
 
 /** The cluster consists of those servers that have an identity of it. */
-export function situationOf(servers: readonly Facts[], more: Partial<Situation> = {}): Situation {
+export function situationOf(servers: readonly ServerInfo[], more: Partial<Situation> = {}): Situation {
   const nodes = servers.flatMap(({ identity }) =>
     identity?.cluster === 'c1'
       ? { ...identity, id: identity.node, role: identity.role as 'manager', state: 'ready' as const, becoming: undefined }
