@@ -28,7 +28,7 @@ export class EtcdTarget implements Target {
   #nextStream = 1
   /** The connection's remaining flow-control window, in bytes. */
   #window = 65_535
-  #held: Buffer[] = []
+  #buffered: Buffer[] = []
 
   private constructor(socket: Socket, authority: string) {
     this.#socket = socket
@@ -79,7 +79,7 @@ export class EtcdTarget implements Target {
       frame(frames.data, flagEnd, stream, Buffer.concat([grpcHead, message])),
     ])
     // This also counts headers, which flow control exempts. At worst a request is sent later than necessary.
-    if (this.#held.length > 0 || this.#window < request.length) this.#held.push(request)
+    if (this.#buffered.length > 0 || this.#window < request.length) this.#buffered.push(request)
     else this.#send(request)
   }
 
@@ -121,7 +121,8 @@ export class EtcdTarget implements Target {
 
   #widen(byBytes: number): void {
     this.#window += byBytes
-    while (this.#held.length > 0 && this.#window >= (this.#held[0] as Buffer).length) this.#send(this.#held.shift() as Buffer)
+    while (this.#buffered.length > 0 && this.#window >= (this.#buffered[0] as Buffer).length)
+      this.#send(this.#buffered.shift() as Buffer)
   }
 
   #finish(stream: number, how: 'answered' | 'reset'): void {

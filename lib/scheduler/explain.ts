@@ -13,7 +13,7 @@ import type { View } from '../protocol/store/view.js'
 import type { Rule } from './affinity.js'
 import { type Filters, rejectionCode, type Scarcity } from './filters.js'
 import type { Group } from './groups.js'
-import type { HeldPort, NodeTable } from './node-table.js'
+import type { NodeTable, OccupiedPort } from './node-table.js'
 import type { Turn } from './turn.js'
 
 /** One reason why nodes take no task of a group. `nodes` is their number, `names` the first three. */
@@ -67,15 +67,15 @@ export function explain(
     const code = filters.rejectionOf(row)
     assert(code !== rejectionCode.none, 'a group with tasks left has filled every node that takes them')
     const constraint = code === rejectionCode.constraint ? filters.unmetConstraint(row) : ''
-    const held = code === rejectionCode.port ? asSeenBy(group, filters.heldPort(row)) : undefined
+    const occupied = code === rejectionCode.port ? asSeenBy(group, filters.occupiedPort(row)) : undefined
     const obstacle = code === rejectionCode.runtime ? (filters.runtimeObstacle(row) ?? '') : ''
     const home = filters.volumeElsewhere(row)
     const rule = code === rejectionCode.affinity ? filters.brokenRule(row) : undefined
     const scarcity = code === rejectionCode.generic ? filters.scarcest(row) : undefined
-    const key = `${code} ${obstacle}${home?.volume ?? held?.service ?? scarcity?.kind ?? (rule ? `${rule.kind} ${rule.service}` : constraint)}`
+    const key = `${code} ${obstacle}${home?.volume ?? occupied?.service ?? scarcity?.kind ?? (rule ? `${rule.kind} ${rule.service}` : constraint)}`
     let tally = reasons.get(key)
     if (tally === undefined) {
-      tally = { code, obstacle, home, constraint, held, rule, scarcity, nodes: 0, names: [], mostFree: 0 }
+      tally = { code, obstacle, home, constraint, occupied, rule, scarcity, nodes: 0, names: [], mostFree: 0 }
       reasons.set(key, tally)
     }
     tally.nodes++
@@ -102,7 +102,7 @@ interface Tally {
   readonly obstacle: string
   readonly constraint: string
   readonly home: VolumeHome | undefined
-  readonly held: HeldPort | undefined
+  readonly occupied: OccupiedPort | undefined
   readonly rule: Rule | undefined
   readonly scarcity: Scarcity | undefined
   nodes: number
@@ -111,20 +111,22 @@ interface Tally {
 }
 
 /** The reason is shown to the task's own namespace, which must not learn the names in another. */
-function asSeenBy({ spec }: Group, held: HeldPort | undefined): HeldPort | undefined {
-  return held === undefined || held.namespace === spec.task.namespace ? held : { ...held, service: 'another namespace' }
+function asSeenBy({ spec }: Group, occupied: OccupiedPort | undefined): OccupiedPort | undefined {
+  return occupied === undefined || occupied.namespace === spec.task.namespace
+    ? occupied
+    : { ...occupied, service: 'another namespace' }
 }
 
 function reasonOf(tally: Tally, { spec }: Group): PlacementReason {
-  const { code, obstacle, home, constraint, held, rule, scarcity, nodes, names, mostFree } = tally
+  const { code, obstacle, home, constraint, occupied, rule, scarcity, nodes, names, mostFree } = tally
   const some = { nodes, names }
   if (home !== undefined) return { kind: 'volume', home, ...some }
   if (rule !== undefined)
     return { kind: rule.kind, service: rule.service, isOwn: rule.isOwn, isAbsent: rule.nodes.size === 0, ...some }
   if (scarcity !== undefined) return { kind: 'generic', resource: scarcity.kind, need: scarcity.need, mostFree, ...some }
-  if (held !== undefined) {
-    const service = held.namespace === spec.task.namespace ? held.service : 'another namespace'
-    return { kind: 'port', port: formatClaim(held), service, ...some }
+  if (occupied !== undefined) {
+    const service = occupied.namespace === spec.task.namespace ? occupied.service : 'another namespace'
+    return { kind: 'port', port: formatClaim(occupied), service, ...some }
   }
   switch (code) {
     case rejectionCode.unknown:

@@ -34,7 +34,7 @@ interface Line {
  */
 const turnGrowth = 1 / 32
 
-/** A service's priority, held to its namespace's present ceiling. */
+/** A service's priority, capped at its namespace's present ceiling. */
 export function priorityOf(view: View, { service, spec }: Pick<Group, 'service' | 'spec'>): number {
   const { priority = 0 } = view.service(service)?.spec ?? {}
   const { namespace } = spec.task
@@ -143,7 +143,7 @@ export class FairQueue {
 
   #largestHolder(): Turn['largest'] {
     let largest = { namespace: defaultNamespace, share: this.#shareOf(defaultNamespace) }
-    for (const namespace of this.#table.held.keys()) {
+    for (const namespace of this.#table.reservedByNamespace.keys()) {
       const share = this.#shareOf(namespace)
       if (share > largest.share) largest = { namespace, share }
     }
@@ -155,8 +155,8 @@ export class FairQueue {
   }
 
   #shareOf(namespace: string): number {
-    const held = this.#table.held.get(namespace)
-    return held === undefined ? 0 : this.#dominantPart(held)
+    const reserved = this.#table.reservedByNamespace.get(namespace)
+    return reserved === undefined ? 0 : this.#dominantPart(reserved)
   }
 
   #weightOf(namespace: string): number {

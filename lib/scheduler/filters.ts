@@ -6,7 +6,7 @@ import type { RoutedPlacement } from '../protocol/store/resources/routed/queries
 import type { VolumeHome } from '../protocol/store/resources/volume/queries.js'
 import { breaks, type Rule } from './affinity.js'
 import type { Group } from './groups.js'
-import { type HeldPort, type NodeTable, status } from './node-table.js'
+import { type NodeTable, type OccupiedPort, status } from './node-table.js'
 
 /** Codes for why a node takes no more tasks of a group. `none` means that the node has capacity. */
 export const rejectionCode = {
@@ -80,7 +80,7 @@ export class Filters {
       if (reserve.cpuNanos > 0) most = Math.min(most, Math.floor(freeCpuNanos[row]! / reserve.cpuNanos))
       if (reserve.memoryBytes > 0) most = Math.min(most, Math.floor(freeMemoryBytes[row]! / reserve.memoryBytes))
       if (maxPerNode > 0) most = Math.min(most, maxPerNode - ofService[row]!)
-      if (this.#ports.length > 0) most = Math.min(most, this.heldPort(row) === undefined ? 1 : 0)
+      if (this.#ports.length > 0) most = Math.min(most, this.occupiedPort(row) === undefined ? 1 : 0)
       if (most <= 0) continue
       headroom[row] = most
       sum += most
@@ -104,7 +104,7 @@ export class Filters {
     if (reserve.cpuNanos > table.freeCpuNanos[row]!) return rejectionCode.cpu
     if (reserve.memoryBytes > table.freeMemoryBytes[row]!) return rejectionCode.memory
     if (maxPerNode > 0 && table.ofService[row]! >= maxPerNode) return rejectionCode.maxPerNode
-    if (this.heldPort(row) !== undefined) return rejectionCode.port
+    if (this.occupiedPort(row) !== undefined) return rejectionCode.port
     return rejectionCode.none
   }
 
@@ -123,8 +123,8 @@ export class Filters {
   }
 
   /** A port that the group needs and that a task on the node already has. */
-  heldPort(row: number): HeldPort | undefined {
-    return this.#table.heldPort(row, this.#ports)
+  occupiedPort(row: number): OccupiedPort | undefined {
+    return this.#table.occupiedPort(row, this.#ports)
   }
 
   /** Why the node's driver or routed networks take no task of the group, if there is a reason. */

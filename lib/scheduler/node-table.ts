@@ -18,7 +18,7 @@ import { affinitiesOf, affinityKeyOf, type Rule, rulesForPlacing } from './affin
 export const status = { open: 0, down: 1, unknown: 2, drained: 3, paused: 4, degraded: 5 } as const
 
 /** A fixed port, and the name of the service whose task has it. */
-export interface HeldPort extends PortClaim {
+export interface OccupiedPort extends PortClaim {
   readonly service: string
   readonly namespace: string | undefined
 }
@@ -45,10 +45,10 @@ export class NodeTable {
   /** The resources of the nodes that are neither down nor drained. */
   readonly capacity = { cpuNanos: 0, memoryBytes: 0 }
   /** What each namespace's tasks reserve on those nodes. */
-  readonly held = new Map<string, { cpuNanos: number; memoryBytes: number }>()
+  readonly reservedByNamespace = new Map<string, { cpuNanos: number; memoryBytes: number }>()
 
   /** The fixed ports of the tasks on each node, by row. */
-  readonly #ports = new Map<number, HeldPort[]>()
+  readonly #ports = new Map<number, OccupiedPort[]>()
   /** The generic resources that tasks hold, by kind and row. */
   readonly #generic = new Map<string, Int32Array>()
   /** See `Planned`. Only services with rules of affinity are noted. */
@@ -147,31 +147,31 @@ export class NodeTable {
   }
 
   /** The first of these ports that a task on the node already has. */
-  heldPort(row: number, claims: readonly PortClaim[]): HeldPort | undefined {
-    return this.#ports.get(row)?.find((held) => claims.some((claim) => collide(claim, held)))
+  occupiedPort(row: number, claims: readonly PortClaim[]): OccupiedPort | undefined {
+    return this.#ports.get(row)?.find((occupied) => claims.some((claim) => collide(claim, occupied)))
   }
 
   #take(row: number, { name, task }: ResolvedServiceSpec, count: number): void {
     const { reserve } = task
     if (task.ports !== undefined && count > 0) {
-      const held = claimsOfTask(task).map((claim) => ({ ...claim, service: name, namespace: task.namespace }))
-      this.#ports.set(row, [...(this.#ports.get(row) ?? []), ...held])
+      const occupied = claimsOfTask(task).map((claim) => ({ ...claim, service: name, namespace: task.namespace }))
+      this.#ports.set(row, [...(this.#ports.get(row) ?? []), ...occupied])
     }
     if (reserve.generic !== undefined) this.#takeGeneric(row, reserve.generic, count)
     this.freeCpuNanos[row]! -= reserve.cpuNanos * count
     this.freeMemoryBytes[row]! -= reserve.memoryBytes * count
     if ((reserve.cpuNanos === 0 && reserve.memoryBytes === 0) || !this.#isShared(row)) return
-    const held = this.held.get(namespaceOf(task)) ?? { cpuNanos: 0, memoryBytes: 0 }
-    held.cpuNanos += reserve.cpuNanos * count
-    held.memoryBytes += reserve.memoryBytes * count
-    this.held.set(namespaceOf(task), held)
+    const reserved = this.reservedByNamespace.get(namespaceOf(task)) ?? { cpuNanos: 0, memoryBytes: 0 }
+    reserved.cpuNanos += reserve.cpuNanos * count
+    reserved.memoryBytes += reserve.memoryBytes * count
+    this.reservedByNamespace.set(namespaceOf(task), reserved)
   }
 
   #takeGeneric(row: number, needs: GenericNeeds, count: number): void {
     for (const [kind, need] of Object.entries(needs)) {
-      const held = this.#generic.get(kind) ?? new Int32Array(this.nodes.length)
-      held[row]! += this.generic(row, kind, need).amount * count
-      this.#generic.set(kind, held)
+      const reserved = this.#generic.get(kind) ?? new Int32Array(this.nodes.length)
+      reserved[row]! += this.generic(row, kind, need).amount * count
+      this.#generic.set(kind, reserved)
     }
   }
 

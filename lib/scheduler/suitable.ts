@@ -65,15 +65,15 @@ function hasCapacity(view: View, node: Node, { id }: Service, spec: ResolvedServ
     if (scarceKindOf(node.description?.generic, [...holders, [reserve.generic, 1]]) !== undefined) return false
   }
   if (maxPerNode === 0 && reserve.cpuNanos === 0 && reserve.memoryBytes === 0) return true
-  const held = { cpuNanos: 0, memoryBytes: 0 }
+  const reserved = { cpuNanos: 0, memoryBytes: 0 }
   for (const [task, count] of holdersOn(view, node, without)) {
-    held.cpuNanos += task.reserve.cpuNanos * count
-    held.memoryBytes += task.reserve.memoryBytes * count
+    reserved.cpuNanos += task.reserve.cpuNanos * count
+    reserved.memoryBytes += task.reserve.memoryBytes * count
   }
   const counts = (task: Task): boolean => task.service === id && task !== without && countsForSpread(task) && stays(task)
   const ofService = maxPerNode === 0 ? 0 : [...view.tasksOfNode(node.id)].filter(counts).length
   const capacity = node.description?.resources ?? noResources
-  return fits(addResources(held, reserve), capacity) && (maxPerNode === 0 || ofService < maxPerNode)
+  return fits(addResources(reserved, reserve), capacity) && (maxPerNode === 0 || ofService < maxPerNode)
 }
 
 function hasPortTaken(view: View, node: Node, spec: ResolvedServiceSpec, without: Task | undefined): boolean {

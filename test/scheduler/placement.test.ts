@@ -1,5 +1,5 @@
 import t from 'tap'
-import { drainOps, dryRun, heldUpdate, planShortages } from '../../lib/control/orchestrator/index.js'
+import { blockedUpdateReason, drainOps, dryRun, planShortages } from '../../lib/control/orchestrator/index.js'
 import { type ServiceShape, specOf } from '../control/orchestrator/bench-cluster.js'
 import { idOf, PlacementSimulation, reserving } from './placement-simulation.js'
 
@@ -83,7 +83,10 @@ t.test('a follower without capacity keeps running, and says why', async (t) => {
   const web = sim.put('web', { ...reserving({ cpus: 2 }), placement: { with: ['cache'] } })
   sim.put('cache', { placement: on('b') })
   t.equal(sim.where('web'), 'a')
-  t.match(heldUpdate(sim.tables, sim.running(web)[0]!), { code: 'move-blocked', detail: /^cannot follow cache: .*lacks CPU/ })
+  t.match(blockedUpdateReason(sim.tables, sim.running(web)[0]!), {
+    code: 'move-blocked',
+    detail: /^cannot follow cache: .*lacks CPU/,
+  })
 })
 
 t.test('a global follower runs on exactly the nodes of its service', async (t) => {

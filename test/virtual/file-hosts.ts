@@ -136,10 +136,10 @@ export class FileHost {
         offer({
           read: () => framesOf([{ type: 'end', totalBytes: 0, changedBytes: 0 }]),
           write: async (_offset, chunks) => {
-            const [piece, held] = [await buffer(chunks), uploads.get(id) ?? []]
-            uploads.set(id, [...held, piece])
+            const [piece, stored] = [await buffer(chunks), uploads.get(id) ?? []]
+            uploads.set(id, [...stored, piece])
             if (piece.length > 0) return null
-            await receive(places, held)
+            await receive(places, stored)
             if (this.isFailing) throw new Error('the host has crashed')
             return 1
           },

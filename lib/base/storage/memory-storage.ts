@@ -27,9 +27,9 @@ export class MemoryStorage implements Storage {
     this.#checkOpen()
     for (const write of writes) {
       const at = this.#positionOf(write.key)
-      const held = this.#holds(at, write.key) ? 1 : 0
-      if (write.type === 'delete') this.#entries.splice(at, held)
-      else this.#entries.splice(at, held, { key: write.key.slice(), value: write.value.slice() })
+      const existing = this.#holds(at, write.key) ? 1 : 0
+      if (write.type === 'delete') this.#entries.splice(at, existing)
+      else this.#entries.splice(at, existing, { key: write.key.slice(), value: write.value.slice() })
     }
   }
 

@@ -76,11 +76,11 @@ function merged<A, B>(earlier: A, part: B | undefined): A & B {
 
 /** Lets handlers reach an object that lives for one term, such as a controller. */
 export function termSlot<T>({ leading, term, notLeader }: FeatureDeps) {
-  let held: { readonly value: T; readonly term: AbortSignal } | undefined
-  const peek = (): T | undefined => (leading() && held?.term === term() ? held.value : undefined)
+  let current: { readonly value: T; readonly term: AbortSignal } | undefined
+  const peek = (): T | undefined => (leading() && current?.term === term() ? current.value : undefined)
   return {
     hold(value: T): T {
-      held = { value, term: term() }
+      current = { value, term: term() }
       return value
     },
     /** Undefined unless this manager leads. */

@@ -91,8 +91,8 @@ export class Autoscaler {
 
   /** The proxies hold new clients from their last response on. Otherwise a client could still reach a task that then stops. */
   async #putToSleep(sleepy: readonly Service[]): Promise<void> {
-    const held = await this.#idleOf(sleepy, 0)
-    const writes = (await this.#idleOf(held, sleepHoldMs)).map(async (service) => {
+    const idle = await this.#idleOf(sleepy, 0)
+    const writes = (await this.#idleOf(idle, sleepHoldMs)).map(async (service) => {
       const followed = this.#followed.get(service.id)
       const reason = `asleep after ${downAfterMsOf(service) / 1_000} s without a request or a connection`
       if (followed !== undefined) await this.#write(followed, countOp(service, 0, reason))
@@ -100,7 +100,7 @@ export class Autoscaler {
     // After a failed write, the proxies must still release their clients.
     await Promise.allSettled(writes)
     const view = this.#deps.store.view()
-    const awake = held.filter(({ id }) => view.service(id)?.autoscaled?.replicas !== 0)
+    const awake = idle.filter(({ id }) => view.service(id)?.autoscaled?.replicas !== 0)
     await this.#idleOf(awake, 0)
     await Promise.all(writes)
   }

@@ -41,23 +41,23 @@ export async function* openPieces(
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<{ readonly sealed: Uint8Array; readonly plain: Uint8Array }> {
   const count = pieceCountOf(sizeBytes)
-  let [index, heldBytes] = [first, 0]
-  let held: Uint8Array[] = []
+  let [index, bufferedBytes] = [first, 0]
+  let buffered: Uint8Array[] = []
   if (index === count) return
   for await (let chunk of chunks) {
     while (chunk.length > 0) {
-      const lackingBytes = Math.min(pieceBytes, sizeBytes - index * pieceBytes) + sealBytes - heldBytes
-      held.push(chunk.subarray(0, lackingBytes))
+      const lackingBytes = Math.min(pieceBytes, sizeBytes - index * pieceBytes) + sealBytes - bufferedBytes
+      buffered.push(chunk.subarray(0, lackingBytes))
       if (chunk.length < lackingBytes) {
-        heldBytes += chunk.length
+        bufferedBytes += chunk.length
         break
       }
       chunk = chunk.subarray(lackingBytes)
-      const sealed = held.length === 1 ? (held[0] as Uint8Array) : Buffer.concat(held)
+      const sealed = buffered.length === 1 ? (buffered[0] as Uint8Array) : Buffer.concat(buffered)
       yield { sealed, plain: opened(key, digest, index, sealed) }
       if (++index === count) return
-      held = []
-      heldBytes = 0
+      buffered = []
+      bufferedBytes = 0
     }
   }
   throw damaged(digest, index)

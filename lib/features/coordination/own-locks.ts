@@ -8,7 +8,7 @@ import { LockLosses } from './lock-losses.js'
 import type { OwnClaim } from './own-claim.js'
 import { WorkSignal } from './work-signal.js'
 
-interface Held {
+interface HeldLock {
   readonly name: string
   /** Resolves when the app has released the lock, or the lease has ended. */
   readonly over: Promise<void>
@@ -19,7 +19,7 @@ interface Held {
 export class OwnLocks {
   readonly losses = new LockLosses()
   readonly #deps: Pick<HolderDeps, 'clock' | 'logger'>
-  readonly #held = new Map<OwnClaim, Held>()
+  readonly #held = new Map<OwnClaim, HeldLock>()
   /** The calls of `acquire` that have no lock yet. */
   readonly #waits = new Set<AbortController>()
   #rejection: Error | undefined
@@ -81,7 +81,7 @@ export class OwnLocks {
 
   async #await(claims: readonly OwnClaim[]): Promise<void> {
     const { clock, logger } = this.#deps
-    const left = (): Held[] => claims.flatMap((claim) => this.#held.get(claim) ?? [])
+    const left = (): HeldLock[] => claims.flatMap((claim) => this.#held.get(claim) ?? [])
     await settlesWithin(Promise.all(left().map(({ over }) => over)), clock, settleMs)
     const [first, ...others] = left()
     if (first === undefined) return

@@ -150,14 +150,14 @@ async function* contentOf(file: Buffer, sizeBytes: number): AsyncGenerator<Buffe
 }
 
 async function* inPieces(chunks: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array> {
-  const held: Buffer[] = []
-  let heldBytes = 0
+  const buffered: Buffer[] = []
+  let bufferedBytes = 0
   for await (const chunk of chunks) {
-    held.push(chunk)
-    heldBytes += chunk.length
-    if (heldBytes < pieceBytes) continue
-    heldBytes = 0
-    yield Buffer.concat(held.splice(0))
+    buffered.push(chunk)
+    bufferedBytes += chunk.length
+    if (bufferedBytes < pieceBytes) continue
+    bufferedBytes = 0
+    yield Buffer.concat(buffered.splice(0))
   }
-  if (heldBytes > 0) yield Buffer.concat(held)
+  if (bufferedBytes > 0) yield Buffer.concat(buffered)
 }

@@ -15,13 +15,13 @@ export function isPinned({ image, localImage }: Pin): boolean {
 
 /** True if some engine has the image, and no engine got it from a registry or pushed it to one. */
 export function isHomemade(holdings: Holdings): boolean {
-  const held = [...holdings.values()]
-  return held.some(({ id }) => id !== undefined) && held.every(({ digest }) => digest === undefined)
+  const local = [...holdings.values()]
+  return local.some(({ id }) => id !== undefined) && local.every(({ digest }) => digest === undefined)
 }
 
 /** The digests that an engine would report also for an image that no registry has ever seen. */
 export function unprovenDigests(holdings: Holdings): readonly string[] {
-  return [...new Set([...holdings.values()].flatMap((held) => (isUnproven(held) && held.digest) || []))]
+  return [...new Set([...holdings.values()].flatMap((local) => (isUnproven(local) && local.digest) || []))]
 }
 
 /** The registry's digest that all holders have under the tag. */
@@ -41,15 +41,15 @@ export interface Deployed {
  * build while the registry cannot tell. The time of tagging would not do, because skein's own marks renew that time.
  */
 export function rebuiltDigests(holdings: Holdings, { digest, atMs }: Deployed): readonly string[] {
-  return unprovenDigests(new Map([...holdings].filter(([, held]) => held.digest !== digest && (held.createdAtMs ?? 0) > atMs)))
+  return unprovenDigests(new Map([...holdings].filter(([, local]) => local.digest !== digest && (local.createdAtMs ?? 0) > atMs)))
 }
 
 /** The holdings without the digests that the registry does not have. */
 export function withoutDigests(holdings: Holdings, unknown: readonly string[]): Holdings {
   return new Map(
-    [...holdings].map(([node, { digest, ...held }]) => [
+    [...holdings].map(([node, { digest, ...local }]) => [
       node,
-      digest === undefined || unknown.includes(digest) ? held : { ...held, digest },
+      digest === undefined || unknown.includes(digest) ? local : { ...local, digest },
     ]),
   )
 }
@@ -81,22 +81,22 @@ export function choosePin(
   known?: string,
 ): Pin | undefined {
   if (registry?.type === 'found') return { image: `${image}@${registry.digest}` }
-  const held = [...holdings.values()].filter(({ id }) => id !== undefined)
+  const local = [...holdings.values()].filter(({ id }) => id !== undefined)
   const running = digestOfTag(image, [was.image])
   if (!isHomemade(holdings)) {
     // An engine's copy of the tag may be older than what runs. An outage of the registry must not cause a downgrade.
     const isAway = registry === undefined || registry.type === 'unreachable'
     // The tasks of a bare tag run the engines' copy already, and a pin would only replace them.
-    if (isAway && held.length > 0 && was.image === image && !isPinned(was)) return { image }
+    if (isAway && local.length > 0 && was.image === image && !isPinned(was)) return { image }
     const last = running ?? (registry === undefined || was.localImage?.name === image ? undefined : known)
     if (isAway && last !== undefined) return { image: `${image}@${last}` }
     if (running !== undefined)
-      return held.length > 0 && held.every(({ digest }) => digest === running) ? { image: `${image}@${running}` } : undefined
+      return local.length > 0 && local.every(({ digest }) => digest === running) ? { image: `${image}@${running}` } : undefined
   }
-  if (held.length === 0) return undefined
+  if (local.length === 0) return undefined
   if (was.localImage?.name === image && isUnchanged(was.localImage, holdings)) return { image, localImage: was.localImage }
-  const isPulled = held.every((each) => each.digest !== undefined && !isUnproven(each) && each.digest === held[0]?.digest)
-  if (isPulled && registry?.type !== 'missing') return { image: `${image}@${held[0]?.digest}` }
+  const isPulled = local.every((each) => each.digest !== undefined && !isUnproven(each) && each.digest === local[0]?.digest)
+  if (isPulled && registry?.type !== 'missing') return { image: `${image}@${local[0]?.digest}` }
   const ids = Object.fromEntries([...holdings].map(([node, { id = '' }]) => [node, id]))
   return { image, localImage: { name: image, ids } }
 }

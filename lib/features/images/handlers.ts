@@ -24,7 +24,7 @@ import type { View } from '../../protocol/store/view.js'
 import { imageVolumeWarning } from '../volumes/transfers/foresee.js'
 import { checkLogin } from './check-login.js'
 import { expiryWarning } from './expiring-logins.js'
-import { credentialsFor, findHeldPin, findImagePin } from './pin-image.js'
+import { credentialsFor, findImagePin, findLocalPin } from './pin-image.js'
 import { lastBuild } from './stored-pin.js'
 
 export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof imageMethods> {
@@ -36,7 +36,7 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Hand
   })
   return {
     'images.pin': async ({ spec, explain, held }, context) => {
-      if (held) return await findHeldPin(deps, newServiceSpec(spec), context)
+      if (held) return await findLocalPin(deps, newServiceSpec(spec), context)
       const { spec: pinned, warning } = await findImagePin(deps, newServiceSpec(spec), context)
       const owner = scopedIn(store.view(), context.namespace)
       const warnings = explain ? [warning ?? [], (await imageVolumeWarning(engines, pinned, owner)) ?? []].flat() : []

@@ -76,9 +76,9 @@ export async function findImagePin(
   const known = lastDeployed(store.view(), image, spec.name, namespace)
   // A remote system may have its own way to the registry, which the leader lacks.
   const hasCopy = can.remote || known !== undefined || found.some(({ response }) => response.id !== undefined)
-  const held = new Map(found.map(({ node, response }) => [node.name, response]))
-  const withinMs = registryMs[isHomemade(held) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
-  const { holdings, response } = await askAbout(image, held, (reference) =>
+  const local = new Map(found.map(({ node, response }) => [node.name, response]))
+  const withinMs = registryMs[isHomemade(local) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
+  const { holdings, response } = await askAbout(image, local, (reference) =>
     askRegistry(
       deps,
       namespace,
@@ -116,7 +116,7 @@ export async function findImagePin(
 }
 
 /** As in Compose, an engine's own copy of the tag runs, even if the registry has a newer one. Without a copy the spec stays. */
-export async function findHeldPin(deps: ImageDeps, spec: ServiceSpec, { namespace }: PinCall): Promise<ServiceSpec> {
+export async function findLocalPin(deps: ImageDeps, spec: ServiceSpec, { namespace }: PinCall): Promise<ServiceSpec> {
   const [{ engines, store }, { image }] = [deps, spec.task]
   if (image === undefined || isPinned(spec.task)) return spec
   const owner = scopedIn(store.view(), namespace)
@@ -137,15 +137,15 @@ export async function findHeldPin(deps: ImageDeps, spec: ServiceSpec, { namespac
 /** A stranger's image of the same name on Docker Hub must not replace an image that was built here. */
 async function askAbout(
   image: string,
-  held: Holdings,
+  local: Holdings,
   ask: (reference: string) => Promise<RegistryAnswer | undefined>,
 ): Promise<{ readonly holdings: Holdings; readonly response: RegistryAnswer | undefined }> {
-  if (parseImage(image).namesRegistry) return { holdings: held, response: await ask(image) }
+  if (parseImage(image).namesRegistry) return { holdings: local, response: await ask(image) }
   // An image came from Docker Hub if the Hub has its digest.
-  const digests = unprovenDigests(held)
+  const digests = unprovenDigests(local)
   const proofs = await Promise.all(digests.map((digest) => ask(`${image}@${digest}`)))
   const holdings = withoutDigests(
-    held,
+    local,
     digests.filter((_, at) => proofs[at]?.type === 'missing' || proofs[at]?.type === 'denied'),
   )
   if (isHomemade(holdings)) return { holdings, response: undefined }

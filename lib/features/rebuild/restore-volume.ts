@@ -98,10 +98,10 @@ export function findVolume(
   const own = volumes.filter((each) => namespaceOf(each) === namespace)
   const [volume, ...others] = own.filter((each) => isNamed(each, name))
   if (volume === undefined) {
-    const held = listOf(own.map((each) => each.name)) || 'none'
+    const available = listOf(own.map((each) => each.name)) || 'none'
     const label = labelOf({ ...inNamespace(namespace), name })
     const reason = skipped?.includes(label) ? 'it had the backup mode skip' : missing.find((each) => labelOf(each) === label)?.why
-    const message = `the backup ${run} has no volume ${name} in namespace ${namespace}; ${reason ?? `it has ${held}`}. \`skein backups ls\` lists the other backups`
+    const message = `the backup ${run} has no volume ${name} in namespace ${namespace}; ${reason ?? `it has ${available}`}. \`skein backups ls\` lists the other backups`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'volume', ref: name })
   }
   if (others.length > 0) {

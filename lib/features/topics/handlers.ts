@@ -15,7 +15,7 @@ import {
   type TopicPage,
   tenantsBacklogBytesMax,
 } from '../../model/apps/topic.js'
-import { Backlog, heldBytesOf } from '../../model/apps/topic-backlog.js'
+import { Backlog, backlogBytesOf } from '../../model/apps/topic-backlog.js'
 import { defaultNamespace, type NamespaceRef, namespaceRemoved } from '../../model/tenants/namespace.js'
 import type { topicMethods } from '../../protocol/contract/apps/topics.js'
 import type { Params } from '../../protocol/contract/control.js'
@@ -79,7 +79,7 @@ export class Relays implements Backlogs<RelayLabel, RelayedMessage> {
       if (namespace === undefined) this.#ofDefault = relay
       else {
         this.#ofTenants.set(namespace.name, { namespace, relay })
-        this.#tenantsBytes += backlog.heldBytes
+        this.#tenantsBytes += backlog.bufferedBytes
       }
     }
   }
@@ -94,12 +94,12 @@ export class Relays implements Backlogs<RelayLabel, RelayedMessage> {
     if (namespace === defaultNamespace) return this.#default().send(params)
     const view = this.#deps.store.view()
     const { relay } = this.#of(namespace)
-    const before = relay.recent.heldBytes
+    const before = relay.recent.bufferedBytes
     // A poll fetches a batch only after this call, so older messages make room, and the batch itself stays whole.
-    const batchBytes = params.messages.reduce((sum, message) => sum + heldBytesOf(message), 0)
+    const batchBytes = params.messages.reduce((sum, message) => sum + backlogBytesOf(message), 0)
     relay.send(params)
     relay.recent.trim(Math.max(batchBytes, quotaOf(view, namespace, 'topicBytes') ?? 0))
-    this.#tenantsBytes += relay.recent.heldBytes - before
+    this.#tenantsBytes += relay.recent.bufferedBytes - before
     if (this.#tenantsBytes > 2 * tenantsBacklogBytesMax) this.#trim()
     return null
   }
@@ -146,14 +146,14 @@ export class Relays implements Backlogs<RelayLabel, RelayedMessage> {
     for (const { namespace, relay } of this.#ofTenants.values()) {
       if (!this.#isRemoved(namespace)) continue
       this.#ofTenants.delete(namespace.name)
-      this.#tenantsBytes -= relay.recent.heldBytes
+      this.#tenantsBytes -= relay.recent.bufferedBytes
       relay.wakeAll()
     }
   }
 
   #trim(): void {
     const backlogs = Array.from(this.#ofTenants.values(), ({ relay }) => relay.recent)
-    const sizes = () => backlogs.map(({ heldBytes }) => heldBytes)
+    const sizes = () => backlogs.map(({ bufferedBytes }) => bufferedBytes)
     const cap = fairCap(sizes(), tenantsBacklogBytesMax)
     for (const backlog of backlogs) backlog.trim(cap)
     this.#tenantsBytes = sizes().reduce((sum, size) => sum + size, 0)

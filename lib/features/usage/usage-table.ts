@@ -21,9 +21,9 @@ export interface Integrals {
 }
 
 /** Receives each stretch of a node's traffic once. */
-type TrafficListener = (service: string, traffic: Traffic, heldMs: number) => void
+type TrafficListener = (service: string, traffic: Traffic, durationMs: number) => void
 
-interface Held extends FreshRow {
+interface TrackedRow extends FreshRow {
   /** The integrals include the row up to this time. */
   countedMs: number
 }
@@ -33,7 +33,7 @@ const graceMs = 2_000
 
 export class UsageTable {
   /** By service, then by node. */
-  readonly #rows = new Map<string, Map<string, Held>>()
+  readonly #rows = new Map<string, Map<string, TrackedRow>>()
   readonly #meters = new Map<string, MeterRow & { readonly atMs: number }>()
   #integrals: Integrals = { services: new Map(), nodes: new Map() }
   readonly #counted: TrafficListener | undefined
@@ -44,7 +44,7 @@ export class UsageTable {
 
   /** @param row Undefined if it was deleted, or is hidden because its node is down. */
   setRow(node: string, service: string, row: UsageRow | undefined, nowMs: number): void {
-    const byNode = this.#rows.get(service) ?? new Map<string, Held>()
+    const byNode = this.#rows.get(service) ?? new Map<string, TrackedRow>()
     const was = byNode.get(node)
     if (was !== undefined) this.#integrate(was, nowMs)
     if (row === undefined) byNode.delete(node)
@@ -57,8 +57,8 @@ export class UsageTable {
     // The time of the silence must not count once the node is heard again.
     if (this.#meters.has(node) && (meter === undefined || !this.#isFresh(node, nowMs)))
       for (const byNode of this.#rows.values()) {
-        const held = byNode.get(node)
-        if (held !== undefined) this.#integrate(held, nowMs)
+        const tracked = byNode.get(node)
+        if (tracked !== undefined) this.#integrate(tracked, nowMs)
       }
     if (meter === undefined) this.#meters.delete(node)
     else this.#meters.set(node, { ...meter, atMs: nowMs })
@@ -83,13 +83,13 @@ export class UsageTable {
 
   /** A service's traffic since the integrals were last taken. */
   trafficSoFar(service: string, nowMs: number): Traffic {
-    for (const held of this.#rows.get(service)?.values() ?? []) this.#integrate(held, nowMs)
+    for (const tracked of this.#rows.get(service)?.values() ?? []) this.#integrate(tracked, nowMs)
     return this.#integrals.services.get(service)?.traffic ?? noTraffic
   }
 
   /** The integrals since the previous call. */
   takeIntegrals(nowMs: number): Integrals {
-    for (const byNode of this.#rows.values()) for (const held of byNode.values()) this.#integrate(held, nowMs)
+    for (const byNode of this.#rows.values()) for (const tracked of byNode.values()) this.#integrate(tracked, nowMs)
     const integrals = this.#integrals
     this.#integrals = { services: new Map(), nodes: new Map() }
     return integrals
@@ -105,18 +105,18 @@ export class UsageTable {
     return meter.atMs + 2 * (meter.periodMs ?? Number.POSITIVE_INFINITY) + graceMs
   }
 
-  #integrate(held: Held, nowMs: number): void {
-    const { node, service, row } = held
-    const heldMs = Math.min(nowMs, this.#freshUntilMs(node)) - held.countedMs
-    held.countedMs = nowMs
-    if (heldMs <= 0) return
-    if (row.traffic !== undefined) this.#counted?.(service, row.traffic, heldMs)
+  #integrate(tracked: TrackedRow, nowMs: number): void {
+    const { node, service, row } = tracked
+    const durationMs = Math.min(nowMs, this.#freshUntilMs(node)) - tracked.countedMs
+    tracked.countedMs = nowMs
+    if (durationMs <= 0) return
+    if (row.traffic !== undefined) this.#counted?.(service, row.traffic, durationMs)
     const cpus = totalOf(row, 'cpus')
     for (const [integrals, id] of [[this.#integrals.services, service] as const, [this.#integrals.nodes, node] as const]) {
       const integral = integrals.get(id) ?? {}
       integrals.set(id, integral)
-      integral.cpus = addKnown(integral.cpus, cpus && cpus * heldMs)
-      if (row.traffic !== undefined) integral.traffic = addTraffic(integral.traffic ?? noTraffic, row.traffic, heldMs)
+      integral.cpus = addKnown(integral.cpus, cpus && cpus * durationMs)
+      if (row.traffic !== undefined) integral.traffic = addTraffic(integral.traffic ?? noTraffic, row.traffic, durationMs)
     }
   }
 }

@@ -48,8 +48,8 @@ const quiet: Figures = { requestsPerSecond: 0, errorsPerSecond: 0 }
 export class UsageWatch {
   readonly #deps: UsageWatchDeps
   readonly #last = new Map<string, LastRequests>()
-  readonly #table = new UsageTable((service, traffic, heldMs) =>
-    this.#last.set(service, withTraffic(this.#last.get(service), traffic, heldMs / 1_000, this.#deps.clock.wallMs())),
+  readonly #table = new UsageTable((service, traffic, durationMs) =>
+    this.#last.set(service, withTraffic(this.#last.get(service), traffic, durationMs / 1_000, this.#deps.clock.wallMs())),
   )
   readonly #services = new SeriesTable(seriesMax.services)
   /** Has the services of `#services`. */

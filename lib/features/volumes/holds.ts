@@ -15,7 +15,7 @@ const repeatMs = 30_000
 const gatherMs = 100
 
 /** Without a node, each node may have a volume of that name. */
-interface Held {
+interface VolumeHold {
   readonly volume: string
   readonly node: string | undefined
 }
@@ -59,8 +59,8 @@ export class VolumeHolds {
   /** Resolves once the nodes hold the volumes of this stopped service, or have failed to. */
   async secure(service: string): Promise<void> {
     const view = this.#deps.store.view()
-    const held = [view.service(service) ?? []].flat().flatMap((each) => heldFor(view, each))
-    if (held.length > 0) await this.#tell(this.#nodes().filter((node) => namesOn(held, node).length > 0))
+    const holds = [view.service(service) ?? []].flat().flatMap((each) => holdsFor(view, each))
+    if (holds.length > 0) await this.#tell(this.#nodes().filter((node) => namesOn(holds, node).length > 0))
   }
 
   #isBusy(): boolean {
@@ -75,9 +75,9 @@ export class VolumeHolds {
     if (nodes.length === 0) return
     const { store, engines, clock } = this.#deps
     const view = store.view()
-    const held = [...view.services()].flatMap((service) => heldFor(view, service))
+    const holds = [...view.services()].flatMap((service) => holdsFor(view, service))
     const turns = nodes.map(async (node) => {
-      const names = namesOn(held, node)
+      const names = namesOn(holds, node)
       const [list, told] = [[node.stateAtMs, ...names].join(), this.#told.get(node.id)]
       const before = this.#turns.get(node.id)
       if (told?.list === list && clock.now() < told.againAtMs) return await before
@@ -95,7 +95,7 @@ export class VolumeHolds {
   }
 }
 
-function heldFor(view: View, service: Service): readonly Held[] {
+function holdsFor(view: View, service: Service): readonly VolumeHold[] {
   const { id, specVersion } = service
   const spec = service.stopped && view.spec(id, specVersion)
   if (spec === undefined) return []
@@ -111,6 +111,6 @@ function heldFor(view: View, service: Service): readonly Held[] {
   return [...bound, ...everywhere].filter(({ volume }) => volumeNameForm.test(volume))
 }
 
-function namesOn(held: readonly Held[], { id }: Node): readonly string[] {
-  return [...new Set(held.flatMap(({ volume, node = id }) => (node === id ? volume : [])))].sort()
+function namesOn(holds: readonly VolumeHold[], { id }: Node): readonly string[] {
+  return [...new Set(holds.flatMap(({ volume, node = id }) => (node === id ? volume : [])))].sort()
 }

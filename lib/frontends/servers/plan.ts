@@ -174,9 +174,9 @@ function* shortagesOf(work: Work, { build }: Situation) {
   const { info, address, folder } = work
   const { target, unit, freeBytes } = info
   // An installed peer holds its own ports, and so may the proxy that it has left running.
-  const held = unit === undefined ? [] : [address?.port, ...webPorts(unit.expanded.flags)]
+  const ownPorts = unit === undefined ? [] : [address?.port, ...webPorts(unit.expanded.flags)]
   const ports = { '--advertise': address?.port, '--http-port': work.webPorts[0], '--https-port': work.webPorts[1] }
-  for (const [flag, port] of Object.entries(ports).filter(([, port]) => !held.includes(port))) {
+  for (const [flag, port] of Object.entries(ports).filter(([, port]) => !ownPorts.includes(port))) {
     const { program } = info.listeners.find((each) => each.port === port && (each.isTcp || port === address?.port)) ?? {}
     const later = flag === '--advertise' ? '' : `; to keep it running for now, pass ${flag} 0, and later --unset ${flag.slice(2)}`
     if (program)

@@ -47,11 +47,11 @@ export class Safety {
     if (first !== id) this.report('Election Safety', `S${first} and S${id} both won term ${term}.`)
     const kept = commonLength(was.log, log)
     if (was.role === 'leader' && kept < was.log.length) this.report('Leader Append-Only', `S${id} removed its entry ${kept + 1}.`)
-    const held = commonLength(this.#committed, log)
-    if (term > (this.#committedInTerm[held] ?? Infinity))
+    const matching = commonLength(this.#committed, log)
+    if (term > (this.#committedInTerm[matching] ?? Infinity))
       this.report(
         'Leader Completeness',
-        `S${id} leads term ${term} without committed entry ${held + 1} (${this.#committed[held]!.text}).`,
+        `S${id} leads term ${term} without committed entry ${matching + 1} (${this.#committed[matching]!.text}).`,
       )
   }
 

@@ -364,8 +364,8 @@ export class Checks {
     if (durable.term < term) this.fail('persisted-before-send', `${what}, its disk says term ${durable.term}`)
     const leader = this.#views.get(to)
     const leaderTerm = leader?.isLeader === true && leader.term === term ? leader.log.termAt(index) : undefined
-    const isHeld = leaderTerm === undefined ? index <= view.disk.storage.lastIndex() : view.disk.covers(index, leaderTerm)
-    if (!isHeld)
+    const isStored = leaderTerm === undefined ? index <= view.disk.storage.lastIndex() : view.disk.covers(index, leaderTerm)
+    if (!isStored)
       this.fail('persisted-before-send', `${what}, its disk ends at ${view.disk.storage.lastIndex()} or holds another term there`)
   }
 

@@ -169,12 +169,12 @@ export class SimDisk {
 
   #writeHead({ hardState, snapshot, mark }: DiskWrite): void {
     if (hardState !== undefined) this.#storage.setHardState(hardState)
-    const held = this.#storage.snapshot().index
-    if (snapshot !== undefined && snapshot.index > held) {
+    const snapshotIndex = this.#storage.snapshot().index
+    if (snapshot !== undefined && snapshot.index > snapshotIndex) {
       this.#storage.applySnapshot(snapshot)
       this.#commitAtLeast(snapshot.index)
     }
-    if (mark !== undefined && mark.index > held) {
+    if (mark !== undefined && mark.index > snapshotIndex) {
       this.#storage.setSnapshot(mark)
       this.#commitAtLeast(mark.index)
     }

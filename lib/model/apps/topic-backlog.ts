@@ -7,7 +7,7 @@ export interface Sized {
 /** About what a message costs besides its data: its topic, its sender and its entry. */
 const messageBytes = 512
 
-export function heldBytesOf({ data }: Sized): number {
+export function backlogBytesOf({ data }: Sized): number {
   return data.length + messageBytes
 }
 
@@ -39,13 +39,13 @@ export class Backlog<Item extends Sized> {
   }
 
   /** An estimate of the memory that the messages take. */
-  get heldBytes(): number {
+  get bufferedBytes(): number {
     return this.#bytes + this.#items.size * messageBytes
   }
 
-  /** Drops the oldest messages until `heldBytes` is within the limit. */
+  /** Drops the oldest messages until `bufferedBytes` is within the limit. */
   trim(bytesMax: number): void {
-    while (this.heldBytes > bytesMax) this.shift()
+    while (this.bufferedBytes > bytesMax) this.shift()
   }
 
   hasCapacityFor({ data }: Sized): boolean {

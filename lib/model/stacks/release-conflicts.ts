@@ -26,11 +26,11 @@ export function rejectTakenAddresses(planner: ReleasePlanner, stack: string, exi
     const wanted = planner.wanted(name)
     for (const other of [...staying.filter((each) => mayContest(wanted, each)), ...earlier]) {
       const holder = other.spec.name
-      const held = planner.specs.has(holder) ? planner.wanted(holder) : claimsOf(other.spec, other.ports)
-      if (!contest(wanted, held)) continue
-      const route = wanted.routes.find((each) => held.routes.includes(each))
+      const claimed = planner.specs.has(holder) ? planner.wanted(holder) : claimsOf(other.spec, other.ports)
+      if (!contest(wanted, claimed)) continue
+      const route = wanted.routes.find((each) => claimed.routes.includes(each))
       const ports = [...wanted.published, ...wanted.bound].filter((a) =>
-        [...held.published, ...held.bound].some((b) => collide(a, b)),
+        [...claimed.published, ...claimed.bound].some((b) => collide(a, b)),
       )
       const address = route ?? ports.slice(0, 1).map(formatClaim).join()
       const isOrphan = other.spec.labels?.[stackLabel] === stack && !planner.intent.services.some((each) => each.name === holder)

@@ -84,14 +84,14 @@ export class ReleasePlanner {
   }
 
   /** What the service held when the release began. */
-  held(name: string): Claims {
+  initialClaims(name: string): Claims {
     const found = this.found.get(name)
     return found ? this.#claimsOf(found, found) : noClaims
   }
 
   wanted(name: string): Claims {
     const spec = this.specs.get(name)
-    return spec ? this.#claimsOf(spec, { spec }) : this.held(name)
+    return spec ? this.#claimsOf(spec, { spec }) : this.initialClaims(name)
   }
 
   wantedBesides(name: string): readonly Claims[] {
@@ -143,12 +143,12 @@ export class ReleasePlanner {
 
   /** The addresses that the service must go on serving after its update, until their successors take them. */
   keptBy(name: string): readonly string[] {
-    const held = addressesIn(this.held(name))
-    return held.length === 0
+    const claimed = addressesIn(this.initialClaims(name))
+    return claimed.length === 0
       ? []
       : this.wantedBesides(name)
           .flatMap(addressesIn)
-          .filter((each) => held.includes(each))
+          .filter((each) => claimed.includes(each))
   }
 
   /** The steps after a failure. They undo only unfinished takeovers: other updates continue, and nothing is pruned. */
@@ -196,7 +196,9 @@ export class ReleasePlanner {
    */
   #withServedAddresses({ early, late, lenders, blockers, split }: Roles, writes: readonly Action[]): Handover {
     const serve = (name: string, owners: readonly string[]): readonly Action[] =>
-      owners.some((owner) => owner !== name && (contest(this.held(owner), this.wanted(name)) || this.#splits(owner, name)))
+      owners.some(
+        (owner) => owner !== name && (contest(this.initialClaims(owner), this.wanted(name)) || this.#splits(owner, name)),
+      )
         ? [{ type: 'serve', name }]
         : []
     const stopped = [...blockers, ...early].filter((name) => this.#isStopped(name))
@@ -221,7 +223,7 @@ export class ReleasePlanner {
   }
 
   #withdrawals(): readonly Action[] {
-    const declares = (name: string, address: string): boolean => addressesIn(this.held(name)).includes(address)
+    const declares = (name: string, address: string): boolean => addressesIn(this.initialClaims(name)).includes(address)
     const hasNewTaker = (address: string): boolean =>
       this.#takers.some((name) => addressesIn(this.wanted(name)).includes(address) && !declares(name, address))
     return [...this.found].flatMap(([name, { standby = [] }]) => {
@@ -237,7 +239,7 @@ export class ReleasePlanner {
     const first = writes.map((step): Action => {
       if (step.type !== 'write') return step
       const inTheWay = (names: readonly string[], part: Partial<Claims>) =>
-        names.filter((other) => other !== step.name && contest({ ...this.held(other), ...part }, this.wanted(step.name)))
+        names.filter((other) => other !== step.name && contest({ ...this.initialClaims(other), ...part }, this.wanted(step.name)))
       const [routes, ports] = [inTheWay(from, { published: [], bound: [] }), inTheWay([...late, ...running], { routes: [] })]
       return {
         ...step,
@@ -276,7 +278,9 @@ export class ReleasePlanner {
     const routes = this.found.get(owner)?.spec.routes
     if (routes === undefined || owner === taker) return false
     const isNew = (key: string): boolean =>
-      ![...this.found].some(([name, { pendingPaths }]) => this.held(name).routes.includes(key) && !pendingPaths?.includes(key))
+      ![...this.found].some(
+        ([name, { pendingPaths }]) => this.initialClaims(name).routes.includes(key) && !pendingPaths?.includes(key),
+      )
     return this.wanted(taker).routes.some((key) => finderOf(routes)(key) !== undefined && isNew(key))
   }
 
@@ -310,7 +314,7 @@ export class ReleasePlanner {
 
   #isInTheWay(name: string): boolean {
     if (!this.found.get(name)?.ports.length) return false
-    return this.wantedBesides(name).some((wanted) => contest(this.held(name), wanted))
+    return this.wantedBesides(name).some((wanted) => contest(this.initialClaims(name), wanted))
   }
 
   #isStopped(name: string): boolean {
@@ -330,21 +334,23 @@ export class ReleasePlanner {
     }
     const inherited = this.intent.inherited.find((each) => each.name === name)
     if (found === undefined || (action !== 'prune' && inherited === undefined)) return undefined
-    const successors = [...new Set([...(inherited?.successors ?? []), ...this.#successorsOf(name, this.held(name))])]
+    const successors = [...new Set([...(inherited?.successors ?? []), ...this.#successorsOf(name, this.initialClaims(name))])]
     return successors.length === 0 ? undefined : { name, untried: [], undo: found.spec, ...inherited, successors }
   }
 
   /** The changed services that cannot run beside these claims. A service that already shares the volume is not a successor. */
-  #successorsOf(owner: string, held: Claims): readonly string[] {
+  #successorsOf(owner: string, claimed: Claims): readonly string[] {
     if (this.found.get(owner)?.spec.mode?.job !== undefined) return []
     return [...this.specs].flatMap(([name, { mode }]) =>
-      name !== owner && mode?.job === undefined && excludes(held, this.wanted(name)) && !this.#ranBeside(held, name) ? name : [],
+      name !== owner && mode?.job === undefined && excludes(claimed, this.wanted(name)) && !this.#ranBeside(claimed, name)
+        ? name
+        : [],
     )
   }
 
-  #ranBeside(held: Claims, name: string): boolean {
+  #ranBeside(claimed: Claims, name: string): boolean {
     const found = this.found.get(name)
-    return found !== undefined && !isSetAside(found.spec) && excludes(held, this.held(name))
+    return found !== undefined && !isSetAside(found.spec) && excludes(claimed, this.initialClaims(name))
   }
 
   #stop({ name, successors }: Takeover): readonly Step[] {
@@ -359,13 +365,13 @@ export class ReleasePlanner {
 
   /** The volumes that a changed service passes on. It is entangled if its update needs other changes, and so cannot go first. */
   #volumeMoveOf(spec: ServiceSpec) {
-    const [{ name }, held, wanted] = [spec, this.held(spec.name), this.wanted(spec.name)]
-    const volumes = held.volumes.filter((volume) => !wanted.volumes.includes(volume))
+    const [{ name }, claimed, wanted] = [spec, this.initialClaims(spec.name), this.wanted(spec.name)]
+    const volumes = claimed.volumes.filter((volume) => !wanted.volumes.includes(volume))
     const successors = volumes.length === 0 ? [] : this.#successorsOf(name, { ...noClaims, volumes })
     const needsOthers = (): boolean =>
       dependenciesOf(spec).some((each) => this.specs.has(each)) ||
-      wanted.volumes.some((volume) => !held.volumes.includes(volume)) ||
-      [...this.#givers, ...this.#blockers].some((giver) => giver === name || contest(this.held(giver), wanted))
+      wanted.volumes.some((volume) => !claimed.volumes.includes(volume)) ||
+      [...this.#givers, ...this.#blockers].some((giver) => giver === name || contest(this.initialClaims(giver), wanted))
     return { volumes, successors, isEntangled: successors.length > 0 && needsOthers() }
   }
 
@@ -399,7 +405,7 @@ export class ReleasePlanner {
   #predecessorOf(name: string): string | undefined {
     const old = this.pruned.filter((each) => this.found.get(each)?.spec.autoscale !== undefined)
     const added = [...this.specs.values()].filter((spec) => spec.autoscale !== undefined && !this.found.has(spec.name))
-    const rival = old.find((each) => [contest, excludes].some((test) => test(this.held(each), this.wanted(name))))
+    const rival = old.find((each) => [contest, excludes].some((test) => test(this.initialClaims(each), this.wanted(name))))
     return rival ?? (old.length === 1 && added.length === 1 ? old[0] : undefined)
   }
 
@@ -430,7 +436,7 @@ export class ReleasePlanner {
       .filter((each) => this.found.has(each) && !untried.includes(each))
       .find(
         (each) =>
-          this.#ranBeside(this.held(name), each) ||
+          this.#ranBeside(this.initialClaims(name), each) ||
           (written.has(each) && verdictOn(each)?.error?.code !== 'ERR_SKEIN_ROLLED_BACK'),
       )
     if (holder !== undefined)

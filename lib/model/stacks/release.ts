@@ -87,7 +87,7 @@ export interface Release extends InNamespace {
   /** Only in the newest release of a namespace's stack, if its deploy prunes or shrinks a service. */
   readonly overlap?: Overlap
   /** From level 7, the specs that the leader will write or may have to restore. */
-  readonly staged?: readonly HeldSpec[]
+  readonly staged?: readonly StoredSpecRef[]
   /** From level 7, the work that the client has submitted to the leader. */
   readonly run?: ReleaseRun
   /** From level 7, identifies the call of a rollback, so that its retry finds this release. */
@@ -96,10 +96,10 @@ export interface Release extends InNamespace {
   readonly selection?: readonly string[]
 }
 
-type HeldSpec = Pick<ReleasedService, 'name' | 'digest' | 'sizeBytes'>
+type StoredSpecRef = Pick<ReleasedService, 'name' | 'digest' | 'sizeBytes'>
 
 /** The specs that a release keeps in the store, together with their images and files. */
-export function specsHeldBy({ services, staged }: Release): readonly HeldSpec[] {
+export function specsStoredBy({ services, staged }: Release): readonly StoredSpecRef[] {
   return staged === undefined ? services : [...services, ...staged]
 }
 

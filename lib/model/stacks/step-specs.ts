@@ -22,8 +22,8 @@ export function specOfStep(
   const { name } = step
   const yielded = (keepsRoutes: boolean): ServiceSpec | undefined => {
     const wanted = planner.wantedBesides(name).map((claims) => (keepsRoutes ? { ...claims, routes: [] } : claims))
-    const held = current && claimsOf(current.spec, current.ports)
-    return held && wanted.some((claims) => contest(held, claims)) ? yielding(current.spec, wanted) : undefined
+    const claimed = current && claimsOf(current.spec, current.ports)
+    return claimed && wanted.some((claims) => contest(claimed, claims)) ? yielding(current.spec, wanted) : undefined
   }
   const final = planner.specs.get(name)
   switch (step.type) {
@@ -31,8 +31,8 @@ export function specOfStep(
       const spec = final && step.lends ? lending(final, planner.routesYieldedBy(name)) : final
       if (spec === undefined || step.awaits === undefined) return spec
       return awaiting(spec, [
-        ...step.awaits.routes.map((holder) => ({ ...planner.held(holder), published: [], bound: [] })),
-        ...step.awaits.ports.map((holder) => ({ ...planner.held(holder), routes: [] })),
+        ...step.awaits.routes.map((holder) => ({ ...planner.initialClaims(holder), published: [], bound: [] })),
+        ...step.awaits.ports.map((holder) => ({ ...planner.initialClaims(holder), routes: [] })),
       ])
     }
     case 'switch':

@@ -9,7 +9,7 @@ export interface Served {
   /** Declared addresses that a successor has taken. They return if the successor gives them up. */
   readonly yielded?: readonly string[]
   /** Addresses that are no longer declared, and are served until a successor takes them. */
-  readonly held?: readonly Held[]
+  readonly held?: readonly HeldAddress[]
   readonly certificates?: readonly InterimCertificate[]
 }
 
@@ -20,7 +20,7 @@ export interface Waiting {
 }
 
 /** A route with the port to which it led, or a published port. */
-export interface Held {
+export interface HeldAddress {
   readonly route?: ResolvedRoute
   readonly port: ResolvedPort
 }

@@ -178,12 +178,12 @@ export class Gossip implements AsyncDisposable {
     return [...(this.#scopes.get(scope)?.space.known() ?? [])]
   }
 
-  /** Owners whose rows are held in a scope, shown or hidden. */
+  /** Owners whose rows are stored in a scope, shown or hidden. */
   owners(scope: string): readonly string[] {
     return [...(this.#scopes.get(scope)?.space.holdings() ?? [])]
   }
 
-  /** Whether rows of this owner are held in a scope, shown or hidden. */
+  /** Whether rows of this owner are stored in a scope, shown or hidden. */
   holds(scope: string, owner: string): boolean {
     return this.#scopes.get(scope)?.space.holds(owner) ?? false
   }

@@ -1,4 +1,4 @@
-/** The owners of one scope as one process sees them: held, hidden or refused. Pure. */
+/** The owners of one scope as one process sees them: stored, hidden or refused. Pure. */
 import { bucketCount, bucketHashes, bucketOf, fingerprintOf } from './buckets.js'
 import { Keyspace, nothing, type RowChange, type Summary } from './keyspace.js'
 import type { OwnerSummary, Range } from './messages.js'
@@ -23,13 +23,13 @@ export class Holdings {
     this.own = this.open(self, epoch)
   }
 
-  /** The length of a full digest: held owners plus temporarily refused owners. */
+  /** The length of a full digest: stored owners plus temporarily refused owners. */
   get size(): number {
     return this.#owners.size + this.#gone.size
   }
 
-  /** Owners held. */
-  get heldCount(): number {
+  /** Owners stored. */
+  get ownerCount(): number {
     return this.#owners.size
   }
 
@@ -53,7 +53,7 @@ export class Holdings {
     return changes
   }
 
-  /** All held owners, this node first. Returns a copy, so callers may drop owners while iterating. */
+  /** All stored owners, this node first. Returns a copy, so callers may drop owners while iterating. */
   owners(): readonly string[] {
     return [...this.#owners.keys()]
   }

@@ -257,7 +257,7 @@ export class Space {
     for (const owner of this.#holdings.owners()) if (this.holds(owner)) yield owner
   }
 
-  /** Whether rows of this owner are held, shown or hidden. */
+  /** Whether rows of this owner are stored, shown or hidden. */
   holds(owner: string): boolean {
     return this.#holdings.get(owner)?.isEmpty === false
   }
@@ -279,10 +279,10 @@ export class Space {
    * @param epoch the epoch that readers hold, for an owner unknown to this holder
    */
   retract(owner: string, epoch?: number): void {
-    const held = this.#holdings.get(owner)
+    const current = this.#holdings.get(owner)
     if (owner === this.#self || this.#holdings.rejectedEpoch(owner) !== undefined) return
-    if (epoch === undefined && (held === undefined || held.isEmpty)) return
-    const keyspace = held ?? this.#holdings.open(owner, epoch ?? nothing.epoch)
+    if (epoch === undefined && (current === undefined || current.isEmpty)) return
+    const keyspace = current ?? this.#holdings.open(owner, epoch ?? nothing.epoch)
     if (keyspace.summary.epoch >= never - 1)
       this.#drop(owner, never) // no higher epoch is left
     else {
@@ -459,7 +459,7 @@ export class Space {
 
   /** Factor on a reader's comparison interval. Without it the holders' load would grow with readers × owners. */
   get #crowd(): number {
-    return this.#holdings.heldCount / ownersPerReaderSync
+    return this.#holdings.ownerCount / ownersPerReaderSync
   }
 
   #delayMs(isHurried = false): number {

@@ -90,8 +90,8 @@ export class Sync {
     const { rumours, table, nowMs } = this.#local
     if (rumours.size > 0 || nowMs - rumours.toldMs > remindMs || !this.#responseBudget.hasPlenty(nowMs)) return
     const records = rumours.told.filter((record) => {
-      const held = table.get(record.id)
-      return held !== undefined && compareRecords(record, held) === 0
+      const current = table.get(record.id)
+      return current !== undefined && compareRecords(record, current) === 0
     })
     if (records.length > 0) this.#responseBudget.spendLittle(this.#local.sendAll(from, { type: 'gossip' }, records))
   }
@@ -165,7 +165,7 @@ export class Sync {
       }
       known++
       const brief = briefOf(told)
-      const ourVersion = heldVersion(record)
+      const ourVersion = storedVersion(record)
       if (isNewer(brief, brief.profileVersion, record, ourVersion) && !this.#leavesToAccused(brief, record)) wanted.push(brief.id)
       if (isNewer(record, ourVersion, brief, brief.profileVersion) && !this.#leavesToAccused(record, brief)) offered.push(record)
     }
@@ -216,8 +216,8 @@ export class Sync {
     const records: MemberRecord[] = []
     // Ignore duplicate ids, because a reply is about ten times the size of its request.
     for (const id of new Set(ids)) {
-      const held = this.#local.table.get(id)
-      if (held !== undefined) records.push(held)
+      const current = this.#local.table.get(id)
+      if (current !== undefined) records.push(current)
       if (records.length >= pullMax) break
     }
     this.#share(from, records)
@@ -289,17 +289,17 @@ export class Sync {
       ;[buckets, briefs, remaining] = [[], [], payloadBytesMax]
     }
     const tooLong = new Map<number, readonly MemberRecord[]>()
-    for (const [bucket, held] of shelves) {
+    for (const [bucket, bucketRecords] of shelves) {
       // Never split a bucket across packets: the receiver infers missing records from a complete bucket.
-      const sizeBytes = 2 + held.length * briefBytes
+      const sizeBytes = 2 + bucketRecords.length * briefBytes
       if (sizeBytes > payloadBytesMax && count < finestCount) {
-        tooLong.set(bucket, held)
+        tooLong.set(bucket, bucketRecords)
         continue
       }
       this.#responseBudget.spend(to, sizeBytes)
       if (sizeBytes > remaining) flush()
       buckets.push(bucket)
-      briefs.push(...held)
+      briefs.push(...bucketRecords)
       remaining -= sizeBytes
     }
     flush()
@@ -308,9 +308,9 @@ export class Sync {
     const longest = 2 + Math.max(...[...tooLong.values()].map(({ length }) => length)) * briefBytes
     const finer = Math.min(finestCount, count * 2 ** Math.ceil(Math.log2((2 * longest) / payloadBytesMax)))
     const parts = new Map<number, MemberRecord[]>()
-    for (const [bucket, held] of tooLong) {
+    for (const [bucket, current] of tooLong) {
       for (let part = bucket; part < finer; part += count) parts.set(part, [])
-      for (const brief of held) parts.get(bucketOf(brief.id, finer))?.push(brief)
+      for (const brief of current) parts.get(bucketOf(brief.id, finer))?.push(brief)
     }
     this.#sendBriefs(to, finer, parts)
   }
@@ -321,7 +321,7 @@ export class Sync {
   }
 }
 
-/** Whether `one` would update a table that holds `other`. Each version is that of the profile held with the record. */
+/** Whether `one` would update a table that holds `other`. Each version is that of the profile stored with the record. */
 function isNewer(one: MemberVersion, oneVersion: number, other: MemberVersion, otherVersion: number): boolean {
   if (one.epoch !== other.epoch) return one.epoch > other.epoch
   // Suspicions are not synced: they expire on their own, and digests ignore them.
@@ -329,6 +329,6 @@ function isNewer(one: MemberVersion, oneVersion: number, other: MemberVersion, o
   return (compareRecords(one, other) > 0 && !isSuspicion) || oneVersion > otherVersion
 }
 
-function heldVersion({ profile }: MemberRecord): number {
+function storedVersion({ profile }: MemberRecord): number {
   return profile?.version ?? 0
 }

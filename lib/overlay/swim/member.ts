@@ -115,16 +115,16 @@ export type Belief = (accuser: NodeId) => boolean
 /**
  * Merges two lists, keeping each accuser's strongest accusation and at most `accusationsMax` in total. Credible accusers have
  * priority. Otherwise five dead accusers could crowd out the live ones, and the suspicion would never end.
- * If all accusers are credible, merge order does not matter. Returns `held` itself when `more` adds nothing.
+ * If all accusers are credible, merge order does not matter. Returns `current` itself when `more` adds nothing.
  */
 export function mergeAccusations(
-  held: readonly Accusation[],
+  current: readonly Accusation[],
   more: readonly Accusation[],
   isBelieved: Belief = everyone,
 ): readonly Accusation[] {
   // Fast path: the same accusations arrive many times.
-  if (more === held || more.every((each) => addsNothing(each, held, isBelieved))) return held
-  const merged = [...held]
+  if (more === current || more.every((each) => addsNothing(each, current, isBelieved))) return current
+  const merged = [...current]
   for (const each of more) {
     const at = merged.findIndex(({ by }) => by === each.by)
     if (at === -1) merged.push(each)
@@ -134,16 +134,16 @@ export function mergeAccusations(
   if (merged.length <= accusationsMax) return merged
   const first = merged.filter(({ by }) => isBelieved(by))
   const kept = [...first, ...merged.filter(({ by }) => !isBelieved(by))].slice(0, accusationsMax).sort(compareAccusations)
-  return kept.every((each, at) => each === held[at]) ? held : kept
+  return kept.every((each, at) => each === current[at]) ? current : kept
 }
 
 const everyone: Belief = () => true
 
-function addsNothing(each: Accusation, held: readonly Accusation[], isBelieved: Belief): boolean {
-  if (held.some(({ by, saw }) => by === each.by && weights[saw] >= weights[each.saw])) return true
-  const last = held[accusationsMax - 1]
+function addsNothing(each: Accusation, current: readonly Accusation[], isBelieved: Belief): boolean {
+  if (current.some(({ by, saw }) => by === each.by && weights[saw] >= weights[each.saw])) return true
+  const last = current[accusationsMax - 1]
   if (last === undefined || compareAccusations(each, last) < 0) return false
-  return !isBelieved(each.by) || held.every(({ by }) => isBelieved(by))
+  return !isBelieved(each.by) || current.every(({ by }) => isBelieved(by))
 }
 
 function compareAccusations(one: Accusation, other: Accusation): number {

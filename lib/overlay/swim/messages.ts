@@ -43,7 +43,7 @@ export type SwimMessage =
   /** Carries records that answer a pull or repair a difference. They may be old. */
   | { readonly type: 'share' }
 
-/** A record without accusations and profile. `profileVersion` is the version held, which may lag the version announced. */
+/** A record without accusations and profile. `profileVersion` is the version stored, which may lag the version announced. */
 export type Brief = Pick<MemberRecord, 'id' | 'epoch' | 'incarnation' | 'state' | 'profileVersion'>
 
 export function briefOf(told: Brief | MemberRecord): Brief {

@@ -69,10 +69,10 @@ export class Ledger {
     return this.#isLeaving
   }
 
-  /** Records a packet from a member. A packet from a member held to be dead reveals a partition. */
+  /** Records a packet from a member. A packet from a member considered dead reveals a partition. */
   heard(from: NodeId, epoch: number): void {
-    const held = this.#local.table.get(from)
-    if (held?.state === 'dead' && held.epoch === epoch) this.#divide()
+    const current = this.#local.table.get(from)
+    if (current?.state === 'dead' && current.epoch === epoch) this.#divide()
   }
 
   /** Records a partition and drops our death rumours. The other side would believe them about its own live members. */
@@ -85,32 +85,33 @@ export class Ledger {
   learn(record: MemberRecord, origin: Origin, from: NodeId): boolean {
     if (record.id === this.#local.id) return this.#aboutUs(record, from)
     if (this.removed.has(record.id)) return false
-    const held = this.#local.table.get(record.id)
-    if (held === undefined) {
+    const current = this.#local.table.get(record.id)
+    if (current === undefined) {
       if (this.#local.table.size >= membersMax) return false
       const isToldByUs = this.#local.introductions.take(record, from)
       return this.#accept(record, origin === 'history' || isToldByUs ? 'history' : 'news')
     }
-    const order = compareRecords(record, held)
-    if (order < 0) return this.#takeProfile(held, record, origin)
-    if (order === 0) return this.#takeTestimony(held, record, origin) || this.#takeProfile(held, record, origin)
-    if (record.state === 'dead' && isHere(held)) return this.#weighVerdict(held, record, origin, from)
+    const order = compareRecords(record, current)
+    if (order < 0) return this.#takeProfile(current, record, origin)
+    if (order === 0) return this.#takeTestimony(current, record, origin) || this.#takeProfile(current, record, origin)
+    if (record.state === 'dead' && isHere(current)) return this.#weighVerdict(current, record, origin, from)
     return this.#accept(record, origin === 'history' ? 'history' : 'news')
   }
 
   /** Handles a death verdict on an alive or suspect member. Without enough witnesses the verdict counts only as a suspicion. */
-  #weighVerdict(held: MemberRecord, verdict: MemberRecord, origin: Origin, from: NodeId): boolean {
-    if (verdict.epoch > held.epoch) return this.#accept(revised(verdict, { profile: verdict.profile ?? held.profile }), 'news')
-    const accusations = this.suspicions.together(held.state === 'suspect' ? held.accusations : [], verdict.accusations)
+  #weighVerdict(current: MemberRecord, verdict: MemberRecord, origin: Origin, from: NodeId): boolean {
+    if (verdict.epoch > current.epoch)
+      return this.#accept(revised(verdict, { profile: verdict.profile ?? current.profile }), 'news')
+    const accusations = this.suspicions.together(current.state === 'suspect' ? current.accusations : [], verdict.accusations)
     const proof = this.suspicions.proofOf(accusations)
-    if (origin !== 'news' && held.state === 'alive' && !(proof !== undefined && this.#isUndivided)) {
+    if (origin !== 'news' && current.state === 'alive' && !(proof !== undefined && this.#isUndivided)) {
       this.#investigate(verdict)
       return false
     }
     if (proof !== undefined)
       return this.#accept(revised(verdict, { accusations: proof }), origin === 'history' ? 'history' : 'news')
     const opinion = accusations.length > 0 ? accusations : [{ by: from, saw: 'silent' } as const]
-    return this.#learnSuspicion(held, revised(verdict, { state: 'suspect', accusations: opinion }))
+    return this.#learnSuspicion(current, revised(verdict, { state: 'suspect', accusations: opinion }))
   }
 
   /**
@@ -140,32 +141,35 @@ export class Ledger {
     this.#prober.check(id)
   }
 
-  #learnSuspicion(held: MemberRecord, suspicion: MemberRecord): boolean {
-    return compareRecords(suspicion, held) > 0 ? this.#accept(suspicion, 'news') : this.#takeTestimony(held, suspicion, 'news')
+  #learnSuspicion(current: MemberRecord, suspicion: MemberRecord): boolean {
+    return compareRecords(suspicion, current) > 0
+      ? this.#accept(suspicion, 'news')
+      : this.#takeTestimony(current, suspicion, 'news')
   }
 
-  #takeTestimony(held: MemberRecord, record: MemberRecord, origin: Origin): boolean {
-    if (held.state !== 'suspect') return false
-    const accusations = this.suspicions.together(held.accusations, record.accusations)
-    if (accusations === held.accusations) return false
+  #takeTestimony(current: MemberRecord, record: MemberRecord, origin: Origin): boolean {
+    if (current.state !== 'suspect') return false
+    const accusations = this.suspicions.together(current.accusations, record.accusations)
+    if (accusations === current.accusations) return false
     // Once there are enough confirmations, spread only stronger evidence.
-    const isEnough = held.accusations.length > this.#local.options.confirmations && !isHeavier(accusations, held.accusations)
-    const next = revised(held, { accusations, profile: record.profile })
+    const isEnough =
+      current.accusations.length > this.#local.options.confirmations && !isHeavier(accusations, current.accusations)
+    const next = revised(current, { accusations, profile: record.profile })
     return this.#accept(next, isEnough || origin === 'history' ? 'history' : 'news')
   }
 
   /** Adopts a newer profile, which may arrive later than the member's state. */
-  #takeProfile(held: MemberRecord, record: MemberRecord, origin: Origin): boolean {
+  #takeProfile(current: MemberRecord, record: MemberRecord, origin: Origin): boolean {
     const { epoch, profile } = record
-    if (profile === undefined || epoch !== held.epoch || profile.version <= (held.profile?.version ?? 0)) return false
-    const isWhole = compareRecords(record, held) === 0 && held.accusations.length === 0 && record.accusations.length === 0
-    const profileVersion = Math.max(held.profileVersion, profile.version)
+    if (profile === undefined || epoch !== current.epoch || profile.version <= (current.profile?.version ?? 0)) return false
+    const isWhole = compareRecords(record, current) === 0 && current.accusations.length === 0 && record.accusations.length === 0
+    const profileVersion = Math.max(current.profileVersion, profile.version)
     const isAsItCame = isWhole && profileVersion === record.profileVersion
-    const next = this.#local.share(isAsItCame ? record : revised(held, { profile, profileVersion }))
+    const next = this.#local.share(isAsItCame ? record : revised(current, { profile, profileVersion }))
     this.#local.table.set(next)
-    if (origin === 'news') this.#local.spread(next, held.profile === undefined ? 'calm' : 'pressing')
+    if (origin === 'news') this.#local.spread(next, current.profile === undefined ? 'calm' : 'pressing')
     this.suspicions.dialability.check(next.id)
-    this.neighbours.moved(held, next)
+    this.neighbours.moved(current, next)
     this.event('updated', next)
     return true
   }
@@ -174,42 +178,45 @@ export class Ledger {
   #accept(update: MemberRecord, origin: 'news' | 'history' | 'conclusion'): boolean {
     // Recipients already share an alive record. Each member builds its own accusation lists, so those records need interning.
     const record = update.state === 'alive' ? update : this.#local.share(update)
-    const held = this.#local.table.get(record.id)
-    const known = held?.epoch === record.epoch ? held.profile : undefined
+    const current = this.#local.table.get(record.id)
+    const known = current?.epoch === record.epoch ? current.profile : undefined
     const isKnownNewer = known !== undefined && known.version > (record.profile?.version ?? 0)
     // After a restart reported without a profile, keep the old address. Its version of 0 triggers a pull of the new profile.
-    const profile = isKnownNewer ? known : (record.profile ?? known ?? oldProfile(held))
+    const profile = isKnownNewer ? known : (record.profile ?? known ?? oldProfile(current))
     const next = profile === record.profile ? record : this.#local.share(revised(record, { profile }))
     // A new incarnation closes the old suspicion: the member refuted it, even if we missed the refutation.
-    if (held !== undefined && (next.state !== 'suspect' || next.epoch !== held.epoch || next.incarnation !== held.incarnation))
-      this.suspicions.close(held, next)
+    if (
+      current !== undefined &&
+      (next.state !== 'suspect' || next.epoch !== current.epoch || next.incarnation !== current.incarnation)
+    )
+      this.suspicions.close(current, next)
     this.#local.table.set(next)
-    const isCalm = held === undefined || origin === 'conclusion'
-    if (origin !== 'history') this.#local.spread(slim(record, held), isCalm ? 'calm' : 'pressing')
-    if (held?.state === 'dead' && held.epoch === next.epoch && isHere(next)) this.#divide()
+    const isCalm = current === undefined || origin === 'conclusion'
+    if (origin !== 'history') this.#local.spread(slim(record, current), isCalm ? 'calm' : 'pressing')
+    if (current?.state === 'dead' && current.epoch === next.epoch && isHere(next)) this.#divide()
     if (!isHere(next)) this.#goneSince.set(next.id, Math.trunc(this.#local.nowMs))
-    else if (held !== undefined && !isHere(held)) this.#goneSince.delete(next.id)
+    else if (current !== undefined && !isHere(current)) this.#goneSince.delete(next.id)
     if (next.state === 'suspect') this.suspicions.update(next)
     if (next.profile !== undefined && next.profile !== known) this.suspicions.dialability.check(next.id)
-    if (held !== undefined && isHere(next)) this.neighbours.moved(held, next)
-    this.#announce(held, next)
+    if (current !== undefined && isHere(next)) this.neighbours.moved(current, next)
+    this.#announce(current, next)
     return true
   }
 
-  #announce(held: MemberRecord | undefined, next: MemberRecord): void {
-    const wasHere = held !== undefined && isHere(held)
-    if (held === undefined && isHere(next)) this.neighbours.arrived()
+  #announce(current: MemberRecord | undefined, next: MemberRecord): void {
+    const wasHere = current !== undefined && isHere(current)
+    if (current === undefined && isHere(next)) this.neighbours.arrived()
     else if (wasHere !== isHere(next)) this.neighbours.announce()
-    const isRestart = held !== undefined && held.epoch !== next.epoch
+    const isRestart = current !== undefined && current.epoch !== next.epoch
     switch (next.state) {
       case 'alive':
         if (!wasHere || isRestart) this.event('joined', next)
-        else if (held.state === 'suspect') this.event('alive', next)
-        if (wasHere && next.profile !== held.profile) this.event('updated', next)
+        else if (current.state === 'suspect') this.event('alive', next)
+        if (wasHere && next.profile !== current.profile) this.event('updated', next)
         return
       case 'suspect':
-        if (isDegraded(next) && !(held !== undefined && isDegraded(held))) this.event('degraded', next)
-        else if (held?.state !== 'suspect') this.event('suspect', next)
+        if (isDegraded(next) && !(current !== undefined && isDegraded(current))) this.event('degraded', next)
+        else if (current?.state !== 'suspect') this.event('suspect', next)
         return
       case 'dead':
         if (wasHere) this.event('failed', next)
@@ -303,13 +310,13 @@ export class Ledger {
   /** Forgets a member that was removed from the cluster, and ignores further records about it. */
   remove(id: NodeId): void {
     this.removed.add(id)
-    const held = this.#local.table.get(id)
-    if (held === undefined || id === this.#local.id) return
-    const gone = revised(held, { state: 'left', accusations: [] })
-    this.suspicions.close(held, gone)
+    const current = this.#local.table.get(id)
+    if (current === undefined || id === this.#local.id) return
+    const gone = revised(current, { state: 'left', accusations: [] })
+    this.suspicions.close(current, gone)
     this.#local.rumours.drop(id)
     this.#local.table.delete(id)
-    if (isHere(held)) this.event('left', gone)
+    if (isHere(current)) this.event('left', gone)
     this.neighbours.announce()
   }
 
@@ -335,16 +342,17 @@ export class Ledger {
   }
 }
 
-/** Whether `next` has more refusals than `held`, or the first accepted connection. */
-function isHeavier(next: readonly Accusation[], held: readonly Accusation[]): boolean {
+/** Whether `next` has more refusals than `current`, or the first accepted connection. */
+function isHeavier(next: readonly Accusation[], current: readonly Accusation[]): boolean {
   const count = (all: readonly Accusation[], seen: Seen): number => all.filter(({ saw }) => saw === seen).length
-  return count(next, 'refused') > count(held, 'refused') || (count(next, 'accepting') > 0 && count(held, 'accepting') === 0)
+  return count(next, 'refused') > count(current, 'refused') || (count(next, 'accepting') > 0 && count(current, 'accepting') === 0)
 }
 
 /** The record to spread. Includes the profile only if it is new to us, and so probably to others. */
-function slim(record: MemberRecord, held: MemberRecord | undefined): MemberRecord {
+function slim(record: MemberRecord, current: MemberRecord | undefined): MemberRecord {
   if (record.profile === undefined) return record
-  const isNew = held === undefined || held.epoch !== record.epoch || (held.profile?.version ?? 0) < record.profile.version
+  const isNew =
+    current === undefined || current.epoch !== record.epoch || (current.profile?.version ?? 0) < record.profile.version
   return isNew ? record : inShort(record)
 }
 
@@ -353,6 +361,6 @@ function profileOf({ profile }: MemberRecord, version: number): Profile {
 }
 
 /** The previous epoch's profile, used to reach the member until its new profile arrives. */
-function oldProfile(held: MemberRecord | undefined): Profile | undefined {
-  return held?.profile === undefined ? undefined : { ...held.profile, version: 0 }
+function oldProfile(current: MemberRecord | undefined): Profile | undefined {
+  return current?.profile === undefined ? undefined : { ...current.profile, version: 0 }
 }

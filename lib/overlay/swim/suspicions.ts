@@ -68,12 +68,12 @@ export class Suspicions {
 
   /** Adds our own accusation, gossips it and sends it directly to the suspect's observers. */
   accuse(id: NodeId, saw: Seen): void {
-    const held = this.#local.table.get(id)
-    if (held === undefined || id === this.#local.id || held.state === 'left' || held.state === 'dead') return
-    const what = saw === 'refused' && !this.#isTelling(held) ? 'silent' : saw
-    const accusations = this.together(held.accusations, [{ by: this.#local.id, saw: what }])
-    const isNews = accusations !== held.accusations
-    if (isNews) this.#judged.publish(revised(held, { state: 'suspect', accusations }))
+    const current = this.#local.table.get(id)
+    if (current === undefined || id === this.#local.id || current.state === 'left' || current.state === 'dead') return
+    const what = saw === 'refused' && !this.#isTelling(current) ? 'silent' : saw
+    const accusations = this.together(current.accusations, [{ by: this.#local.id, saw: what }])
+    const isNews = accusations !== current.accusations
+    if (isNews) this.#judged.publish(revised(current, { state: 'suspect', accusations }))
     const suspicion = this.#open.get(id)
     if (suspicion === undefined) return
     this.#recheckLater(id)
@@ -82,8 +82,8 @@ export class Suspicions {
 
   /** A connection to this member was refused, outside of any probe. */
   refused(id: NodeId): void {
-    const held = this.#local.table.get(id)
-    if (held !== undefined && this.#isTelling(held)) this.accuse(id, 'refused')
+    const current = this.#local.table.get(id)
+    if (current !== undefined && this.#isTelling(current)) this.accuse(id, 'refused')
   }
 
   /** Call when a member becomes suspect or gains an accusation. */
@@ -108,17 +108,17 @@ export class Suspicions {
   }
 
   /** Closes the suspicion of a member that refuted it, left or died. */
-  close(held: MemberRecord, next: MemberRecord): void {
-    const suspicion = this.#open.get(held.id)
+  close(current: MemberRecord, next: MemberRecord): void {
+    const suspicion = this.#open.get(current.id)
     if (suspicion === undefined) return
-    this.#forget(held.id, suspicion)
-    if (next.state !== 'alive' || next.epoch !== held.epoch) return
-    for (const { by, saw } of held.accusations) {
-      if (saw === 'refused' && by === this.#local.id) this.dialability.refuted(held.id)
+    this.#forget(current.id, suspicion)
+    if (next.state !== 'alive' || next.epoch !== current.epoch) return
+    for (const { by, saw } of current.accusations) {
+      if (saw === 'refused' && by === this.#local.id) this.dialability.refuted(current.id)
       // An accuser that saw a paused or starting process was not wrong.
       if (saw !== 'silent') continue
       if (by === this.#local.id) this.#local.awareness.add(1)
-      else this.credibility.refuted(by, held.id, this.#local.nowMs)
+      else this.credibility.refuted(by, current.id, this.#local.nowMs)
     }
   }
 
@@ -131,8 +131,8 @@ export class Suspicions {
   }
 
   /** `mergeAccusations` with this member's view of credibility. */
-  together(held: readonly Accusation[], more: readonly Accusation[]): readonly Accusation[] {
-    return mergeAccusations(held, more, this.#isBelieved)
+  together(current: readonly Accusation[], more: readonly Accusation[]): readonly Accusation[] {
+    return mergeAccusations(current, more, this.#isBelieved)
   }
 
   /** The accusations to attach to a verdict, or undefined if too few are credible. */

@@ -243,14 +243,14 @@ export class SwimCore {
       const { links, table, introductions } = this.#local
       const { suspicions } = this.#ledger
       const { dialability } = suspicions
-      const held = table.get(peer)
+      const current = table.get(peer)
       if (saw === 'linked') {
         links.add(peer)
         if (dialledAt !== undefined) dialability.accepted(peer, dialledAt)
         dialability.check(peer)
-        if (held === undefined && dialledAt === undefined) introductions.came(peer)
+        if (current === undefined && dialledAt === undefined) introductions.came(peer)
         // A seed, or someone who came in through us.
-        const isNew = held === undefined || !isHere(held)
+        const isNew = current === undefined || !isHere(current)
         if (table.size === 1 && dialledAt !== undefined) this.#awaitHost(peer)
         else if (isNew || table.hereCount === 1 || !(this.#wasHeard || this.#isKnown)) this.#sync.ask(peer)
         return
@@ -259,10 +259,10 @@ export class SwimCore {
         links.delete(peer)
         introductions.went(peer)
         dialability.linkEnded(peer)
-        if (saw === 'closed' || held?.profile === undefined || !isHere(held)) return
+        if (saw === 'closed' || current?.profile === undefined || !isHere(current)) return
         // A new connection shows within milliseconds whether the process died or only the link. Without datagrams, no other
         // member may be able to check.
-        this.#local.triage(held)
+        this.#local.triage(current)
         this.#prober.check(peer)
         return
       }
@@ -376,21 +376,21 @@ export class SwimCore {
 
   /** Checks the sender's epoch and incarnation. Returns false if the message should be ignored. */
   #hear({ from, epoch, incarnation, message }: Packet): boolean {
-    const held = this.#local.table.get(from)
+    const current = this.#local.table.get(from)
     // Keep no state for unknown senders, whose ids may be invented.
-    if (held !== undefined) this.#heard.set(from, Math.trunc(this.#local.nowMs))
-    if (held === undefined || epoch > held.epoch) {
+    if (current !== undefined) this.#heard.set(from, Math.trunc(this.#local.nowMs))
+    if (current === undefined || epoch > current.epoch) {
       this.#sync.pullMissed(from, [from])
       return true
     }
-    if (epoch < held.epoch) {
+    if (epoch < current.epoch) {
       // A process that was replaced and does not know it.
-      this.#ledger.tell(from, held)
+      this.#ledger.tell(from, current)
       return false
     }
-    if (incarnation > held.incarnation && (held.state === 'suspect' || held.state === 'dead')) {
+    if (incarnation > current.incarnation && (current.state === 'suspect' || current.state === 'dead')) {
       // The higher incarnation refutes the accusation. Any newer profile arrives by rumour or by anti-entropy.
-      const { profileVersion } = held
+      const { profileVersion } = current
       const alive: MemberRecord = {
         id: from,
         epoch,
@@ -401,8 +401,8 @@ export class SwimCore {
         accusations: [],
       }
       this.#ledger.learn(alive, 'news', from)
-    } else if (!isHere(held) || held.state === 'suspect') {
-      if (message.type !== 'ping') this.#ledger.tell(from, held)
+    } else if (!isHere(current) || current.state === 'suspect') {
+      if (message.type !== 'ping') this.#ledger.tell(from, current)
       this.#ledger.suspicions.heard(from)
     }
     return true
@@ -450,9 +450,9 @@ export class SwimCore {
     const wanted: NodeId[] = []
     for (const { id, state } of records) {
       if (state !== 'alive') continue
-      const held = this.#local.table.get(id)
-      if (held === undefined || !isHere(held)) continue
-      if ((held.profile?.version ?? 0) < held.profileVersion || held.profile === undefined) wanted.push(id)
+      const current = this.#local.table.get(id)
+      if (current === undefined || !isHere(current)) continue
+      if ((current.profile?.version ?? 0) < current.profileVersion || current.profile === undefined) wanted.push(id)
     }
     if (wanted.length > 0) this.#sync.pullMissed(from, wanted.slice(0, profilesMax))
   }

@@ -7,7 +7,7 @@ export interface BulkLinksDeps {
   dial(node: string, address: string | undefined): Promise<Link>
 }
 
-interface Held {
+interface PooledLink {
   readonly link: Promise<Link>
   users: number
   /** Cancels the idle timer. */
@@ -20,7 +20,7 @@ const idleMs = 30_000
 /** Secondary links for large transfers that are not urgent. They are dialled on demand and closed when idle. */
 export class BulkLinks {
   readonly #deps: BulkLinksDeps
-  readonly #held = new Map<string, Held>()
+  readonly #links = new Map<string, PooledLink>()
 
   constructor(deps: BulkLinksDeps) {
     this.#deps = deps
@@ -34,44 +34,44 @@ export class BulkLinks {
 
   /** The link stays until `release`. @param address Default: where the peer is kept. */
   async borrow(node: string, address?: string): Promise<{ readonly link: Link; release(): void }> {
-    const held = this.#held.get(node) ?? this.#begin(node, address)
-    held.users++
-    held.cancelIdle()
+    const pooled = this.#links.get(node) ?? this.#begin(node, address)
+    pooled.users++
+    pooled.cancelIdle()
     const release = (): void => {
-      held.users--
-      const isIdle = held.users === 0 && this.#held.get(node) === held
-      if (isIdle) held.cancelIdle = this.#deps.clock.after(idleMs, () => this.close(node, 'not in use'))
+      pooled.users--
+      const isIdle = pooled.users === 0 && this.#links.get(node) === pooled
+      if (isIdle) pooled.cancelIdle = this.#deps.clock.after(idleMs, () => this.close(node, 'not in use'))
     }
     // A failed dial is forgotten with its users.
-    return { link: await held.link, release }
+    return { link: await pooled.link, release }
   }
 
   close(node: string, reason: string): void {
-    const held = this.#held.get(node)
-    if (held === undefined) return
-    this.#held.delete(node)
-    held.cancelIdle()
-    held.link.then((link) => link.close(reason), ignore)
+    const pooled = this.#links.get(node)
+    if (pooled === undefined) return
+    this.#links.delete(node)
+    pooled.cancelIdle()
+    pooled.link.then((link) => link.close(reason), ignore)
   }
 
   /** A link in use stays until it is idle. */
   closeIdle(node: string, reason: string): void {
-    if (this.#held.get(node)?.users === 0) this.close(node, reason)
+    if (this.#links.get(node)?.users === 0) this.close(node, reason)
   }
 
   closeAll(reason: string): void {
-    for (const node of [...this.#held.keys()]) this.close(node, reason)
+    for (const node of [...this.#links.keys()]) this.close(node, reason)
   }
 
-  #begin(node: string, address: string | undefined): Held {
-    const held: Held = { link: this.#deps.dial(node, address), users: 0, cancelIdle: () => undefined }
-    this.#held.set(node, held)
+  #begin(node: string, address: string | undefined): PooledLink {
+    const pooled: PooledLink = { link: this.#deps.dial(node, address), users: 0, cancelIdle: () => undefined }
+    this.#links.set(node, pooled)
     const gone = (): void => {
-      held.cancelIdle()
-      if (this.#held.get(node) === held) this.#held.delete(node)
+      pooled.cancelIdle()
+      if (this.#links.get(node) === pooled) this.#links.delete(node)
     }
-    held.link.then((link) => link.ended.then(gone), gone)
-    return held
+    pooled.link.then((link) => link.ended.then(gone), gone)
+    return pooled
   }
 }
 

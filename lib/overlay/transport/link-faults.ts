@@ -32,7 +32,7 @@ interface Datagrams {
 }
 
 /** A connection is reset when a fault holds back more than this. */
-const heldMaxBytes = 16 * 1024 * 1024
+const bufferedBytesMax = 16 * 1024 * 1024
 
 /**
  * Network fault injection without root, for tests and the demo. Peers are named by node id or address. Blocked connections behave
@@ -209,7 +209,7 @@ class FaultyConnection implements Connection {
       this.#outgoingBytes -= bytes.length
       this.#inner.send(bytes)
     })
-    if (this.#outgoingBytes > heldMaxBytes) this.#reset()
+    if (this.#outgoingBytes > bufferedBytesMax) this.#reset()
   }
 
   close(reason: string): void {
@@ -248,7 +248,7 @@ class FaultyConnection implements Connection {
     }
     this.#incomingBytes += sizeBytes
     this.#incoming.push(tell)
-    if (this.#incomingBytes > heldMaxBytes) this.#reset()
+    if (this.#incomingBytes > bufferedBytesMax) this.#reset()
   }
 
   #speak(act: () => void): void {

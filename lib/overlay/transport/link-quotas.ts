@@ -11,7 +11,7 @@ const holdersMin = 8
 export class LinkQuotas {
   readonly #limit: number
   readonly #roleMax: number
-  readonly #heldBy = new Map<string, number>()
+  readonly #countByHolder = new Map<string, number>()
 
   /** @param linksMax the limit for all links together */
   constructor(linksMax: number) {
@@ -26,11 +26,11 @@ export class LinkQuotas {
   }
 
   #hold(holder: string, ended: Promise<unknown>): void {
-    this.#heldBy.set(holder, (this.#heldBy.get(holder) ?? 0) + 1)
+    this.#countByHolder.set(holder, (this.#countByHolder.get(holder) ?? 0) + 1)
     void ended.then(() => {
-      const left = (this.#heldBy.get(holder) ?? 0) - 1
-      if (left > 0) this.#heldBy.set(holder, left)
-      else this.#heldBy.delete(holder)
+      const left = (this.#countByHolder.get(holder) ?? 0) - 1
+      if (left > 0) this.#countByHolder.set(holder, left)
+      else this.#countByHolder.delete(holder)
     })
   }
 
@@ -38,15 +38,15 @@ export class LinkQuotas {
   rejection(identity: Identity): SkeinError | undefined {
     const { role } = identity
     if (role === 'manager' || role === 'newcomer') return undefined // newcomers have their own limit
-    if (isClient(identity) && (this.#heldBy.get(role) ?? 0) >= this.#roleMax) {
+    if (isClient(identity) && (this.#countByHolder.get(role) ?? 0) >= this.#roleMax) {
       return new SkeinError('ERR_SKEIN_BUSY', `this peer holds ${this.#roleMax} links of ${role}s already`, {
         limit: `links of ${role}s`,
       })
     }
-    const held = this.#heldBy.get(holderOf(identity)) ?? 0
-    if (held < this.#limit) return undefined
+    const count = this.#countByHolder.get(holderOf(identity)) ?? 0
+    if (count < this.#limit) return undefined
     const limit = `links of one ${identity.namespace ? 'namespace' : isClient(identity) ? 'certificate' : 'node'}`
-    return new SkeinError('ERR_SKEIN_BUSY', `this peer holds ${held} ${limit} already`, { limit })
+    return new SkeinError('ERR_SKEIN_BUSY', `this peer holds ${count} ${limit} already`, { limit })
   }
 }
 

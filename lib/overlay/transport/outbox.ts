@@ -128,10 +128,10 @@ export class Outbox {
    */
   sendAhead(channel: Channel, message: Uint8Array, bound: 'bounded' | 'always'): void {
     if (this.#closed) return
-    const heldBytes = this.#connection.bufferedBytes
-    if (bound === 'bounded' && heldBytes >= lossyMaxBytes) throw busy(heldBytes)
+    const bufferedBytes = this.#connection.bufferedBytes
+    if (bound === 'bounded' && bufferedBytes >= lossyMaxBytes) throw busy(bufferedBytes)
     this.sendAtOnce(channel, message)
-    if (heldBytes > overrunBytes) this.#overrun()
+    if (bufferedBytes > overrunBytes) this.#overrun()
   }
 
   /**

@@ -11,11 +11,11 @@ import { sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Endpoint, EndpointChange, EndpointFilter, Endpoints, FetchDispatcher } from '../../protocol/contract/networks.js'
 import {
   byServiceAndSlot,
+  type CachedEndpointRow,
   type Catalog,
   differences,
   endpointKey,
   endpointsOf,
-  type HeldRow,
 } from '../../runtime/discovery/index.js'
 import { Announcements } from './announcements.js'
 import type { NetworkGossip, RowRef } from './network-gossip.js'
@@ -83,7 +83,7 @@ export class PeerEndpoints implements Endpoints {
     return this.clients
   }
 
-  #endpointsOf(rows: Iterable<HeldRow>, filter: Filter): readonly Endpoint[] {
+  #endpointsOf(rows: Iterable<CachedEndpointRow>, filter: Filter): readonly Endpoint[] {
     const seen = filter.seesAll ? rows : [...rows].filter(({ value }) => value.namespace === undefined)
     return endpointsOf(seen, filter, { catalog: this.catalog, isUsable: (row) => this.#networks.isUsable(row) })
   }

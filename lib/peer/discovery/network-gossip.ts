@@ -13,7 +13,7 @@ import type { Gossip, OwnerState } from '../../overlay/gossip/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { type EndpointRow, networkOf, scopeOf } from '../../protocol/contract/peers/endpoint-rows.js'
 import type { Store } from '../../protocol/store/index.js'
-import type { HeldRow } from '../../runtime/discovery/index.js'
+import type { CachedEndpointRow } from '../../runtime/discovery/index.js'
 import type { PeerMembership } from '../membership/peer-membership.js'
 import { EndpointTable } from './endpoint-table.js'
 import { Attachments } from './network-attachments.js'
@@ -213,7 +213,7 @@ export class NetworkGossip implements EndpointSink {
   }
 
   /** All visible rows: a worker sees its own networks, a manager sees all. With `withPorts`, others may be left out. */
-  *rows(withPorts = false): Generator<HeldRow, void> {
+  *rows(withPorts = false): Generator<CachedEndpointRow, void> {
     for (const { ref, table } of this.#joined.values()) {
       for (const { owner, key, value } of table.rows(withPorts))
         if (this.#isPresent(ref, owner)) yield { network: ref, owner, task: key, value }
@@ -224,7 +224,7 @@ export class NetworkGossip implements EndpointSink {
    * Whether this endpoint may receive new connections. Its node must be alive and not suspected. On a manager, the tables must
    * also confirm the task, service and network.
    */
-  isUsable({ network, owner, task, value: { serviceName } }: HeldRow): boolean {
+  isUsable({ network, owner, task, value: { serviceName } }: CachedEndpointRow): boolean {
     if (owner !== this.#o.node && this.#members?.member(owner)?.state !== 'alive') return false
     const view = this.#authority?.store.view()
     // A newly promoted manager has empty tables until it has received the log.
@@ -236,7 +236,7 @@ export class NetworkGossip implements EndpointSink {
   }
 
   /** The rows of one task on one node, at most one for each network. */
-  *rowsOf({ owner, task }: RowRef, withPorts = false): Generator<HeldRow, void> {
+  *rowsOf({ owner, task }: RowRef, withPorts = false): Generator<CachedEndpointRow, void> {
     for (const { ref, table } of this.#joined.values()) {
       const value = table.get(owner, task, withPorts)
       if (value !== undefined && this.#isPresent(ref, owner)) yield { network: ref, owner, task, value }
@@ -342,9 +342,9 @@ export class NetworkGossip implements EndpointSink {
     const used = [...this.#authority.attachments.networks()].flatMap((id) => view.network(id) ?? [])
     const networks = new Set([...view.networksIn(defaultNamespace), ...used])
     for (const network of networks) this.#join(network, 'holder')
-    const held = new Set([...Array.from(networks, ({ id }) => id), ...this.#own])
+    const active = new Set([...Array.from(networks, ({ id }) => id), ...this.#own])
     for (const [id, joined] of [...this.#joined]) {
-      if (held.has(id)) continue
+      if (active.has(id)) continue
       if (view.network(id) === undefined) this.#leave(id)
       else joined.cancelLeave ??= this.#o.clock.after(2 * lingerMs, () => this.#leave(id))
     }

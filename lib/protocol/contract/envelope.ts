@@ -110,10 +110,10 @@ export function principalOf(
   remote: string,
   claimed: Pick<ControlEnvelope, keyof typeof vouched>,
   /** The access key of a link with the role `key`. */
-  held?: KeyHolder,
+  holder?: KeyHolder,
 ): Principal {
   const from = parseHostPort(remote)?.host ?? remote
-  if (held !== undefined) return { role, name: labelOfKey(held), from, key: held }
+  if (holder !== undefined) return { role, name: labelOfKey(holder), from, key: holder }
   if (role === 'manager') {
     const { by, who = node, key } = claimed
     return { role: claimed.role ?? role, node: by, name: who, from: claimed.from ?? from, ...(key && { key }) }

@@ -4,7 +4,7 @@ import type { Table } from './resource.js'
 import * as resources from './resources/all-rows.js'
 import { kinds, kindsInOrder, type Readers, type Row, type RowKind, type RowRef } from './rows.js'
 
-interface Held {
+interface TableEntry {
   readonly table: Table<RowKind, Row['key'], unknown, Row>
   readonly isFlat: boolean
   writes: number
@@ -16,39 +16,39 @@ export interface Tables extends Readers {}
 export class Tables {
   /** Raft index of the last applied entry. Apply and restore set it. */
   version = 0
-  readonly #held: Readonly<Record<RowKind, Held>>
+  readonly #entries: Readonly<Record<RowKind, TableEntry>>
   readonly #getters: (() => unknown)[] = []
 
   constructor() {
-    const held: [string, Held][] = []
+    const entries: [string, TableEntry][] = []
     for (const { tables, view } of Object.values(resources).map((each) => each.open())) {
       for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(view))) this.#offer(name, member)
       for (const [kind, table] of Object.entries(tables))
-        held.push([kind, { table, isFlat: kinds[kind as RowKind].isFlat, writes: 0 }])
+        entries.push([kind, { table, isFlat: kinds[kind as RowKind].isFlat, writes: 0 }])
     }
-    this.#held = Object.fromEntries(held) as Record<RowKind, Held>
+    this.#entries = Object.fromEntries(entries) as Record<RowKind, TableEntry>
   }
 
   read({ kind, key, record }: RowRef & { readonly record?: unknown }): Row {
-    return { kind, key, record: this.#held[kind].table.get(key, record as never) } as Row
+    return { kind, key, record: this.#entries[kind].table.get(key, record as never) } as Row
   }
 
   write({ kind, key, record }: Row): void {
-    const held = this.#held[kind]
-    if (held.isFlat) Object.freeze(record)
+    const entry = this.#entries[kind]
+    if (entry.isFlat) Object.freeze(record)
     else deepFreeze(record)
-    held.table.put(key, record)
-    held.writes++
+    entry.table.put(key, record)
+    entry.writes++
   }
 
   /** Rises with every write of a row of this kind, also if the write is undone. */
   writesOf(kind: RowKind): number {
-    return this.#held[kind].writes
+    return this.#entries[kind].writes
   }
 
   /** All rows as of this call, in a fixed order. Later changes do not affect the iteration. */
   rows(): Generator<Row> {
-    return joined(kindsInOrder.map(({ kind }) => this.#held[kind].table.rows(kind)))
+    return joined(kindsInOrder.map(({ kind }) => this.#entries[kind].table.rows(kind)))
   }
 
   #offer(name: string, member: { readonly get?: () => unknown; readonly value?: unknown }): void {

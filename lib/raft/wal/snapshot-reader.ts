@@ -52,9 +52,9 @@ export class SnapshotReader {
   #next: RecordPosition = { offset: 0, crc: 0 }
   #chunks = 0
   #chunkBytes = 0
-  /** Buffered file contents, starting at offset `#heldAt`. */
-  #held: Buffer = Buffer.alloc(0)
-  #heldAt = 0
+  /** Buffered file contents, starting at offset `#bufferOffset`. */
+  #buffered: Buffer = Buffer.alloc(0)
+  #bufferOffset = 0
   /** A reusable read buffer. Undefined when chunks are handed to callers, which may keep them. */
   #own: Buffer | undefined
   /** A sparse index of verified records, from which `into` can seek. */
@@ -146,7 +146,7 @@ export class SnapshotReader {
       const record = await (position.offset === this.#next.offset ? this.#mustAdvance() : this.#again(position))
       const next = position.offset + record.nextOffset
       if (next > at) {
-        target.set(this.#held.subarray(at - this.#heldAt, Math.min(end, next) - this.#heldAt), at - offset)
+        target.set(this.#buffered.subarray(at - this.#bufferOffset, Math.min(end, next) - this.#bufferOffset), at - offset)
         at = Math.min(end, next)
       }
       position = { offset: next, crc: record.crc }
@@ -156,7 +156,7 @@ export class SnapshotReader {
 
   /** Discards buffered bytes after the file was truncated. */
   wasCut(): void {
-    this.#held = Buffer.alloc(0)
+    this.#buffered = Buffer.alloc(0)
   }
 
   async close(): Promise<void> {
@@ -250,14 +250,14 @@ export class SnapshotReader {
 
   /** Returns a range of the file, from the buffer if possible. Stops at the end of the file or at `limitBytes`. */
   async #hold(offset: number, sizeBytes: number, limitBytes: number): Promise<Buffer> {
-    const isHeld = offset >= this.#heldAt && offset + sizeBytes <= this.#heldAt + this.#held.length
-    if (!isHeld) {
+    const isBuffered = offset >= this.#bufferOffset && offset + sizeBytes <= this.#bufferOffset + this.#buffered.length
+    if (!isBuffered) {
       const wanted = Math.min(Math.max(sizeBytes, readAheadBytes), limitBytes - offset)
       const read = await this.#read(offset, wanted)
-      this.#held = read
-      this.#heldAt = offset
+      this.#buffered = read
+      this.#bufferOffset = offset
     }
-    return this.#held.subarray(offset - this.#heldAt, offset - this.#heldAt + sizeBytes)
+    return this.#buffered.subarray(offset - this.#bufferOffset, offset - this.#bufferOffset + sizeBytes)
   }
 
   async #read(offset: number, sizeBytes: number): Promise<Buffer> {

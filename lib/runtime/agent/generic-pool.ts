@@ -12,7 +12,7 @@ export class GenericPool {
   readonly #declared: GenericIds
   readonly #retained: (task: AssignedTask) => GenericIds | undefined
   /** By task id. */
-  readonly #held = new Map<string, GenericIds>()
+  readonly #allocated = new Map<string, GenericIds>()
   #released = deferred()
 
   /** @param retained The ids of the container that a task would start again. */
@@ -23,7 +23,7 @@ export class GenericPool {
 
   /** Call for every unfinished stored task, before the first `claim`. */
   restore({ id, genericIds }: AssignedTask): void {
-    if (genericIds !== undefined) this.#held.set(id, genericIds)
+    if (genericIds !== undefined) this.#allocated.set(id, genericIds)
   }
 
   /**
@@ -36,7 +36,7 @@ export class GenericPool {
     for (;;) {
       const ids = this.#reclaim(task) ?? this.#choose(task)
       if (ids !== undefined) {
-        this.#held.set(task.id, ids)
+        this.#allocated.set(task.id, ids)
         return ids
       }
       await abortable(this.#released.promise, signal, 'generic resources')
@@ -44,7 +44,7 @@ export class GenericPool {
   }
 
   release(task: string): void {
-    if (!this.#held.delete(task)) return
+    if (!this.#allocated.delete(task)) return
     this.#released.resolve()
     this.#released = deferred()
   }
@@ -52,7 +52,7 @@ export class GenericPool {
   /** The slot's earlier task may still hold the ids, because the two never run their container at the same time. */
   #reclaim(task: AssignedTask): GenericIds | undefined {
     const retained = this.#retained(task)
-    const others = [...this.#held].flatMap(([id, ids]) => (id.startsWith(`${task.service}.${task.slot}.`) ? [] : [ids]))
+    const others = [...this.#allocated].flatMap(([id, ids]) => (id.startsWith(`${task.service}.${task.slot}.`) ? [] : [ids]))
     const isFree = (kind: string, id: string): boolean =>
       ofKind(this.#declared, kind)?.includes(id) === true && !others.some((ids) => ofKind(ids, kind)?.includes(id))
     return Object.entries(retained ?? {}).every(([kind, ids]) => ids.every((id) => isFree(kind, id))) ? retained : undefined
@@ -68,7 +68,7 @@ export class GenericPool {
         const message = `the task reserves ${amount} ${kind}, and this node declares ${declared.length}`
         throw new SkeinError('ERR_SKEIN_TASK_REJECTED', message, { task: id })
       }
-      const taken = new Set([...this.#held.values()].flatMap((ids) => ofKind(ids, kind) ?? []))
+      const taken = new Set([...this.#allocated.values()].flatMap((ids) => ofKind(ids, kind) ?? []))
       const free = declared.filter((each) => !taken.has(each))
       if (free.length < amount) return undefined
       chosen[kind] = free.slice(0, amount)

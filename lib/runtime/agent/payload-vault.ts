@@ -12,7 +12,7 @@ import type { AssignedPayload } from '../../protocol/contract/peers/session.js'
 export class PayloadVault {
   readonly #kind: PayloadKind
   /** Values by id. Undefined means that the cluster cannot provide the value. */
-  readonly #held = new Map<string, Uint8Array | undefined>()
+  readonly #values = new Map<string, Uint8Array | undefined>()
   /** The pieces received so far of each incomplete value. */
   readonly #begun = new Map<string, readonly Uint8Array[]>()
   #changed: Deferred<void> = deferred()
@@ -23,7 +23,7 @@ export class PayloadVault {
 
   /** Ids of the values held now. */
   get ids(): readonly string[] {
-    return [...this.#held.keys()]
+    return [...this.#values.keys()]
   }
 
   take(payloads: readonly AssignedPayload[]): void {
@@ -37,7 +37,7 @@ export class PayloadVault {
       const whole = before === undefined || data === undefined ? data : concatBytes([...before, data])
       if (whole !== data) data?.fill(0)
       this.#drop(id)
-      this.#held.set(id, whole)
+      this.#values.set(id, whole)
     }
     const { resolve } = this.#changed
     this.#changed = deferred()
@@ -54,7 +54,7 @@ export class PayloadVault {
   }
 
   keepOnly(ids: ReadonlySet<string>): void {
-    this.drop([...this.#held.keys(), ...this.#begun.keys()].filter((id) => !ids.has(id)))
+    this.drop([...this.#values.keys(), ...this.#begun.keys()].filter((id) => !ids.has(id)))
   }
 
   /**
@@ -62,10 +62,10 @@ export class PayloadVault {
    * @throws {SkeinError} ERR_SKEIN_TASK_REJECTED when the cluster cannot provide a value, ERR_SKEIN_ABORTED
    */
   async gather(task: string, refs: readonly PayloadRef[], signal: AbortSignal): Promise<ReadonlyMap<string, Uint8Array>> {
-    while (refs.some(({ id }) => !this.#held.has(id))) await abortable(this.#changed.promise, signal, `${this.#kind}s`)
+    while (refs.some(({ id }) => !this.#values.has(id))) await abortable(this.#changed.promise, signal, `${this.#kind}s`)
     const found = new Map<string, Uint8Array>()
     for (const { id, target } of refs) {
-      const data = this.#held.get(id)
+      const data = this.#values.get(id)
       if (data === undefined) {
         const message = `${this.#kind} ${target} (${id}): the cluster has it no more, or its managers cannot open it`
         throw new SkeinError('ERR_SKEIN_TASK_REJECTED', message, { task })
@@ -76,8 +76,8 @@ export class PayloadVault {
   }
 
   #drop(id: string): void {
-    this.#held.get(id)?.fill(0)
-    this.#held.delete(id)
+    this.#values.get(id)?.fill(0)
+    this.#values.delete(id)
     this.#dropBegun(id)
   }
 

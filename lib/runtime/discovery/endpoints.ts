@@ -11,7 +11,7 @@ import type { Catalog } from './catalog.js'
 import { preferHealthy } from './prefer-healthy.js'
 
 /** A row as the public view needs it. */
-export interface HeldRow {
+export interface CachedEndpointRow {
   readonly network: NetworkRef
   readonly owner: string
   /** Task id. */
@@ -23,12 +23,12 @@ export interface EndpointSources {
   /** The source of `Endpoint.published`. */
   readonly catalog: Catalog | undefined
   /** Whether the row's node may get connections. */
-  readonly isUsable: (row: HeldRow) => boolean
+  readonly isUsable: (row: CachedEndpointRow) => boolean
 }
 
 /** One endpoint for each task, sorted. */
 export function endpointsOf(
-  rows: Iterable<HeldRow>,
+  rows: Iterable<CachedEndpointRow>,
   filter: EndpointFilter,
   { catalog, isUsable }: EndpointSources,
 ): readonly Endpoint[] {
@@ -46,7 +46,7 @@ export function endpointsOf(
   return withoutFailing([...found.values()]).sort(byServiceAndSlot)
 }
 
-function isAskedFor({ service, network }: EndpointFilter, serviceId: string, row: HeldRow): boolean {
+function isAskedFor({ service, network }: EndpointFilter, serviceId: string, row: CachedEndpointRow): boolean {
   if (network !== undefined && row.network.name !== network) return false
   return service === undefined || service === serviceId || service === row.value.serviceName
 }
@@ -54,7 +54,7 @@ function isAskedFor({ service, network }: EndpointFilter, serviceId: string, row
 /** Merges the rows of a task that is on several networks. If they disagree, draining and ineligible win. */
 function merged(
   other: Endpoint | undefined,
-  { network, owner, task, value: { serviceName, host, ports, state, isFailing } }: HeldRow,
+  { network, owner, task, value: { serviceName, host, ports, state, isFailing } }: CachedEndpointRow,
   { service, slot }: { readonly service: string; readonly slot: number },
   isUsable: boolean,
 ): Endpoint {

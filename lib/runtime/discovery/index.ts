@@ -7,7 +7,7 @@
 export { Balancer, type Choice } from './balancer.js'
 export { CanaryCounter } from './canary-counter.js'
 export { Catalog } from './catalog.js'
-export { byServiceAndSlot, differences, endpointKey, endpointsOf, type HeldRow } from './endpoints.js'
+export { byServiceAndSlot, type CachedEndpointRow, differences, endpointKey, endpointsOf } from './endpoints.js'
 export { findPort, type PortRef, portRefOf } from './port-ref.js'
 export { namesOn, portByName, portByNumber } from './service-names.js'
 export { stackOf, variablesFor } from './service-variables.js'

@@ -9,7 +9,7 @@ const usualBytesMax = 256 * 1024
 /** More than the pipes and the engine hold of a command that has exited. */
 const restBytes = 4 * 1024 ** 2
 /** Bounds the memory if a busy engine makes a running command look exited again and again. */
-const heldBytesMax = 16 * 1024 ** 2
+const bufferedBytesMax = 16 * 1024 ** 2
 /** A check, and the wait for its response, must both fit into the two seconds. */
 const checkMs = 400
 
@@ -18,8 +18,8 @@ export async function* readAhead<Chunk extends Uint8Array>(
   source: AsyncIterable<Chunk>,
   isRunning: (signal: AbortSignal) => Promise<boolean>,
 ): AsyncGenerator<Chunk, void> {
-  const held: Chunk[] = []
-  let [heldBytes, limit, isOver] = [0, usualBytesMax, false]
+  const buffered: Chunk[] = []
+  let [bufferedBytes, limit, isOver] = [0, usualBytesMax, false]
   let changed = deferred()
   const wake = (): void => {
     changed.resolve()
@@ -27,18 +27,18 @@ export async function* readAhead<Chunk extends Uint8Array>(
   }
   const fill = async (): Promise<void> => {
     for await (const chunk of source) {
-      held.push(chunk)
-      heldBytes += chunk.length
+      buffered.push(chunk)
+      bufferedBytes += chunk.length
       wake()
-      while (heldBytes >= limit && !isOver) await changed.promise
+      while (bufferedBytes >= limit && !isOver) await changed.promise
       if (isOver) return
     }
   }
   const check = async (): Promise<void> => {
     for (; !isOver; await sleep(checkMs, undefined, { ref: false })) {
-      if (heldBytes < usualBytesMax / 2) continue
+      if (bufferedBytes < usualBytesMax / 2) continue
       const runs = await isRunning(AbortSignal.timeout(checkMs)).catch(() => false)
-      limit = runs ? usualBytesMax : Math.min(heldBytes + restBytes, heldBytesMax)
+      limit = runs ? usualBytesMax : Math.min(bufferedBytes + restBytes, bufferedBytesMax)
       wake()
     }
   }
@@ -50,11 +50,11 @@ export async function* readAhead<Chunk extends Uint8Array>(
   filled.then(end, end)
   void check()
   try {
-    while (held.length > 0 || !isOver) {
-      const chunk = held.shift()
+    while (buffered.length > 0 || !isOver) {
+      const chunk = buffered.shift()
       if (chunk === undefined) await changed.promise
       else {
-        heldBytes -= chunk.length
+        bufferedBytes -= chunk.length
         wake()
         yield chunk
       }

@@ -20,18 +20,18 @@ export async function* laidOut<Item extends { readonly entry: Entry }>(
   destination: Destination,
 ): AsyncGenerator<Item> {
   const to = seenPathOf(destination)
-  const held: Item[] = []
+  const buffered: Item[] = []
   let from: string | undefined
   for await (const item of items) {
-    held.push(item)
+    buffered.push(item)
     // The first entry below the top tells the kinds apart.
-    if (from === undefined && item.entry.path === '0' && held.length === 1) continue
+    if (from === undefined && item.entry.path === '0' && buffered.length === 1) continue
     from ??= isOfSentFiles(item.entry) ? content : '0'
     if (from === '0' && destination.top?.holds === 'one-file')
       throw new PermanentMirrorError('tasks mount it as a single file, and the archive holds a directory')
-    for (const each of held.splice(0)) yield* moved(each, from, to)
+    for (const each of buffered.splice(0)) yield* moved(each, from, to)
   }
-  for (const each of held) yield* moved(each, '0', to)
+  for (const each of buffered) yield* moved(each, '0', to)
 }
 
 function isOfSentFiles({ path, mode, modifiedUs }: Entry): boolean {

@@ -10,26 +10,26 @@ export async function* pack({ name, entries, read }: Folder): AsyncGenerator<Uin
   for (let from = 0; from < entries.length; from += atOnce) {
     const some = entries.slice(from, from + atOnce)
     const contents = await Promise.all(some.map(async (entry) => (entry.sizeBytes === 0 ? [] : await read(entry))))
-    let held: Uint8Array[] = []
+    let buffered: Uint8Array[] = []
     for (const [index, entry] of some.entries()) {
       const content = contents[index] ?? []
       let readBytes = 0
-      held.push(headerOf(entry))
+      buffered.push(headerOf(entry))
       if (ArrayBuffer.isView(content)) {
-        held.push(content)
+        buffered.push(content)
         readBytes = content.length
       } else if (entry.sizeBytes > 0) {
-        yield Buffer.concat(held)
-        held = []
+        yield Buffer.concat(buffered)
+        buffered = []
         for await (const chunk of content) {
           readBytes += chunk.length
           yield chunk
         }
       }
       if (readBytes !== entry.sizeBytes) throw changedMeanwhile(`${name}: ${shownPath(entry.path)}`)
-      held.push(paddingOf(readBytes))
+      buffered.push(paddingOf(readBytes))
     }
-    yield Buffer.concat(held)
+    yield Buffer.concat(buffered)
   }
   yield archiveEnd
 }

@@ -26,21 +26,21 @@ export function checksumBlockOf(hash: Hash): Buffer {
  */
 export async function* verified(archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const hash = newChecksum()
-  let held = Buffer.alloc(0)
+  let buffered = Buffer.alloc(0)
   let isAnnounced: boolean | undefined
   for await (const chunk of archive) {
-    held = Buffer.concat([held, chunk])
-    if (held.length < headBytes) continue
-    isAnnounced ??= announcesChecksum(held)
-    const passed = held.subarray(0, -blockBytes)
-    held = held.subarray(-blockBytes)
+    buffered = Buffer.concat([buffered, chunk])
+    if (buffered.length < headBytes) continue
+    isAnnounced ??= announcesChecksum(buffered)
+    const passed = buffered.subarray(0, -blockBytes)
+    buffered = buffered.subarray(-blockBytes)
     if (isAnnounced) hash.update(passed)
     yield passed
   }
-  if (!isAnnounced) return yield held
-  const rest = held.subarray(0, -blockBytes)
+  if (!isAnnounced) return yield buffered
+  const rest = buffered.subarray(0, -blockBytes)
   yield rest
-  if (!checksumBlockOf(hash.update(rest)).equals(held.subarray(-blockBytes)))
+  if (!checksumBlockOf(hash.update(rest)).equals(buffered.subarray(-blockBytes)))
     throw damaged('it ends too early, or does not match its checksum; to import a changed export, unpack it and pack it again')
 }
 

@@ -167,7 +167,7 @@ export function damaged(reason: string): SkeinError {
 class Source {
   position = 0
   readonly #chunks: AsyncIterator<Uint8Array> | Iterator<Uint8Array>
-  #held: Buffer = Buffer.alloc(0)
+  #buffered: Buffer = Buffer.alloc(0)
 
   constructor(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>) {
     this.#chunks = Symbol.asyncIterator in chunks ? chunks[Symbol.asyncIterator]() : chunks[Symbol.iterator]()
@@ -175,13 +175,13 @@ class Source {
 
   async *upTo(position: number): AsyncGenerator<Buffer> {
     while (this.position < position) {
-      if (this.#held.length === 0) {
+      if (this.#buffered.length === 0) {
         const { done, value } = await this.#chunks.next()
         if (done) throw damaged('it ends too early')
-        this.#held = Buffer.from(value.buffer, value.byteOffset, value.byteLength)
+        this.#buffered = Buffer.from(value.buffer, value.byteOffset, value.byteLength)
       }
-      const part = this.#held.subarray(0, position - this.position)
-      this.#held = this.#held.subarray(part.length)
+      const part = this.#buffered.subarray(0, position - this.position)
+      this.#buffered = this.#buffered.subarray(part.length)
       this.position += part.length
       yield part
     }
@@ -195,7 +195,7 @@ class Source {
 
   /** Zeros in the place of a header look like the archive's end. */
   async drain(): Promise<void> {
-    for (let rest: Uint8Array | undefined = this.#held; rest !== undefined; rest = (await this.#chunks.next()).value)
+    for (let rest: Uint8Array | undefined = this.#buffered; rest !== undefined; rest = (await this.#chunks.next()).value)
       if (rest.some(Boolean)) throw damaged(`it goes on after an empty block at byte ${this.position - blockBytes}`)
   }
 

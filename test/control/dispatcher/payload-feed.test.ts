@@ -16,14 +16,14 @@ t.test('a worker that follows the feed holds exactly the needed payloads, and re
     fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
         const feed = new PayloadFeed()
-        const held = new Map<string, number>()
+        const stored = new Map<string, number>()
         for (const { needed, beginsAnew, availableBytes } of steps) {
           const wanted = new Set(needed)
           if (beginsAnew) {
             feed.beginAnew()
-            held.clear()
+            stored.clear()
           }
-          for (const id of feed.dropped(wanted)) if (!held.delete(id)) return false
+          for (const id of feed.dropped(wanted)) if (!stored.delete(id)) return false
           for (
             let told = feed.next(wanted, availableBytes, find);
             told.length > 0;
@@ -31,13 +31,13 @@ t.test('a worker that follows the feed holds exactly the needed payloads, and re
           ) {
             if (told.reduce((sum, { data }) => sum + (data?.length ?? 0), 0) > availableBytes) return false
             for (const { id, data, hasMore = false } of told) {
-              const heldBytes = (held.get(id) ?? 0) + (data?.length ?? 0)
-              if (hasMore !== heldBytes < (sizes[id] ?? 0) || heldBytes > (sizes[id] ?? 0)) return false
-              held.set(id, heldBytes)
+              const storedBytes = (stored.get(id) ?? 0) + (data?.length ?? 0)
+              if (hasMore !== storedBytes < (sizes[id] ?? 0) || storedBytes > (sizes[id] ?? 0)) return false
+              stored.set(id, storedBytes)
             }
           }
-          if ([...held.keys()].sort().join() !== [...needed].sort().join()) return false
-          if ([...held].some(([id, heldBytes]) => heldBytes !== (sizes[id] ?? 0))) return false
+          if ([...stored.keys()].sort().join() !== [...needed].sort().join()) return false
+          if ([...stored].some(([id, storedBytes]) => storedBytes !== (sizes[id] ?? 0))) return false
         }
         return true
       }),

@@ -114,15 +114,15 @@ export class PretendedDriver implements RuntimeDriver {
     const wanted = this.#own().filter((each) => this.#tasks.has(each.task))
     const owner = { cluster: this.#leader.cluster, node: this.#leader.node, slot: `${task.service}.${task.slot}` }
     const [named] = Object.entries(volumes).map(([path, name]) => namedVolume(name, owner, path))
-    const held = named ?? chooseSlotVolume(engine, task, this.#leader, paths, wanted)
-    const labels = held && { ...held.labels, ...(isAnonymous && { [volumeLabel.anonymous]: 'true' }) }
+    const attached = named ?? chooseSlotVolume(engine, task, this.#leader, paths, wanted)
+    const labels = attached && { ...attached.labels, ...(isAnonymous && { [volumeLabel.anonymous]: 'true' }) }
     const info = {
       task: task.id,
       node: this.#leader.node,
       service: task.service,
       slot: Number(task.slot),
       program,
-      source: held?.source ?? (isAnonymous ? anonymousPrefix + task.id : source),
+      source: attached?.source ?? (isAnonymous ? anonymousPrefix + task.id : source),
     }
     return this.#unit(engine.create(info, this.#isOld ? undefined : this.#leader.cluster, labels))
   }

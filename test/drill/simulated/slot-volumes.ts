@@ -1,7 +1,7 @@
 /** An image's own VOLUME in a pretended engine. It follows `lib/runtime/drivers/docker/slot-volumes`, whose choice of a volume it uses. */
 import { databaseMarkers } from '../../../lib/model/data/database-markers.js'
 import { volumeLabel } from '../../../lib/runtime/drivers/docker/labels.js'
-import { chooseVolumes, type HeldVolume } from '../../../lib/runtime/drivers/docker/slot-volumes.js'
+import { type AttachedVolume, chooseVolumes } from '../../../lib/runtime/drivers/docker/slot-volumes.js'
 import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
 import type { EngineStore, EngineStoreHost, SlotVolume } from '../../../lib/runtime/drivers/engine-store.js'
 import { type Container, type Engine, isRunning } from './engine.js'
@@ -14,7 +14,7 @@ export function chooseSlotVolume(
   { cluster, node }: EngineStoreHost,
   paths: readonly string[],
   wanted: readonly Container[],
-): HeldVolume | undefined {
+): AttachedVolume | undefined {
   const slot = `${task.service}.${task.slot}`
   const ofSlot = [...engine.data].flatMap(([Name, { id, labels }]) =>
     labels?.[volumeLabel.slot] === slot ? { Name, Labels: labels, CreatedAt: new Date(id).toISOString() } : [],

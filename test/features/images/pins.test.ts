@@ -103,8 +103,8 @@ t.test('an image with an unproven digest counts as rebuilt only if it is younger
     ['pulled into the classic store', { id: 'i', digest: 'new', createdAtMs: 11 }, []],
     ['on an older node, which sends no date', { id: 'new', digest: 'new' }, []],
   ] as const
-  for (const [name, held, rebuilt] of cases)
-    t.same(rebuiltDigests(new Map([['a', held]]), { digest: 'runs', atMs: 10 }), rebuilt, name)
+  for (const [name, local, rebuilt] of cases)
+    t.same(rebuiltDigests(new Map([['a', local]]), { digest: 'runs', atMs: 10 }), rebuilt, name)
 })
 
 t.test('an image is kept for its id, its digest under any name, a variant, or its tag', async (t) => {

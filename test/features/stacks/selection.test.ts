@@ -13,8 +13,8 @@ const route = { routes: [{ host: 'shop.test', port: 80 }] }
 const port = { ports: ['8080:80'] }
 const volume = { task: { mounts: [{ type: 'volume', source: 'shop_data', target: '/data' }] } }
 
-/** The service `new` is deployed alone. `old` runs with `held`, and its file says `kept`. */
-for (const [title, wanted, held, kept, rejection] of [
+/** The service `new` is deployed alone. `old` runs with `claimed`, and its file says `kept`. */
+for (const [title, wanted, claimed, kept, rejection] of [
   ['a route', route, route, {}, /shop_new would take a route or port from shop_old.*deploy old too/],
   ['a port', port, port, {}, /a route or port/],
   ['a volume', volume, volume, {}, /the volume shop_data/],
@@ -22,7 +22,7 @@ for (const [title, wanted, held, kept, rejection] of [
   ['nothing in common', route, port, {}, undefined],
 ] as const)
   t.test(title, async (t) => {
-    const current = [{ name: 'shop_old', spec: specOf('old', held as object) }] as never
+    const current = [{ name: 'shop_old', spec: specOf('old', claimed as object) }] as never
     const check = () =>
       rejectConflicts(
         { name: 'shop', mode: 'swarm' },

@@ -5,12 +5,12 @@ import { encode } from '../../../lib/base/wire/codec.js'
 import { decodeMessage, encodeMessage } from '../../../lib/frontends/adapters/socket-io/codec.js'
 import { Outbox, unsentBytesMax } from '../../../lib/frontends/adapters/socket-io/outbox.js'
 import {
-  heldBytesMax,
-  heldMsMax,
   isPart,
   Joiner,
   type Part,
   partBytes,
+  partialAgeMsMax,
+  partialBytesMax,
   split,
 } from '../../../lib/frontends/adapters/socket-io/parts.js'
 import { smallMessageBytesMax } from '../../../lib/model/apps/topic.js'
@@ -70,11 +70,11 @@ t.test('a lost part loses its own message, and no other', async (t) => {
 t.test('parts that never complete are bounded in size and in time', async (t) => {
   const [joiner, data] = [new Joiner(), Buffer.alloc(1)]
   for (let n = 0; n < 2_000; n++) joiner.take({ from: `dead-${n}`, serial: 1, index: 0, count: 2, data }, 0)
-  t.equal(joiner.heldBytes, heldBytesMax)
-  joiner.trim(heldMsMax)
-  t.equal(joiner.heldBytes, 0)
+  t.equal(joiner.bufferedBytes, partialBytesMax)
+  joiner.trim(partialAgeMsMax)
+  t.equal(joiner.bufferedBytes, 0)
   for (let index = 0; index < 2_000; index++) joiner.take({ from: 'endless', serial: 1, index, count: 1e9, data }, 0)
-  t.equal(joiner.heldBytes, 0)
+  t.equal(joiner.bufferedBytes, 0)
 })
 
 t.test('the outbox keeps the order, holds a burst back, and refuses more than its limit', async (t) => {

@@ -3,29 +3,29 @@ import t from 'tap'
 import { PeerEndpoints } from '../../../lib/peer/discovery/endpoints.js'
 import type { RowRef } from '../../../lib/peer/discovery/network-gossip.js'
 import type { Endpoint } from '../../../lib/protocol/contract/networks.js'
-import type { HeldRow } from '../../../lib/runtime/discovery/index.js'
+import type { CachedEndpointRow } from '../../../lib/runtime/discovery/index.js'
 
 /** Fake gossip rows of two networks, with a count of full scans. */
 class Rows {
-  readonly held = new Map<string, HeldRow>()
+  readonly cached = new Map<string, CachedEndpointRow>()
   walks = 0
   #observer: ((row: RowRef | undefined) => void) | undefined
 
   set(network: string, task: string, state: 'ready' | 'draining' | undefined): void {
     const owner = 'node00000001'
-    const value = { serviceName: 'web', host: '10.0.0.1', ports: [80], state: state ?? 'ready' } as HeldRow['value']
-    if (state === undefined) this.held.delete(`${network} ${task}`)
-    else this.held.set(`${network} ${task}`, { network: { id: network, name: network }, owner, task, value })
+    const value = { serviceName: 'web', host: '10.0.0.1', ports: [80], state: state ?? 'ready' } as CachedEndpointRow['value']
+    if (state === undefined) this.cached.delete(`${network} ${task}`)
+    else this.cached.set(`${network} ${task}`, { network: { id: network, name: network }, owner, task, value })
     this.#observer?.({ owner, task })
   }
 
-  *rows(): Generator<HeldRow, void> {
+  *rows(): Generator<CachedEndpointRow, void> {
     this.walks++
-    yield* this.held.values()
+    yield* this.cached.values()
   }
 
-  *rowsOf({ task }: RowRef): Generator<HeldRow, void> {
-    for (const row of this.held.values()) if (row.task === task) yield row
+  *rowsOf({ task }: RowRef): Generator<CachedEndpointRow, void> {
+    for (const row of this.cached.values()) if (row.task === task) yield row
   }
 
   isUsable(): boolean {
@@ -70,7 +70,7 @@ t.test('a watch’s changes add up to the list, and a single changed task causes
       for (const { network, slot, state, isRead } of steps) {
         rows.set(network, taskOf(slot), state)
         if (!isRead) continue
-        rows.set('b', taskOf(9), rows.held.has(`b ${taskOf(9)}`) ? undefined : 'ready') // there is something to read
+        rows.set('b', taskOf(9), rows.cached.has(`b ${taskOf(9)}`) ? undefined : 'ready') // there is something to read
         await read()
         const walks = rows.walks
         t.equal(walks, 1)

@@ -6,6 +6,6 @@ t.test('pieces of any size never overlap, and keep little other memory alive', a
   const sizes = Array.from({ length: 250 }, (_, at) => (at * 997) % 6_000)
   const pieces = sizes.map((sizeBytes, at) => slab.take(sizeBytes).fill(at))
   t.ok(pieces.every((piece, at) => piece.equals(Buffer.alloc(sizes[at]!, at))))
-  const heldBytes = [...new Set(pieces.map(({ buffer }) => buffer))].reduce((sum, { byteLength }) => sum + byteLength, 0)
-  t.ok(heldBytes < 1.2 * sizes.reduce((sum, each) => sum + each))
+  const storedBytes = [...new Set(pieces.map(({ buffer }) => buffer))].reduce((sum, { byteLength }) => sum + byteLength, 0)
+  t.ok(storedBytes < 1.2 * sizes.reduce((sum, each) => sum + each))
 })

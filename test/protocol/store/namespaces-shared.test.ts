@@ -9,7 +9,7 @@ import type { Quota } from '../../../lib/model/tenants/quota.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { type Change, snapshotChunks, type Tables, tablesFromChunks } from '../../../lib/protocol/store/index.js'
 import { EventTable } from '../../../lib/protocol/store/resources/event/table.js'
-import { ChangeWindows, retainedMax, tenantsHeldBytesMax } from '../../../lib/protocol/store/watch/change-windows.js'
+import { ChangeWindows, retainedMax, tenantWindowsBytesMax } from '../../../lib/protocol/store/watch/change-windows.js'
 import { found, openHarness, put } from './harness.js'
 
 const wallMs = 0
@@ -198,7 +198,7 @@ t.test('floods of changes cost quiet namespaces none of theirs, and all windows 
     [1, 1, undefined],
   )
   const whole = names.filter((name) => windows.after(before, [name]) !== undefined)
-  t.ok(whole.length * 10 * large.length <= 2 * tenantsHeldBytesMax)
+  t.ok(whole.length * 10 * large.length <= 2 * tenantWindowsBytesMax)
 })
 
 t.test('floods of events cost quiet namespaces none of theirs, and a restored table drops the same ones', async (t) => {

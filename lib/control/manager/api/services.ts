@@ -176,10 +176,13 @@ function releases(view: View, holders: readonly string[], taker: ServiceRecord, 
   rejectRollout(view, taker, spec)
   const wanted = claimsOf(spec)
   const own = within(view, { namespace: namespaceOf(taker) })
-  return [...new Set(holders.map((ref) => findService(own, ref)))].flatMap(({ id, spec: held, specVersion, version }): Op[] => {
-    const isInTheWay = held.name !== spec.name && contest(claimsOf(held, view.spec(id, specVersion)?.ports), wanted)
-    return isInTheWay ? [{ op: 'service.update', id, spec: yielding(held, [wanted]), ifVersion: version }] : []
-  })
+  return [...new Set(holders.map((ref) => findService(own, ref)))].flatMap(
+    ({ id, spec: currentSpec, specVersion, version }): Op[] => {
+      const isInTheWay =
+        currentSpec.name !== spec.name && contest(claimsOf(currentSpec, view.spec(id, specVersion)?.ports), wanted)
+      return isInTheWay ? [{ op: 'service.update', id, spec: yielding(currentSpec, [wanted]), ifVersion: version }] : []
+    },
+  )
 }
 
 /** A rollback would restore the taker's earlier spec, and leave the routes and ports to nobody. */

@@ -52,9 +52,9 @@ export function omissionsOf(
     for (const task of service.imageVolumesVersion === undefined ? tasks.slice(0, 1) : tasks)
       for (const location of notableLocationsOf(view, service, task, declared(service))) {
         // A one-off job, or a task that only reads, follows the bindings of other services.
-        const isHeld = location.data !== undefined && saved.some((source) => isWithin(location.data?.source ?? '', source))
+        const isCovered = location.data !== undefined && saved.some((source) => isWithin(location.data?.source ?? '', source))
         const isWritten = location.mount?.readOnly !== true && location.kind !== 'process' && !wasEmpty(view, location)
-        if (fateOf(location, 'backup') === 'named' && !isHeld && !found.get(location.target)?.isWritten)
+        if (fateOf(location, 'backup') === 'named' && !isCovered && !found.get(location.target)?.isWritten)
           found.set(location.target, { ...reasonOf(location, spec.mode === 'global'), isWritten })
       }
     for (const target of idleModesOf(view, service, declared(service)))

@@ -195,8 +195,8 @@ export class BlobController {
   async #sweep(node: string): Promise<void> {
     const { store, askBlobStore, confirm } = this.#deps
     const { signal } = this.loop
-    const held = [...store.view().blobs()].filter(({ holders }) => holders.includes(node))
-    const before = new Set(held.flatMap(({ file }) => file ?? []))
+    const stored = [...store.view().blobs()].filter(({ holders }) => holders.includes(node))
+    const before = new Set(stored.flatMap(({ file }) => file ?? []))
     const listed = new Set(await askBlobStore(node, { type: 'list' }, signal))
     if (listed.size === 0 && before.size === 0) return
     // A deposed leader does not know the blobs of its successor, and would take them for garbage.

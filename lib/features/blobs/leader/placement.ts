@@ -63,13 +63,13 @@ export function reportBlobs(view: View): BlobReport {
 
 /** The nodes that may hold blobs, now or once they have registered: those with directories first, then the least burdened. */
 export function blobStoresOf(view: View): readonly Node[] {
-  const heldBytes = new Map<string, number>()
+  const storedBytes = new Map<string, number>()
   for (const { holders, sizeBytes } of view.blobs())
-    for (const node of holders) heldBytes.set(node, (heldBytes.get(node) ?? 0) + sizeBytes)
+    for (const node of holders) storedBytes.set(node, (storedBytes.get(node) ?? 0) + sizeBytes)
   const rank = (node: Node): number => 2 * Number(!isDurable(node)) + Number(node.availability === 'drain')
   return [...view.nodes()]
     .filter((node) => node.state !== 'down' && nodeLevelOf(node, blobsLevel) >= blobsLevel)
-    .sort((a, b) => rank(a) - rank(b) || (heldBytes.get(a.id) ?? 0) - (heldBytes.get(b.id) ?? 0))
+    .sort((a, b) => rank(a) - rank(b) || (storedBytes.get(a.id) ?? 0) - (storedBytes.get(b.id) ?? 0))
 }
 
 /** A node that is silent for a moment still counts. */

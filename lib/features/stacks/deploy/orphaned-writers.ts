@@ -28,12 +28,12 @@ export function secondWriters(
   created: readonly ServiceSpec[],
   orphans: readonly Pick<Service, 'spec' | 'desired'>[],
 ): readonly SecondWriter[] {
-  const writers = orphans.filter(({ desired }) => desired > 0).map(({ spec }) => ({ old: spec, held: writtenBy(spec) }))
+  const writers = orphans.filter(({ desired }) => desired > 0).map(({ spec }) => ({ old: spec, written: writtenBy(spec) }))
   if (writers.length === 0) return []
   return created.flatMap((spec) => {
     const wanted = writtenBy(spec)
-    return writers.flatMap(({ old, held }) => {
-      const shared = wanted.filter((each) => held.includes(each))
+    return writers.flatMap(({ old, written }) => {
+      const shared = wanted.filter((each) => written.includes(each))
       return shared.length === 0 ? [] : { spec, old, shared, verdict: verdictOn(spec, old, shared) }
     })
   })

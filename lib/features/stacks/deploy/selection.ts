@@ -84,12 +84,12 @@ export function rejectConflicts(
     if (holder === undefined) continue
     if (modeOfService(holder.spec) !== mode)
       throw rejection(`${holder.name} would stay in the other mode`, 'deploy the whole stack')
-    const [held, stillWanted] = [claimsOf(holder.spec, holder.ports), claimsOf(other).volumes]
+    const [claimed, stillWanted] = [claimsOf(holder.spec, holder.ports), claimsOf(other).volumes]
     for (const spec of selected) {
       const [wanted, was] = [claimsOf(spec), running.get(spec.name)]
       const had = was && claimsOf(was.spec, was.ports)
-      const volume = wanted.volumes.find((each) => held.volumes.includes(each) && !stillWanted.includes(each))
-      const takesAddress = contest(wanted, held) && !(had && contest(had, held))
+      const volume = wanted.volumes.find((each) => claimed.volumes.includes(each) && !stillWanted.includes(each))
+      const takesAddress = contest(wanted, claimed) && !(had && contest(had, claimed))
       const taken = takesAddress ? 'a route or port' : volume && !had?.volumes.includes(volume) && `the volume ${volume}`
       if (taken)
         throw rejection(`${spec.name} would take ${taken} from ${holder.name}`, `deploy ${keyOf(stack, holder.name)} too`)

@@ -9,7 +9,7 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import type { DeployPlan } from '../compose/deploy-plan.js'
 import { tagOf } from './known.js'
-import { withHeldImage } from './resolve.js'
+import { withLocalImage } from './resolve.js'
 
 const withoutData: readonly PlaceKind[] = ['read-only-host', 'project', 'upload', 'process', 'system', 'scratch']
 
@@ -40,8 +40,8 @@ export async function outdatedTagWarnings(flow: Workflow, removed: readonly Serv
     inCompose.map(async ({ spec }) => {
       const [tag = ''] = spec.task.image?.split('@') ?? []
       // The removal must not depend on this check, which managers before 0.8.0 refuse.
-      const held = await withHeldImage(flow, { ...spec, task: { ...spec.task, image: tag } }).catch(() => spec)
-      return [tag, spec.task.image].includes(held.task.image) ? [] : tag
+      const local = await withLocalImage(flow, { ...spec, task: { ...spec.task, image: tag } }).catch(() => spec)
+      return [tag, spec.task.image].includes(local.task.image) ? [] : tag
     }),
   )
   const tags = [...new Set(outdated.flat())].join(', ')

@@ -48,13 +48,13 @@ export async function withImagesPinned(
     services.map(async (spec) =>
       spec.task.image !== undefined && toBuild.has(spec.task.image)
         ? withImageOf(running.get(spec.name), spec)
-        : await inTurn(async () => withImagePinned(flow, pull === 'missing' ? await withHeldImage(flow, spec) : spec)),
+        : await inTurn(async () => withImagePinned(flow, pull === 'missing' ? await withLocalImage(flow, spec) : spec)),
     ),
   )
 }
 
 /** Pins a bare tag to the image that the service's engines have under it, if they have pulled one. Needs level 8. */
-export async function withHeldImage({ calls, call, name: caller }: Workflow, spec: ServiceSpec): Promise<ServiceSpec> {
+export async function withLocalImage({ calls, call, name: caller }: Workflow, spec: ServiceSpec): Promise<ServiceSpec> {
   const {
     name,
     placement,

@@ -231,8 +231,8 @@ async function promote(context: StepContext, step: ServiceStep): Promise<undefin
 /** Adds the routes that the service gave up and that nobody has, because their successor was rolled back or never written. */
 async function withLostRoutes({ flow, planner }: StepContext, spec: ServiceSpec): Promise<ServiceSpec | undefined> {
   const { items } = await flow.cluster.services.list({}, flow.call)
-  const held = new Set(items.flatMap((service) => service.spec.routes?.map(routeKey) ?? []))
-  const lost = planner.routesYieldedBy(spec.name).filter((route) => !held.has(routeKey(route)))
+  const claimed = new Set(items.flatMap((service) => service.spec.routes?.map(routeKey) ?? []))
+  const lost = planner.routesYieldedBy(spec.name).filter((route) => !claimed.has(routeKey(route)))
   if (lost.length === 0) return undefined
   const wider = withRoutes(spec, lost)
   if (wider !== undefined) return wider

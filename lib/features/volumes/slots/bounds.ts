@@ -70,15 +70,15 @@ export function boundExceededBy(
 export function inOrderOfEviction(spares: readonly Spare[]): readonly Spare[] {
   const largest = new Set(groupsOf(spares, slotKeyOf).map(largestOf))
   const ranked = groupsOf(spares, ({ namespace }) => namespace).flatMap((group) => {
-    let heldBytes = bytesOf(group)
+    let storedBytes = bytesOf(group)
     return group
       .toSorted((a, b) => Number(largest.has(a)) - Number(largest.has(b)))
       .map((spare) => {
-        heldBytes -= spare.sizeBytes
-        return { spare, heldBytes: heldBytes + spare.sizeBytes }
+        storedBytes -= spare.sizeBytes
+        return { spare, storedBytes: storedBytes + spare.sizeBytes }
       })
   })
-  return ranked.sort((a, b) => b.heldBytes - a.heldBytes).map(({ spare }) => spare)
+  return ranked.sort((a, b) => b.storedBytes - a.storedBytes).map(({ spare }) => spare)
 }
 
 /** A volume that exceeds the limit by itself goes first, because no other deletion could make room for it. */

@@ -40,7 +40,8 @@ export function reserveOps(view: View, planned: readonly Planned[], adopted: rea
     const [node] = [...view.nodes()]
       .filter((each) => homes.every((home) => home === each.id) && group.every(({ spec }) => couldRun(view, each, spec)))
       .filter(
-        (each) => homes.length > 0 || fits(addResources(heldOn(view, each), need), each.description?.resources ?? noResources),
+        (each) =>
+          homes.length > 0 || fits(addResources(reservedOn(view, each), need), each.description?.resources ?? noResources),
       )
       .sort((a, b) => load(a) - load(b))
     // The scheduler explains why the services cannot be together.
@@ -54,11 +55,11 @@ export function reserveOps(view: View, planned: readonly Planned[], adopted: rea
   return ops
 }
 
-function heldOn(view: View, { id }: Node): typeof noResources {
-  let held = noResources
+function reservedOn(view: View, { id }: Node): typeof noResources {
+  let reserved = noResources
   for (const { service, specVersion, holding } of view.sharesOfNode(id)) {
     const { cpuNanos, memoryBytes } = view.spec(service, specVersion)?.task.reserve ?? noResources
-    held = addResources(held, { cpuNanos: cpuNanos * holding, memoryBytes: memoryBytes * holding })
+    reserved = addResources(reserved, { cpuNanos: cpuNanos * holding, memoryBytes: memoryBytes * holding })
   }
-  return held
+  return reserved
 }

@@ -122,19 +122,19 @@ async function* following(sources: readonly Source[], page: readonly LogRow[], s
 
 /** Makes one row of a long line's pieces, as many as a search matches together. */
 class Joiner {
-  readonly #held = new Map<string, LogLine[]>()
+  readonly #buffered = new Map<string, LogLine[]>()
 
   push(line: LogLine): LogRow[] {
     const key = `${line.task} ${line.stream}`
-    const pieces = [...(this.#held.get(key) ?? []), line]
+    const pieces = [...(this.#buffered.get(key) ?? []), line]
     const waits = line.unfinished || (line.continues && pieces.length < piecesMax)
-    if (waits) this.#held.set(key, pieces)
-    else this.#held.delete(key)
+    if (waits) this.#buffered.set(key, pieces)
+    else this.#buffered.delete(key)
     return waits ? [] : [rowOf(pieces)]
   }
 
   end(): LogRow[] {
-    return Array.from(this.#held.values(), (pieces) => ({ ...rowOf(pieces), isOpen: true }))
+    return Array.from(this.#buffered.values(), (pieces) => ({ ...rowOf(pieces), isOpen: true }))
   }
 }
 

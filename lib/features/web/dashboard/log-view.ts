@@ -12,7 +12,7 @@ export interface Stretch {
 }
 
 /** Every batch of new lines sorts what is held, so more would slow a busy log. */
-const heldMax = { rows: 20_000, chars: 32 * 1024 * 1024 }
+const bufferMax = { rows: 20_000, chars: 32 * 1024 * 1024 }
 
 const streamOf = ({ task, stream }: LogRow): string => `${task} ${stream}`
 
@@ -24,7 +24,7 @@ export function withNewRows(rows: readonly LogRow[], added: readonly LogRow[]): 
 }
 
 /** Drops the whole milliseconds that are farthest from the reader's row, until the rest is within the limit. */
-export function trimmed(stretch: Stretch, reading: LogRow | undefined, limit = heldMax): Stretch {
+export function trimmed(stretch: Stretch, reading: LogRow | undefined, limit = bufferMax): Stretch {
   const { rows } = stretch
   const at = indexOf(rows, reading)
   let [first, last, chars] = [0, rows.length - 1, rows.reduce((sum, { text }) => sum + text.length, 0)]

@@ -3,7 +3,7 @@
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import { systemClock } from '../../../base/system.js'
-import { heldBytesOf } from '../../../model/apps/topic-backlog.js'
+import { backlogBytesOf } from '../../../model/apps/topic-backlog.js'
 import type { Topics } from '../../../protocol/contract/apps/topics.js'
 import { type Part, split } from './parts.js'
 
@@ -48,7 +48,7 @@ export class Outbox {
     const [addedMs, sent] = [this.#nowMs(), deferred()]
     for (const part of split(this.#from, ++this.#serial, bytes)) {
       this.#unsent.push({ topic, part, addedMs, sent })
-      this.#unsentBytes += heldBytesOf(part)
+      this.#unsentBytes += backlogBytesOf(part)
     }
     if (!this.#isSending) void this.#drain()
     await sent.promise
@@ -61,7 +61,7 @@ export class Outbox {
     while (this.#unsent.length > 0) {
       let bytes = 0
       const end = this.#unsent.findIndex((each) => {
-        bytes += heldBytesOf(each.part)
+        bytes += backlogBytesOf(each.part)
         return bytes >= windowBytes
       })
       await Promise.all(this.#unsent.splice(0, end < 0 ? this.#unsent.length : end + 1).map((each) => this.#sendPart(each)))

@@ -24,9 +24,9 @@ interface Incomplete {
 /** Leaves room for the other fields of a part. Parts stay small, so that servers of earlier releases receive them. */
 export const partBytes = smallMessageBytesMax - 256
 /** All incomplete messages together, which is about 32 senders in the middle of 1 MiB. Beyond it, the oldest are dropped. */
-export const heldBytesMax = 32 * 1024 * 1024
+export const partialBytesMax = 32 * 1024 * 1024
 /** An incomplete message is dropped after this time, because its sender has probably died. */
-export const heldMsMax = 60_000
+export const partialAgeMsMax = 60_000
 
 export function split(from: string, serial: number, bytes: Uint8Array): Part[] {
   const count = Math.max(1, Math.ceil(bytes.length / partBytes))
@@ -47,7 +47,7 @@ export class Joiner {
   #pieces = 0
 
   /** Every piece counts as a full part, so that many small pieces are bounded too. */
-  get heldBytes(): number {
+  get bufferedBytes(): number {
     return this.#pieces * smallMessageBytesMax
   }
 
@@ -69,7 +69,7 @@ export class Joiner {
 
   trim(nowMs: number): undefined {
     for (const [from, { beganMs }] of this.#incomplete) {
-      if (this.heldBytes <= heldBytesMax && nowMs - beganMs < heldMsMax) return
+      if (this.bufferedBytes <= partialBytesMax && nowMs - beganMs < partialAgeMsMax) return
       this.#drop(from)
     }
   }

@@ -74,11 +74,11 @@ export class TaskAddresses {
   /** Without a response the addresses stay, because the node's proxy needs no manager to serve them. */
   async #renew(): Promise<void> {
     for (const [id, address] of this.#known) if (address === undefined) this.#known.delete(id)
-    const held = [...this.#known.keys()].slice(0, idsPerCall)
-    if (held.length === 0) return
-    const { addresses, obstacle } = await this.#ask(held)
+    const knownIds = [...this.#known.keys()].slice(0, idsPerCall)
+    if (knownIds.length === 0) return
+    const { addresses, obstacle } = await this.#ask(knownIds)
     if (obstacle !== undefined && Object.keys(addresses).length === 0) return
-    for (const id of held) {
+    for (const id of knownIds) {
       if (addresses[id] === undefined) this.#known.delete(id)
       else this.#known.set(id, addresses[id])
     }

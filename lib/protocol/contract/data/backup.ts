@@ -10,7 +10,7 @@ import { bytes } from '../schemas.js'
 export interface BackupOptions {
   /** Must not be empty. The backup cannot be restored without this passphrase. */
   readonly passphrase: string
-  /** Also holds the images of the built-in registry. The files of services are always held. Default false. */
+  /** Also holds the images of the built-in registry. The files of services are always included. Default false. */
   readonly images?: boolean | undefined
   /** Called at the end with the volumes and stored images that the file lacks. Default: the logger gets these warnings. */
   readonly onWarning?: WarningListener | undefined

@@ -60,7 +60,7 @@ const newStream = () => ({
 export class LineMatcher {
   readonly #filter: LogFilter
   readonly #test: (text: string) => boolean
-  readonly #held = { stdout: newStream(), stderr: newStream() }
+  readonly #buffered = { stdout: newStream(), stderr: newStream() }
 
   constructor(filter: LogFilter) {
     this.#filter = filter
@@ -72,7 +72,9 @@ export class LineMatcher {
     const { grep, streams } = this.#filter
     if (streams?.includes(line.stream) === false) return []
     if (!grep) return this.#inTime([line])
-    return this.#held[line.stream].pieces.push(line) < piecesMax && line.continues ? [] : this.#inTime(this.#decide(line.stream))
+    return this.#buffered[line.stream].pieces.push(line) < piecesMax && line.continues
+      ? []
+      : this.#inTime(this.#decide(line.stream))
   }
 
   /** Returns the matches among the lines that have no end yet. */
@@ -86,18 +88,18 @@ export class LineMatcher {
   }
 
   #decide(stream: UnitLogLine['stream']): readonly UnitLogLine[] {
-    const held = this.#held[stream]
-    const pieces = held.pieces.splice(0)
+    const buffered = this.#buffered[stream]
+    const pieces = buffered.pieces.splice(0)
     if (pieces[0] === undefined) return []
     const text = pieces.map(({ text }) => text).join('')
     const isMatch = this.#test(text) || (pieces.some(({ bytes }) => bytes) && this.#test(pieces.map(asLatin1).join('')))
     if (!this.#filter.traces) return isMatch ? pieces : []
-    const { finder, unsent } = held
+    const { finder, unsent } = buffered
     const reach = finder.reach(plainText(text), pieces[0].at.getTime())
     unsent.push(pieces)
-    if (isMatch || ++held.linesSinceMatch <= reach) {
-      held.linesSinceMatch = 0
-      held.unsent = []
+    if (isMatch || ++buffered.linesSinceMatch <= reach) {
+      buffered.linesSinceMatch = 0
+      buffered.unsent = []
       return unsent.slice(-reach - 1).flat()
     }
     unsent.splice(0, unsent.length - finder.reachMax)

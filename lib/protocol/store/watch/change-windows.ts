@@ -6,9 +6,9 @@ import type { Change } from './changes.js'
 /** The number of changes retained in one window. */
 export const retainedMax = 10_000
 /** The limit on value bytes in each watcher's queue and in one window. A single value can be 1 MiB. */
-export const heldBytesMax = 16 * 1024 * 1024
+export const watchBufferBytesMax = 16 * 1024 * 1024
 /** The limit on the windows of all tenants together. Beyond it, the largest windows shrink. */
-export const tenantsHeldBytesMax = 64 * 1024 * 1024
+export const tenantWindowsBytesMax = 64 * 1024 * 1024
 /** A window is trimmed only this far beyond its limit, which amortises the cost of copying. */
 const slack = 1.05
 
@@ -42,8 +42,8 @@ export class ChangeWindows {
     window.changes.push(change)
     window.valueBytes += valueBytes(change)
     if (isTenant(name)) this.#tenantsBytes += valueBytes(change) + changeBytes
-    if (window.changes.length > slack * retainedMax || window.valueBytes > slack * heldBytesMax) this.#trim(name, window)
-    if (this.#tenantsBytes > slack * tenantsHeldBytesMax) this.#trimTenants()
+    if (window.changes.length > slack * retainedMax || window.valueBytes > slack * watchBufferBytesMax) this.#trim(name, window)
+    if (this.#tenantsBytes > slack * tenantWindowsBytesMax) this.#trimTenants()
   }
 
   /** A reader whose version is older than a removal may come from a namesake, so the new window does not reach back that far. */
@@ -79,7 +79,7 @@ export class ChangeWindows {
   #trimTenants(): void {
     const tenants = [...this.#windows].filter(([name]) => isTenant(name))
     const sizes = tenants.map(([, window]) => bytesOf(window))
-    const cap = fairCap(sizes, tenantsHeldBytesMax)
+    const cap = fairCap(sizes, tenantWindowsBytesMax)
     for (const [name, window] of tenants) if (bytesOf(window) > cap) this.#trim(name, window, cap)
   }
 
@@ -87,7 +87,7 @@ export class ChangeWindows {
   #trim(name: string, window: Window, bytesMax = Number.POSITIVE_INFINITY): void {
     const [{ changes }, before] = [window, bytesOf(window)]
     const isOver = (count: number): boolean =>
-      count > retainedMax || window.valueBytes > heldBytesMax || window.valueBytes + count * changeBytes > bytesMax
+      count > retainedMax || window.valueBytes > watchBufferBytesMax || window.valueBytes + count * changeBytes > bytesMax
     let cut = 0
     for (; isOver(changes.length - cut); cut++) window.valueBytes -= valueBytes(changes[cut] as Change)
     window.forgotten = (changes[cut - 1] as Change).version

@@ -6,10 +6,10 @@ import { Rounds } from '../../../base/async/rounds.js'
 import type { Clock } from '../../../base/clock.js'
 import { sees, type Visibility } from '../../../model/tenants/namespace.js'
 import { defaultNetwork } from '../../../model/traffic/network.js'
-import { ChangeWindows, commonWindow, heldBytesMax, valueBytes, windowOf } from './change-windows.js'
+import { ChangeWindows, commonWindow, valueBytes, watchBufferBytesMax, windowOf } from './change-windows.js'
 import type { Change, ChangeKind, StoreChange } from './changes.js'
 
-export { heldBytesMax, retainedMax } from './change-windows.js'
+export { retainedMax, watchBufferBytesMax } from './change-windows.js'
 export type { StoreChange } from './changes.js'
 
 export interface WatchOptions {
@@ -162,7 +162,7 @@ class Watcher {
     if (this.#lost || this.#isEnding) return
     if (change.version <= this.#since || !this.takes(change.kind) || !this.#wants(change)) return
     this.#queuedBytes += valueBytes(change)
-    if (this.#queuedBytes > heldBytesMax || !this.#queue.push(change)) this.lose()
+    if (this.#queuedBytes > watchBufferBytesMax || !this.#queue.push(change)) this.lose()
     this.wake()
   }
 

@@ -6,14 +6,14 @@ import { isThenable } from '../../../base/user-code.js'
 /** After a promise, no command may be applied until it has settled. */
 export function capture(machine: { snapshot(): AnySnapshot }): SnapshotChunks | Promise<SnapshotChunks> {
   const chunks = machine.snapshot()
-  if (isThenable(chunks)) return Promise.resolve(chunks).then(held)
+  if (isThenable(chunks)) return Promise.resolve(chunks).then(captureChunks)
   // The body of `async *snapshot` runs only while it is read. The tag also recognises a bound function.
   const isLazy = Object.prototype.toString.call(machine.snapshot) === '[object AsyncGeneratorFunction]'
-  return isLazy ? collected(chunks) : held(chunks)
+  return isLazy ? collected(chunks) : captureChunks(chunks)
 }
 
 /** A generator may read the live state or reuse a buffer, so its chunks are copied now. An async iterable has captured its state. */
-function held(chunks: SnapshotChunks): SnapshotChunks {
+function captureChunks(chunks: SnapshotChunks): SnapshotChunks {
   const isObject = typeof chunks === 'object' && chunks !== null && !ArrayBuffer.isView(chunks)
   if (isObject && Symbol.asyncIterator in chunks) return chunks
   if (isObject && Symbol.iterator in chunks) return Array.from(chunks, copied)

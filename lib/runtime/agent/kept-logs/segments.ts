@@ -37,16 +37,16 @@ const reserveBytesMax = 512 * 1024 * 1024
 const fileTimeSlackMs = 20
 
 export function segmentsInMemory(): SegmentStore {
-  const held = new Map<Segment, MemorySegment>()
+  const stored = new Map<Segment, MemorySegment>()
   return {
     list: async () => [],
     async append(segment, records) {
-      const memory = held.get(segment) ?? new MemorySegment()
-      held.set(segment, memory)
+      const memory = stored.get(segment) ?? new MemorySegment()
+      stored.set(segment, memory)
       memory.append(records)
     },
-    read: async (segment) => held.get(segment)?.read(0) ?? new Uint8Array(0),
-    remove: async (segment) => void held.delete(segment),
+    read: async (segment) => stored.get(segment)?.read(0) ?? new Uint8Array(0),
+    remove: async (segment) => void stored.delete(segment),
     availableBytes: async (usedBytes) => memoryBytesMax - usedBytes,
   }
 }

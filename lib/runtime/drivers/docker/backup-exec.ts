@@ -38,17 +38,17 @@ export async function execBackup(exec: Exec, key: string, command: readonly stri
 
   const value = `${key}-${randomUUID()}`
   const [marker, over] = [Buffer.from(`\x01${value}`), deferred()]
-  let [held, isComplete] = [Buffer.alloc(0), false]
+  let [buffered, isComplete] = [Buffer.alloc(0), false]
   const onOutput: ExecOptions['onOutput'] = (stream, data) => {
     if (stream === 'stderr') return options.onOutput?.(stream, data)
     if (isComplete) return undefined
-    const bytes = Buffer.concat([held, data])
+    const bytes = Buffer.concat([buffered, data])
     const at = bytes.indexOf(marker)
     isComplete = at >= 0
     if (isComplete) over.resolve()
     // The marker may arrive in two parts.
     const end = isComplete ? at : Math.max(0, bytes.length - marker.length)
-    held = bytes.subarray(end)
+    buffered = bytes.subarray(end)
     return options.onOutput?.(stream, bytes.subarray(0, end))
   }
   async function* input(): AsyncGenerator<Uint8Array> {

@@ -16,7 +16,7 @@ import { label, moverService, namespaceLabels, volumeLabel } from './labels.js'
 import { findVolume, isAnonymous, type ListedVolume, readVolumes, removeVolume } from './volume-mounts.js'
 
 /** A volume of a container, at one of its image's VOLUME paths. */
-export interface HeldVolume {
+export interface AttachedVolume {
   readonly path: string
   /** The volume that has the labels. */
   readonly name: string
@@ -44,8 +44,10 @@ export function chooseVolumes(
   paths: readonly string[],
   ofSlot: readonly Pick<ListedVolume, 'Name' | 'Labels' | 'CreatedAt'>[],
   running: readonly Running[],
-): readonly HeldVolume[] {
-  const newestFirst = [...ofSlot].sort((a, b) => Date.parse(b.CreatedAt ?? '') - Date.parse(a.CreatedAt ?? '')).map(heldOf)
+): readonly AttachedVolume[] {
+  const newestFirst = [...ofSlot]
+    .sort((a, b) => Date.parse(b.CreatedAt ?? '') - Date.parse(a.CreatedAt ?? ''))
+    .map(attachedVolumeOf)
   return paths.map((path) => {
     const known = newestFirst.filter((each) => each.path === path && each.name.startsWith(scopeOf(owner)))
     const busy = known.find(({ source }) => isMountedIn(running, source))
@@ -54,16 +56,16 @@ export function chooseVolumes(
   })
 }
 
-function heldOf({ Name, Labels }: Pick<ListedVolume, 'Name' | 'Labels'>): HeldVolume {
+function attachedVolumeOf({ Name, Labels }: Pick<ListedVolume, 'Name' | 'Labels'>): AttachedVolume {
   return { path: Labels[volumeLabel.path] ?? '', name: Name, source: Labels[volumeLabel.standsFor] ?? Name, labels: Labels }
 }
 
-function newVolume(task: string, owner: SlotOwner, path: string): HeldVolume {
+function newVolume(task: string, owner: SlotOwner, path: string): AttachedVolume {
   return namedVolume(newVolumeName(owner, task, path), owner, path)
 }
 
 /** The labels count only if the volume has to be created. */
-export function namedVolume(name: string, { cluster, node, slot, ...owner }: SlotOwner, path: string): HeldVolume {
+export function namedVolume(name: string, { cluster, node, slot, ...owner }: SlotOwner, path: string): AttachedVolume {
   const labels = { [volumeLabel.cluster]: cluster, [label.node]: node, [volumeLabel.slot]: slot, [volumeLabel.path]: path }
   return { path, name, source: name, labels: { ...labels, ...namespaceLabels(owner) } }
 }
@@ -79,7 +81,7 @@ export function isMountedIn(containers: readonly Running[], volume: string): boo
 }
 
 /** @param mount The spec's anonymous volume at this path. */
-export function mountOf({ path, source, labels }: HeldVolume, mount?: VolumeMount): Dockerode.MountSettings {
+export function mountOf({ path, source, labels }: AttachedVolume, mount?: VolumeMount): Dockerode.MountSettings {
   // With skein's own labels, a volume could pass for that of another service.
   const customLabels = Object.entries(mount?.labels ?? {}).filter(([key]) => !key.startsWith('skein.'))
   const Labels = { ...Object.fromEntries(customLabels), ...labels, ...(mount && { [volumeLabel.anonymous]: 'true' }) }
@@ -109,27 +111,27 @@ export async function adoptVolumes(
   paths: readonly string[],
   { Mounts }: { readonly Mounts: readonly { readonly Name?: string | undefined; readonly Destination: string }[] },
   labels: Readonly<Record<string, string>> | 'none' = {},
-): Promise<readonly HeldVolume[]> {
-  const known = (await readVolumes(engine, [volumeLabel.slot])).map(heldOf)
-  const held: HeldVolume[] = []
+): Promise<readonly AttachedVolume[]> {
+  const known = (await readVolumes(engine, [volumeLabel.slot])).map(attachedVolumeOf)
+  const attached: AttachedVolume[] = []
   for (const { Name = '', Destination } of Mounts.filter((mount) => paths.includes(mount.Destination))) {
     const found = known.find(({ source }) => source === Name)
-    if (found !== undefined) held.push(found)
+    if (found !== undefined) attached.push(found)
     else if (isAnonymous(Name) && labels !== 'none') {
       const fresh = newVolume(task.id, owner, Destination)
       const Labels = { ...fresh.labels, ...labels, [volumeLabel.standsFor]: Name }
       await engine.call('POST', '/volumes/create', { body: { Name: fresh.name, Labels } })
-      held.push({ ...fresh, source: Name, labels: Labels })
+      attached.push({ ...fresh, source: Name, labels: Labels })
     }
   }
-  return held
+  return attached
 }
 
 /** After a start-first exchange, the slot keeps the volumes of the container that still runs. */
-export async function dropSuperseded(engine: Engine, held: readonly HeldVolume[]): Promise<void> {
+export async function dropSuperseded(engine: Engine, attached: readonly AttachedVolume[]): Promise<void> {
   const running = await possibleUsers(engine)
-  const all = (await readVolumes(engine, [volumeLabel.slot])).map(heldOf)
-  for (const { name, source, path, labels } of held) {
+  const all = (await readVolumes(engine, [volumeLabel.slot])).map(attachedVolumeOf)
+  for (const { name, source, path, labels } of attached) {
     const others = all.filter((other) => other.path === path && other.labels[volumeLabel.slot] === labels[volumeLabel.slot])
     const isSuperseded = others.some((other) => isMountedIn(running, other.source))
     if (isSuperseded && !isMountedIn(running, source)) await removeVolume(engine, name)
@@ -156,7 +158,8 @@ export async function findSlotVolumes(
     ? readVolumes(engine, [volumeLabel.slot], signal)
     : volumesOfSlot(engine, { slot }, signal))
   if (volumes.length === 0) return []
-  const filters = slot === undefined ? undefined : JSON.stringify({ volume: volumes.map((each) => heldOf(each).source) })
+  const filters =
+    slot === undefined ? undefined : JSON.stringify({ volume: volumes.map((each) => attachedVolumeOf(each).source) })
   const users = new Map<string | undefined, string[]>()
   for (const container of await engine.read<Dockerode.ContainerInfo[]>('/containers/json', {
     query: { all: true, filters },
@@ -165,7 +168,7 @@ export async function findSlotVolumes(
     for (const { Name } of container.Mounts ?? []) users.set(Name, [...(users.get(Name) ?? []), taskOf(container)])
   const found: FoundVolume[] = []
   for (const volume of volumes) {
-    const [{ Labels, CreatedAt = '' }, { name, source, path }] = [volume, heldOf(volume)]
+    const [{ Labels, CreatedAt = '' }, { name, source, path }] = [volume, attachedVolumeOf(volume)]
     const [, service, number] = /^(\w{1,64})\.(\d{1,9})$/.exec(Labels[volumeLabel.slot] ?? '') ?? []
     if (service === undefined || (name !== source && !isAnonymous(source))) continue
     // The labels of an anonymous volume are on a second one, which goes once the data has gone.

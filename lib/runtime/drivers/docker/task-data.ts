@@ -17,11 +17,11 @@ import type { EngineStoreHost } from '../engine-store.js'
 import type { Engine } from './engine.js'
 import { label, volumeLabel } from './labels.js'
 import {
+  type AttachedVolume,
   adoptVolumes,
   chooseVolumes,
   dropSuperseded,
   findSlotVolumes,
-  type HeldVolume,
   isMountedIn,
   mountOf,
   namedVolume,
@@ -49,11 +49,11 @@ const predecessorPollMs = 250
 export class TaskData {
   readonly #parts: TaskDataParts
   /** The image volumes of each task's container. */
-  readonly #held = new Map<string, readonly HeldVolume[]>()
+  readonly #attached = new Map<string, readonly AttachedVolume[]>()
   readonly #withAnonymous = new Set<string>()
   /** The tasks whose anonymous volumes the engine has named, and that have no labels yet. */
   readonly #unlabelled = new Map<string, Assigned>()
-  #hasHeld = false
+  #hasAttached = false
   /** The leader records the slots' volumes, so the node deletes none of them. */
   #isRecorded = false
 
@@ -79,28 +79,28 @@ export class TaskData {
       paths.filter((path) => volumes[path] === undefined),
       signal,
     )
-    const held = [...named, ...chosen]
-    const others = mounts.filter(({ target }) => !held.some(({ path }) => path === posix.resolve(target)))
+    const attached = [...named, ...chosen]
+    const others = mounts.filter(({ target }) => !attached.some(({ path }) => path === posix.resolve(target)))
     const baseMounts = engineMounts(others, { ...scopedOf(task.spec), cluster: host().cluster, volumeId: randomUUID(), existing })
     if (others.some(isAnonymousMount)) this.#unlabelled.set(task.id, task)
-    if (held.length === 0) return baseMounts
-    this.#held.set(task.id, held)
-    this.#hasHeld = true
+    if (attached.length === 0) return baseMounts
+    this.#attached.set(task.id, attached)
+    this.#hasAttached = true
     const anonymousAt = (path: string) =>
       paths.includes(path) ? undefined : mounts.filter(isAnonymousMount).find(({ target }) => posix.resolve(target) === path)
-    return { ...baseMounts, Mounts: [...baseMounts.Mounts, ...held.map((each) => mountOf(each, anonymousAt(each.path)))] }
+    return { ...baseMounts, Mounts: [...baseMounts.Mounts, ...attached.map((each) => mountOf(each, anonymousAt(each.path)))] }
   }
 
   async adopt(task: Assigned, container: Dockerode.ContainerInspectInfo): Promise<void> {
     const [{ engine }, owner] = [this.#parts, this.#ownerOf(task, { isGlobal: false })]
     const paths = imagePathsOf(Object.keys(container.Config.Volumes ?? {}), task.spec.mounts)
     const anonymous = anonymousPathsOf(task).filter((path) => !paths.includes(path))
-    const held = paths.length === 0 ? [] : await adoptVolumes(engine, task, owner, paths, container)
+    const attached = paths.length === 0 ? [] : await adoptVolumes(engine, task, owner, paths, container)
     const labelled = anonymous.length === 0 ? [] : await adoptVolumes(engine, task, owner, anonymous, container, 'none')
     if (labelled.length < anonymous.length) this.#unlabelled.set(task.id, task)
-    if (held.length > 0) this.#held.set(task.id, held)
+    if (attached.length > 0) this.#attached.set(task.id, attached)
     const named = new Set(container.HostConfig.Mounts?.map(({ Source }) => Source))
-    if ([...held, ...labelled].some(({ source }) => !named.has(source))) this.#withAnonymous.add(task.id)
+    if ([...attached, ...labelled].some(({ source }) => !named.has(source))) this.#withAnonymous.add(task.id)
   }
 
   /** Answers the leader, which from now on decides about all these volumes. @param slot `SERVICE.SLOT`. Default: all. */
@@ -120,10 +120,10 @@ export class TaskData {
 
   /** Waits until no container runs with the task's image volumes, and no leftover of its service still writes. */
   async awaitPredecessors(task: Assigned, signal: AbortSignal): Promise<void> {
-    const held = this.#held.get(task.id) ?? []
-    if (held.length === 0 && !task.spec.mounts?.some(mayBeBound)) return
+    const attached = this.#attached.get(task.id) ?? []
+    if (attached.length === 0 && !task.spec.mounts?.some(mayBeBound)) return
     const isInTheWay = (container: Dockerode.ContainerInfo): boolean =>
-      held.some(({ source }) => isMountedIn([container], source)) ||
+      attached.some(({ source }) => isMountedIn([container], source)) ||
       (this.#isLeftover(container) && container.Labels[label.service] === task.service)
     while ((await this.#running(signal)).some(isInTheWay)) await sleep(predecessorPollMs, undefined, { signal })
   }
@@ -136,26 +136,31 @@ export class TaskData {
   forget(task: string): void {
     this.#withAnonymous.delete(task)
     this.#unlabelled.delete(task)
-    this.#held.delete(task)
+    this.#attached.delete(task)
   }
 
   /** Called after the task's container was removed. */
   async release(task: string): Promise<void> {
-    const held = this.#held.get(task)
+    const attached = this.#attached.get(task)
     this.forget(task)
-    if (held !== undefined && !this.#isRecorded) await dropSuperseded(this.#parts.engine, held)
+    if (attached !== undefined && !this.#isRecorded) await dropSuperseded(this.#parts.engine, attached)
   }
 
   /** For a peer without a directory, whose node never returns. */
   async removeAll(): Promise<void> {
     const { engine, node } = this.#parts
-    if (!this.#hasHeld) return
+    if (!this.#hasAttached) return
     for (const { Name } of await readVolumes(engine, [volumeLabel.slot, `${label.node}=${node}`]))
       await removeVolume(engine, Name)
   }
 
   /** For the paths that the leader has left to the node. */
-  async #choose(task: Assigned, owner: SlotOwner, paths: readonly string[], signal: AbortSignal): Promise<readonly HeldVolume[]> {
+  async #choose(
+    task: Assigned,
+    owner: SlotOwner,
+    paths: readonly string[],
+    signal: AbortSignal,
+  ): Promise<readonly AttachedVolume[]> {
     if (paths.length === 0) return []
     const [ofSlot, running] = await Promise.all([volumesOfSlot(this.#parts.engine, owner, signal), this.#running(signal)])
     const wanted = running.filter((container) => !this.#isLeftover(container))

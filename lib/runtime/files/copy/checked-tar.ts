@@ -2,7 +2,7 @@
 import { damaged, type ReadEntry, readTar } from '../tar-reader.js'
 
 /** Bounds the headers of one entry, and the zeros after the last one. */
-const heldBytesMax = 8 * 1024 ** 2
+const bufferedBytesMax = 8 * 1024 ** 2
 
 /**
  * @param check Sees each entry before its header is passed on, and may throw.
@@ -12,20 +12,20 @@ export async function* checkedTar(
   chunks: AsyncIterable<Uint8Array>,
   check?: (entry: ReadEntry) => void,
 ): AsyncGenerator<Uint8Array, void> {
-  const held: Uint8Array[] = []
-  let heldBytes = 0
+  const buffered: Uint8Array[] = []
+  let bufferedBytes = 0
   /** The reader asks for a chunk only when it has checked all earlier ones, so the newest one waits. */
   function* checked(): Generator<Uint8Array> {
-    for (const chunk of held.splice(0, held.length - 1)) {
-      heldBytes -= chunk.length
+    for (const chunk of buffered.splice(0, buffered.length - 1)) {
+      bufferedBytes -= chunk.length
       yield chunk
     }
   }
   async function* holding(): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
-      if (heldBytes > heldBytesMax) throw damaged('it has too much data outside its files')
-      held.push(chunk)
-      heldBytes += chunk.length
+      if (bufferedBytes > bufferedBytesMax) throw damaged('it has too much data outside its files')
+      buffered.push(chunk)
+      bufferedBytes += chunk.length
       yield chunk
     }
   }
@@ -34,5 +34,5 @@ export async function* checkedTar(
     yield* checked()
     for await (const _part of entry.content) yield* checked()
   }
-  yield* held
+  yield* buffered
 }

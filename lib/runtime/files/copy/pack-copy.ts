@@ -18,12 +18,12 @@ export async function* packCopy(
   name: string,
   onLeftOut: (path: string) => void,
 ): AsyncGenerator<Uint8Array, void> {
-  let held: Buffer = Buffer.alloc(0)
+  let buffered: Buffer = Buffer.alloc(0)
   for await (const part of entriesOf(Buffer.from(source), Buffer.from(name).toString('latin1'), onLeftOut)) {
-    held = Buffer.concat([held, part])
-    for (; held.length >= chunkBytes; held = held.subarray(chunkBytes)) yield held.subarray(0, chunkBytes)
+    buffered = Buffer.concat([buffered, part])
+    for (; buffered.length >= chunkBytes; buffered = buffered.subarray(chunkBytes)) yield buffered.subarray(0, chunkBytes)
   }
-  yield Buffer.concat([held, archiveEnd])
+  yield Buffer.concat([buffered, archiveEnd])
 }
 
 async function* entriesOf(file: Buffer, path: string, onLeftOut: (path: string) => void): AsyncGenerator<Uint8Array, void> {

@@ -93,29 +93,29 @@ export async function* framesOf(
   changes: Iterable<Change> | AsyncIterable<Change>,
   leastBytes = batchBytes,
 ): AsyncGenerator<Buffer> {
-  let held: Buffer[] = []
+  let buffered: Buffer[] = []
   let bytes = 0
   for await (const change of changes) {
     const frame = frameOf(change)
-    held.push(frame)
+    buffered.push(frame)
     bytes += frame.length
     if (bytes < leastBytes && change.type !== 'progress') continue
-    yield held.length === 1 ? frame : Buffer.concat(held)
-    held = []
+    yield buffered.length === 1 ? frame : Buffer.concat(buffered)
+    buffered = []
     bytes = 0
   }
-  if (bytes > 0) yield Buffer.concat(held)
+  if (bytes > 0) yield Buffer.concat(buffered)
 }
 
 /** Reads to the end of the stream. @throws {PermanentMirrorError} that of the other end, or for a malformed frame */
 export async function* changesIn(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Change> {
-  let held: Buffer[] = []
+  let buffered: Buffer[] = []
   let [bytes, needed, hasEnded] = [0, headBytes, false]
   for await (const chunk of chunks) {
-    held.push(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length))
+    buffered.push(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length))
     bytes += chunk.length
     if (bytes < needed) continue
-    let rest = held.length === 1 ? (held[0] as Buffer) : Buffer.concat(held)
+    let rest = buffered.length === 1 ? (buffered[0] as Buffer) : Buffer.concat(buffered)
     for (;;) {
       needed = headBytes + (rest.length < headBytes ? 0 : rest.readUInt32BE())
       if (needed > frameBytesMax) throw new PermanentMirrorError('a message of the transfer is too long')
@@ -126,7 +126,7 @@ export async function* changesIn(chunks: AsyncIterable<Uint8Array> | Iterable<Ui
       yield change
       rest = rest.subarray(needed)
     }
-    held = rest.length === 0 ? [] : [rest]
+    buffered = rest.length === 0 ? [] : [rest]
     bytes = rest.length
   }
   if (!hasEnded || bytes > 0) throw new Error('the transfer was cut off')

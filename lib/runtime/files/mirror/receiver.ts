@@ -31,7 +31,7 @@ export class Receiver {
   readonly #unfinished = new Map<string, Entry>()
   #file: { readonly entry: Entry; readonly fd: number } | undefined
   /** What the roots held at the inventory, or at the end of the last pass. */
-  #heldBytes = 0
+  #storedBytes = 0
   /** Of the last inventory. */
   #key: string | undefined
 
@@ -47,10 +47,10 @@ export class Receiver {
     const key = randomBytes(16)
     this.#key = key.toString('hex')
     yield { type: 'key', key: this.#key }
-    this.#heldBytes = 0
+    this.#storedBytes = 0
     for (const { entry, usedBytes, blocks } of walk(this.#roots, this.#grafts)) {
       this.#touch(entry.path)
-      this.#heldBytes += usedBytes
+      this.#storedBytes += usedBytes
       yield { type: 'entry', entry }
       const digests: [number, string][] = []
       for (const [at, bytes] of blocks()) {
@@ -60,7 +60,7 @@ export class Receiver {
       }
       if (digests.length > 0) yield { type: 'digests', blocks: digests }
     }
-    yield { type: 'end', totalBytes: this.#heldBytes, changedBytes: 0 }
+    yield { type: 'end', totalBytes: this.#storedBytes, changedBytes: 0 }
   }
 
   /** Yields the sender's progress and warnings, and its `end` once everything is on the disk. @throws {PermanentMirrorError} */
@@ -77,7 +77,7 @@ export class Receiver {
           throw new PermanentMirrorError(concurrentImportMessage)
         else if (change.type === 'warning') yield change
         else if (change.type === 'progress') {
-          if (isFirst) this.#disk.demand(change.totalBytes - this.#heldBytes)
+          if (isFirst) this.#disk.demand(change.totalBytes - this.#storedBytes)
           isFirst = false
           yield change
         }
@@ -93,7 +93,7 @@ export class Receiver {
     for (const entry of [...this.#unfinished.values()].reverse()) if (this.#isDirectory(entry.path)) this.#describe(entry)
     this.#unfinished.clear()
     await this.#disk.sync()
-    this.#heldBytes = end.totalBytes
+    this.#storedBytes = end.totalBytes
     yield end
   }
 

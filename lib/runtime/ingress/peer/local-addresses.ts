@@ -11,7 +11,7 @@ import { type Catalog, stackOf, variablesFor } from '../../discovery/index.js'
 import type { LocalAddress } from '../destination.js'
 import type { TaskPorts } from './task-ports.js'
 
-interface Held {
+interface AddressEntry {
   readonly address: LocalAddress
   users: number
   /** By name. Tasks share these objects, because each task may have hundreds. */
@@ -33,11 +33,11 @@ const settleMs = { quiet: 300, most: 5_000 }
 export class LocalAddresses {
   readonly #deps: AddressesDeps
   /** By local port. */
-  readonly #held = new Map<number, Held>()
+  readonly #entries = new Map<number, AddressEntry>()
   /** The same, by service and port name. */
-  readonly #byName = new Map<string, Held>()
+  readonly #byName = new Map<string, AddressEntry>()
   /** A user is a task's id, or the app. */
-  readonly #byUser = new Map<string, Held[]>()
+  readonly #byUser = new Map<string, AddressEntry[]>()
   /** When each service with ports appeared in its stack, by id. */
   readonly #appeared = new Map<
     string,
@@ -57,7 +57,7 @@ export class LocalAddresses {
   }
 
   all(): readonly LocalAddress[] {
-    return [...this.#held.values()].map(({ address }) => address)
+    return [...this.#entries.values()].map(({ address }) => address)
   }
 
   /** A container with its own address cannot reach the node's loopback, and uses DNS instead. */
@@ -70,7 +70,7 @@ export class LocalAddresses {
     for (const each of variablesFor(serviceName, spec.networks, services())) {
       const wanted = { ...each, ...inNamespace(spec.namespace) }
       const localPort = await this.take(id, wanted)
-      const shared = this.#held.get(localPort)?.variables
+      const shared = this.#entries.get(localPort)?.variables
       const variable = shared?.get(wanted.variable) ?? { ...wanted, localPort }
       shared?.set(wanted.variable, variable)
       variables.push(variable)
@@ -91,32 +91,32 @@ export class LocalAddresses {
 
   /** Also takes over the addresses of a task that has outlived the previous peer. Returns whether an address is new. */
   hold(user: string, addresses: readonly LocalAddress[]): boolean {
-    const before = this.#held.size
+    const before = this.#entries.size
     const own = this.#byUser.get(user) ?? []
     for (const address of addresses) {
-      const held = this.#held.get(address.localPort) ?? { address, users: 0, variables: new Map() }
-      if (own.includes(held)) continue
-      own.push(held)
-      held.users++
+      const entry = this.#entries.get(address.localPort) ?? { address, users: 0, variables: new Map() }
+      if (own.includes(entry)) continue
+      own.push(entry)
+      entry.users++
       this.#byUser.set(user, own)
-      this.#held.set(address.localPort, held)
-      this.#byName.set(nameOf(held.address), held)
+      this.#entries.set(address.localPort, entry)
+      this.#byName.set(nameOf(entry.address), entry)
     }
-    return this.#held.size > before
+    return this.#entries.size > before
   }
 
   /** Returns whether an address has lost its last user. */
   release(user: string): boolean {
-    const before = this.#held.size
-    for (const held of this.#byUser.get(user) ?? []) {
-      if (--held.users > 0) continue
-      const name = nameOf(held.address)
-      this.#held.delete(held.address.localPort)
-      if (this.#byName.get(name) === held) this.#byName.delete(name)
+    const before = this.#entries.size
+    for (const entry of this.#byUser.get(user) ?? []) {
+      if (--entry.users > 0) continue
+      const name = nameOf(entry.address)
+      this.#entries.delete(entry.address.localPort)
+      if (this.#byName.get(name) === entry) this.#byName.delete(name)
       this.#deps.ports.release(name)
     }
     this.#byUser.delete(user)
-    return this.#held.size < before
+    return this.#entries.size < before
   }
 
   async #settled(namespace: string | undefined, stack: string | undefined, signal: AbortSignal): Promise<void> {

@@ -50,9 +50,9 @@ export class PortLock {
     }
   }
 
-  /** Resolves when the lock may be free. Calls `isHeld` once the holder has responded. */
-  async wait(isHeld: () => void, signal: AbortSignal): Promise<void> {
-    const socket = connect(this.#path).on('error', ignore).on('data', isHeld)
+  /** Resolves when the lock may be free. Calls `onContended` once the holder has responded. */
+  async wait(onContended: () => void, signal: AbortSignal): Promise<void> {
+    const socket = connect(this.#path).on('error', ignore).on('data', onContended)
     try {
       await once(socket, 'close', { signal })
     } catch (error) {

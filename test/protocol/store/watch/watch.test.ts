@@ -2,7 +2,7 @@ import t from 'tap'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { Store } from '../../../../lib/protocol/store/store.js'
 import type { Change, ChangeKind, StoreChange } from '../../../../lib/protocol/store/watch/changes.js'
-import { heldBytesMax, markEveryMs, queuedMax, retainedMax, Watchers } from '../../../../lib/protocol/store/watch/watch.js'
+import { markEveryMs, queuedMax, retainedMax, Watchers, watchBufferBytesMax } from '../../../../lib/protocol/store/watch/watch.js'
 import { found, node, openHarness, put, service } from '../harness.js'
 
 type Iterator = AsyncIterator<StoreChange>
@@ -215,7 +215,7 @@ t.test('buffered values are limited in bytes, and a reader that overflows gets a
   const slow = watchers.watch()[Symbol.asyncIterator]()
   await slow.next()
   // Each change counts as 2 MiB: the old value and the new value.
-  const fitting = heldBytesMax / (2 * value.length)
+  const fitting = watchBufferBytesMax / (2 * value.length)
   for (let version = 1; version <= fitting; version++) watchers.publish([change(version)], version)
   t.same(await take(slow, 1), ['set kv k 1'], 'changes within the limit are kept')
   for (let version = fitting + 1; version <= 100; version++) watchers.publish([change(version)], version)

@@ -43,11 +43,11 @@ export function rejectEndState(view: View, tenant: Namespace, change: CheckedCha
   })
   rejectTooManyVolumes(view, tenant.name, written)
   const gone = [...new Set(removed)].flatMap((name) => view.serviceByName(name, tenant.name) ?? [])
-  const freed = gone.map((service) => ({ name: service.spec.name, held: demandOfService(view, tenant, service) }))
+  const freed = gone.map((service) => ({ name: service.spec.name, demand: demandOfService(view, tenant, service) }))
   const peak = { ...nothing }
   for (const quota of demandNames) {
     const items = [
-      ...freed.map(({ name, held }) => ({ name, more: -held[quota] })),
+      ...freed.map(({ name, demand }) => ({ name, more: -demand[quota] })),
       ...written.map(({ name, growth }) => ({ name, more: growth[quota] })),
     ]
     rejectSum(view, tenant.name, 'service', quota, items, (amount) => inUnit(quota, amount))

@@ -31,9 +31,9 @@ import { portWaitOf } from '../../../../protocol/store/resources/service/port-wa
 import { stopOf } from '../../../../protocol/store/resources/service/stopped.js'
 import type { View } from '../../../../protocol/store/view.js'
 import {
+  blockedUpdateReason,
   cancelledPreDeployOf,
   delayText,
-  heldUpdate,
   isAway,
   isNodeAway,
   isSuspended,
@@ -170,8 +170,8 @@ function liveReasonOf(view: View, task: TaskRecord, liveState: LiveClusterState)
   if (task.observed === 'pending') return liveState.pendingReason(task)
   const obstacle = nodeObstacleOf(view, task)
   if (obstacle !== undefined) return obstacle
-  const held = heldUpdate(view, task)
-  if (held !== undefined && !isFailing(task)) return held
+  const blocked = blockedUpdateReason(view, task)
+  if (blocked !== undefined && !isFailing(task)) return blocked
   const detail = delayText(view, task)
   return detail === undefined ? undefined : { code: 'restart-delayed', detail }
 }

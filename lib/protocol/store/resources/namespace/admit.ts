@@ -96,9 +96,9 @@ function rejectGrowth(view: View, tenant: Namespace, write: ServiceWrite, more: 
   const freed = { ...nothing }
   for (const { id, keeps } of overlap?.leaving ?? []) {
     const service = view.service(id)
-    const held = service && demandOfService(view, tenant, service)
+    const current = service && demandOfService(view, tenant, service)
     for (const name of demandNames)
-      freed[name] += Math.max(0, (held?.[name] ?? 0) + (id === write.id ? more[name] : 0) - (keeps[name] ?? 0))
+      freed[name] += Math.max(0, (current?.[name] ?? 0) + (id === write.id ? more[name] : 0) - (keeps[name] ?? 0))
   }
   for (const name of demandNames) {
     const end = used[name] + more[name] - freed[name]
@@ -117,10 +117,10 @@ function overlapFor(view: View, tenant: Namespace, { spec, atMs }: ServiceWrite)
 }
 
 /** Without this bound, a tenant could keep any amount by pausing rollouts from large versions to small versions, or by abandoning deploys. */
-export function rejectSurge(view: View, namespace: string, subject: string, held: Demand, growth: Demand): void {
+export function rejectSurge(view: View, namespace: string, subject: string, current: Demand, growth: Demand): void {
   for (const quota of demandNames) {
-    const [limit, used, more] = [quotaOf(view, namespace, quota), inUnit(quota, held[quota]), inUnit(quota, growth[quota])]
-    if (limit === undefined || more <= 0 || inUnit(quota, held[quota] + growth[quota]) <= surgeFactor * limit) continue
+    const [limit, used, more] = [quotaOf(view, namespace, quota), inUnit(quota, current[quota]), inUnit(quota, growth[quota])]
+    if (limit === undefined || more <= 0 || inUnit(quota, current[quota] + growth[quota]) <= surgeFactor * limit) continue
     const [has, adds, most] = [used, more, limit].map((amount) => amountText(quota, amount))
     const message = `${subject}: with its unfinished rollouts, namespace ${namespace} uses ${has} and would need ${adds} more, over twice its quota ${quota} of ${most}; finish them, remove the services that a deploy has left behind, or ask the cluster's admin`
     throw new SkeinError('ERR_SKEIN_OVER_QUOTA', message, { namespace, quota, limit, used, more, subject })

@@ -3,7 +3,7 @@
 import { blobsOfTask } from '../../../../model/data/blob.js'
 import { levelOf } from '../../../../model/level.js'
 import type { Service } from '../../../../model/spec/service.js'
-import { lastRestorable, type Release, specsHeldBy } from '../../../../model/stacks/release.js'
+import { lastRestorable, type Release, specsStoredBy } from '../../../../model/stacks/release.js'
 import { nextStep } from '../../../../model/stacks/release-run.js'
 import { hasEnded, isProven, lastGood } from '../../../../model/tasks/rollout.js'
 import { isTerminal } from '../../../../model/tasks/task.js'
@@ -72,7 +72,7 @@ function endOf(release: Release, all: readonly Release[]): number {
 }
 
 function needsOfRelease(view: View, release: Release): readonly string[] {
-  const digests = specsHeldBy(release).flatMap(({ digest }) => blobsOfTask(view.releasedSpec(release, digest)?.task ?? {}))
+  const digests = specsStoredBy(release).flatMap(({ digest }) => blobsOfTask(view.releasedSpec(release, digest)?.task ?? {}))
   return [...withLayers(view, digests, release.namespace).map(({ digest }) => digest), ...release.uses.map(({ id }) => id)]
 }
 

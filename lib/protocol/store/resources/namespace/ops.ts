@@ -102,16 +102,16 @@ function needOfSettings({ settings }: { readonly settings?: SettingsChange | und
 }
 
 function rejectContents(view: View, name: string): void {
-  const held = Object.entries(contentsOf(view, name)).filter(([, names]) => names.length > 0)
-  if (held.length === 0) return
-  const lists = held.map(([sort, names]) => {
+  const contents = Object.entries(contentsOf(view, name)).filter(([, names]) => names.length > 0)
+  if (contents.length === 0) return
+  const lists = contents.map(([sort, names]) => {
     const more = names.length > namedMax ? ` and ${names.length - namedMax} more` : ''
     return `${sort}: ${names.slice(0, namedMax).join(', ')}${more}`
   })
   const remove = "its deployers or the cluster's admin can remove"
   const wait = 'wait until the tasks have stopped; if their node is down, bring it back or give it up with skein node rm --force'
-  const isStopping = held.some(([sort]) => sort === stillStopping)
-  const remedy = !isStopping ? `${remove} those` : held.length === 1 ? wait : `${wait}; ${remove} the rest`
+  const isStopping = contents.some(([sort]) => sort === stillStopping)
+  const remedy = !isStopping ? `${remove} those` : contents.length === 1 ? wait : `${wait}; ${remove} the rest`
   const message = `namespace ${name} is not empty (${lists.join('; ')}); ${remedy}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace is not empty', reason: 'not-empty' })
 }

@@ -5,7 +5,7 @@ import { encode } from '../../../../base/wire/codec.js'
 import { isOneOff } from '../../../../model/spec/one-off.js'
 import type { Service, ServiceSpec } from '../../../../model/spec/service.js'
 import type { Release, ReleaseChange, ReleasedService, UsedDefinition } from '../../../../model/stacks/release.js'
-import { specsHeldBy } from '../../../../model/stacks/release.js'
+import { specsStoredBy } from '../../../../model/stacks/release.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { namespaceOf } from '../../../../model/tenants/namespace.js'
 import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
@@ -77,11 +77,11 @@ function changesOfServices(release: Release, now: readonly ReleasedService[]): r
 
 /** Replaces the releases of one stack. `was` must be all of them. */
 export function writeReleases(draft: Draft, was: readonly Release[], now: readonly Release[]): void {
-  const held = new Set(now.flatMap(specsHeldBy).map(({ digest }) => digest))
+  const stored = new Set(now.flatMap(specsStoredBy).map(({ digest }) => digest))
   for (const release of was.filter((each) => !now.includes(each))) {
     draft.write({ kind: 'release', key: releaseKey(release), record: undefined })
-    for (const { digest } of specsHeldBy(release))
-      if (!held.has(digest)) draft.write({ kind: 'releasedSpec', key: releasedSpecKey(release, digest), record: undefined })
+    for (const { digest } of specsStoredBy(release))
+      if (!stored.has(digest)) draft.write({ kind: 'releasedSpec', key: releasedSpecKey(release, digest), record: undefined })
   }
   for (const record of now.filter((each) => !was.includes(each)))
     draft.write({ kind: 'release', key: releaseKey(record), record })

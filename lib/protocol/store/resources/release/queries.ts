@@ -3,7 +3,7 @@
 import { encode } from '../../../../base/wire/codec.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
 import { withPin } from '../../../../model/stacks/kept-service.js'
-import { type Release, specsHeldBy } from '../../../../model/stacks/release.js'
+import { type Release, specsStoredBy } from '../../../../model/stacks/release.js'
 import { type FoundService, nextStep } from '../../../../model/stacks/release-run.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
 import type { View } from '../../view.js'
@@ -13,7 +13,7 @@ import type { OfStack } from './rows.js'
 export function* releasedSpecs(view: View): Generator<{ readonly namespace: string | undefined; readonly spec: ServiceSpec }> {
   const seen = new Set<ServiceSpec>()
   for (const release of view.releases())
-    for (const { digest } of specsHeldBy(release)) {
+    for (const { digest } of specsStoredBy(release)) {
       const spec = view.releasedSpec(release, digest)
       if (spec === undefined || seen.has(spec)) continue
       seen.add(spec)
@@ -45,7 +45,7 @@ export function releaseBytesIn(view: View, namespace: string): number {
     if (release.warnings) entries += Math.ceil(encode(release.warnings).length / entryBytes)
     if (run?.failure) entries += Math.ceil(encode(run.failure).length / entryBytes)
     entries += 8 + services.length + uses.length + changes.length + scaled.length + (overlap?.leaving.length ?? 0)
-    for (const { digest, sizeBytes } of specsHeldBy(release)) specs.set(digest, sizeBytes)
+    for (const { digest, sizeBytes } of specsStoredBy(release)) specs.set(digest, sizeBytes)
   }
   const kept = Array.from(view.keptServicesIn(namespace), ({ sizeBytes }) => sizeBytes)
   return [...specs.values(), ...kept].reduce((sum, each) => sum + each, entries * entryBytes)

@@ -5,7 +5,7 @@ import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { hostPatterns, isBelow, type ResolvedRoute, type RouteIndex, routeKey } from '../../../../model/traffic/http-route.js'
 import { claimsOfTask, collide, formatClaim, type PortClaim, type ResolvedPort } from '../../../../model/traffic/port.js'
 import { ingressClaims } from '../../../../model/traffic/resolve-ports.js'
-import type { Held } from '../../../../model/traffic/served.js'
+import type { HeldAddress } from '../../../../model/traffic/served.js'
 import type { View } from '../../view.js'
 import { cachedPerService } from './service-cache.js'
 
@@ -16,7 +16,7 @@ export interface Address {
   readonly key: string
   readonly claim?: PortClaim
   /** What the proxies serve. Absent for a port that tasks bind, which no proxy can hand over. */
-  readonly proxied?: Held
+  readonly proxied?: HeldAddress
 }
 
 export interface OwnedAddress extends Address {
@@ -40,7 +40,7 @@ export function addressesOf({ routes = [], ports = [], task }: ResolvedServiceSp
 }
 
 /** Empty for a port that is not published in ingress mode. */
-export function proxiedAddress(proxied: Held): readonly Address[] {
+export function proxiedAddress(proxied: HeldAddress): readonly Address[] {
   if (proxied.route !== undefined) return [{ key: routeKey(proxied.route), proxied }]
   return ingressClaims({ ports: [proxied.port] }).map((claim) => ({ key: formatClaim(claim), claim, proxied }))
 }

@@ -23,11 +23,11 @@ export async function innerVolumesOf(
       const ofSlot = all.filter(({ Name }) => !inner.retired?.includes(Name))
       // A retired volume may have the name that an earlier transfer chose.
       const id = ofSlot.length === all.length ? inner.slot : `${inner.slot}-${randomUUID().slice(0, 8)}`
-      const [held] = chooseVolumes({ id }, owner, [inner.path], ofSlot, [])
-      const isNew = !ofSlot.some(({ Name }) => Name === held?.name)
-      if (held === undefined || (isNew && access === 'read')) continue
-      if (isNew) await engine.call('POST', '/volumes/create', { body: { Name: held.name, Labels: held.labels }, signal })
-      volumes.set(`${index}/${Buffer.from(inner.below).toString('latin1')}`, held.source)
+      const [attached] = chooseVolumes({ id }, owner, [inner.path], ofSlot, [])
+      const isNew = !ofSlot.some(({ Name }) => Name === attached?.name)
+      if (attached === undefined || (isNew && access === 'read')) continue
+      if (isNew) await engine.call('POST', '/volumes/create', { body: { Name: attached.name, Labels: attached.labels }, signal })
+      volumes.set(`${index}/${Buffer.from(inner.below).toString('latin1')}`, attached.source)
     }
   }
   return volumes

@@ -165,10 +165,12 @@ async function missingRights(): Promise<readonly HostProblem[]> {
   if (process.platform !== 'linux') return []
   // Old kernels lack the setting.
   const firstFree = Number(await readFile('/proc/sys/net/ipv4/ip_unprivileged_port_start', 'utf8').catch(() => 1_024))
-  const held = capabilitiesIn('Eff')
+  const capabilities = capabilitiesIn('Eff')
   const missing = [
-    ...(held.includes(capabilityNumbers.CAP_NET_ADMIN) ? [] : ['CAP_NET_ADMIN' as const]),
-    ...(held.includes(capabilityNumbers.CAP_NET_BIND_SERVICE) || firstFree <= 80 ? [] : ['CAP_NET_BIND_SERVICE' as const]),
+    ...(capabilities.includes(capabilityNumbers.CAP_NET_ADMIN) ? [] : ['CAP_NET_ADMIN' as const]),
+    ...(capabilities.includes(capabilityNumbers.CAP_NET_BIND_SERVICE) || firstFree <= 80
+      ? []
+      : ['CAP_NET_BIND_SERVICE' as const]),
   ]
   const remedy = 'add `AmbientCapabilities=CAP_NET_ADMIN CAP_NET_BIND_SERVICE` to the unit'
   return missing.length === 0 ? [] : [hostProblem('rights', { code: 'missing-capabilities', capabilities: missing }, remedy)]

@@ -40,18 +40,18 @@ export async function loadImage(job: LoadJob): Promise<void> {
   const layers = await Promise.all(
     image.layers.map(async (each) => ({ digest: each, size: (await blobs.describe(task, each, signal)).sizeBytes })),
   )
-  const held = isPodman(await engine.version(signal)) ? 0 : await layersHeld(engine, image.layers, signal)
-  const failure = await load(job, config, layers, held)
+  const localLayers = isPodman(await engine.version(signal)) ? 0 : await countLocalLayers(engine, image.layers, signal)
+  const failure = await load(job, config, layers, localLayers)
   // A layer may have been removed since the search.
   const last =
-    failure !== undefined && held > 0 && failureOf(failure).type !== 'disk' ? await load(job, config, layers, 0) : failure
+    failure !== undefined && localLayers > 0 && failureOf(failure).type !== 'disk' ? await load(job, config, layers, 0) : failure
   if (last === undefined) return
   const { type, why } = failureOf(last)
   throw new Error(type === 'disk' ? `the engine's disk is full (${why})` : `the engine did not load it (${why})`)
 }
 
 /** How many of the lowest layers the engine has. An engine knows a layer only together with those below it. */
-async function layersHeld(engine: Engine, layers: readonly string[], signal: AbortSignal): Promise<number> {
+async function countLocalLayers(engine: Engine, layers: readonly string[], signal: AbortSignal): Promise<number> {
   let most = 0
   for (const { Id } of (await listImages(engine, signal)).slice(0, searchedMax)) {
     const own = (await inspectImage(engine, Id, signal))?.RootFS?.Layers ?? []
@@ -62,9 +62,9 @@ async function layersHeld(engine: Engine, layers: readonly string[], signal: Abo
 }
 
 /** Resolves with the engine's rejection, if there is one. @throws if a layer cannot be fetched */
-async function load(job: LoadJob, config: Buffer, layers: readonly Layer[], held: number): Promise<string | undefined> {
+async function load(job: LoadJob, config: Buffer, layers: readonly Layer[], localLayers: number): Promise<string | undefined> {
   const { engine, blobs, task, signal } = job
-  const sent = [...new Map(layers.slice(held).map((layer) => [layer.digest, layer])).values()]
+  const sent = [...new Map(layers.slice(localLayers).map((layer) => [layer.digest, layer])).values()]
   const megabytes = (bytes: number): string => (bytes / 1e6).toFixed(1)
   const total = megabytes(sent.reduce((sum, { size }) => sum + size, 0))
   let [doneBytes, isFetched, fetchFailure] = [0, false, undefined as unknown]

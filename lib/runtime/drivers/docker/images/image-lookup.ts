@@ -28,14 +28,14 @@ export async function findImage(
   if (found === undefined) return {}
   const { Id: id, RepoTags, RepoDigests, Created } = found
   const volumes = Object.keys(found.Config?.Volumes ?? {})
-  const held = { id, ...(volumes.length > 0 && { volumes }) }
+  const local = { id, ...(volumes.length > 0 && { volumes }) }
   const digest = (RepoDigests ?? [])
     .map(readImage)
     .find((each) => each?.registry === registry && each.repository === repository)?.digest
-  if (digest === undefined || RepoTags?.includes(noteOf(cluster, 'built', id, scopedImage(owner, image)))) return held
+  if (digest === undefined || RepoTags?.includes(noteOf(cluster, 'built', id, scopedImage(owner, image)))) return local
   // An image need not have a date.
   const createdAtMs = Date.parse(Created) || 0
-  return { ...held, digest, createdAtMs, ...(isPodman(await engine.version(signal)) && { isUnproven: true }) }
+  return { ...local, digest, createdAtMs, ...(isPodman(await engine.version(signal)) && { isUnproven: true }) }
 }
 
 /**

@@ -119,16 +119,16 @@ async function spool(content: AsyncIterable<Buffer>, path: string): Promise<Save
 
 /** An engine writes 32 KiB at a time, and each chunk costs a trip to the thread pool for unpacking and another for writing. */
 async function* gathered(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, undefined> {
-  const held: Buffer[] = []
-  let heldBytes = 0
+  const buffered: Buffer[] = []
+  let bufferedBytes = 0
   for await (const chunk of chunks) {
-    held.push(chunk)
-    heldBytes += chunk.length
-    if (heldBytes < bufferBytes) continue
-    yield Buffer.concat(held.splice(0))
-    heldBytes = 0
+    buffered.push(chunk)
+    bufferedBytes += chunk.length
+    if (bufferedBytes < bufferBytes) continue
+    yield Buffer.concat(buffered.splice(0))
+    bufferedBytes = 0
   }
-  if (heldBytes > 0) yield Buffer.concat(held)
+  if (bufferedBytes > 0) yield Buffer.concat(buffered)
 }
 
 function unusable(reason: string, remedy = 'build or pull it again'): SkeinError {

@@ -47,7 +47,7 @@ export class Http1Downstream implements Downstream {
   readonly carrier: Duplex
   readonly sink: ServerResponse
   /** The first chunk waits for the other responses of its turn. Later chunks do not, so they meet backpressure. */
-  #held: Buffer | undefined
+  #buffered: Buffer | undefined
   #hasWritten = false
   #isEnded = false
 
@@ -84,7 +84,7 @@ export class Http1Downstream implements Downstream {
       return this.sink.write(chunk)
     }
     this.#hasWritten = true
-    this.#held = chunk
+    this.#buffered = chunk
     afterReads(() => this.#release())
     return true
   }
@@ -93,7 +93,7 @@ export class Http1Downstream implements Downstream {
     try {
       if (trailers.length > 0) this.sink.addTrailers(pairsOf(trailers))
       this.#isEnded = true
-      if (this.#held === undefined) this.sink.end()
+      if (this.#buffered === undefined) this.sink.end()
     } catch {
       this.breakOff() // HTTP/2 allows trailers that Node refuses to write
     }
@@ -111,10 +111,10 @@ export class Http1Downstream implements Downstream {
   }
 
   #release(): void {
-    const held = this.#held
-    if (held === undefined) return
-    this.#held = undefined
-    if (this.#isEnded) this.sink.end(held)
-    else this.sink.write(held)
+    const buffered = this.#buffered
+    if (buffered === undefined) return
+    this.#buffered = undefined
+    if (this.#isEnded) this.sink.end(buffered)
+    else this.sink.write(buffered)
   }
 }

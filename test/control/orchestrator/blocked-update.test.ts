@@ -1,5 +1,5 @@
 import t from 'tap'
-import { heldUpdate } from '../../../lib/control/orchestrator/index.js'
+import { blockedUpdateReason } from '../../../lib/control/orchestrator/index.js'
 import { describeTaskReason } from '../../../lib/model/reasons/task.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
@@ -12,7 +12,7 @@ t.test('a task reports why its replacement fits nowhere, but only while the upda
   const reasons = (): readonly (string | undefined)[] =>
     cluster
       .tasks(web)
-      .map((task: Task) => (task.observed === 'running' ? heldUpdate(cluster.tables, task) : undefined))
+      .map((task: Task) => (task.observed === 'running' ? blockedUpdateReason(cluster.tables, task) : undefined))
       .map((reason) => reason && describeTaskReason(reason))
   t.same(reasons(), [undefined, undefined])
   cluster.update(web, { replicas: 2, placement: { constraints: ['node.labels.zone == nrth'] } })

@@ -8,7 +8,7 @@ import { freshnessOf } from './update.js'
 import { ViewCache } from './view-cache.js'
 
 /** Undefined if the task is current or can be replaced. */
-export function heldUpdate(view: View, task: Task): TaskReason | undefined {
+export function blockedUpdateReason(view: View, task: Task): TaskReason | undefined {
   if (isTerminal(task.observed) || task.desired !== 'running' || task.node === undefined) return undefined
   const freshness = freshnessOf(view, task.service)
   if (freshness === undefined || freshness.isCurrent(task) || freshness.canReplace(task)) return undefined
