@@ -38,7 +38,7 @@ function parseOrExit(args: readonly string[]): Arguments {
   }
 }
 
-function note(what: string, result: object): void {
+function record(what: string, result: object): void {
   const parts = Object.entries(result).map(
     ([name, value]) => `${name} ${typeof value === 'number' ? Math.round(value * 100) / 100 : value}`,
   )
@@ -51,11 +51,11 @@ const rows: Row[] = []
 const add = async (part: Part, act: () => readonly Row[] | Promise<readonly Row[]>): Promise<void> => {
   if (options.only.has(part)) rows.push(...(await rowsOrFault(part, act)))
 }
-await add('simulator', () => simulatorRows(options, note))
+await add('simulator', () => simulatorRows(options, record))
 // Install handlers only now: the synchronous simulator would block them, and needs no cleanup. 'exit' listeners stop the
 // processes started below.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => process.exit(1))
-rows.push(...(await processRows(options, note)))
+rows.push(...(await processRows(options, record)))
 await add('leader-idle', () => leaderIdleRows())
 await add('peers-formed', () => peersFormedRows(options.members))
 print({ machine: before, rows }, options.format, [

@@ -120,7 +120,7 @@ if (version === undefined) {
 const rivals: readonly Rival[] = version === undefined ? ['skein'] : ['skein', 'etcd']
 const start = (rival: Rival): Promise<Cluster> => (rival === 'skein' ? SkeinCluster.start() : EtcdCluster.start(etcd))
 
-function note(what: string, result: object): void {
+function record(what: string, result: object): void {
   const parts = Object.entries(result).map(([name, value]) => `${name} ${typeof value === 'number' ? round(value) : value}`)
   process.stderr.write(`${what}: ${parts.join(', ')}\n`)
 }
@@ -156,7 +156,7 @@ async function compare(kind: Load['kind'], clients: readonly number[]): Promise<
           if (kind === 'get') await measure(cluster, { kind: 'put', clients: 64 }, Math.min(2, seconds))
           const result = await measure(cluster, { kind, clients: count }, seconds)
           all[at]?.[rival].push(result)
-          note(`run ${run} of ${runs}: ${kind}, ${count} clients, ${rival}`, result)
+          record(`run ${run} of ${runs}: ${kind}, ${count} clients, ${rival}`, result)
         } finally {
           await cluster.stop()
         }
@@ -208,7 +208,7 @@ async function inside(): Promise<Row[]> {
     try {
       for (const inFlight of [256, 4096] as const) {
         rates[inFlight].push(await cluster.propose(await cluster.leader(), inFlight, seconds * 1000))
-        note(`run ${run} of ${runs}: inside the leader, ${inFlight} in flight`, { perSecond: rates[inFlight].at(-1) })
+        record(`run ${run} of ${runs}: inside the leader, ${inFlight} in flight`, { perSecond: rates[inFlight].at(-1) })
       }
     } finally {
       await cluster.stop()
@@ -228,7 +228,7 @@ async function lose(loss: Loss, times: Record<Rival, number>): Promise<Series<nu
     try {
       for (let time = 1; time <= times[rival]; time++) {
         all[rival].push(await loseLeader(cluster, loss))
-        note(`${rival}: leader ${loss}, ${time} of ${times[rival]}`, { ms: all[rival].at(-1) })
+        record(`${rival}: leader ${loss}, ${time} of ${times[rival]}`, { ms: all[rival].at(-1) })
       }
     } finally {
       await cluster.stop()
@@ -258,14 +258,16 @@ async function stopped(): Promise<Row[]> {
 
 async function silent(): Promise<Row[]> {
   const figure = "leader's machine silent (packets dropped) → next acknowledged write, p99, ms"
-  const silences = await silenceLeaders(kills, (time, ms) => note(`skein: leader's machine silent, ${time} of ${kills}`, { ms }))
+  const silences = await silenceLeaders(kills, (time, ms) =>
+    record(`skein: leader's machine silent, ${time} of ${kills}`, { ms }),
+  )
   if ('skipped' in silences) return [skipped(figure, '≤ 2200 ms', silences.skipped)]
   return [atMost(figure, Math.round(percentile(silences.ms, 0.99)), 2200, 'ms')]
 }
 
 async function snapshot(): Promise<Row[]> {
   const sent = await sendSnapshotUnderLoad(snapshotBytes, seconds)
-  note('skein: a follower receives a snapshot', sent)
+  record('skein: a follower receives a snapshot', sent)
   const part = Math.round((sent.duringPerSecond / sent.beforePerSecond) * 100) / 100
   return [
     atLeast('throughput while a follower receives a 500 MB snapshot, of before', part, 0.7, '×'),

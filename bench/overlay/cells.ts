@@ -7,7 +7,7 @@ export const sizes = [3, 100, 1000, 10_000] as const
 export type Size = (typeof sizes)[number]
 export type Form = Arguments['form']
 export type Wanted = Pick<Arguments, 'form' | 'targets' | 'sizes' | 'seeds'>
-export type Note = (what: string, result: object) => void
+export type RecordResult = (what: string, result: object) => void
 
 export interface Cell {
   /** Target ids, which start the names of the cell's figures. */
@@ -16,7 +16,7 @@ export interface Cell {
   /** Seed count for each form. With 0, the cell runs only if its size and seeds are given explicitly. */
   readonly seeds: Readonly<Record<Form, number>>
   /** Runs these seeds and reports each result as it finishes. */
-  rows(seeds: readonly number[], note: Note): Row[]
+  rows(seeds: readonly number[], record: RecordResult): Row[]
 }
 
 /** The number of seeds behind each median in the full form. */

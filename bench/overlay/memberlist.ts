@@ -115,7 +115,7 @@ class MemberlistGroup {
 export async function killMemberlist(
   members: number,
   kills: number,
-  note: (time: number, known: Known) => void,
+  record: (time: number, known: Known) => void,
 ): Promise<Known[]> {
   return await withScratch('memberlist', async (dir) => {
     const program = join(dir, 'member')
@@ -128,7 +128,7 @@ export async function killMemberlist(
       const all: Known[] = []
       for (let time = 1; time <= kills; time++) {
         all.push(await group.killOne(time))
-        note(time, all.at(-1) as Known)
+        record(time, all.at(-1) as Known)
       }
       return all
     } finally {

@@ -3,7 +3,7 @@ import { resolveSwimOptions, suspicionBounds } from '../../lib/overlay/swim/inde
 import type { Peace, ScenarioOptions } from '../../test/lab/sim/overlay/index.js'
 import { keepPeace, type OverlaySim, pauseInTurns, stallAtRandom } from '../../test/lab/sim/overlay/index.js'
 import { atMost, median, type Row } from '../report.js'
-import { type Cell, fullSeeds, type Note, round, sizes } from './cells.js'
+import { type Cell, fullSeeds, type RecordResult, round, sizes } from './cells.js'
 
 const swim = resolveSwimOptions()
 /** Minimum node-hours for each T8 cell, summed over its seeds. */
@@ -44,10 +44,10 @@ function cellOf({ targets, members, lastingMs, conditions, disturb, short, rows 
     targets,
     members,
     seeds: { short, full: fullSeeds(members) },
-    rows(seeds, note: Note) {
+    rows(seeds, record: RecordResult) {
       const runs = seeds.map((seed) => {
         const peace = keepPeace({ members, seed, ...(conditions && { conditions }) }, lastingMs, disturb)
-        note(`${targets.join(', ')}, N=${members}, seed ${seed}${conditions ? `, loss ${conditions.lossRate}` : ''}`, peace)
+        record(`${targets.join(', ')}, N=${members}, seed ${seed}${conditions ? `, loss ${conditions.lossRate}` : ''}`, peace)
         return peace
       })
       return rows(runs, `${seeds.length} seeds of ${Math.round(lastingMs / 1000)} s, ${round(hoursOf(runs), 1)} node-hours`)

@@ -36,12 +36,12 @@ const alone = 'members (membership alone)'
 /** Each memberlist kill takes ten seconds and is only for comparison. */
 const rivalKillsMax = 5
 
-type Note = (what: string, result: object) => void
+type RecordResult = (what: string, result: object) => void
 
 /** Parts that need a large group share one. A failed part becomes a missed row, and the other parts still run. */
 export async function processRows(
   { only, members, kills, minutes }: Pick<Arguments, 'only' | 'members' | 'kills' | 'minutes'>,
-  note: Note,
+  record: RecordResult,
 ): Promise<Row[]> {
   const rows: Row[] = []
   const wants = (...names: readonly Part[]): boolean => names.some((name) => only.has(name))
@@ -49,32 +49,36 @@ export async function processRows(
     void rows.push(...(await rowsOrFault(what, act)))
   const rivals = new Map(memberlistApart)
   if (wants('memberlist'))
-    await add('memberlist', () => memberlistRows([small, members], Math.min(kills, rivalKillsMax), rivals, note))
-  if (wants('killed')) await add(`one of ${small} killed`, () => smallRows(kills, rivals.get(small), note))
+    await add('memberlist', () => memberlistRows([small, members], Math.min(kills, rivalKillsMax), rivals, record))
+  if (wants('killed')) await add(`one of ${small} killed`, () => smallRows(kills, rivals.get(small), record))
   if (wants('formed', 'killed', 'traffic', 'stopped')) {
     await add(`a group of ${members}`, async () => {
-      const [group, formed] = await formGroup(members, wants('formed'), note)
+      const [group, formed] = await formGroup(members, wants('formed'), record)
       try {
         rows.push(...formed)
         if (wants('traffic', 'killed', 'stopped')) await wait(settleMs)
         if (wants('traffic')) await add('probing in peace', () => trafficRows(group))
-        if (wants('stopped')) await add('some stopped in turn', () => stoppedRows(group, note))
-        if (wants('killed')) await add(`one of ${members} killed`, () => killedRows(group, kills, rivals.get(members), note))
+        if (wants('stopped')) await add('some stopped in turn', () => stoppedRows(group, record))
+        if (wants('killed')) await add(`one of ${members} killed`, () => killedRows(group, kills, rivals.get(members), record))
         return []
       } finally {
         await group.stop()
       }
     })
   }
-  if (wants('loss')) await add('loss', () => lossRows(minutes, note))
+  if (wants('loss')) await add('loss', () => lossRows(minutes, record))
   return rows
 }
 
 /** Forms a group to measure. If `isTimed`, first forms several throwaway groups and also returns rows of formation times. */
-async function formGroup(members: number, isTimed: boolean, note: Note): Promise<readonly [MemberGroup, readonly Row[]]> {
+async function formGroup(
+  members: number,
+  isTimed: boolean,
+  record: RecordResult,
+): Promise<readonly [MemberGroup, readonly Row[]]> {
   const form = async (): Promise<MemberGroup> => {
     const group = await MemberGroup.form({ members })
-    note('formed', { members, ms: group.formedMs, cpuMs: cpuMsOf(group.members.map(({ pid }) => pid)) })
+    record('formed', { members, ms: group.formedMs, cpuMs: cpuMsOf(group.members.map(({ pid }) => pid)) })
     return group
   }
   if (!isTimed) return [await form(), []]
@@ -109,24 +113,24 @@ async function trafficRows(group: MemberGroup): Promise<Row[]> {
   ]
 }
 
-async function stoppedRows(group: MemberGroup, note: Note): Promise<Row[]> {
+async function stoppedRows(group: MemberGroup, record: RecordResult): Promise<Row[]> {
   const victims = group.members.slice(-stopped.members)
   const calm = await watchPeace(group, () => stopInTurn(group, victims, stopped.forMs, stopped.betweenMs))
   await group.untilComplete()
-  note('stopped', calm)
+  record('stopped', calm)
   const seconds = stopped.forMs / 1000
   const figure = `false deaths while ${stopped.members} of ${group.size} ${alone} are SIGSTOPped for ${seconds} s in turn`
   return [atMost(figure, calm.falseDead, 0, '')]
 }
 
-async function killedRows(group: MemberGroup, kills: number, rival: Known | undefined, note: Note): Promise<Row[]> {
+async function killedRows(group: MemberGroup, kills: number, rival: Known | undefined, record: RecordResult): Promise<Row[]> {
   const all: Known[] = []
   // Any member can be the victim, including the seed members.
   for (let time = 1; time <= kills; time++) {
     const victim = group.members[(time * 37) % group.size]
     if (victim === undefined) continue
     all.push(await killOne(group, victim))
-    note(`killed, ${time} of ${kills}`, all.at(-1) ?? {})
+    record(`killed, ${time} of ${kills}`, all.at(-1) ?? {})
   }
   const name = `one of ${group.size} ${alone} SIGKILLed →`
   const p99Ms = Math.round(
@@ -142,24 +146,29 @@ async function killedRows(group: MemberGroup, kills: number, rival: Known | unde
   ]
 }
 
-async function smallRows(kills: number, rival: Known | undefined, note: Note): Promise<Row[]> {
+async function smallRows(kills: number, rival: Known | undefined, record: RecordResult): Promise<Row[]> {
   const group = await MemberGroup.form({ members: small })
   try {
     // Members learn that an address is dialable once a link is up. A member that dies earlier gets a two-second grace period.
     await wait(settleMs)
-    return await killedRows(group, kills, rival, note)
+    return await killedRows(group, kills, rival, record)
   } finally {
     await group.stop()
   }
 }
 
 /** Measures memberlist here and replaces the stored figures in `rivals`. */
-async function memberlistRows(sizes: readonly number[], kills: number, rivals: Map<number, Known>, note: Note): Promise<Row[]> {
+async function memberlistRows(
+  sizes: readonly number[],
+  kills: number,
+  rivals: Map<number, Known>,
+  record: RecordResult,
+): Promise<Row[]> {
   const skipReason = memberlistSkipReason()
   if (skipReason !== undefined) return [skipped('memberlist in the same run', '–', skipReason)]
   const rows: Row[] = []
   for (const members of sizes) {
-    const all = await killMemberlist(members, kills, (time, known) => note(`memberlist, ${members}, killed ${time}`, known))
+    const all = await killMemberlist(members, kills, (time, known) => record(`memberlist, ${members}, killed ${time}`, known))
     const known = { firstMs: medianOf(all, 'firstMs'), allMs: medianOf(all, 'allMs') }
     rivals.set(members, known)
     const name = `memberlist in this run, one of ${members} SIGKILLed →`
@@ -175,11 +184,11 @@ function medianOf(all: readonly Known[], field: keyof Known): number {
   return Math.round(median(all.map((known) => known[field])))
 }
 
-async function lossRows(minutes: number, note: Note): Promise<Row[]> {
+async function lossRows(minutes: number, record: RecordResult): Promise<Row[]> {
   const { members, rate } = lossy
   const figure = `false deaths in ${minutes} min at ${100 * rate} % loss, ${members} ${alone} in namespaces`
   const calm = await loseAtRandom(members, rate, minutes * 60_000)
   if ('skipped' in calm) return [skipped(figure, '≤ 0', calm.skipped)]
-  note('loss', calm)
+  record('loss', calm)
   return [atMost(figure, calm.falseDead, 0, '')]
 }

@@ -9,7 +9,7 @@ import {
   restartOne,
 } from '../../test/lab/sim/overlay/index.js'
 import { atMost, median, missed, percentile, type Row, skipped, toTell } from '../report.js'
-import { type Cell, firstWord, fullSeeds, type Note, round, type Size, sizes } from './cells.js'
+import { type Cell, firstWord, fullSeeds, type RecordResult, round, type Size, sizes } from './cells.js'
 
 type BySize = Readonly<Partial<Record<Size, number>>>
 
@@ -135,10 +135,10 @@ function scenarioCell({ figures, isLong, run }: Scenario, size: Size): Cell[] {
     return bar === undefined ? [] : [{ figure, at, bar }]
   })
   if (barred.length === 0) return []
-  const rows = (seeds: readonly number[], note: Note): Row[] => {
+  const rows = (seeds: readonly number[], record: RecordResult): Row[] => {
     const runs = seeds.map((seed) => {
       const took = run(size, seed)
-      for (const { figure, at } of barred) note(`${figure.name}, N=${size}, seed ${seed}`, { ms: took[at] ?? 'never' })
+      for (const { figure, at } of barred) record(`${figure.name}, N=${size}, seed ${seed}`, { ms: took[at] ?? 'never' })
       return took
     })
     return barred.flatMap(({ figure, at, bar }) => {

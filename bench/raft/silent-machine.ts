@@ -11,7 +11,7 @@ const backMs = 2000
 /** Milliseconds until the next acknowledged write, for each loss; or why that cannot be measured here. */
 export async function silenceLeaders(
   times: number,
-  note: (time: number, ms: number) => void,
+  record: (time: number, ms: number) => void,
 ): Promise<{ readonly ms: readonly number[] } | { readonly skipped: string }> {
   const skipReason = namespaceSkipReason()
   if (skipReason !== undefined) return { skipped: skipReason }
@@ -22,7 +22,7 @@ export async function silenceLeaders(
       const ms: number[] = []
       for (let time = 1; time <= times; time++) {
         ms.push(await loseLeader(cluster, { lose: (leader) => silence(network, leader), regain: () => speak(network) }))
-        note(time, ms.at(-1) as number)
+        record(time, ms.at(-1) as number)
       }
       return { ms }
     } finally {

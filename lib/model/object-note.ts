@@ -6,11 +6,11 @@ const serviceNoteCharsMax = 262_144
 /** Every list of secrets, configs or networks carries all their notes. */
 const headNoteCharsMax = 8_192
 
-const noteOf = (charsMax: number) => text(new RegExp(`^[^]{1,${charsMax}}$`), `text of 1 to ${charsMax} characters`)
+const noteSchemaOf = (charsMax: number) => text(new RegExp(`^[^]{1,${charsMax}}$`), `text of 1 to ${charsMax} characters`)
 
 /** @internal */
-export const serviceNoteSchema = noteOf(serviceNoteCharsMax)
-const headNoteSchema = noteOf(headNoteCharsMax)
+export const serviceNoteSchema = noteSchemaOf(serviceNoteCharsMax)
+const headNoteSchema = noteSchemaOf(headNoteCharsMax)
 
 /** The note of a new secret, config or network, ready to be spread. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkedNote(note: string | undefined): { readonly note: string } | undefined {

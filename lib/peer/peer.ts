@@ -42,7 +42,7 @@ import { withOwnLogs } from './rpc/own-logs.js'
 import { raftMetricsOf } from './status/raft-metrics.js'
 import { workerStatus } from './status/worker-status.js'
 import { whenDeserted } from './stopping/cluster-stop.js'
-import { hasDownNote } from './stopping/down-note.js'
+import { hasDownMarker } from './stopping/down-marker.js'
 import { drainNode } from './stopping/drain-node.js'
 import { handOverEarly } from './stopping/hand-over-early.js'
 import { drainForShutdown, lastConnectionsMs } from './stopping/host-shutdown.js'
@@ -416,7 +416,7 @@ class RunningPeer extends ClusterMembers implements Peer {
       return Promise.reject(error)
     }
     if (this.#stopped === undefined && (drain || tasks !== undefined)) this.#keepsContainers = tasks === 'keep'
-    if (this.#stopped === undefined && hasDownNote(this.#state.dir)) this.#keepsContainers = false
+    if (this.#stopped === undefined && hasDownMarker(this.#state.dir)) this.#keepsContainers = false
     this.#stopped ??=
       shutdownTimeoutMs === undefined
         ? this.#stop(drain, timeoutMs, undefined, options.timeoutMs)

@@ -100,7 +100,7 @@ export class Raft<C, R> implements AsyncDisposable {
     this.#electionMs = electionMsOf(options)
     this.#autopilot = options.autopilot && this.#makeAutopilot(options.autopilot)
     this.#members = membersOf(runner.status().conf)
-    runner.observe((event) => event.type === 'conf' && this.#noteGone(event.conf))
+    runner.observe((event) => event.type === 'conf' && this.#recordGone(event.conf))
   }
 
   /**
@@ -364,7 +364,7 @@ export class Raft<C, R> implements AsyncDisposable {
     })
   }
 
-  #noteGone(conf: ConfState): void {
+  #recordGone(conf: ConfState): void {
     const members = membersOf(conf)
     for (const id of this.#members) if (!members.has(id)) this.#gone.add(id)
     this.#members = members

@@ -51,7 +51,7 @@ export class NodeTable {
   readonly #ports = new Map<number, OccupiedPort[]>()
   /** The generic resources that tasks hold, by kind and row. */
   readonly #generic = new Map<string, Int32Array>()
-  /** See `Planned`. Only services with rules of affinity are noted. */
+  /** See `Planned`. Only services with rules of affinity are recorded. */
   readonly #planned = new Map<string, Set<string>>()
   readonly #view: View
   readonly #affinities: ReadonlyMap<string, unknown>

@@ -18,11 +18,11 @@ t.teardown(() => server.close().closeAllConnections())
 const outside = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 
 const started: string[] = []
-const note = (name: string) => async (task: { signal: AbortSignal }) => {
+const record = (name: string) => async (task: { signal: AbortSignal }) => {
   started.push(name)
   if (name !== 'tick') await once(task.signal, 'abort')
 }
-const drivers = () => [inlineDriver({ functions: { web: note('web'), db: note('db'), tick: note('tick') } })]
+const drivers = () => [inlineDriver({ functions: { web: record('web'), db: record('db'), tick: record('tick') } })]
 const taskOf = (name: string) => ({ driver: 'inline', command: [name] })
 const titles = async (peer: Peer) => (await peer.problems()).items.filter(({ kind }) => kind !== 'host').map(({ title }) => title)
 

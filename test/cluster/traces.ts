@@ -73,19 +73,19 @@ export class Recorder {
   }
 
   #hear(connection: Connection): Connection {
-    const note = (message: Uint8Array): void => void this.#output.push(Buffer.from(message))
+    const record = (message: Uint8Array): void => void this.#output.push(Buffer.from(message))
     const own: Pick<Connection, 'open' | 'send'> = {
       open: (user: ConnectionUser) =>
         connection.open({
           message: (bytes) => {
-            note(bytes)
+            record(bytes)
             user.message(bytes)
           },
           drained: () => user.drained(),
           closed: (end) => user.closed(end),
         }),
       send: (message) => {
-        note(message)
+        record(message)
         connection.send(message)
       },
     }

@@ -7,7 +7,7 @@ import { findDifference } from './judge/truth.js'
 import { saveCluster, saveDatabase } from './operator/backups.js'
 import { deployGood, type FollowUp, playChange, type Scene } from './operator/changes.js'
 import { playFault } from './operator/faults.js'
-import { noteLine } from './operator/logs.js'
+import { recordLine } from './operator/logs.js'
 import { Operator } from './operator/operator.js'
 import { found, restore, upgrade } from './operator/renewals.js'
 import { upgradeBuild } from './operator/restarts.js'
@@ -75,7 +75,7 @@ export class Year {
     const actions = meanwhile === undefined ? [action] : [action, meanwhile.action]
     const scene = await this.#setScene(operator, actions)
     this.judge.journal.action = action.kind
-    const findLine = await noteLine(operator)
+    const findLine = await recordLine(operator)
     this.judge.holdsSocketsSinceMs = holdsSockets(action) ? performance.now() : undefined
     operator.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
     operator.needsRegistry = meanwhile?.action.kind === 'registry-away'

@@ -37,7 +37,7 @@ export const disturbances = {
   stop(s) {
     const job = s.tables.service(migrationId)
     const program = job && s.programOf({ ...job, service: migrationId })
-    if (program !== undefined && s.environment.migrations[program] === undefined) s.note('migrations', program, 'cancelled')
+    if (program !== undefined && s.environment.migrations[program] === undefined) s.recordFact('migrations', program, 'cancelled')
     for (const { id } of [...s.tables.services()]) s.apply({ op: 'service.stop', id, by: 'test' })
   },
   start: (s) => s.apply(...startOps(s.tables, [s.service])),
@@ -58,10 +58,10 @@ export const disturbances = {
   /** The host becomes unresponsive. Progress marks it as degraded, and then as down. */
   lose(s, node) {
     blame(s, node)
-    s.note('lost', node, s.nowMs)
+    s.recordFact('lost', node, s.nowMs)
   },
   /** The engine responds to nothing. */
-  away: (s, node) => s.note('away', node, s.nowMs),
+  away: (s, node) => s.recordFact('away', node, s.nowMs),
   back,
   /** The peer returns at once, without its tasks. */
   reboot(s, node) {
@@ -74,13 +74,13 @@ export const disturbances = {
     s.apply({ op: 'node.shutdown', id: node, isShuttingDown: true })
     for (const task of tasksOn(s, node)) s.observe(task, 'shutdown', 'the peer stopped')
     s.mark(node, 'down', 'stopped')
-    s.note('lost', node, s.nowMs)
+    s.recordFact('lost', node, s.nowMs)
   },
   /** The engine loses its containers, and rejects the immediate retry. */
   'restart-engine'(s, node) {
     blame(s, node)
     for (const task of tasksOn(s, node).filter(hasStarted)) s.observe(task, 'failed', engineLost)
-    s.note('rejecting', node, s.nowMs + ms.step / 2)
+    s.recordFact('rejecting', node, s.nowMs + ms.step / 2)
   },
 } satisfies Record<string, (s: State, argument: string) => void>
 
@@ -89,11 +89,11 @@ function back(s: State, node: string): void {
   const { selfFenceAfterMs = Number.POSITIVE_INFINITY } = s.service.spec.task
   if (s.nowMs - (s.environment.lost[node] ?? s.nowMs) >= selfFenceAfterMs)
     for (const task of tasksOn(s, node)) s.observe(task, 'shutdown')
-  s.note('lost', node, undefined)
-  s.note('away', node, undefined)
+  s.recordFact('lost', node, undefined)
+  s.recordFact('away', node, undefined)
   for (const task of tasksOn(s, node)) {
     const [gap, next] = [s.environment.gaps[taskId(task)], nextReport(s, task)]
-    if (gap !== undefined) s.note('gaps', taskId(task), { untilMs: s.nowMs, ...gap })
+    if (gap !== undefined) s.recordFact('gaps', taskId(task), { untilMs: s.nowMs, ...gap })
     if (next !== undefined && next[0] <= s.nowMs) report(s, task, next[1])
   }
   if (s.tables.node(node)?.state !== 'ready') s.mark(node, 'ready')

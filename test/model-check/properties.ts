@@ -18,7 +18,7 @@ const hasPassed = (s: State, of: Task | Service): boolean => isGood(s, of) || s.
 const isSeen = (s: State, task: Task): boolean =>
   serves(task) && s.nodeOf(task)?.state === 'ready' && s.environment.away[task.node ?? ''] === undefined
 
-export function notePassed(s: State): void {
+export function recordPassed(s: State): void {
   for (const task of s.tasks)
     if (serves(task) && s.nowMs >= task.observedAtMs + ms.monitor && !hasPassed(s, task) && s.programOf(task).startsWith('good'))
       s.set({ passed: [...s.environment.passed, s.programOf(task)] })

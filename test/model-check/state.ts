@@ -130,7 +130,7 @@ export class State {
     this.environment = { ...this.environment, ...environment }
   }
 
-  note<Field extends 'lost' | 'away' | 'rejecting' | 'gaps' | 'migrations'>(
+  recordFact<Field extends 'lost' | 'away' | 'rejecting' | 'gaps' | 'migrations'>(
     field: Field,
     key: string,
     value: ModelEnvironment[Field][string],

@@ -8,7 +8,7 @@ import { taskId } from '../../lib/model/tasks/task.js'
 import { placementSteps } from '../../lib/scheduler/index.js'
 import { checkSkippedPlans } from '../control/orchestrator/rollout/skipped-plans.js'
 import { disturbances } from './disturbances.js'
-import { judgeDecision, judgeState, judgeWait, notePassed } from './properties.js'
+import { judgeDecision, judgeState, judgeWait, recordPassed } from './properties.js'
 import type { Scope } from './scopes.js'
 import { RejectionViolation, State, Violation, webId } from './state.js'
 import { ms, nextReport, report, silenceOf } from './workers.js'
@@ -67,7 +67,7 @@ export class Stepper {
   #plan(): void {
     const s = this.state
     const { tables, nowMs } = s
-    notePassed(s)
+    recordPassed(s)
     for (let passes = 0, isDue = true; isDue; passes++) {
       if (passes > passesMax) throw new Violation('planning does not end')
       openGaps(s)
@@ -140,7 +140,10 @@ function endWait(s: State): boolean {
 function openGaps(s: State): void {
   for (const task of s.allLive)
     if (s.environment.away[task.node ?? ''] !== undefined && !isOpen(s.environment.gaps[taskId(task)]))
-      s.note('gaps', taskId(task), { sinceMs: s.environment.gaps[taskId(task)]?.sinceMs ?? s.nowMs, why: 'the engine is away' })
+      s.recordFact('gaps', taskId(task), {
+        sinceMs: s.environment.gaps[taskId(task)]?.sinceMs ?? s.nowMs,
+        why: 'the engine is away',
+      })
 }
 
 /** Returns when to plan again. */

@@ -34,7 +34,7 @@ export function nextReport(s: State, task: Task): readonly [atMs: number, state:
 }
 
 export function report(s: State, task: Task, state: TaskState): void {
-  if (state === 'complete') s.note('migrations', s.programOf(task), 'complete')
+  if (state === 'complete') s.recordFact('migrations', s.programOf(task), 'complete')
   s.observe(task, state, state === 'rejected' ? engineLost : state)
 }
 

@@ -7,7 +7,7 @@ export const foreignText = {
     'features/backup/leader/schedule-controller.ts': 1,
     'features/problems/report/recent-log.ts': 1,
     'features/stacks/run/open-release.ts': 1,
-    'features/volumes/transfers/homes-note.ts': 1,
+    'features/volumes/transfers/data-hints.ts': 1,
     'frontends/cli/print/grade-text.ts': 1,
     'frontends/servers/remove-plan.ts': 1,
     'model/tenants/namespace-flag.ts': 1,

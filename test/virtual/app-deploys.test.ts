@@ -13,8 +13,8 @@ import { clock, connect, eventually, freePorts, freshDir, pass, startPeer, type 
 async function fleet(t: Teardown, count: number) {
   const [token, at] = [makeFoundingToken(), (await freePorts(count)).map((port) => `127.0.0.1:${port}`)]
   const lines: string[] = []
-  const note = (_: object, line: string): void => void lines.push(line)
-  const common = { join: `skein://${token}@${at.join()}`, logger: { ...silentLogger, warn: note, error: note } }
+  const record = (_: object, line: string): void => void lines.push(line)
+  const common = { join: `skein://${token}@${at.join()}`, logger: { ...silentLogger, warn: record, error: record } }
   const start = (index: number, options: PeerOptions = {}): Promise<Peer> =>
     startPeer(t, { ...common, name: `m${index}`, listen: at[index], ...options })
   return { token, at, start, logged: (pattern: RegExp) => lines.filter((line) => pattern.test(line)) }

@@ -34,8 +34,8 @@ async function commandsOf(t: Test, peer: Peer) {
 /** The stack `shop` runs a database on h1, and h2 is idle. */
 async function shop(t: Test, db: object = {}) {
   const logged: string[] = []
-  const note = (_: object, line: string): void => void logged.push(line)
-  const logger = { debug() {}, info() {}, warn: note, error: note }
+  const record = (_: object, line: string): void => void logged.push(line)
+  const logger = { debug() {}, info() {}, warn: record, error: record }
   const peer = await startPeer(t, { listen: '127.0.0.1:0', logger })
   const [h1, h2, file] = [new FileHost(t), new FileHost(t), join(freshDir(t), 'compose.yaml')]
   const enter = async (name: string, host: FileHost) => {

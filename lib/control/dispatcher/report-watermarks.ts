@@ -94,8 +94,8 @@ export class ReportWatermarks {
     const { lastReply, blindUntilMs = 0 } = mark
     const isFirst = lastReply === undefined || lastReply.isRegistration === true
     // A session's first heartbeat has not been asked for an observation. If a later one has none, the worker is of an earlier release.
-    if (observation !== undefined) this.#noteGaps(mark, gapsOf(observation, lastReply?.atMs ?? nowMs, nowMs), nowMs)
-    else if (!isFirst) this.#noteGaps(mark, noGaps, nowMs)
+    if (observation !== undefined) this.#recordGaps(mark, gapsOf(observation, lastReply?.atMs ?? nowMs, nowMs), nowMs)
+    else if (!isFirst) this.#recordGaps(mark, noGaps, nowMs)
     if (!isFirst && (observation !== undefined || lastReply.atMs >= blindUntilMs))
       mark.vouchedMs = lastReply.atMs - (observation?.lagMs ?? 0)
     if (mark.reportsInFlight === 0) this.#advance(node, mark, mark.vouchedMs)
@@ -126,7 +126,7 @@ export class ReportWatermarks {
   }
 
   /** A gap takes back nothing that a heartbeat has vouched for, so a task that has passed its monitor period stays passed. */
-  #noteGaps(mark: Watermark, reported: Gaps, nowMs: number): void {
+  #recordGaps(mark: Watermark, reported: Gaps, nowMs: number): void {
     const { gaps: was = noGaps, vouchedMs } = mark
     if (reported.size + was.size === 0) return
     const omitted = stillOmitted(mark, reported, nowMs)

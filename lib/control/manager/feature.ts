@@ -44,7 +44,7 @@ export interface Hooks {
   /** Resolves once the engines count the volumes of this stopped service as used. Never rejects. */
   holdVolumes(service: string): Promise<void>
   /** What `task placementReport` adds to `reason` about the task's data. */
-  dataNote(task: Task, reason: string): string
+  dataHint(task: Task, reason: string): string
   /** The operations with which a deploy of these specs would bind their data. */
   bindingsFor(specs: readonly ServiceSpec[], namespace: string): Promise<readonly Op[]>
   /** The operations that follow a write of a service, in its command. */

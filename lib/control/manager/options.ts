@@ -50,7 +50,7 @@ export interface ManagerOptions extends Pick<ControlDeps, 'endpoints' | 'forward
   readonly raftDir: string | undefined
   /** The disk that holds `raftDir`, for simulations. */
   readonly raftFiles?: RaftRunnerOptions['files']
-  /** The store notes there how far the log was applied, and the manager that it has reported a lost quorum. */
+  /** The store records there how far the log was applied, and the manager that it has reported a lost quorum. */
   readonly storage: Storage
   readonly pool: LinkPool
   /** The managers learned when joining. Used until the local tables list any. */

@@ -155,7 +155,7 @@ export class FoundedTables {
   }
 }
 
-/** Makes all data wait for its import. Copies that a machine still has are found again by their notes. */
+/** Makes all data wait for its import. Copies that a machine still has are found again by their metadata. */
 function loseData(tables: Tables, { volumes, withoutData }: BackupRunInfo): void {
   const lost = (name: string, nodeName: string): VolumeBinding => {
     const leftBy = tables.volume(name)?.leftBy

@@ -150,7 +150,7 @@ export class OwnMachines {
     for (const entry of this.#entries.values()) if (this.#isOutlived(entry) && entry.isMade) this.#drop(entry)
   }
 
-  /** True if the copy has seen a machine or a namespace that was removed since. Also notes the ids that it sees first. */
+  /** True if the copy has seen a machine or a namespace that was removed since. Also records the ids that it sees first. */
   #isOutlived(entry: Entry): boolean {
     const [view, { name }] = [this.#attached?.store.view(), entry.copy]
     if (view === undefined) return false

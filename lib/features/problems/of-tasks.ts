@@ -21,7 +21,7 @@ import { placementHold } from '../../protocol/store/resources/stack/queries.js'
 import { activeTransferOf } from '../../protocol/store/resources/transfer/queries.js'
 import { boundVolumesOfTask, homesOfTask } from '../../protocol/store/resources/volume/queries.js'
 import { holdProblemIds } from '../volumes/disks/problems.js'
-import { copyNote, homesNote } from '../volumes/transfers/homes-note.js'
+import { ownerNodesHint, restoreHint } from '../volumes/transfers/data-hints.js'
 import { isServer, type SlotTrouble, slotsRead, troubleKinds, troublesOf } from './slot-troubles.js'
 
 /** How long tasks may start, while none serves and while others serve. The first is below the 10 s after which clients' failures need a cause. */
@@ -95,7 +95,7 @@ function remedyOfNodes({ view, nowMs }: ProblemContext, { id, specVersion }: Ser
   const isOutOfReach = (task: Task): boolean => homesOfTask(view, task).some(({ node }) => view.node(node)?.state !== 'ready')
   const bound = [...view.tasksOfService(id)].findLast((task) => task.specVersion === specVersion && isOutOfReach(task))
   if (bound === undefined) return `${bringBack}; its tasks move if it stays down`
-  return `${bringBack}; the data is there, so its task waits for it${copyNote(view, bound, nowMs)}`
+  return `${bringBack}; the data is there, so its task waits for it${restoreHint(view, bound, nowMs)}`
 }
 
 /** The last rule, which needs no cause: a service with a route or a port has no task that serves. */
@@ -176,7 +176,7 @@ function explain(context: ProblemContext, service: string, { kind, task }: SlotT
       ? (context.waitsFor(task) ?? placementHold(view, task) ?? taskText(task))
       : `the ${transfer.kind} of its volume to ${transfer.to.nodeName} is in progress`
   // A chat message cuts a long remedy short, so the way that restores the data comes first.
-  const notes = copyNote(view, task, nowMs) + (task.observed === 'pending' ? homesNote(view, task, explanation) : '')
+  const hints = restoreHint(view, task, nowMs) + (task.observed === 'pending' ? ownerNodesHint(view, task, explanation) : '')
   const reason = `${name} is ${task.observed}${where}${explanation === task.observed || explanation === '' ? '' : `: ${explanation}`}`
   if (kind === 'pending' && lacksDocker(view.spec(task.service, task.specVersion)?.task.driver ?? '', view.nodes()))
     return { reason, remedy: `no node has Docker: ${noDockerAdvice()}`, ways: '' }
@@ -184,5 +184,5 @@ function explain(context: ProblemContext, service: string, { kind, task }: SlotT
     kind === 'pending'
       ? `add a node, or change the service's requirements; skein task why ${name} shows details`
       : `see skein task why ${name}`
-  return { reason, remedy, ways: notes.slice('; '.length) }
+  return { reason, remedy, ways: hints.slice('; '.length) }
 }

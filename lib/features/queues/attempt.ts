@@ -11,8 +11,8 @@ import { unexpected } from '../coordination/duty-options.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import type { LockLosses } from '../coordination/lock-losses.js'
 import { WorkSignal } from '../coordination/work-signal.js'
-import { AttemptNotes } from './activity/attempt-notes.js'
-import type { NoteSender } from './activity/note-sender.js'
+import type { ActivitySender } from './activity/activity-sender.js'
+import { AttemptActivity } from './activity/attempt-activity.js'
 import { errorText, stackText } from './error-text.js'
 import { isFinal } from './final-error.js'
 import { type KeyChanges, keyChangesOf, tooLarge, weightOfKeys } from './input.js'
@@ -61,13 +61,13 @@ export class Attempt {
   readonly scope: AsyncResource
   readonly #deps: AttemptDeps
   readonly #lease: HeldLease
-  readonly #sender: NoteSender
+  readonly #sender: ActivitySender
   readonly #ended: (attempt: Attempt, ending: Ending) => void
   /** Made on first use, because a signal costs more than the rest of an attempt. */
   #signal: WorkSignal | undefined
   #aborted: { readonly reason: unknown; readonly cause: AbortCause } | undefined
   #keys: KeyChanges | undefined
-  #notes: AttemptNotes | undefined
+  #activity: AttemptActivity | undefined
   #thrown: unknown
   #watch: Stopwatch | undefined
   #timers: (() => void)[] | undefined
@@ -80,7 +80,7 @@ export class Attempt {
     taken: TakenJob,
     turn: string,
     lease: HeldLease,
-    sender: NoteSender,
+    sender: ActivitySender,
     ended: (attempt: Attempt, ending: Ending) => void,
   ) {
     this.taken = taken
@@ -98,8 +98,8 @@ export class Attempt {
   }
 
   /** Undefined unless the handler has reported something. */
-  get notes(): AttemptNotes | undefined {
-    return this.#notes
+  get activity(): AttemptActivity | undefined {
+    return this.#activity
   }
 
   start(): void {
@@ -165,7 +165,7 @@ export class Attempt {
         group: group === '' ? undefined : group,
         commit: (...[checks, writes]: Parameters<Job['commit']>) => this.#stage({ checks, writes }),
         progress: (value: unknown) => this.#setProgress(value),
-        log: (line: string) => this.#openNotes()?.log(line),
+        log: (line: string) => this.#openActivity()?.log(line),
         [signalOf]: () => this.#ownSignal(),
       }
       const value = await traced(
@@ -239,11 +239,11 @@ export class Attempt {
   }
 
   #setProgress(value: unknown): void {
-    const fault = this.#openNotes()?.setProgress(value)
+    const fault = this.#openActivity()?.setProgress(value)
     if (fault !== undefined) this.#deps.warn('progress', this.taken[0], `dropped its ${fault.message}`)
   }
 
-  #openNotes(): AttemptNotes | undefined {
+  #openActivity(): AttemptActivity | undefined {
     if (this.#phase === 'over') return undefined
     // Both came with level 8.
     if (!this.#lease.hasHandBack)
@@ -252,9 +252,9 @@ export class Attempt {
         this.taken[0],
         'progress and logs are dropped below feature level 8; see skein level show',
       )
-    this.#notes ??= new AttemptNotes(this.taken[0], this.turn)
-    this.#sender.add(this.#notes)
-    return this.#notes
+    this.#activity ??= new AttemptActivity(this.taken[0], this.turn)
+    this.#sender.add(this.#activity)
+    return this.#activity
   }
 
   #stage(changes: Parameters<typeof keyChangesOf>[1]): void {
@@ -298,7 +298,7 @@ export class Attempt {
     if (this.#phase === 'over' && ending.outcome !== 'completed') return
     if (this.#phase === 'running') this.#deps.starter.stopwatches.end(this.#watch)
     this.#phase = 'over'
-    if (this.#notes !== undefined) this.#sender.remove(this.#notes)
+    if (this.#activity !== undefined) this.#sender.remove(this.#activity)
     if (this.#timers !== undefined) for (const cancel of this.#timers) cancel()
     // The job may go to another worker, and work that the handler left behind must not overlap with that.
     if (ending.outcome !== 'completed' || ending.keys !== undefined) this.#abortSignal(attemptOver, 'over')

@@ -6,11 +6,11 @@ import { makeId } from '../../base/ids.js'
 import { settlesWithin } from '../../base/pause.js'
 import { marked } from '../../base/wire/known-fields.js'
 import { isFailure, jobsPerCommand } from '../../model/apps/queue.js'
-import type { JobNote, Revocation, TakenJob, WorkerNotice } from '../../protocol/contract/apps/queues.js'
+import type { ActivityUpdate, Revocation, TakenJob, WorkerNotice } from '../../protocol/contract/apps/queues.js'
 import type { Params } from '../../protocol/contract/control.js'
 import type { HolderDeps } from '../coordination/deps.js'
 import type { HeldLease } from '../coordination/held-lease.js'
-import { NoteSender } from './activity/note-sender.js'
+import { ActivitySender } from './activity/activity-sender.js'
 import { Attempt, type AttemptDeps, type Ending } from './attempt.js'
 import { fitting } from './batch.js'
 import type { Failures } from './failures.js'
@@ -32,7 +32,7 @@ export interface WorkerSessionDeps extends AttemptDeps, Pick<HolderDeps, 'random
 interface Report extends Weight {
   readonly attempt: Attempt
   readonly end: End
-  readonly note: JobNote | undefined
+  readonly update: ActivityUpdate | undefined
 }
 
 /** Without a leader, the next handler starts after this time. */
@@ -48,7 +48,7 @@ export class WorkerSession {
   readonly lease: HeldLease
   readonly #deps: WorkerSessionDeps
   readonly #mayBlock: boolean
-  readonly #sender: NoteSender
+  readonly #sender: ActivitySender
   readonly #running = new Set<Attempt>()
   /** The revoked attempts in `#running` that ignore their signals. They keep their holds, but not their slots. */
   readonly #hung = new Set<Attempt>()
@@ -73,7 +73,7 @@ export class WorkerSession {
     this.#deps = deps
     this.lease = lease
     this.#mayBlock = mayBlock
-    this.#sender = new NoteSender(deps, lease.id)
+    this.#sender = new ActivitySender(deps, lease.id)
     this.#unlisten = lease.signal.aborted
       ? () => undefined
       : whenAborted(lease.signal, () => this.abort(lease.signal.reason, 'lease'))
@@ -162,7 +162,7 @@ export class WorkerSession {
     const [{ queue }, turn] = [this.#deps, `${this.id}.${this.#turns++}`]
     try {
       const request = { queue, lease: this.lease.id, worker: this.id, turn, ends, take, ...(this.mayBlock && mayBlock) }
-      const notes = reports.flatMap(({ note }) => note ?? [])
+      const notes = reports.flatMap(({ update }) => update ?? [])
       // Only a leader of level 8 tells a worker of the jobs that its predecessor has taken early.
       const nextTurn = this.lease.hasHandBack ? `${this.id}.${this.#turns}` : undefined
       const ignorable = marked({ ...(notes.length > 0 && { notes }), ...(nextTurn !== undefined && { nextTurn }) })
@@ -219,12 +219,12 @@ export class WorkerSession {
     this.#running.delete(attempt)
     this.#hung.delete(attempt)
     // The end may reach a leader that has not heard of the progress.
-    attempt.notes?.resendProgress()
-    const [end, last] = [{ id, turn: attempt.turn, ...ending }, attempt.notes?.unconfirmed()]
+    attempt.activity?.resendProgress()
+    const [end, last] = [{ id, turn: attempt.turn, ...ending }, attempt.activity?.unconfirmed()]
     this.#reports.push({
       attempt,
       end,
-      note: last?.note,
+      update: last?.update,
       items: items + 1 + (last?.items ?? 0),
       bytes: bytes + own + (last?.bytes ?? 0),
     })

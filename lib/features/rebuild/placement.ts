@@ -164,7 +164,7 @@ function mountedData(view: View): ReadonlySet<string> {
   return new Set(slots.flatMap((slot) => dataOfTask(view, slot).map(({ name }) => name)))
 }
 
-/** The order in which a removed service that is deployed again needs its data: the noted slots, and then the lowest. */
+/** The order in which a removed service that is deployed again needs its data: the recorded slots, and then the lowest. */
 function returnRank(view: View, name: string): number {
   if (view.volume(name)?.leftBy !== undefined) return 0
   return isPath(name) ? slotOfPath(name) : 1

@@ -121,7 +121,7 @@ export class AcmeController {
     for (const [host, namespace] of hosts) {
       if (this.loop.signal.aborted || (namespace !== undefined && served.has(namespace))) continue
       if (Math.max(this.#dueMs(host), this.#allowedMs(namespace)) > clock.wallMs()) continue
-      if (namespace !== undefined) this.#budget.note(namespace, clock.wallMs())
+      if (namespace !== undefined) this.#budget.record(namespace, clock.wallMs())
       if (namespace !== undefined) served.add(namespace)
       this.#ordering = host
       await this.#renew(host)
@@ -157,7 +157,7 @@ export class AcmeController {
     return new Set(services.flatMap(({ served }) => served?.certificates?.map(({ host }) => host) ?? []))
   }
 
-  /** Returns when the next order can begin, at the latest in an hour, and notes which hosts wait for a budget. */
+  /** Returns when the next order can begin, at the latest in an hour, and records which hosts wait for a budget. */
   #planNext(): number {
     const nowMs = this.#deps.clock.wallMs()
     let nextMs = nowMs + hourMs

@@ -7,7 +7,7 @@ export class OrderBudget {
   /** The times of each namespace's latest orders, oldest first. */
   readonly #orders = new Map<string, readonly number[]>()
 
-  note(namespace: string, nowMs: number): void {
+  record(namespace: string, nowMs: number): void {
     for (const [each, times] of this.#orders) if ((times.at(-1) ?? 0) + orderWindowMs <= nowMs) this.#orders.delete(each)
     this.#orders.set(namespace, [...(this.#orders.get(namespace) ?? []).filter((atMs) => atMs + orderWindowMs > nowMs), nowMs])
   }

@@ -14,9 +14,9 @@ import { rejectHiddenDatabase } from './slots/hidden-database.js'
 import { projectFilesController } from './stacks/files-controller.js'
 import { stackMoveHandlers } from './stacks/handlers.js'
 import { adoptVolumes, plannedIn } from './transfers/adopt.js'
+import { ownerNodesHint, restoreHint } from './transfers/data-hints.js'
 import { FinishedTransfers } from './transfers/finished.js'
 import { transferHandlers } from './transfers/handlers.js'
-import { copyNote, homesNote } from './transfers/homes-note.js'
 import { TransferController } from './transfers/transfer-controller.js'
 import { volumeController } from './volume-controller.js'
 import { DatabaseWriters } from './writers/database-writers.js'
@@ -57,8 +57,8 @@ export function volumesManager(deps: FeatureDeps & { readonly bulk: Bulk }) {
         ),
       holdVolumes: (service: string) => holds.secure(service),
       dataFates: (services: readonly Service[], node: string) => fatesOf(deps, services, 'drain', node),
-      dataNote: (task: Task, reason: string) =>
-        homesNote(store.view(), task, reason) + copyNote(store.view(), task, store.time.peek()),
+      dataHint: (task: Task, reason: string) =>
+        ownerNodesHint(store.view(), task, reason) + restoreHint(store.view(), task, store.time.peek()),
     },
     prepareSpec({ service, spec, context }) {
       return spec.task.image === undefined ? undefined : prepareData(deps, { service, spec, context })

@@ -27,7 +27,7 @@ export class HeldResponses {
   /** By session id, because a store's `destroy` is not told the request. */
   readonly #open = new Map<string, Set<ServerResponse>>()
 
-  /** Notes that the request uses this session. Returns its response, unless that has ended or is not HTTP/1. */
+  /** Records that the request uses this session. Returns its response, unless that has ended or is not HTTP/1. */
   track(id: string, request: object | undefined): ServerResponse | undefined {
     const { res, socket } = (request ?? {}) as Partial<Request>
     const response = res ?? socket?._httpMessage

@@ -76,7 +76,7 @@ export function warnIfNoEngine(deps: CliDeps, flags: EngineFlags): void {
 /** `skein down` needs the socket to remove the kept containers. */
 export async function rememberEngine(deps: CliDeps, flags: EngineFlags, dir: string): Promise<void> {
   const socket = flags.docker ?? deps.findEngine?.()
-  if (typeof socket === 'string') await (await import('../../peer/offline/down.js')).noteEngine(dir, socket)
+  if (typeof socket === 'string') await (await import('../../peer/offline/down.js')).recordEngine(dir, socket)
 }
 
 /** Otherwise the mistake would first show in a failover. */

@@ -68,7 +68,7 @@ export function podTemplateOf(parts: Parts, app: App, restartPolicy?: string, ow
     ]),
     ...probesOf(draft, app),
   }
-  noteNestedFiles(draft, owner, allVolumes, container.volumeMounts)
+  reportNestedFiles(draft, owner, allVolumes, container.volumeMounts)
   const template = {
     metadata: {
       labels: { ...draft.labels(app.name), ...beside },
@@ -91,7 +91,7 @@ export function podTemplateOf(parts: Parts, app: App, restartPolicy?: string, ow
 }
 
 /** Within the folder of a ConfigMap or a Secret, the kubelet makes every mount point a directory. */
-function noteNestedFiles(draft: Draft, app: App, volumes: readonly Volume[], mounts: readonly VolumeMount[] = []): void {
+function reportNestedFiles(draft: Draft, app: App, volumes: readonly Volume[], mounts: readonly VolumeMount[] = []): void {
   const projected = mounts.filter(({ name }) => volumes.some((each) => each.name === name && (each.configMap ?? each.secret)))
   for (const { mountPath: file } of projected.filter(({ subPath }) => subPath)) {
     const folder = projected.find(({ mountPath }) => file.startsWith(posix.join(mountPath, '/')))?.mountPath

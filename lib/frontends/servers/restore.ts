@@ -2,7 +2,7 @@
 import { systemClock } from '../../base/system.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'
 import { backupRunInfoOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
-import { differenceOf, type RunHead, type RunRequest, runNoteFile } from '../../peer/offline/run-note.js'
+import { differenceOf, type RunHead, type RunRequest, restoreMarkerFile } from '../../peer/offline/restore-marker.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { RestoreVolumesOptions } from '../../protocol/contract/data/rebuild.js'
@@ -58,11 +58,12 @@ export async function openFounding(o: RestoreServersOptions, servers: readonly S
 
 async function earlierRun(servers: readonly Server[], asked: RunRequest): Promise<string | undefined> {
   const members = servers.filter(({ info }) => info.identity?.cluster)
-  const read = ({ shell, info }: Server) => shell.run('cat "$1" 2>/dev/null || true', { args: [`${info.dir}/${runNoteFile}`] })
+  const read = ({ shell, info }: Server) =>
+    shell.run('cat "$1" 2>/dev/null || true', { args: [`${info.dir}/${restoreMarkerFile}`] })
   const [text] = (await Promise.all(members.map(read))).filter(Boolean)
-  const note = text === undefined ? undefined : (JSON.parse(text) as RunRequest)
-  const difference = note && differenceOf(note, asked)
-  if (members[0] === undefined || (note !== undefined && difference === undefined)) return note?.run
+  const marker = text === undefined ? undefined : (JSON.parse(text) as RunRequest)
+  const difference = marker && differenceOf(marker, asked)
+  if (members[0] === undefined || (marker !== undefined && difference === undefined)) return marker?.run
   const { target, dir, identity } = members[0].info
   const message = `${dir} belongs to the cluster ${identity?.cluster}${difference ? `, which was restored ${difference}` : ''}; restore onto other servers, or empty this one with skein server rm --purge`
   throw serverError(target, 'other-cluster', message)

@@ -1,4 +1,4 @@
-/** What each verb of a script does to the cluster. An action that is impossible leaves a note with the reason. */
+/** What each verb of a script does to the cluster. An action that is impossible leaves an annotation with the reason. */
 import { below } from '../../base/random.js'
 import type { LabCluster } from './cluster.js'
 import { type Marks, namesOf } from './explain.js'
@@ -37,17 +37,17 @@ const handlers: Record<ScriptVerb, Handler> = {
   }),
   read: onRunning('receives a read from a client', read),
   snapshot: onRunning('is told to take a snapshot', (server, cluster) =>
-    cluster.note(
+    cluster.annotate(
       `S${server.id} ${server.compact() ? 'replaces its applied entries with a snapshot' : 'has nothing to compact'}.`,
       '§7',
     ),
   ),
   transfer: onServer('is chosen as the next leader', ({ id }, cluster) => {
-    if (cluster.leader === undefined) cluster.note('There is no leader that could hand over.')
+    if (cluster.leader === undefined) cluster.annotate('There is no leader that could hand over.')
     else cluster.drive(cluster.leader, (node) => node.transferLeader(id))
   }),
   add(cluster) {
-    if (cluster.servers.size >= serversMax) cluster.note(`The lab holds at most ${serversMax} servers.`)
+    if (cluster.servers.size >= serversMax) cluster.annotate(`The lab holds at most ${serversMax} servers.`)
     else changeMembers(cluster, 'l', () => cluster.addServer())
   },
   promote: onServer('is proposed as a voter', ({ id }, cluster) => changeMembers(cluster, 'v', () => id)),
@@ -56,36 +56,36 @@ const handlers: Record<ScriptVerb, Handler> = {
     const pending = view?.log.slice(view.applied.length).map(({ removes }) => removes)
     const mayOverlap = cluster.settings.off.includes('one-change')
     const remaining = view?.conf.voters.filter((voter) => voter !== id && !(mayOverlap && pending?.includes(voter)))
-    if (remaining !== undefined && remaining.length < serversMin) cluster.note(`The lab keeps at least ${serversMin} voters.`)
+    if (remaining !== undefined && remaining.length < serversMin) cluster.annotate(`The lab keeps at least ${serversMin} voters.`)
     else changeMembers(cluster, 'r', () => id)
   }),
   cut(cluster, a, b) {
     cluster.network.cut(a, b)
-    cluster.note(`The line between S${a} and S${b} is cut.`)
+    cluster.annotate(`The line between S${a} and S${b} is cut.`)
   },
   block(cluster, from, to) {
     cluster.network.block(from, to)
-    cluster.note(`Messages from S${from} to S${to} are now lost.`)
+    cluster.annotate(`Messages from S${from} to S${to} are now lost.`)
   },
   mend(cluster, a, b) {
     cluster.network.mend(a, b)
-    cluster.note(`The line between S${a} and S${b} works again.`)
+    cluster.annotate(`The line between S${a} and S${b} works again.`)
   },
   split(cluster, ...group) {
     const others = [...cluster.servers.keys()].filter((id) => !group.includes(id))
     for (const a of group) for (const b of others) cluster.network.cut(a, b)
-    cluster.note(`A partition separates ${namesOf(group)} from the others.`)
+    cluster.annotate(`A partition separates ${namesOf(group)} from the others.`)
   },
   heal(cluster) {
     cluster.network.heal()
-    cluster.note('All lines work again.')
+    cluster.annotate('All lines work again.')
   },
   drop: onFlight('dropped', (flight, cluster) => cluster.endFlight(flight, 'lost')),
   delay: onFlight(`delayed by ${delayMs} ms`, (flight, { network, nowMs }) => network.delay(flight, nowMs)),
   double: onFlight('doubled', ({ message }, { network, nowMs }) => network.send(message, nowMs)),
   hold(cluster) {
     cluster.areTimersHeld = true
-    cluster.note('Election timers are held: a server times out only when told to.')
+    cluster.annotate('Election timers are held: a server times out only when told to.')
   },
   release(cluster) {
     cluster.areTimersHeld = false
@@ -94,7 +94,7 @@ const handlers: Record<ScriptVerb, Handler> = {
       node.raft.electionElapsed = 0
       node.setRandomizedElectionTimeout(electionTick + below(node.raft.options.random, electionTick))
     }
-    cluster.note('Election timers run again.')
+    cluster.annotate('Election timers run again.')
   },
 }
 
@@ -110,22 +110,22 @@ function read(server: Server, cluster: LabCluster): void {
   const request = cluster.client.send(server.id, 'read')
   const who = `S${server.id}`
   if (raft.lead === 0) {
-    cluster.note(`${who} cannot serve the read: it knows no leader.`, 'thesis §6.2')
+    cluster.annotate(`${who} cannot serve the read: it knows no leader.`, 'thesis §6.2')
     cluster.client.fail(request, 'refused')
-  } else if (raft.lead !== server.id) cluster.note(`${who} holds the read and asks S${raft.lead} for its commit index.`, '§8')
+  } else if (raft.lead !== server.id) cluster.annotate(`${who} holds the read and asks S${raft.lead} for its commit index.`, '§8')
   else if (!raft.committedInCurrentTerm())
-    cluster.note(`${who} holds the read until an entry of its own term is committed.`, '§8')
+    cluster.annotate(`${who} holds the read until an entry of its own term is committed.`, '§8')
   else if (!cluster.settings.off.includes('quorum-read'))
-    cluster.note(`${who} holds the read and waits for a majority to confirm that it still leads.`, '§8', { isKey: true })
+    cluster.annotate(`${who} holds the read and waits for a majority to confirm that it still leads.`, '§8', { isKey: true })
   cluster.drive(server, (node) => node.readIndex(encoder.encode(`${request.id}`)))
 }
 
 function onServer(label: string, act: (server: Server, cluster: LabCluster) => void, marks?: Marks): Handler {
   return (cluster, id) => {
     const server = cluster.servers.get(id)
-    if (server === undefined) cluster.note(`There is no server S${id}.`)
+    if (server === undefined) cluster.annotate(`There is no server S${id}.`)
     else {
-      cluster.note(`S${id} ${label}.`, undefined, marks)
+      cluster.annotate(`S${id} ${label}.`, undefined, marks)
       act(server, cluster)
     }
   }
@@ -134,14 +134,14 @@ function onServer(label: string, act: (server: Server, cluster: LabCluster) => v
 function onRunning(label: string, act: (server: Server, cluster: LabCluster) => void): Handler {
   return (cluster, id) => {
     if (cluster.servers.get(id)?.power === 'up') onServer(label, act)(cluster, id)
-    else cluster.note(`S${id} is not running.`)
+    else cluster.annotate(`S${id} is not running.`)
   }
 }
 
 function onFlight(label: string, act: (flight: Flight, cluster: LabCluster) => void): Handler {
   return (cluster, id) => {
     const flight = cluster.network.flights.get(id)
-    cluster.note(`Message ${id} is ${flight === undefined ? 'not under way' : label}.`)
+    cluster.annotate(`Message ${id} is ${flight === undefined ? 'not under way' : label}.`)
     if (flight !== undefined) act(flight, cluster)
   }
 }
@@ -149,17 +149,21 @@ function onFlight(label: string, act: (flight: Flight, cluster: LabCluster) => v
 function changeMembers(cluster: LabCluster, type: 'l' | 'v' | 'r', member: () => number): void {
   const { leader } = cluster
   if (leader === undefined) {
-    cluster.note('A change of members needs a leader.', 'thesis §4.1')
+    cluster.annotate('A change of members needs a leader.', 'thesis §4.1')
     return
   }
   if (leader.node.raft.pendingConfIndex > leader.node.raft.log.applied) {
     if (!cluster.settings.off.includes('one-change')) {
-      cluster.note(`S${leader.id} allows one change of members at a time, and an earlier one may be pending.`, 'thesis §4.1', {
-        isKey: true,
-      })
+      cluster.annotate(
+        `S${leader.id} allows one change of members at a time, and an earlier one may be pending.`,
+        'thesis §4.1',
+        {
+          isKey: true,
+        },
+      )
       return
     }
-    cluster.note(`S${leader.id} starts a change of members without waiting for the previous one.`, 'thesis §4.1', {
+    cluster.annotate(`S${leader.id} starts a change of members without waiting for the previous one.`, 'thesis §4.1', {
       breach: 'one-change',
     })
   }

@@ -8,7 +8,7 @@ import { type Flight, Network } from './network.js'
 import { type Property, Safety } from './safety.js'
 import { commonLength, isWrite, Server, type ServerView } from './server.js'
 
-export interface Note extends Marks {
+export interface Annotation extends Marks {
   readonly atMs: number
   readonly text: string
   /** As in an `Explanation`. Actions of the user have none. */
@@ -32,8 +32,8 @@ export class LabCluster {
   readonly violations: Violation[] = []
   /** The servers that have deleted a client's write from their log. */
   readonly deleters = new Set<number>()
-  readonly notes: Note[] = []
-  /** The times at which a message arrived or a note was made, ascending. Stepping stops at these times. */
+  readonly annotations: Annotation[] = []
+  /** The times at which a message arrived or an annotation was made, ascending. Stepping stops at these times. */
   readonly eventTimes = [0]
   readonly random: Random
   readonly settings: Settings
@@ -76,8 +76,8 @@ export class LabCluster {
       for (const message of server.drain(this.nowMs)) this.network.send(message, this.nowMs)
       const now = server.view()
       this.safety.observe(was, now)
-      for (const explanation of explain({ was, now, received, reply, off: this.settings.off })) this.note(...explanation)
-      for (const explanation of this.client.observe(was, now, server.confirmedReads.splice(0))) this.note(...explanation)
+      for (const explanation of explain({ was, now, received, reply, off: this.settings.off })) this.annotate(...explanation)
+      for (const explanation of this.client.observe(was, now, server.confirmedReads.splice(0))) this.annotate(...explanation)
       this.#recordViolations()
       if (now.log !== was.log && was.log.slice(commonLength(was.log, now.log)).some(isWrite)) this.deleters.add(now.id)
       if (now.conf !== was.conf) this.#retireRemoved(now)
@@ -94,8 +94,8 @@ export class LabCluster {
     if (message.type === 'MsgSnap') this.servers.get(message.from)?.node.reportSnapshot(message.to, outcome === 'delivered')
   }
 
-  note(text: string, section?: string, marks?: Marks): void {
-    this.notes.push({ atMs: this.nowMs, text, section, isKey: section === undefined, ...marks })
+  annotate(text: string, section?: string, marks?: Marks): void {
+    this.annotations.push({ atMs: this.nowMs, text, section, isKey: section === undefined, ...marks })
     this.#markEvent()
   }
 
@@ -126,11 +126,11 @@ export class LabCluster {
     if (this.violations.length === this.safety.broken.size) return
     for (const [property, how] of [...this.safety.broken].slice(this.violations.length)) {
       // A read changes no state, so an unconfirmed read can break only the property of reads.
-      const isCause = ({ breach }: Note) =>
+      const isCause = ({ breach }: Annotation) =>
         breach !== undefined && (breach !== 'quorum-read' || property === 'Linearizable Reads')
-      const latest = this.notes.findLast(isCause)
+      const latest = this.annotations.findLast(isCause)
       // Once a breach of a rule has broken one property, the next property breaks for the same cause.
-      const earlier = this.notes.find(
+      const earlier = this.annotations.find(
         ({ breach, text }) => breach === latest?.breach && this.violations.some(({ cause }) => cause === text),
       )
       this.violations.push({ atMs: this.nowMs, property, how, cause: (earlier ?? latest)?.text })
@@ -145,20 +145,20 @@ export class LabCluster {
       if (this.servers.size === 1) return
       this.servers.delete(id)
       this.client.abandon(id)
-      this.note(`The removal of S${id} is committed, so S${id} is switched off.`, 'thesis §4.1')
+      this.annotate(`The removal of S${id} is committed, so S${id} is switched off.`, 'thesis §4.1')
     }
   }
 
   #handleRejection(server: Server, error: unknown): void {
     if (isRaftError(error, 'ERR_STEP_PEER_NOT_FOUND'))
-      this.note(`S${server.id} ignores a reply from a non-member.`, 'thesis §4.1')
+      this.annotate(`S${server.id} ignores a reply from a non-member.`, 'thesis §4.1')
     else if (isRaftError(error, 'ERR_PROPOSAL_DROPPED'))
-      this.note(`S${server.id} refuses the proposal (${error.reason}).`, 'thesis §6.2')
+      this.annotate(`S${server.id} refuses the proposal (${error.reason}).`, 'thesis §6.2')
     else if (error instanceof SkeinBug || error instanceof RaftError) {
       // An erased disk or a rule that is off breaks Raft's assumptions. A real peer stops in the same way when it notices.
       server.crash()
       this.client.abandon(server.id)
-      this.note(`S${server.id} stops itself, because a check of the core failed: ${error.message}.`, 'thesis §3.8', {
+      this.annotate(`S${server.id} stops itself, because a check of the core failed: ${error.message}.`, 'thesis §3.8', {
         isKey: true,
         departure: 'stopping',
       })

@@ -1,5 +1,5 @@
 /** The key moments of a run, at which the presenting mode pauses, and their captions. */
-import type { LabCluster, Note, Violation } from './cluster.js'
+import type { Annotation, LabCluster, Violation } from './cluster.js'
 import { departures } from './departures.js'
 import type { Lesson, Telling } from './lessons.js'
 import { formatLink, type Link, parseLink } from './link.js'
@@ -11,8 +11,8 @@ export interface Moment {
   readonly violation?: Violation
 }
 
-/** More notes of one instant would not fit the caption. */
-const notesMax = 3
+/** More annotations of one instant would not fit the caption. */
+const annotationsMax = 3
 
 /** The telling whose run the link plays. Undefined once the user has changed the run, because the captions would then be false. */
 export function tellingOf(lesson: Lesson, link: Link): Telling | undefined {
@@ -20,9 +20,9 @@ export function tellingOf(lesson: Lesson, link: Link): Telling | undefined {
   return [lesson, lesson.contrast].find((telling) => telling && runOf(parseLink(telling.link)) === runOf(link))
 }
 
-/** The latest key moment up to now. A violation always is one. Without captions of a lesson, the run's own notes serve. */
-export function latestMoment({ nowMs, notes, violations }: LabCluster, telling: Telling | undefined): Moment | undefined {
-  const told = telling?.moments.length ? toldMoment(telling, nowMs) : notedMoment(notes)
+/** The latest key moment up to now. A violation always is one. Without captions of a lesson, the run's own annotations serve. */
+export function latestMoment({ nowMs, annotations, violations }: LabCluster, telling: Telling | undefined): Moment | undefined {
+  const told = telling?.moments.length ? toldMoment(telling, nowMs) : annotatedMoment(annotations)
   const violation = violations.find(({ atMs }) => atMs === violations.at(-1)!.atMs)
   if (violation === undefined || violation.atMs < (told?.atMs ?? 0)) return told
   return { atMs: violation.atMs, caption: reasonOf(violation), violation }
@@ -33,11 +33,11 @@ export function reasonOf({ how, cause }: Violation): string {
 }
 
 /** The latest departure from the thesis since the previous moment. Repeated stale messages would drown the others, so they are left out. */
-export function departureSince(notes: readonly Note[], sinceMs: number): string | undefined {
-  const note = notes.findLast(({ departure }) => departure !== undefined && departure !== 'staleTerm')
-  if (note === undefined || note.atMs <= sinceMs) return undefined
+export function departureSince(annotations: readonly Annotation[], sinceMs: number): string | undefined {
+  const annotation = annotations.findLast(({ departure }) => departure !== undefined && departure !== 'staleTerm')
+  if (annotation === undefined || annotation.atMs <= sinceMs) return undefined
   // No caption mentions that a server has stopped itself, so the remark would seem to be about the lesson's rule.
-  return note.departure === 'stopping' ? `${note.text} ${departures.stopping}` : departures[note.departure!]
+  return annotation.departure === 'stopping' ? `${annotation.text} ${departures.stopping}` : departures[annotation.departure!]
 }
 
 function toldMoment({ moments }: Telling, nowMs: number): Moment | undefined {
@@ -45,10 +45,10 @@ function toldMoment({ moments }: Telling, nowMs: number): Moment | undefined {
   return moment && { atMs: moment[0], caption: moment[1] }
 }
 
-function notedMoment(notes: readonly Note[]): Moment | undefined {
-  const isKey = (note: Note) => note.isKey === true || note.breach !== undefined
-  const atMs = notes.findLast(isKey)?.atMs
+function annotatedMoment(annotations: readonly Annotation[]): Moment | undefined {
+  const isKey = (annotation: Annotation) => annotation.isKey === true || annotation.breach !== undefined
+  const atMs = annotations.findLast(isKey)?.atMs
   if (atMs === undefined) return undefined
-  const texts = notes.flatMap((note) => (note.atMs === atMs && isKey(note) ? [note.text] : []))
-  return { atMs, caption: texts.slice(-notesMax).join(' ') }
+  const texts = annotations.flatMap((annotation) => (annotation.atMs === atMs && isKey(annotation) ? [annotation.text] : []))
+  return { atMs, caption: texts.slice(-annotationsMax).join(' ') }
 }

@@ -4,15 +4,15 @@
  */
 
 export const copyPrefix = 'skein-copy-'
-export const noteSuffix = '.note'
-export const noteLabel = 'skein.copy'
+export const metadataSuffix = '.note'
+export const metadataLabel = 'skein.copy'
 
 export function copyVolumeOf(id: string): string {
   return copyPrefix + id
 }
 
-export function noteVolumeOf(id: string): string {
-  return copyVolumeOf(id) + noteSuffix
+export function metadataVolumeOf(id: string): string {
+  return copyVolumeOf(id) + metadataSuffix
 }
 
 export function holdsCopy(volume: string): boolean {

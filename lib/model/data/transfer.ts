@@ -139,7 +139,7 @@ export interface Spare extends NodeRef, InNamespace, SnapshotCosts {
   readonly isScheduled?: boolean
   /** Of a `copy`: retention neither deletes nor counts it. From level 8. */
   readonly isPinned?: boolean
-  /** Of a `copy`: the cluster knows it only from the note on its node. */
+  /** Of a `copy`: the cluster knows it only from the metadata on its node. */
   readonly isFound?: boolean
   /** An upload that has not arrived completely. */
   readonly isOpen?: boolean

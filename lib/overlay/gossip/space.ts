@@ -358,14 +358,14 @@ export class Space {
   #respond(from: string, message: GossipMessage): readonly GossipMessage[] {
     switch (message.type) {
       case 'fingerprint':
-        this.#noteEarlyAsker(from)
+        this.#recordEarlyAsker(from)
         return this.#comparison.onFingerprint(from, message.hash)
       case 'buckets':
-        this.#noteEarlyAsker(from)
+        this.#recordEarlyAsker(from)
         return this.#comparison.onBuckets(from, message.hashes)
       case 'digest': {
-        if (message.range.of === 'all') this.#noteEarlyAsker(from)
-        this.#noteClaims(from, message.owners)
+        if (message.range.of === 'all') this.#recordEarlyAsker(from)
+        this.#recordClaims(from, message.owners)
         const responses = this.#comparison.onDigest(from, message)
         const own = message.answer === 'wants-answer' ? message.owners.find(({ owner }) => owner === this.#self) : undefined
         if (own !== undefined) this.#meetOwnPast(from, own)
@@ -376,7 +376,7 @@ export class Space {
     }
   }
 
-  #noteClaims(from: string, owners: readonly OwnerSummary[]): void {
+  #recordClaims(from: string, owners: readonly OwnerSummary[]): void {
     if (this.#rights.part !== 'holder' || !this.#readers.has(from)) return
     for (const { owner, epoch, max } of owners) {
       const isKnown = this.#holdings.get(owner) !== undefined
@@ -385,7 +385,7 @@ export class Space {
     }
   }
 
-  #noteEarlyAsker(from: string): void {
+  #recordEarlyAsker(from: string): void {
     if (this.#rights.part !== 'holder' || this.#readers.has(from) || this.#partners.includes(from)) return
     this.#earlyAskers.add(from)
     for (const first of this.#earlyAskers) {

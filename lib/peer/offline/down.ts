@@ -6,11 +6,11 @@ import { SkeinError } from '../../base/errors.js'
 import { keptProxiesOf } from '../../runtime/ingress/index.js'
 import { removeRoutesOf } from '../../runtime/routed/index.js'
 import { readIdentity, type StateDir, stateDirAt } from '../directory/state-dir.js'
-import { withDownNote } from '../stopping/down-note.js'
+import { withDownMarker } from '../stopping/down-marker.js'
 
 export interface DownOptions {
   readonly dir: string
-  /** The engine's socket. Default: the socket that `noteEngine` has recorded, or else `usualSocket`. */
+  /** The engine's socket. Default: the socket that `recordEngine` has recorded, or else `usualSocket`. */
   readonly socket: string | undefined
   readonly usualSocket: string | undefined
   readonly signal: AbortSignal
@@ -25,7 +25,7 @@ export interface Down {
 const engineFile = (dir: string): string => join(stateDirAt(dir).tasks, 'engine')
 
 /** Never rejects, because the socket can also be named later. */
-export async function noteEngine(dir: string, socket: string): Promise<void> {
+export async function recordEngine(dir: string, socket: string): Promise<void> {
   const absolute = socket.includes('://') ? socket : resolve(socket)
   await mkdir(stateDirAt(dir).tasks, { mode: 0o700 }).catch(() => undefined) // it exists
   await writeFile(engineFile(dir), absolute).catch(() => undefined)
@@ -79,7 +79,7 @@ async function stopPeer(
   const containers = engine === undefined ? [] : await listKept(node, engine, path).catch(() => [])
   const proxies = await keptProxiesOf(path)
   proxies.leave()
-  await withDownNote(dir, pid, async () => {
+  await withDownMarker(dir, pid, async () => {
     if ((await holderOf(dir)) === pid) process.kill(pid, 'SIGTERM')
     while ((await holderOf(dir)) === pid) await sleep(100, undefined, { signal })
   })

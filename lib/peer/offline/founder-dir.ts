@@ -11,13 +11,13 @@ import { releaseLevel } from '../../base/version.js'
 import { certificateFields, writeFirstLog } from '../../control/manager/index.js'
 import type { CopyPart, Founder } from '../../features/backup/index.js'
 import { KeyStore, keyFile, type StoredKeys, sealSecret } from '../../protocol/security/index.js'
-import { AppliedNote } from '../../protocol/store/applied-note.js'
+import { AppliedIndexMarker } from '../../protocol/store/applied-index.js'
 import type { Tables } from '../../protocol/store/index.js'
 import { ignoreInGit } from '../directory/git-ignore.js'
 import { forOwner } from '../directory/owner.js'
 import { openStateDir, type StoredIdentity, stateDirAt, unusable, writeIdentity } from '../directory/state-dir.js'
 import { planPeer } from '../joining/startup-plan.js'
-import { runNoteFile } from './run-note.js'
+import { restoreMarkerFile } from './restore-marker.js'
 
 export interface PlannedFounder extends Founder {
   readonly identity: StoredIdentity
@@ -58,7 +58,7 @@ export async function planFounder({ dir, name, nowMs, random }: FounderOptions):
 }
 
 /** Entries that hold no state, such as that of a freshly formatted volume, and what `rm dir/*` leaves behind. */
-const notOurs = new Set(['lost+found', '.gitignore', runNoteFile])
+const notOurs = new Set(['lost+found', '.gitignore', restoreMarkerFile])
 /** What `writeFounder` creates. */
 export const founderNames = [keyFile, 'raft', 'identity.json', 'db', 'blobs']
 
@@ -104,9 +104,9 @@ async function writeFiles(
     })
     const tables = tablesOf()
     await writeFirstLog(tables, { dir: dir.raft, raftId: node.raftId, sealing: { cluster, dataKey } })
-    const note = await AppliedNote.open(storage, systemClock)
-    note.reached(tables.version)
-    await note.close()
+    const marker = await AppliedIndexMarker.open(storage, systemClock)
+    marker.reached(tables.version)
+    await marker.close()
     await writeIdentity(dir, identity)
     await ignoreInGit(path)
     isDone = true

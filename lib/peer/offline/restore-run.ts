@@ -12,9 +12,9 @@ import { forOwner } from '../directory/owner.js'
 import { openStateDir, readIdentity, stateDirAt } from '../directory/state-dir.js'
 import { founderNames, rejectRunning, rejectUsedDir } from './founder-dir.js'
 import { checkedFounder, foundFrom, type RestoredCluster, type RestoreRunOptions } from './restore.js'
-import { differenceOf, type RunFounding, type RunRequest, runNoteFile } from './run-note.js'
+import { differenceOf, type RunFounding, type RunRequest, restoreMarkerFile } from './restore-marker.js'
 
-interface RunNote extends RunRequest {
+interface RestoreMarker extends RunRequest {
   /** The id of the new cluster. Absent until the directory is complete. */
   readonly cluster?: string
 }
@@ -41,15 +41,18 @@ export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCl
 /** Call `isFounded` first. @param state The run's backup of the state. */
 export async function foundFromRun(state: AsyncIterable<Uint8Array>, founding: RunFounding): Promise<RestoredCluster> {
   const { dir, name, url, key, facts, skipCompletedJobs } = founding
-  const [file, note] = [join(dir, runNoteFile), { url, run: facts.run, isRehearsal: facts.isRehearsal, skipCompletedJobs }]
+  const [file, marker] = [
+    join(dir, restoreMarkerFile),
+    { url, run: facts.run, isRehearsal: facts.isRehearsal, skipCompletedJobs },
+  ]
   await openStateDir(dir)
-  await forOwner(dir, () => writeWhole(file, JSON.stringify(note)))
+  await forOwner(dir, () => writeWhole(file, JSON.stringify(marker)))
   const founder = { dir, name, keyOf: async () => key, run: facts, skipCompletedJobs }
   const restored = await foundFrom(state, `the backup ${facts.run}`, founder).catch(async (error: unknown) => {
     await rm(file, { force: true })
     throw error
   })
-  await forOwner(dir, () => writeWhole(file, JSON.stringify({ ...note, cluster: restored.cluster })))
+  await forOwner(dir, () => writeWhole(file, JSON.stringify({ ...marker, cluster: restored.cluster })))
   return restored
 }
 
@@ -58,18 +61,18 @@ export async function foundFromRun(state: AsyncIterable<Uint8Array>, founding: R
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the directory holds anything else
  */
 export async function isFounded(dir: string, asked: RunRequest): Promise<boolean> {
-  // A note that cannot be read proves nothing, so the directory then has to be empty.
-  const note = await readFile(join(dir, runNoteFile), 'utf8')
-    .then((text) => JSON.parse(text) as RunNote)
+  // A marker that cannot be read proves nothing, so the directory then has to be empty.
+  const marker = await readFile(join(dir, restoreMarkerFile), 'utf8')
+    .then((text) => JSON.parse(text) as RestoreMarker)
     .catch(() => undefined)
-  const identity = note && (await readIdentity(stateDirAt(dir)))
-  if (note !== undefined && identity !== undefined && identity.cluster === (note.cluster ?? identity.cluster)) {
-    const difference = differenceOf(note, asked)
+  const identity = marker && (await readIdentity(stateDirAt(dir)))
+  if (marker !== undefined && identity !== undefined && identity.cluster === (marker.cluster ?? identity.cluster)) {
+    const difference = differenceOf(marker, asked)
     if (difference === undefined) return true
     const message = `dir ${dir}: its cluster was restored ${difference}; start it without --restore, or restore into a new directory. Nothing in it was changed`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'directory is not empty', reason: 'not-empty' })
   }
-  if (note !== undefined && note.cluster === undefined) {
+  if (marker !== undefined && marker.cluster === undefined) {
     await rejectRunning(dir)
     for (const name of founderNames) await rm(join(dir, name), { recursive: true, force: true })
   }

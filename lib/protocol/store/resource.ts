@@ -13,7 +13,13 @@ export interface RowOf<Kind, Key, Item> {
 }
 
 /** Adds an event to the command that is being applied. */
-export type Note = (kind: EventKind, action: string, name: string, detail?: string, more?: Pick<EventFacts, 'shortage'>) => void
+export type EmitEvent = (
+  kind: EventKind,
+  action: string,
+  name: string,
+  detail?: string,
+  more?: Pick<EventFacts, 'shortage'>,
+) => void
 
 export interface KindOfRow<Key, Item, IsWatched = boolean> {
   /** Stands for the kind on disk, and orders a snapshot. A new kind takes the next free number. */
@@ -31,7 +37,7 @@ export interface KindOfRow<Key, Item, IsWatched = boolean> {
   /** Nobody asks for one change of each row, so a draft keeps every write. That saves hashing the keys. */
   readonly keepsEveryWrite?: true
   /** Derives events from a change. All replicas must derive the same events: other rules or messages need a new level. */
-  readonly events?: NoInfer<(was: Item | undefined, now: Item | undefined, note: Note) => void>
+  readonly events?: NoInfer<(was: Item | undefined, now: Item | undefined, emit: EmitEvent) => void>
 }
 
 export function kindOfRow<Key extends string | number, Item, const IsWatched extends boolean = false>(
@@ -42,9 +48,9 @@ export function kindOfRow<Key extends string | number, Item, const IsWatched ext
 
 /** The events of a record that users create, change and remove by name. */
 export function eventsOfNamed(kind: EventKind) {
-  return (was: { readonly name: string } | undefined, now: typeof was, note: Note): void => {
-    if (now !== undefined) note(kind, was === undefined ? 'created' : 'updated', now.name)
-    else if (was !== undefined) note(kind, 'removed', was.name)
+  return (was: { readonly name: string } | undefined, now: typeof was, emit: EmitEvent): void => {
+    if (now !== undefined) emit(kind, was === undefined ? 'created' : 'updated', now.name)
+    else if (was !== undefined) emit(kind, 'removed', was.name)
   }
 }
 

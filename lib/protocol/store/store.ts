@@ -12,7 +12,7 @@ import type { Outcome } from '../../model/command.js'
 import { upgradedDetail } from '../../model/legacy-text/errors.js'
 import { levelOf } from '../../model/level.js'
 import { type AuditFacts, auditLevel } from '../../model/tenants/audit.js'
-import { AppliedNote } from './applied-note.js'
+import { AppliedIndexMarker } from './applied-index.js'
 import { type Applied, applyCommand } from './apply.js'
 import { type Op, operationOf } from './command.js'
 import { decodeEntry, encodeCommand, encodePutRun } from './command-codec.js'
@@ -79,7 +79,7 @@ export class Store implements AsyncDisposable {
   readonly #clock: Clock
   readonly #random: Random
   readonly #propose: Propose
-  readonly #note: AppliedNote | undefined
+  readonly #appliedMarker: AppliedIndexMarker | undefined
   readonly #watchers: Watchers
   readonly #listeners = new Set<ChangeListener>()
   readonly #writeListeners = new Set<{ readonly kinds: readonly RowKind[]; readonly listener: () => void; writes: number }>()
@@ -95,16 +95,16 @@ export class Store implements AsyncDisposable {
    */
   static async open(options: StoreOptions): Promise<Store> {
     const { storage, clock } = options
-    return new Store(options, storage && (await AppliedNote.open(storage, clock)))
+    return new Store(options, storage && (await AppliedIndexMarker.open(storage, clock)))
   }
 
-  private constructor({ propose = onlyFollows, clock, random }: StoreOptions, note: AppliedNote | undefined) {
+  private constructor({ propose = onlyFollows, clock, random }: StoreOptions, appliedMarker: AppliedIndexMarker | undefined) {
     this.time = new LeaderTime(clock)
     this.#clock = clock
     this.#random = random
     this.#propose = propose
     this.#watchers = new Watchers(clock, this.#tables.version)
-    this.#note = note
+    this.#appliedMarker = appliedMarker
   }
 
   /** Raft index of the last applied entry. */
@@ -114,12 +114,12 @@ export class Store implements AsyncDisposable {
 
   /** An index that was applied before this process started. A log that ends before this index has lost entries. */
   get reachedIndex(): number {
-    return this.#note?.foundIndex ?? 0
+    return this.#appliedMarker?.foundIndex ?? 0
   }
 
   /** Resolves to undefined after `close`, or to the error of a failed storage write. Never rejects. */
   get ended(): Promise<unknown> {
-    return this.#note?.ended ?? this.#closed.promise
+    return this.#appliedMarker?.ended ?? this.#closed.promise
   }
 
   /** A live view of the tables. Reads are consistent only until the next await; call this again afterwards. */
@@ -173,7 +173,7 @@ export class Store implements AsyncDisposable {
     this.#tables.version = Math.max(this.#tables.version, index)
     const changes = this.#unpublished
     this.#unpublished = []
-    this.#note?.reached(this.#tables.version)
+    this.#appliedMarker?.reached(this.#tables.version)
     this.#publish(changes)
     for (const each of this.#writeListeners) {
       const was = each.writes
@@ -202,7 +202,7 @@ export class Store implements AsyncDisposable {
     this.#run = undefined
     this.time.restore(tables)
     this.#unpublished = []
-    this.#note?.reached(index)
+    this.#appliedMarker?.reached(index)
     this.#watchers.reset(index)
     for (const listener of this.#listeners) listener([], index)
     for (const each of this.#writeListeners) {
@@ -294,7 +294,7 @@ export class Store implements AsyncDisposable {
     this.#watchers.close()
     this.#listeners.clear()
     this.#writeListeners.clear()
-    await this.#note?.close()
+    await this.#appliedMarker?.close()
     this.#closed.resolve(undefined)
   }
 

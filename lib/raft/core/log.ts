@@ -176,7 +176,7 @@ export class RaftLog {
     return this.#options.applyUnstable ? this.committed : Math.min(this.committed, this.unstable.offset - 1)
   }
 
-  /** Notes that entries up to `index`, `sizeBytes` of them new, were handed out to be applied. */
+  /** Records that entries up to `index`, `sizeBytes` of them new, were handed out to be applied. */
   acceptApplying(index: number, sizeBytes: number): void {
     assert(index <= this.committed, 'only committed entries are applied')
     this.applying = index

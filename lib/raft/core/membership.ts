@@ -235,7 +235,7 @@ export class Tracker implements Acknowledged {
     this.#votes.clear()
   }
 
-  /** Notes a vote; the first one of each voter counts. */
+  /** Records a vote; the first one of each voter counts. */
   recordVote(id: RaftId, vote: 'granted' | 'rejected'): void {
     if (!this.#votes.has(id)) this.#votes.set(id, vote === 'granted')
   }

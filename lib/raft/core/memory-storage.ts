@@ -93,7 +93,7 @@ export class MemoryStorage implements Storage {
     this.#entries = new EntryPages(snapshot.index + 1)
   }
 
-  /** Notes a snapshot this peer took of itself; the entries stay until `compact`. @throws {RaftError} ERR_SNAP_OUT_OF_DATE, ERR_UNAVAILABLE */
+  /** Records a snapshot this peer took of itself; the entries stay until `compact`. @throws {RaftError} ERR_SNAP_OUT_OF_DATE, ERR_UNAVAILABLE */
   setSnapshot(snapshot: Snapshot): void {
     if (snapshot.index <= this.#snapshot.index) throw ErrSnapOutOfDate
     if (snapshot.index > this.lastIndex()) throw ErrUnavailable

@@ -142,7 +142,7 @@ export class Progress {
     this.becomeProbe()
   }
 
-  /** Notes an append message of `count` entries just sent. */
+  /** Records an append message of `count` entries just sent. */
   sentEntries(count: number, sizeBytes: number): void {
     assert(this.state !== 'StateSnapshot', 'nothing is appended while a snapshot is under way')
     if (this.state === 'StateProbe') {

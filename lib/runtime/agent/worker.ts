@@ -461,8 +461,8 @@ export class Worker {
         if (task.spec.ready) this.#options.db.write({ put: [{ task: runner.task, report: runner.report }] }).catch(() => {})
       },
       record: (report) => {
-        this.#noteMeasurable(runner)
-        noteServing(runner)
+        this.#recordMeasurable(runner)
+        recordServing(runner)
         if (this.#options.disk?.isStalled) runner.unit?.setDiskStalled?.(true)
         return this.#record(runner, report)
       },
@@ -472,7 +472,7 @@ export class Worker {
     })
     this.#kept.delete(task.id)
     this.#runners.set(task.id, runner)
-    this.#noteMeasurable(runner)
+    this.#recordMeasurable(runner)
     if (!isTerminal(report.state)) this.#reserve(task, 1)
     if (task.spec.selfFenceAfterMs !== undefined) this.#fenced.set(task.id, runner)
     this.#saw(runner)
@@ -480,7 +480,7 @@ export class Worker {
     void this.#guarded(runner.run())
   }
 
-  #noteMeasurable(runner: TaskRunner): void {
+  #recordMeasurable(runner: TaskRunner): void {
     if (runner.unit?.usage === undefined) return
     if (isTerminal(runner.report.state)) this.#measurable.delete(runner)
     else this.#measurable.add(runner)
@@ -549,7 +549,7 @@ export class Worker {
 
   #saw(runner: TaskRunner): void {
     const { task, report } = runner
-    noteServing(runner)
+    recordServing(runner)
     this.#options.witness?.saw(task, report)
   }
 
@@ -563,6 +563,6 @@ export class Worker {
   }
 }
 
-function noteServing({ unit, report, isStopping }: TaskRunner): void {
+function recordServing({ unit, report, isStopping }: TaskRunner): void {
   unit?.setServing?.(report.state === 'running' && !isStopping && !isFailing(report))
 }

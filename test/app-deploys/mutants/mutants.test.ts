@@ -30,7 +30,7 @@ const mutants: Record<string, Mutation & { readonly fails: RegExp; readonly prog
   },
   'dead voters outlast a promotion': {
     file: `${members}/voter-keeper`,
-    returns: ['#notePromotion', 'undefined'],
+    returns: ['#recordPromotion', 'undefined'],
     fails: /Rolling.*expected ok/,
   },
   'founders do not wait for their probes': {

@@ -7,13 +7,13 @@ const empty = featureList({} as FeatureDeps, {})
 
 t.test('a list that lacks a handler, a hook or an ending does not compile', async (t) => {
   const { 'kv.put': handler, ...handlers } = features.handlers
-  const { dataNote: hook, ...offers } = features.offers
+  const { dataHint: hook, ...offers } = features.offers
   const { queue: ending, ...endings } = features.endings
   const accept = (list: CompleteFeatures) => list
   accept({ ...features, handlers: { ...handlers, 'kv.put': handler } })
   // @ts-expect-error kv.put has no handler
   accept({ ...features, handlers })
-  // @ts-expect-error no feature offers dataNote
+  // @ts-expect-error no feature offers dataHint
   accept({ ...features, offers })
   // @ts-expect-error the topic queue has no ending
   accept({ ...features, endings })

@@ -13,8 +13,8 @@ interface Line {
 /** skein gives each node 30 s for a search. After a full disk, Docker 20.10 needs that time for a torn log file. */
 const timeout = ['--timeout', '40s']
 
-/** Notes the app's newest greeting. Resolves with the check for after the step. A release without search owes nothing. */
-export async function noteLine(operator: Operator): Promise<() => Promise<void>> {
+/** Records the app's newest greeting. Resolves with the check for after the step. A release without search owes nothing. */
+export async function recordLine(operator: Operator): Promise<() => Promise<void>> {
   const search = async (...flags: readonly string[]) =>
     (await operator.read<{ items: Line[] }>('service', 'logs', `shop_${operator.shop.names.app}`, ...timeout, '--grep', ...flags))
       ?.items

@@ -8,7 +8,7 @@ import type { Site } from './site.js'
 /** A volume or a directory. A namesake that is made later is another object. */
 export interface Data {
   readonly id: number
-  /** The cluster whose task created the volume. Release 0.4.0 notes none. */
+  /** The cluster whose task created the volume. Release 0.4.0 records none. */
   readonly cluster: string | undefined
   isEmpty: boolean
   /** Stands for the content. A container changes it when it starts and when it ends, and a copy has the same. */

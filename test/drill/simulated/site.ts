@@ -57,7 +57,7 @@ export abstract class Site {
     this.time = new Time(seed)
     this.pace = pace
     this.network = new Network(this.time)
-    this.network.observe(() => this.#noteFaults())
+    this.network.observe(() => this.#recordFaults())
     this.hosts = hostNames.map((name) => new Host(this, name))
   }
 
@@ -93,7 +93,7 @@ export abstract class Site {
     return this.time.nowMs - this.#wholeSinceMs < ms
   }
 
-  #noteFaults(): void {
+  #recordFaults(): void {
     const isWhole = hostNames.every((name) => !this.network.isCut(name) && this.network.dial(name, name) === 'accepting')
     this.#wholeSinceMs = isWhole ? Math.min(this.#wholeSinceMs, this.time.nowMs) : Number.POSITIVE_INFINITY
   }

@@ -12,9 +12,9 @@ import { canonicalImage, parseImage, parseRegistry, readImage } from '../../../l
 import {
   isForeign,
   KeepList,
+  markerTagOf,
   markOf,
   namesToDelete,
-  noteOf,
   variantName,
 } from '../../../lib/runtime/drivers/docker/images/image-marks.js'
 import { PullProgress } from '../../../lib/runtime/drivers/docker/images/image-pull.js'
@@ -115,7 +115,7 @@ t.test('an image is kept for its id, its digest under any name, a variant, or it
   t.equal(reason('other', variantName('ours', `docker.io/library/a@${digest}`, 'linux/386')), 'digest')
   t.equal(reason('other', variantName('ours', `b@${digest}`, 'linux/386'), 'a:1'), undefined)
   t.equal(reason('other', 'built:latest'), 'tag')
-  t.ok(isForeign({ Id: 'id', RepoTags: ['mine:1', noteOf('ours', 'held', 'id')] }), 'a hold leaves an image the user’s')
+  t.ok(isForeign({ Id: 'id', RepoTags: ['mine:1', markerTagOf('ours', 'held', 'id')] }), 'a hold leaves an image the user’s')
 })
 
 t.test("seconds of unpacking in containerd's store are progress, but no bytes", async (t) => {

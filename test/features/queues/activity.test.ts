@@ -2,7 +2,7 @@
 import { tracingChannel } from 'node:diagnostics_channel'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
-import { NoteBoard } from '../../../lib/features/queues/activity/note-board.js'
+import { ActivityStore } from '../../../lib/features/queues/activity/activity-store.js'
 import type { Job, Queue } from '../../../lib/features/queues/index.js'
 import { keyIn } from '../../../lib/model/apps/lease.js'
 import type { JobRecord } from '../../../lib/model/apps/queue.js'
@@ -134,7 +134,7 @@ t.test('a reader that falls behind is told of the gap, and a stop ends its loop'
 })
 
 t.test('the namespace with the most notes loses its oldest', async (t) => {
-  const board = new NoteBoard()
+  const board = new ActivityStore()
   const jobOf = (namespace: string, id: number) =>
     ({ queue: keyIn(namespace, 'q'), id: `${id}`, tries: { attempt: 1 } }) as JobRecord
   const note = { id: '', turn: '', updates: 0, lines: ['x'.repeat(16_000)], logged: 1 }

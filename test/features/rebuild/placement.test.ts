@@ -4,7 +4,7 @@ import t from 'tap'
 import { waitsFor } from '../../../lib/control/orchestrator/waiting.js'
 import { savedBindings } from '../../../lib/features/backup/leader/plan.js'
 import { type Archive, type Machine, planRebuild } from '../../../lib/features/rebuild/placement.js'
-import { homesNote } from '../../../lib/features/volumes/transfers/homes-note.js'
+import { ownerNodesHint } from '../../../lib/features/volumes/transfers/data-hints.js'
 import { lostBinding } from '../../../lib/model/data/rebuild.js'
 import { overlaps } from '../../../lib/model/data/transfer.js'
 import { sourceOf } from '../../../lib/model/data/volume.js'
@@ -176,7 +176,7 @@ t.test('no task gets a node before its data, even if a node has the old name', a
   t.strictSame(running(), ['web'])
   const [task] = cluster.tasks('db0000000000')
   t.match(task && waitsFor(cluster.tables, task, () => 0, 0), /waits for its directory \/d to return from the backup/)
-  t.match(task && homesNote(cluster.tables, task, ''), /^; the command with --restore brings the data/)
+  t.match(task && ownerNodesHint(cluster.tables, task, ''), /^; the command with --restore brings the data/)
   arrive('va', 'h1')
   t.strictSame(running(), ['everywhere', 'web'])
   arrive('/d@db.1', 'h1')

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { planSpace } from '../../../lib/control/orchestrator/volumes/snapshot-space.js'
 import { unsavedData } from '../../../lib/features/backup/leader/status.js'
-import { copyNote } from '../../../lib/features/volumes/transfers/homes-note.js'
+import { restoreHint } from '../../../lib/features/volumes/transfers/data-hints.js'
 import { finishLocal, lackBeforeCopy } from '../../../lib/features/volumes/transfers/local-snapshots.js'
 import { leavingSpace, makeSpace } from '../../../lib/features/volumes/transfers/snapshot-costs.js'
 import { checksumOf } from '../../../lib/model/data/known-backups.js'
@@ -93,13 +93,13 @@ t.test('a task whose node is lost is told of a backup, unless a snapshot is newe
   const task = cluster.tasks(db)[0] as Task
   const node = (id: string) => (id === task.node ? { ...tables.node(id), state: 'down' } : tables.node(id))
   const view = new Proxy(tables, { get: (target, key) => (key === 'node' ? node : Reflect.get(target, key)) })
-  const note = () => copyNote(view, task, cluster.nowMs)
+  const hint = () => restoreHint(view, task, cluster.nowMs)
   backUp('first', ['rows'])
-  t.match(note(), /^; an off-site backup .*restore rows --from URL --run first/)
+  t.match(hint(), /^; an off-site backup .*restore rows --from URL --run first/)
   snapshot('snap')
-  t.match(note(), /the newest snapshot .* without the later changes$/)
+  t.match(hint(), /the newest snapshot .* without the later changes$/)
   backUp('second', ['rows'])
-  t.match(note(), /the newest snapshot .* a newer off-site backup .*--run second/)
+  t.match(hint(), /the newest snapshot .* a newer off-site backup .*--run second/)
 })
 
 t.test("an image's VOLUME is a problem while backups are taken, until a volume covers it", async (t) => {

@@ -2,8 +2,8 @@ import t from 'tap'
 import type { Engines } from '../../../lib/control/manager/engines/engines.js'
 import { hasLostItsSlot } from '../../../lib/features/volumes/slots/volume-use.js'
 import { chooseCopies } from '../../../lib/features/volumes/transfers/adopt.js'
+import { ownerNodesHint } from '../../../lib/features/volumes/transfers/data-hints.js'
 import { imageVolumeWarning } from '../../../lib/features/volumes/transfers/foresee.js'
-import { homesNote } from '../../../lib/features/volumes/transfers/homes-note.js'
 import { rebindOps } from '../../../lib/features/volumes/transfers/rebind.js'
 import { reserveOps } from '../../../lib/features/volumes/transfers/reserve.js'
 import { type DataQuestion, judgeData } from '../../../lib/features/volumes/transfers/verdict.js'
@@ -136,12 +136,15 @@ t.test('binding elsewhere is refused under a running task, and moves a waiting o
   t.throws(() => rebindOps(cluster.tables, bind), /db.1 runs with the volume data .*stop db/)
   cluster.apply({ op: 'node.update', id: home, availability: 'drain' })
   cluster.settleWithin(10_000)
-  t.match(homesNote(cluster.tables, cluster.tasks(db).at(-1) as Task, ''), /`skein node activate n\d`, or .*volume move data`$/)
+  t.match(
+    ownerNodesHint(cluster.tables, cluster.tasks(db).at(-1) as Task, ''),
+    /`skein node activate n\d`, or .*volume move data`$/,
+  )
   cluster.apply({ op: 'node.update', id: home, availability: 'active' })
   cluster.nodeState(home, 'down')
   cluster.settleWithin(10_000)
   t.match(
-    homesNote(cluster.tables, cluster.tasks(db).at(-1) as Task, ''),
+    ownerNodesHint(cluster.tables, cluster.tasks(db).at(-1) as Task, ''),
     /bring n\d back, or .*volume bind data NODE`, with --empty/,
   )
   cluster.apply(...rebindOps(cluster.tables, bind))

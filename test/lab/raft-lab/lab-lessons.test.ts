@@ -10,7 +10,8 @@ import { Timeline } from '../../../lib/lab/raft-lab/timeline.js'
 /** A lesson at a given time, by default its end. Lists have one item for each server. */
 function play(number: number, change: Partial<Link> = {}) {
   const { link, endMs } = lessons[number]!
-  const { servers, notes, safety, client, violations } = new Timeline({ ...parseLink(link), atMs: endMs, ...change }).cluster
+  const { servers, annotations, safety, client, violations } = new Timeline({ ...parseLink(link), atMs: endMs, ...change })
+    .cluster
   const views = [...servers.values()].map((server) => server.view())
   const writes = (list: 'log' | 'applied') =>
     views.map((view) => view[list].flatMap(({ text }) => (text.startsWith('x') ? [text] : [])).join())
@@ -19,7 +20,7 @@ function play(number: number, change: Partial<Link> = {}) {
     stored: writes('log'),
     applied: writes('applied'),
     leaders: views.filter(({ role }) => role === 'leader').map(({ id, term }) => `S${id} in ${term}`),
-    notes: notes.map(({ text, section }) => `${text} ${section}`).join('\n'),
+    notes: annotations.map(({ text, section }) => `${text} ${section}`).join('\n'),
     requests: client.requests.map(({ write = 'read', server, answer }) => `${write} at S${server}: ${answer}`),
     violations,
     broken: [...safety.broken.keys()],
@@ -200,9 +201,10 @@ t.test('every lesson is in docs/guides/lab.md, and only the fifth breaks a prope
 t.test(
   'every violation of Figure 8 has the commit of S1 as its cause, and the remark on stopping names its server',
   async (t) => {
-    const { violations, notes } = new Timeline({ ...parseLink(lessons[10]!.link), off: ['current-term'], atMs: 5_000 }).cluster
+    const { violations, annotations } = new Timeline({ ...parseLink(lessons[10]!.link), off: ['current-term'], atMs: 5_000 })
+      .cluster
     t.ok(violations.length > 1)
     for (const { cause } of violations) t.match(cause, /^S1 commits entry 2/)
-    t.match(departureSince(notes, 0), /^S2 stops itself.* The thesis has no such check/)
+    t.match(departureSince(annotations, 0), /^S2 stops itself.* The thesis has no such check/)
   },
 )

@@ -6,7 +6,7 @@ import { Safety } from '../../../lib/lab/raft-lab/safety.js'
 import { Timeline } from '../../../lib/lab/raft-lab/timeline.js'
 
 const open = (fragment: string) => new Timeline(parseLink(fragment))
-const storyOf = ({ cluster }: Timeline) => cluster.notes.map(({ atMs, text }) => `${atMs} ${text}`).join('\n')
+const storyOf = ({ cluster }: Timeline) => cluster.annotations.map(({ atMs, text }) => `${atMs} ${text}`).join('\n')
 const elected = 'servers=3&script=0:timeout:1'
 
 /** Plays 100 random actions. */

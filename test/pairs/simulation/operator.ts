@@ -1,4 +1,4 @@
-/** Gives commands through the public client, notes them in the ledger, and shows their ends to the judges. */
+/** Gives commands through the public client, records them in the ledger, and shows their ends to the judges. */
 import { isSkeinError, SkeinError } from '../../../lib/base/errors.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Doubt } from '../judges/evidence.js'
@@ -123,7 +123,7 @@ export class Operator {
     })
   }
 
-  /** Notes that a command has stated a count, and so has named the further slots for removal. */
+  /** Records that a command has stated a count, and so has named the further slots for removal. */
   limitsSlots({ desired, spec, stopped }: Service, count: number): void {
     const stated = stopped && typeof spec.mode === 'object' ? (spec.mode.replicas ?? desired) : desired
     this.#sim.ledger.slotsToRemove += Math.max(0, (spec.autoscale === undefined ? stated : replicasMax) - count)

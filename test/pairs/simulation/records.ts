@@ -75,13 +75,13 @@ export class Records {
       if (isFinalPhase(phase)) continue
       this.transferringAtMs = nowMs
       if (kind !== 'copy') this.movingAtMs = nowMs
-      for (const { nodeName } of [from, to]) this.#note(names.volume, nodeName)
+      for (const { nodeName } of [from, to]) this.#record(names.volume, nodeName)
     }
     for (const { id, namespace, spec } of view.services())
       this.#serviceNames.set(id, namespace === undefined ? spec.name : `${namespace}/${spec.name}`)
     for (const { service, node = '', observed } of view.tasks()) {
       const [name, host] = [this.#serviceNames.get(service), view.node(node)?.name]
-      if (name && host && !isTerminal(observed)) this.#note(name, host)
+      if (name && host && !isTerminal(observed)) this.#record(name, host)
     }
     this.#followSlots(view)
     this.#followStops(view)
@@ -108,7 +108,7 @@ export class Records {
     this.#running = running
   }
 
-  #note(name: string, host: string): void {
+  #record(name: string, host: string): void {
     this.#seen.set(`${name} ${host}`, { name, host, atMs: this.#sim.time.nowMs })
   }
 

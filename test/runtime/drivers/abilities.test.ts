@@ -123,11 +123,11 @@ t.test('a stack file gives its image to a driver that declares images', async (t
 
 t.test('testDriver fails a driver that declares more than it does', async (t) => {
   const failed: string[] = []
-  const note = (isFine: unknown, message = ''): unknown => isFine || failed.push(message.split(':')[0] ?? '')
+  const record = (isFine: unknown, message = ''): unknown => isFine || failed.push(message.split(':')[0] ?? '')
   const spy: SuiteTest = {
     test: async (name, body) => name.includes('declares') && (await body(spy)),
-    equal: (found, wanted, message?: string) => note(found === wanted, message),
-    ok: (found, message?: string) => note(found, message),
+    equal: (found, wanted, message?: string) => record(found === wanted, message),
+    ok: (found, message?: string) => record(found, message),
   }
   const driver = inlineDriver({
     functions: {

@@ -3,7 +3,7 @@ import { idleMsOf } from '../../../lib/runtime/ingress/proxy/idle.js'
 
 t.test('a direct connection keeps only its own service awake', async (t) => {
   const used = new Set<string>()
-  const sleepers = { noteUse: (id: string) => void used.add(id), idleMs: (id: string) => (used.has(id) ? 0 : 9_000) }
+  const sleepers = { recordUse: (id: string) => void used.add(id), idleMs: (id: string) => (used.has(id) ? 0 : 9_000) }
   const all = new Map(['db', 'wiki'].map((service) => [`${service}.1.1`, { service }]))
   const direct = {
     directActivityOf: async (task: string) => (task === 'db.1.1' ? { silentMs: 60_000, exchangeMs: 0 } : undefined),

@@ -27,7 +27,7 @@ function serviceOf(key: string, more: object) {
   }
 }
 
-/** A routed service without volumes. It notes only its first start, because `up` restarts it for an edited secret. */
+/** A routed service without volumes. It records only its first start, because `up` restarts it for an edited secret. */
 const site = {
   image: `${registry}/base`,
   command: ['sh', '-c', 'trap exit TERM; [ -f /own-host ] || hostname >/own-host; httpd -f -p 8080 & wait'],

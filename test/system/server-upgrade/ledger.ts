@@ -1,4 +1,4 @@
-/** A stack in Compose mode on h1. PostgreSQL keeps its data in the image's VOLUME, and a client notes the outcome of each insert. */
+/** A stack in Compose mode on h1. PostgreSQL keeps its data in the image's VOLUME, and a client records the outcome of each insert. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { packImage, postgresImage } from '../../support/databases.js'

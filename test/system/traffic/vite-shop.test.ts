@@ -22,11 +22,11 @@ interface Load {
 
 async function load(page: Page, url: string): Promise<Load> {
   const failures: string[] = []
-  const note = (response: Response): void => {
+  const record = (response: Response): void => {
     if (!response.ok())
       failures.push(`${response.status()} ${new URL(response.url()).pathname} from ${response.headers()['x-version']}`)
   }
-  page.on('response', note)
+  page.on('response', record)
   try {
     await page.goto(url)
     if (failures.length === 0) await page.waitForFunction('document.title !== ""')
@@ -34,7 +34,7 @@ async function load(page: Page, url: string): Promise<Load> {
   } catch (error) {
     return { title: '', failures: [...failures, String(error)] }
   } finally {
-    page.off('response', note)
+    page.off('response', record)
   }
 }
 

@@ -39,7 +39,7 @@ export class ServiceOutcomes {
     return this.#services.has(name)
   }
 
-  /** Notes a service as a write has returned it. */
+  /** Records a service as a write has returned it. */
   add(service: Service): void {
     this.#services.set(service.name, service)
     this.#outcomes.delete(service.name)

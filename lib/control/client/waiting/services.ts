@@ -12,7 +12,7 @@ import { warnOfLocalSnapshots } from './local-snapshots.js'
 import { awaitRoutes } from './routes.js'
 import { ServiceOutcomes } from './service-outcomes.js'
 import { awaitStops } from './stops.js'
-import { noteUnreachableNames } from './unreachable-names.js'
+import { reportUnreachableNames } from './unreachable-names.js'
 
 export async function waitForServices(
   deps: ClientDeps,
@@ -41,7 +41,7 @@ export async function waitForServices(
     if (after === 'nothing') await outcomes.wait(goalOf)
     else {
       // A failed remark must neither replace the error that it may explain, nor fail a finished change.
-      await outcomes.wait(goalOf).finally(() => noteUnreachableNames(flow, changed).catch(() => undefined))
+      await outcomes.wait(goalOf).finally(() => reportUnreachableNames(flow, changed).catch(() => undefined))
       if (after !== 'scale') await awaitRoutes(flow, outcomes.services, after === 'restart' ? 'tasks' : 'routes')
       await warnOfLocalSnapshots(flow, outcomes.services).catch(() => undefined)
       await warnOfKeptFiles(flow, outcomes.services).catch(() => undefined)

@@ -12,7 +12,7 @@ interface Placed {
 }
 
 /** Reports which containers will not find a service of their networks, because their node cannot serve names. */
-export async function noteUnreachableNames(flow: Workflow, services: readonly Service[]): Promise<void> {
+export async function reportUnreachableNames(flow: Workflow, services: readonly Service[]): Promise<void> {
   const containers = services.filter(({ spec }) => hasOwnAddress(spec.task) && spec.task.networks !== undefined)
   if (!services.some(({ spec }) => hasOwnAddress(spec.task))) return
   const { nodes, tasks } = flow.cluster

@@ -31,17 +31,17 @@ export function ensureHandler(
     const view = deps.store.view()
     const service = view.serviceByName(spec.name, context.namespace)
     const plan = planEnsure(spec, service, service === undefined ? [] : earlierSpecs(view, service))
-    const noted: Op[] =
+    const ensuredOps: Op[] =
       plan.type === 'leave'
         ? []
         : [{ op: 'service.ensured', name: spec.name, ensured: plan.ensured, ...inNamespace(context.namespace) }]
     if (plan.type !== 'write') {
-      if (noted.length > 0 && !restrictedTo) await submit(noted, context)
+      if (ensuredOps.length > 0 && !restrictedTo) await submit(ensuredOps, context)
       const record = service as ServiceRecord
       return withWarnings(presentService(view, record), plan.type === 'leave' ? ignoredSpecWarnings(spec, record) : [])
     }
     if (restrictedTo) throw notConfirmed(spec.name, service, restrictedTo)
-    const writes = writesOver((ops, its) => submit([...ops, ...noted], its))
+    const writes = writesOver((ops, its) => submit([...ops, ...ensuredOps], its))
     if (service === undefined) return await writes['services.create']({ spec: plan.spec }, context)
     return await writes['services.replace']({ ref: service.id, spec: plan.spec, version: service.version }, context)
   }

@@ -243,7 +243,7 @@ function explainTask(view: View, record: TaskRecord, deps: ControlDeps, principa
   const where = task.nodeName === undefined ? '' : ` on ${task.nodeName}`
   const desired = task.desired === 'running' ? '' : ` (desired: ${task.desired})`
   const reason = deps.waitsFor(record) ?? (taskText(task) || 'no reason recorded')
-  const volumes = deps.features().offers.dataNote(record, reason)
+  const volumes = deps.features().offers.dataHint(record, reason)
   const turn = record.observed === 'pending' ? deps.turn(record) : undefined
   const line = turn === undefined ? '' : `; ${describeTurn(turn, homeOf(principal) === undefined)}`
   const stop = view.service(record.service)?.stopped

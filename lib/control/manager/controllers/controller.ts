@@ -112,11 +112,11 @@ export class ControllerLoop implements Controller {
     if (this.signal.aborted || this.#jobs.has(key)) return
     const ended = (): void => {
       this.#jobs.delete(key)
-      if (this.#retried.has(key) && this.#round === undefined) this.#noteSuccess()
+      if (this.#retried.has(key) && this.#round === undefined) this.#recordSuccess()
     }
     const failed = (error: unknown): void => {
       this.#jobs.delete(key)
-      this.wake(this.#noteError(error, key))
+      this.wake(this.#recordError(error, key))
     }
     const run = async (): Promise<unknown> => await work()
     this.#jobs.set(key, run().then(ended, failed))
@@ -128,7 +128,7 @@ export class ControllerLoop implements Controller {
       try {
         if (typeof wakeOn === 'function' ? wakeOn(change) : wakeOn.includes(change.kind)) isWanted = true
       } catch (error) {
-        this.wake(this.#noteError(error, this))
+        this.wake(this.#recordError(error, this))
       }
     }
     if (isWanted) this.wake()
@@ -175,13 +175,13 @@ export class ControllerLoop implements Controller {
   }
 
   readonly #roundEnded = (next: Next): void => {
-    this.#noteSuccess()
+    this.#recordSuccess()
     this.#plan(next)
   }
 
   /** Changes do not shorten the pause of a repeating fault, because the failing round itself may cause them. */
   readonly #roundFailed = (error: unknown): void => {
-    const pauseMs = this.#noteError(error, this)
+    const pauseMs = this.#recordError(error, this)
     this.#plan(this.health.isRepeating ? { restMs: pauseMs } : { againMs: pauseMs })
   }
 
@@ -194,12 +194,12 @@ export class ControllerLoop implements Controller {
     this.#runIfDue()
   }
 
-  #noteSuccess(): void {
+  #recordSuccess(): void {
     if (this.#failed.size === 0 && ![...this.#retried].some((key) => this.#jobs.has(key))) this.health.succeeded()
   }
 
   /** Returns the pause before the next attempt. */
-  #noteError(error: unknown, key: unknown): number {
+  #recordError(error: unknown, key: unknown): number {
     this.#failed.add(key)
     if (!this.signal.aborted) this.health.failed(error)
     return this.health.pauseMs(this.#spec.retryMs ?? 1_000)

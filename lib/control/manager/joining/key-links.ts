@@ -88,7 +88,7 @@ export class KeyLinks implements KeyDesk {
       return rejection
     }
     this.#cancelChecks ??= this.#deps.clock.every(checkIntervalMs, () => this.#check())
-    this.#noteUse(fingerprint)
+    this.#recordUse(fingerprint)
     void this.#report()
     return undefined
   }
@@ -116,13 +116,13 @@ export class KeyLinks implements KeyDesk {
   #check(): void {
     for (const link of this.#deps.pool.linksOfRole('key')) {
       const rejection = this.rejection(link.identity.key)
-      if (rejection === undefined) this.#noteUse(link.identity.key)
+      if (rejection === undefined) this.#recordUse(link.identity.key)
       else link.close(closeReasons[rejection.detail.reason])
     }
     void this.#report()
   }
 
-  #noteUse(fingerprint: string): void {
+  #recordUse(fingerprint: string): void {
     const [id, hourMs] = [idOfKey(fingerprint), hourOf(this.#deps.clock.wallMs())]
     if (this.#reported.hourMs !== hourMs) this.#reported = { hourMs, ids: new Set() }
     if (this.#reported.ids.has(id) || this.#deps.view().accessKey(id)?.usedAtMs === hourMs) return

@@ -74,7 +74,7 @@ export class VoterController {
     if (isFixed || records.length < 2) return undefined
     const status = raft.status()
     const health = this.#health.update({ ...status, self: status.id, heardAtMs: (id) => raft.heardAtMs(id) }, clock.now())
-    this.#notePromotion(records, status)
+    this.#recordPromotion(records, status)
     const isSingle = store.view().cluster?.expect === 1
     const managers = this.#attendees(records, health, status)
     const absent = new Set(managers.filter((each) => each.isStopping || !each.isResponsive).map(({ raftId }) => raftId))
@@ -98,7 +98,7 @@ export class VoterController {
     )
   }
 
-  #notePromotion(records: readonly ManagerRecord[], { conf, commitIndex }: ReturnType<RaftRunner['status']>): void {
+  #recordPromotion(records: readonly ManagerRecord[], { conf, commitIndex }: ReturnType<RaftRunner['status']>): void {
     const { clock, store } = this.#deps
     // The previous leader may have promoted a recent manager without finishing the demotions.
     const isOld = ({ createdAtMs }: ManagerRecord): boolean => store.time.now() - createdAtMs > this.#options.deadMs

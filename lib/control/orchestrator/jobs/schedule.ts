@@ -42,8 +42,8 @@ export function scheduleStep(view: View, job: Service, run: Run | undefined, ins
   if (!hasRecords && busyUntilMs === Number.POSITIVE_INFINITY) return nothing
   const [servedMs, updatedMs] = [servedUntilMs(job, instant, hasRecords), onWallClock(updatedAtMs, instant)]
   // One event stands for all times of a suspension.
-  const isNoted = serviceReasonOf(job.skipped?.why)?.code === 'schedule-suspended'
-  if (schedule.suspended && isNoted && servedMs > updatedMs) return nothing
+  const isRecorded = serviceReasonOf(job.skipped?.why)?.code === 'schedule-suspended'
+  if (schedule.suspended && isRecorded && servedMs > updatedMs) return nothing
   let fromMs = nextTime(schedule, Math.max(hasRecords ? updatedMs : busyUntilMs, servedMs))
   // A time that has had its run under a wrong clock gets no second one.
   while (fromMs !== undefined && runs.some(({ scheduledForMs }) => scheduledForMs === fromMs)) fromMs = nextTime(schedule, fromMs)

@@ -62,7 +62,7 @@ export function* canariesOf(
     const broken = isStopped(context) ? [] : chosen.filter((slotState) => isBroken(context, canary, slotState))
     return { slots, begun: [], takenOver: new Set(broken.map(({ slot }) => slot.number)), stopped: [], surplus: [] }
   }
-  for (const [number, tasks] of bySlot) tally.noteCrash({ number, tasks })
+  for (const [number, tasks] of bySlot) tally.recordCrash({ number, tasks })
   const kept = new Set(slots.flatMap(({ task }) => (task === undefined || tally.isOverdue(task) ? [] : [task])))
   const present = new Set(slotStates.map(({ slot }) => slot.number))
   const others = [...bySlot.values()].flat().filter((task) => !kept.has(task))

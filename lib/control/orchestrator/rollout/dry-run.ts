@@ -282,7 +282,7 @@ class Stage {
 
   *#carryOut(ops: readonly Op[], log: StepLog): Generator<void> {
     yield
-    for (const chunk of chunksOf(ops)) yield log.note(this.#apply(chunk))
+    for (const chunk of chunksOf(ops)) yield log.record(this.#apply(chunk))
   }
 
   /** The caller has judged the end state of all specs. The steps towards it may exceed the quotas. */

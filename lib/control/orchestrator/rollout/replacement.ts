@@ -101,7 +101,7 @@ function interruptedTasks(context: RolloutContext, tally: Tally, { isFull }: { r
   const paced = inOrderOfGoing(context.standings, due).slice(0, stopsAllowed(policy, tally))
   const verdict = judgeStops(context.standings, paced, 'replace')
   const { going: tasks, spared } = verdict
-  tally.noteSpared(verdict)
+  tally.recordSpared(verdict)
   tally.serving -= tasks.length
   // A spared task must not hold up the replacement of the broken tasks for which it stands in.
   tally.doubled -= tasks.length + spared.length

@@ -42,7 +42,7 @@ export function surveyOf(context: RolloutContext): { readonly resting: Resting; 
   const [slowest] = witnesses.toSorted((a, b) => reports.reportedUntilMs(a) - reports.reportedUntilMs(b))
   const knownUntilMs = slowest === undefined ? nowMs : Math.min(nowMs, reports.reportedUntilMs(slowest))
   const recentFromMs = knownUntilMs - Math.max(policy.monitorMs, policy.delayMs)
-  const note = (sinceMs: number, count: number): void => {
+  const record = (sinceMs: number, count: number): void => {
     if (sinceMs > recentFromMs) resting.recent.set(sinceMs, (resting.recent.get(sinceMs) ?? 0) + count)
   }
   for (const { shares, steadySince } of taskCounts.cohorts.values()) {
@@ -61,9 +61,9 @@ export function surveyOf(context: RolloutContext): { readonly resting: Resting; 
       others.push(share)
     }
     if (others.length === shares.size || ![...steadySince.keys()].some((sinceMs) => sinceMs > recentFromMs)) continue
-    for (const [sinceMs, count] of steadySince) note(sinceMs, count)
+    for (const [sinceMs, count] of steadySince) record(sinceMs, count)
     for (const { steady } of others)
-      for (const slot of steady) note(steadyTaskOf(slotAt(view, service.id, slot).tasks)?.observedAtMs ?? 0, -1)
+      for (const slot of steady) record(steadyTaskOf(slotAt(view, service.id, slot).tasks)?.observedAtMs ?? 0, -1)
   }
   return { resting: { ...resting, witnesses, slowest }, restless: new Uint32Array(restless).sort() }
 }

@@ -38,10 +38,10 @@ export class StepLog {
     return this.#isCut && [...this.#entries.values()].every(({ from, to }) => from !== undefined && to !== undefined)
   }
 
-  note(changes: readonly Change[]): void {
+  record(changes: readonly Change[]): void {
     for (const change of changes) {
       if (change.kind === 'task' && change.type === 'set' && change.object.service === this.#service)
-        this.#noteTask(change.was, change.object)
+        this.#recordTask(change.was, change.object)
     }
     this.#leastRunning = Math.min(this.#leastRunning, this.#serving.size)
   }
@@ -66,7 +66,7 @@ export class StepLog {
     return { steps, isCut: this.#isCut, leastRunning: this.#leastRunning }
   }
 
-  #noteTask(was: Task | undefined, task: Task): void {
+  #recordTask(was: Task | undefined, task: Task): void {
     if (was === undefined || task.node === undefined) return
     const serves = [...this.#view.tasksOfSlot(task.service, task.slot)].some(isServing)
     this.#serving[serves ? 'add' : 'delete'](task.slot)

@@ -113,17 +113,17 @@ export class Tally implements Counts {
   add(slotState: SlotState): void {
     const { slot, occupancy, successor } = slotState
     this.total++
-    this.noteCrash(slot)
-    this.#noteDraining(slot)
+    this.recordCrash(slot)
+    this.#recordDraining(slot)
     const task = occupancy.state === 'filled' ? occupancy.task : undefined
-    if (task !== undefined && this.#rollout !== undefined) this.#noteStopping(slot, task)
+    if (task !== undefined && this.#rollout !== undefined) this.#recordStopping(slot, task)
     if (occupancy.state === 'ended') this.done += occupancy.verdict.kind === 'finished' ? 1 : 0
     else if (task === undefined || !isServing(task)) this.#addDown(slotState, task)
     else if (successor === undefined) this.#addServing({ slotState, task })
     else this.#addReplacement({ slotState, task }, successor)
   }
 
-  noteCrash(slot: Slot): void {
+  recordCrash(slot: Slot): void {
     const crash = this.#rollout && crashIn(this.#context, this.#rollout, slot)
     if (crash !== undefined) this.#fail(slot.number, crash)
   }
@@ -148,37 +148,37 @@ export class Tally implements Counts {
     return isUnreported
   }
 
-  /** Notes a task that holds the rollout up, if its state is unknown. That wait is not the version's fault, so it has no deadline. */
-  noteUnknown(task: Task): boolean {
+  /** Records a task that holds the rollout up, if its state is unknown. That wait is not the version's fault, so it has no deadline. */
+  recordUnknown(task: Task): boolean {
     const uncertainty = this.#context.standings.uncertaintyOf(task)
     if (uncertainty !== undefined) this.unobserved ??= waitText(this.#context.view, task, uncertainty)
     return uncertainty !== undefined
   }
 
-  /** Notes that a task may not make way for its successor. It may once an unknown task reports, or a rebooting host is back. */
-  noteSpared({ reason, awaited }: StopVerdict): void {
+  /** Records that a task may not make way for its successor. It may once an unknown task reports, or a rebooting host is back. */
+  recordSpared({ reason, awaited }: StopVerdict): void {
     this.stopBlocker = reason
-    if (reason === undefined || (awaited !== undefined && this.noteUnknown(awaited)) || this.#rebooting === undefined) return
+    if (reason === undefined || (awaited !== undefined && this.recordUnknown(awaited)) || this.#rebooting === undefined) return
     this.wakeAtMs = earlier(this.wakeAtMs, this.#context.standings.rebootEndMs(this.#rebooting))
     this.unobserved ??= `waits for ${nameOf(this.#context, this.#rebooting)}, whose host is rebooting`
   }
 
   #awaitsUnknown(task: Task): boolean {
-    const isUnknown = this.noteUnknown(task)
+    const isUnknown = this.recordUnknown(task)
     this.isMoving ||= isUnknown
     return isUnknown
   }
 
   /** Names an unknown task for whose end the slot's task waits. */
-  #noteStopping({ tasks }: Slot, task: Task): void {
+  #recordStopping({ tasks }: Slot, task: Task): void {
     const { view, nowMs } = this.#context
     // A wait for the other's capacity, or for its fence, has no time limit.
     const isHeldBack = view.taskCounts(task.service).pendingCount > 0 || task.desired === 'ready'
     for (const other of tasks.filter((each) => !isMeantToRun(each) && !isTerminal(each.observed)))
-      if (isHeldBack || nowMs < startsAtMs(view, [other], undefined, task.createdAtMs)) this.noteUnknown(other)
+      if (isHeldBack || nowMs < startsAtMs(view, [other], undefined, task.createdAtMs)) this.recordUnknown(other)
   }
 
-  #noteDraining({ tasks }: Slot): void {
+  #recordDraining({ tasks }: Slot): void {
     const { view } = this.#context
     for (const task of tasks)
       if (drainsOutsideSlot(view, task) && !mustLeave(view, task))
@@ -243,7 +243,7 @@ export class Tally implements Counts {
       if (versionFor(this.#context, slot) !== task.specVersion) this.idle.push(task)
       else if (this.#rollout !== undefined && !isHeld(this.#context)) {
         this.waitsUntil(attemptEndMs(this.#context, task))
-        this.noteUnknown(task)
+        this.recordUnknown(task)
         // The slot keeps its version until another has tried the new one, so it must not use up the budget for that trial.
         if (this.#findsNoNode(slotState, task) && this.#wasUnplacedAnyway(slotState)) {
           this.open++
@@ -302,7 +302,7 @@ export class Tally implements Counts {
     return this.waitsUntil(startsAtMs(view, others, undefined, others.some(isMeantToRun) ? nowMs : task.createdAtMs))
   }
 
-  /** Notes the failure of a task that has missed its deadline, or else the deadline. */
+  /** Records the failure of a task that has missed its deadline, or else the deadline. */
   isOverdue(task: Task): boolean {
     // The move of an old task says nothing about the canary.
     if (task.specVersion < (this.#context.canary?.fromVersion ?? 0)) return false

@@ -99,7 +99,7 @@ export class BlobController {
 
   #round({ view }: Round): void {
     const nowMs = this.#deps.store.time.now()
-    this.#noteGone()
+    this.#recordGone()
     const { ops, wanting, dueAtMs } = planBlobs(view, nowMs)
     if (ops.length > 0) this.#run(() => this.#submitPlan(ops), 'plan')
     this.#startCopies(wanting)
@@ -111,7 +111,7 @@ export class BlobController {
   }
 
   /** Records were collected, gave way to others, or went with their namespace. */
-  #noteGone(): void {
+  #recordGone(): void {
     const view = this.#deps.store.view()
     const gone = this.#blobs.filter(({ id, digest, namespace }) => view.blob(digest, namespace)?.id !== id)
     this.#blobs = [...view.blobs()]

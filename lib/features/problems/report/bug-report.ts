@@ -93,7 +93,7 @@ function newestFirst(a: { readonly updatedAt: Date }, b: { readonly updatedAt: D
   return b.updatedAt.getTime() - a.updatedAt.getTime()
 }
 
-/** Notes what the report lacks. */
+/** Records what the report lacks. */
 class Gaps {
   readonly missing: BugReport['missing'][number][] = []
 

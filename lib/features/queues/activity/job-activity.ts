@@ -2,17 +2,17 @@
 import type { Clock } from '../../../base/clock.js'
 import { packData, unpackData } from '../../../base/wire/app-data.js'
 import type { LabelledBacklog } from '../../../model/apps/backlog-pages.js'
-import { progressBytesMax } from '../../../model/apps/job-notes.js'
+import { progressBytesMax } from '../../../model/apps/job-activity.js'
 import { keyIn } from '../../../model/apps/lease.js'
 import type { JobRecord } from '../../../model/apps/queue.js'
 import { tenantsBacklogBytesMax } from '../../../model/apps/topic.js'
 import { namespaceRemoved } from '../../../model/tenants/namespace.js'
-import type { EventPage, EventPosition, JobNote, QueueEvent } from '../../../protocol/contract/apps/queues.js'
+import type { ActivityUpdate, EventPage, EventPosition, QueueEvent } from '../../../protocol/contract/apps/queues.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Backlogs } from '../../topics/handover.js'
+import { ActivityStore } from './activity-store.js'
 import { type ChannelLabel, EventFeeds, type RecordedEvent } from './event-feeds.js'
-import { NoteBoard } from './note-board.js'
 
 interface Write {
   readonly queue: string
@@ -30,7 +30,7 @@ interface ActivityLabel extends ChannelLabel {
 
 /** Follows the tables until it is closed. That is after its term, because commands still commit while leadership moves. */
 export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
-  readonly notes = new NoteBoard()
+  readonly updates = new ActivityStore()
   readonly events: EventFeeds
   readonly #view: () => View
   readonly #observed: View
@@ -76,7 +76,7 @@ export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
 
   /** Called during apply. A refused command restores the earlier records in reverse order. */
   #written(queue: string, id: string, job: JobRecord | undefined, was: JobRecord | undefined): void {
-    if (this.notes.isEmpty && !this.#isWanted(queue)) return
+    if (this.updates.isEmpty && !this.#isWanted(queue)) return
     if (this.#writes.length === 0) queueMicrotask(() => this.#flush())
     const [{ version }, last] = [this.#view(), this.#writes.at(-1)]
     if (last?.version === version && last.job === was && last.was === job) this.#writes.pop()
@@ -87,20 +87,21 @@ export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
   #flush(): void {
     for (const { queue, id, job, was, version } of this.#writes.splice(0)) {
       // A running job that is replaced keeps its row, and starts again from no attempts.
-      if (job === undefined || job.tries.attempt === 0) this.notes.forget(queue, id)
+      if (job === undefined || job.tries.attempt === 0) this.updates.forget(queue, id)
       if (this.#isWanted(queue)) for (const event of eventsOf(id, job, was)) this.#publish(queue, event, version)
     }
   }
 
-  /** Drops the notes of an attempt that no longer holds its job. */
-  take(queue: string, lease: string, notes: readonly JobNote[]): void {
+  /** Drops the updates of an attempt that no longer holds its job. */
+  take(queue: string, lease: string, updates: readonly ActivityUpdate[]): void {
     this.#flush()
-    for (const note of notes) {
-      const job = this.#view().queues.index(queue).get(note.id)
-      if (job?.state !== 'active' || job.hold?.lease !== lease || job.hold.turn !== note.turn) continue
+    for (const update of updates) {
+      const job = this.#view().queues.index(queue).get(update.id)
+      if (job?.state !== 'active' || job.hold?.lease !== lease || job.hold.turn !== update.turn) continue
       // Bytes that do not decode are refused here, before any reader can meet them.
-      const progress = unpackData(note.progress)
-      if (this.notes.write(job, note)) this.#publish(queue, { type: 'progress', id: job.id, progress }, Number.POSITIVE_INFINITY)
+      const progress = unpackData(update.progress)
+      if (this.updates.write(job, update))
+        this.#publish(queue, { type: 'progress', id: job.id, progress }, Number.POSITIVE_INFINITY)
     }
   }
 

@@ -148,10 +148,10 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     'queues.get': async ({ queue }, { namespace }) =>
       shown(store.view().queues.record(keyIn(namespace, queue)) ?? emptyQueue(queue, namespace)),
     'queues.jobs': async ({ queue, ...filter }, { namespace }) =>
-      pageOfJobs(store, keyIn(namespace, queue), filter, controller()?.activity.notes),
+      pageOfJobs(store, keyIn(namespace, queue), filter, controller()?.activity.updates),
     'queues.job': async ({ queue, id }, context) => {
       const job = indexOf(queue, context).get(id)
-      return job === undefined ? null : wholeJob(store, job, controller()?.activity.notes)
+      return job === undefined ? null : wholeJob(store, job, controller()?.activity.updates)
     },
     'queues.retry': (params, context) => sweep({ op: 'queue.retry', ...params, count: 0 }, ['dead'], context),
     'queues.purge': (params, context) => {

@@ -1,6 +1,6 @@
 /** Turns the records of queues and jobs into what users and workers receive. Pure. */
 
-import { listedProgressBytesMax, progressBytesMax } from '../../../model/apps/job-notes.js'
+import { listedProgressBytesMax, progressBytesMax } from '../../../model/apps/job-activity.js'
 import { nameKey } from '../../../model/apps/lease.js'
 import {
   asBytes,
@@ -26,7 +26,7 @@ import type {
 } from '../../../protocol/contract/apps/queues.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { View } from '../../../protocol/store/view.js'
-import type { NoteBoard } from '../activity/note-board.js'
+import type { ActivityStore } from '../activity/activity-store.js'
 
 type Source = Pick<Store, 'view' | 'time'>
 
@@ -50,18 +50,18 @@ export function presentQueue(record: QueueRecord, view: View, nowMs: number, wor
   }
 }
 
-export function wholeJob(store: Source, job: JobRecord, notes: NoteBoard | undefined): QueueJob<Uint8Array, Uint8Array> {
+export function wholeJob(store: Source, job: JobRecord, activity: ActivityStore | undefined): QueueJob<Uint8Array, Uint8Array> {
   return {
     ...presentJob(store, job, withStacks(job.tries.errors)),
     data: asBytes(job.data),
     result: asBytes(job.result),
-    ...progressOf(job, notes, progressBytesMax),
-    logs: notes?.logsOf(job) ?? [],
+    ...progressOf(job, activity, progressBytesMax),
+    logs: activity?.logsOf(job) ?? [],
   }
 }
 
-function progressOf(job: JobRecord, notes: NoteBoard | undefined, bytesMax: number): { readonly progress?: Uint8Array } {
-  const progress = notes?.progressOf(job) ?? ''
+function progressOf(job: JobRecord, activity: ActivityStore | undefined, bytesMax: number): { readonly progress?: Uint8Array } {
+  const progress = activity?.progressOf(job) ?? ''
   return progress === '' || progress.length > bytesMax ? {} : { progress: asBytes(progress) }
 }
 
@@ -97,7 +97,7 @@ export function pageOfJobs(
   store: Source,
   key: string,
   { state: only, limit, after = '0:0:0' }: { readonly state?: QueueJobState; readonly limit: number; readonly after?: string },
-  notes?: NoteBoard,
+  activity?: ActivityStore,
 ): QueueJobPage {
   const [first = 0, atMs = 0, seq = 0] = after.replace(sixthState, '6:').split(':').map(Number)
   const index = store.view().queues.index(key)
@@ -110,7 +110,7 @@ export function pageOfJobs(
   return {
     items: jobs.slice(0, limit).map((job) => {
       const lastError = job.tries.errors.slice(-1).map(({ stack: _, ...error }) => error)
-      return { ...presentJob(store, job, lastError), ...progressOf(job, notes, listedProgressBytesMax) }
+      return { ...presentJob(store, job, lastError), ...progressOf(job, activity, listedProgressBytesMax) }
     }),
     ...(next && { next: `${jobStates.indexOf(listedState(next))}:${next.atMs}:${next.seq}`.replace(/^6:/, sixthState) }),
   }

@@ -52,7 +52,7 @@ export function evidenceIn(
 }
 
 /** One warning for each difference, and one for all variables of a service. @param shown The reading whose lines are named. */
-export function notesOn(
+export function differenceWarnings(
   differences: readonly Difference[],
   { swarm, compose, shown }: Readonly<Record<'swarm' | 'compose' | 'shown', ParsedFiles>>,
 ): readonly Note[] {

@@ -1,6 +1,6 @@
 import { pathTo } from '../../../model/validate.js'
+import type { Findings } from './diagnostics.js'
 import { type Field, readFlag, readText, wrong } from './fields.js'
-import type { Findings } from './notes.js'
 import { mapOf, type Values } from './readers.js'
 import { isNothing } from './source/source.js'
 import type { Source } from './source/source-tree.js'

@@ -3,7 +3,7 @@
 import { prefixOf, relative, resolve } from '../../../base/paths.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Place } from '../../../model/stacks/note.js'
-import { type Findings, recordError, warn } from './notes.js'
+import { type Findings, recordError, warn } from './diagnostics.js'
 import { valueBytes } from './source/budget.js'
 
 export interface Enclosure {

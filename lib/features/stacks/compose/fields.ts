@@ -1,7 +1,7 @@
 import { pathTo } from '../../../model/validate.js'
+import { type Findings, report } from './diagnostics.js'
 import type { KnownKeys } from './keys.js'
 import { nearest } from './nearest.js'
-import { type Findings, report } from './notes.js'
 import { isNothing } from './source/source.js'
 import type { Source } from './source/source-tree.js'
 import { parseDurationMs } from './values/duration.js'

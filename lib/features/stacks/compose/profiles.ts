@@ -1,7 +1,7 @@
 /** Decides which services of a stack are active. */
 import { pathTo } from '../../../model/validate.js'
+import { noFindings } from './diagnostics.js'
 import { readFlag, readTexts } from './fields.js'
-import { noFindings } from './notes.js'
 import type { Reading } from './reading.js'
 import { serviceName } from './service/service.js'
 import { asMap } from './source/merge.js'

@@ -9,7 +9,7 @@ import type { StackOutline } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
 import { type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
 import { type Choice, chooseReading, type Wishes } from './choose-reading.js'
-import { type Difference, differencesOf, evidenceIn, notesOn } from './compare-readings.js'
+import { type Difference, differencesOf, differenceWarnings, evidenceIn } from './compare-readings.js'
 import type { FindDeployed } from './deployed.js'
 import {
   accepted,
@@ -87,7 +87,7 @@ export class Project {
     const isKept = reading === 'swarm' || (found !== undefined && found.project === undefined)
     const notes = [
       ...(isKept && swarm.parsed && compose.parsed
-        ? notesOn(differences, { swarm: swarm.parsed, compose: compose.parsed, shown: parsed })
+        ? differenceWarnings(differences, { swarm: swarm.parsed, compose: compose.parsed, shown: parsed })
         : []),
       ...(reading === 'swarm' && compose.error ? [noteOf(`Compose's reading fails: ${firstProblemOf(compose.error)}`)] : []),
     ]

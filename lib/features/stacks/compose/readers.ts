@@ -1,9 +1,9 @@
 /** Builds readers of nested values from readers of simple ones, so that a section of a stack file is declared as a table. */
 
 import { pathTo } from '../../../model/validate.js'
+import type { Findings } from './diagnostics.js'
 import { type Field, readChoice, readMap, readPairs, wrong } from './fields.js'
 import { type KnownKeys, knownNowhere } from './keys.js'
-import type { Findings } from './notes.js'
 import { entryOf, isNothing } from './source/source.js'
 
 /** Returns undefined after recording a problem, or if the value requests nothing. */

@@ -1,7 +1,7 @@
 /** What the readers of a stack file share. */
 
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
-import type { Findings } from './notes.js'
+import type { Findings } from './diagnostics.js'
 import type { Contents } from './source/contents.js'
 import type { LineBook } from './source/line-book.js'
 import type { Variables } from './source/variables.js'

@@ -4,9 +4,9 @@ import { isWindowsPath, prefixOf, relative } from '../../../base/paths.js'
 import type { Mount } from '../../../model/data/mount.js'
 import type { StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { Place } from '../../../model/stacks/note.js'
+import { type Findings, recordError } from './diagnostics.js'
 import { type Enclosure, notEnclosedMessage } from './enclosure.js'
 import { type Field, readFlag } from './fields.js'
-import { type Findings, recordError } from './notes.js'
 import { defined, fieldAt } from './readers.js'
 import type { FileContext } from './service/file-context.js'
 import { valueBytes } from './source/budget.js'
@@ -19,13 +19,13 @@ interface Sender {
 }
 
 /** What the file says about a bind mount, beyond the mount itself. */
-const notes = new WeakMap<
+const bindDetails = new WeakMap<
   Mount,
   Pick<StackPath, 'send' | 'files'> & { readonly isRelative: boolean; readonly isShort: boolean }
 >()
 
 /** Records how a bind mount was written. Returns whether its files came with the text. */
-export function noteBind(
+export function recordBind(
   mount: Mount & { readonly source: string },
   field: Field,
   context: FileContext,
@@ -39,12 +39,12 @@ export function noteBind(
       : readFlag({ ...fieldAt(field, 'x-skein-send'), source: setting }, findings)
   const files = context.enclosure && enclosedAt(mount.source, context.enclosure, field, findings)
   const isRelative = source?.kind === 'scalar' && !/^[/~]/.test(source.text) && !isWindowsPath(source.text)
-  notes.set(mount, { isShort: field.source.kind === 'scalar', isRelative, ...defined({ send, files }) })
+  bindDetails.set(mount, { isShort: field.source.kind === 'scalar', isRelative, ...defined({ send, files }) })
   return files !== undefined && send !== false
 }
 
 export function isShortBind(mount: Mount): boolean {
-  return notes.get(mount)?.isShort === true
+  return bindDetails.get(mount)?.isShort === true
 }
 
 export function pathsOf(
@@ -56,11 +56,11 @@ export function pathsOf(
   const { dir, enclosure } = context
   const pathOf = (path: string) => ({ service, path, name: relative(dir, path) || '.' })
   const paths = mounts.flatMap((mount): StackPath[] => {
-    const note = notes.get(mount)
-    if (mount.type !== 'bind' || note === undefined || !(note.isRelative || note.send)) return []
+    const details = bindDetails.get(mount)
+    if (mount.type !== 'bind' || details === undefined || !(details.isRelative || details.send)) return []
     // Without a directory, there is no path on the nodes to fall back to.
-    const send = enclosure?.hasDirectory === false ? true : (note.send ?? declared['x-skein-send'])
-    const files = enclosure && (note.files ?? null)
+    const send = enclosure?.hasDirectory === false ? true : (details.send ?? declared['x-skein-send'])
+    const files = enclosure && (details.files ?? null)
     return [{ ...pathOf(mount.source), target: mount.target, ...defined({ send }), ...(files !== undefined && { files }) }]
   })
   const code = declared['x-skein-files']

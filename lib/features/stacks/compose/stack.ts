@@ -6,10 +6,10 @@ import type { StackNetwork, StackPath } from '../../../model/stacks/loaded-stack
 import { type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
 import { secretsOfRoutes } from '../../../model/traffic/http-route.js'
 import { pathTo } from '../../../model/validate.js'
+import { type Findings, noFindings, recordError } from './diagnostics.js'
 import { enclosedBuild } from './enclosure.js'
 import { type Field, readMap, readText, wrong } from './fields.js'
 import { knownTopLevelKeys } from './keys.js'
-import { type Findings, noFindings, recordError } from './notes.js'
 import { choiceOf, defined, fieldAt } from './readers.js'
 import type { Reading } from './reading.js'
 import { pathsOf } from './sending.js'
@@ -91,8 +91,8 @@ export function parseStack(
   })
   for (const path of contents.wanted)
     findings.problems.push({ path: '', line: 1, why: `refers to ${path}; read it with loadStack` })
-  const { budget: _, ...notes } = findings
-  return { services, builds, secrets, configs, networks, findings: notes }
+  const { budget: _, ...collected } = findings
+  return { services, builds, secrets, configs, networks, findings: collected }
 }
 
 /** Reads the files of a stack. Pure. The result is incomplete while `contents.wanted` is not empty. */
@@ -146,7 +146,7 @@ function readWithinBudget(texts: readonly StackText[], input: StackContext, unre
       version: (field) => {
         if (field.source.kind !== 'scalar') wrong(field, 'a text', findings)
       },
-      name: (field) => noteName(readText(field, findings), field, stack, reading),
+      name: (field) => checkStackName(readText(field, findings), field, stack, reading),
       services: (field) => {
         parsed = { ...parsed, ...readServices(without(inactive, field, findings), context, findings) }
       },
@@ -202,7 +202,7 @@ function without(inactive: ReadonlySet<string>, services: Field, findings: Findi
   return { ...services, source: { ...source, entries: source.entries.filter(({ key }) => !inactive.has(key)) } }
 }
 
-function noteName(name: string | undefined, { path, line }: Field, stack: string, { dialect, findings }: Reading): void {
+function checkStackName(name: string | undefined, { path, line }: Field, stack: string, { dialect, findings }: Reading): void {
   if (name === undefined || name === stack || (dialect === 'compose' && name.toLowerCase() === stack)) return
   findings.warnings.push({ path, line, why: `the stack is deployed as ${stack}; this name is not used` })
 }

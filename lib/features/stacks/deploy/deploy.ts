@@ -8,7 +8,7 @@ import { warnOfImageVolumes } from '../../../control/client/waiting/image-volume
 import { warnOfKeptFiles } from '../../../control/client/waiting/kept-files.js'
 import { warnOfLocalSnapshots } from '../../../control/client/waiting/local-snapshots.js'
 import { awaitRoutes } from '../../../control/client/waiting/routes.js'
-import { noteUnreachableNames } from '../../../control/client/waiting/unreachable-names.js'
+import { reportUnreachableNames } from '../../../control/client/waiting/unreachable-names.js'
 import { warnOfZeroReplicas } from '../../../control/client/waiting/zero-replicas.js'
 import { Workflow } from '../../../control/client/workflow.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -254,7 +254,7 @@ async function carryOut(
     warnOfKeptImages(flow, record.result())
     warnOfZeroReplicas(flow, prepared.stack.services, record.outcomes.services)
     await warnOfLocalSnapshots(flow, record.outcomes.services).catch(() => undefined)
-    await noteUnreachableNames(flow, record.outcomes.services).catch(() => undefined)
+    await reportUnreachableNames(flow, record.outcomes.services).catch(() => undefined)
     await warnOfKeptFiles(flow, record.outcomes.services).catch(() => undefined)
     await warnOfImageVolumes(flow, record.outcomes.services).catch(() => undefined)
   }

@@ -42,7 +42,7 @@ export async function loadSource(
   if (loaded !== undefined) {
     rejectUnknownOptions(call, source, ['loaded'])
     if (typeof loaded?.name === 'string' && loadedLists.every((key) => Array.isArray(loaded[key])))
-      return warned(noted(flow, loaded, await settled(loaded, mode, deployed)))
+      return warned(reportMode(flow, loaded, await settled(loaded, mode, deployed)))
     throw invalidOption('loaded', `${call}: loaded: expected what loadStack or loadStackText of skein/compose returns`, undefined)
   }
   rejectUnknownOptions(call, source, [
@@ -65,7 +65,7 @@ export async function loadSource(
 }
 
 /** The caller has seen only the warnings of the reading that it has loaded. */
-function noted(flow: Workflow, loaded: Stack, stack: Stack): Stack {
+function reportMode(flow: Workflow, loaded: Stack, stack: Stack): Stack {
   if (stack.warnings !== loaded.warnings) {
     const rules = memoryOf(stack.services).project === undefined ? "Swarm's rules, as before" : "Compose's rules"
     flow.note('mode', `this deploy reads the files of ${stack.name} by ${rules}`)

@@ -1,7 +1,14 @@
 /** Compares the list of copies with what one node's engine has. Pure. */
 
 import * as v from 'valibot'
-import { copyPrefix, copyVolumeOf, holdsCopy, noteLabel, noteSuffix, noteVolumeOf } from '../../../model/data/copy-volume.js'
+import {
+  copyPrefix,
+  copyVolumeOf,
+  holdsCopy,
+  metadataLabel,
+  metadataSuffix,
+  metadataVolumeOf,
+} from '../../../model/data/copy-volume.js'
 import { volumeNameForm } from '../../../model/data/mount.js'
 import { legIdsOf } from '../../../model/data/restore.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
@@ -29,7 +36,7 @@ export interface Inventory {
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const texts = v.pipe(v.array(v.string()), v.nonEmpty())
-const noteSchema = v.pipe(
+const metadataSchema = v.pipe(
   v.string(),
   v.maxLength(65_536),
   v.parseJson(),
@@ -47,7 +54,7 @@ const noteSchema = v.pipe(
 
 /**
  * The listed spare copies of which the engine has no volume. An engine that has started without its disk has none either. A copy
- * returns by its note, but any other record goes only if the engine still has other data that the tables expect there.
+ * returns by its metadata, but any other record goes only if the engine still has other data that the tables expect there.
  */
 export function goneSpares(view: View, inventory: Inventory): readonly Spare[] {
   const names = new Set(inventory.volumes.map(({ name }) => name))
@@ -66,12 +73,12 @@ export function goneSpares(view: View, inventory: Inventory): readonly Spare[] {
   })
 }
 
-/** The notes that complete copies still lack. Copies of release 0.5.0 get theirs too. An undo copy's time is set when its restore ends. */
-export function missingNotes(view: View, inventory: Inventory): readonly { readonly id: string; readonly note: string }[] {
+/** Metadata that complete copies still lack. Copies of release 0.5.0 get theirs too. An undo copy's time is set when its restore ends. */
+export function missingMetadata(view: View, inventory: Inventory): readonly { readonly id: string; readonly note: string }[] {
   const present = new Set(inventory.volumes.map(({ name }) => name))
   return settledIn(view, inventory).flatMap((spare) => {
     const { id, kind, isUndo, expiresAtMs: undoUntilMs, names, sources, sizeBytes, atMs, keep, isPinned } = spare
-    if (kind !== 'copy' || !present.has(copyVolumeOf(id)) || present.has(noteVolumeOf(id))) return []
+    if (kind !== 'copy' || !present.has(copyVolumeOf(id)) || present.has(metadataVolumeOf(id))) return []
     if (isUndo ? isInUse(view, spare) : undoUntilMs !== undefined) return []
     return {
       id,
@@ -80,27 +87,27 @@ export function missingNotes(view: View, inventory: Inventory): readonly { reado
   })
 }
 
-/** The notes of snapshots that were pinned or unpinned since. A volume's labels cannot change, so such a note is written anew. */
-export function outdatedNotes(view: View, inventory: Inventory): readonly string[] {
+/** The metadata of snapshots that were pinned or unpinned since. A volume's labels cannot change, so it is written anew. */
+export function outdatedMetadata(view: View, inventory: Inventory): readonly string[] {
   if (levelOf(view.cluster) < pinsLevel) return []
   const pins = new Map(settledIn(view, inventory).map(({ id, isPinned = false }) => [id, isPinned]))
-  return notesIn(view, inventory).flatMap(({ id, note }) => (pins.get(id) === !note.isPinned ? noteVolumeOf(id) : []))
+  return metadataIn(view, inventory).flatMap(({ id, note }) => (pins.get(id) === !note.isPinned ? metadataVolumeOf(id) : []))
 }
 
 /** Lists the copies that the tables lack, or have under a lost node or an earlier namespace. */
 export function foundOps(view: View, inventory: Inventory, copiesMax = Infinity): readonly Op[] {
-  const byCopy = notesIn(view, inventory).map(({ id, hasData, note: { clusters: _, isPinned, ...note } }): Op[] => {
+  const byCopy = metadataIn(view, inventory).map(({ id, hasData, note: { clusters: _, isPinned, ...metadata } }): Op[] => {
     const known = view.spare(id)
-    const namespace = inNamespace(namespaceOfData(view, note.names[0] ?? ''))?.namespace
+    const namespace = inNamespace(namespaceOfData(view, metadata.names[0] ?? ''))?.namespace
     const holder = known && nodeOfSpare(view, known)?.id
     const isNews =
       known === undefined
-        ? !inventory.before.some((spare) => spare.id === id) && isPlausible(view, note)
+        ? !inventory.before.some((spare) => spare.id === id) && isPlausible(view, metadata)
         : holder === undefined || (holder === inventory.node && namespace !== undefined && known.namespace !== namespace)
     if (!hasData || !isNews) return []
-    const found: Op = { op: 'spare.found', id, node: inventory.node, ...note }
-    // A note may lag, so a record knows better whether its snapshot is pinned now.
-    const pins = isPinned && known === undefined && note.undoUntilMs === undefined && levelOf(view.cluster) >= pinsLevel
+    const found: Op = { op: 'spare.found', id, node: inventory.node, ...metadata }
+    // Metadata may lag, so a record knows better whether its snapshot is pinned now.
+    const pins = isPinned && known === undefined && metadata.undoUntilMs === undefined && levelOf(view.cluster) >= pinsLevel
     return pins ? [found, { op: 'spare.pin', id, isPinned }] : [found]
   })
   return byCopy
@@ -110,8 +117,8 @@ export function foundOps(view: View, inventory: Inventory, copiesMax = Infinity)
 }
 
 /** The empty volumes whose copies were deleted behind the cluster's back. */
-export function strayNotes(view: View, inventory: Inventory): readonly string[] {
-  return notesIn(view, inventory).flatMap(({ id, hasData }) => (hasData || view.spare(id) ? [] : noteVolumeOf(id)))
+export function orphanedMetadata(view: View, inventory: Inventory): readonly string[] {
+  return metadataIn(view, inventory).flatMap(({ id, hasData }) => (hasData || view.spare(id) ? [] : metadataVolumeOf(id)))
 }
 
 /** The ids of the copies that the tables list, or that a transfer may be writing. */
@@ -119,10 +126,10 @@ export function knownCopies(view: View): readonly string[] {
   return [...Array.from(view.spares(), ({ id }) => id), ...[...view.transfers()].filter(isActive).flatMap(legIdsOf)]
 }
 
-/** True for a note, and for the volume of a copy that is known or has a note. */
+/** True for a metadata volume, and for the volume of a copy that is known or has one. */
 export function isDescribed(known: ReadonlySet<string>, volume: string, volumes: Inventory['volumes']): boolean {
   const id = volume.slice(copyPrefix.length)
-  return volume.endsWith(noteSuffix) || known.has(id) || volumes.some(({ name }) => name === noteVolumeOf(id))
+  return volume.endsWith(metadataSuffix) || known.has(id) || volumes.some(({ name }) => name === metadataVolumeOf(id))
 }
 
 function settledIn(view: View, { node, before }: Inventory): readonly Spare[] {
@@ -131,18 +138,19 @@ function settledIn(view: View, { node, before }: Inventory): readonly Spare[] {
   )
 }
 
-/** Leaves out the notes of unrelated clusters that share the engine. */
-function notesIn(view: View, { volumes }: Inventory) {
+/** Leaves out the metadata of unrelated clusters that share the engine. */
+function metadataIn(view: View, { volumes }: Inventory) {
   const [present, lineage] = [new Set(volumes.map(({ name }) => name)), lineageOf(view)]
   return volumes.flatMap(({ name, labels }) => {
-    const parsed = holdsCopy(name) && name.endsWith(noteSuffix) ? v.safeParse(noteSchema, labels[noteLabel]) : undefined
+    const parsed =
+      holdsCopy(name) && name.endsWith(metadataSuffix) ? v.safeParse(metadataSchema, labels[metadataLabel]) : undefined
     if (!parsed?.success || !parsed.output.clusters.some((cluster) => lineage.includes(cluster))) return []
-    const id = name.slice(copyPrefix.length, -noteSuffix.length)
+    const id = name.slice(copyPrefix.length, -metadataSuffix.length)
     return { id, note: parsed.output, hasData: present.has(copyVolumeOf(id)) }
   })
 }
 
-/** A restore writes where the note says. So a note names one namespace, and only paths of the host that a service has bound. */
+/** A restore writes where the metadata says. So it names one namespace, and only paths of the host that a service has bound. */
 function isPlausible(view: View, { names, sources }: Pick<Spare, 'names' | 'sources'>): boolean {
   const isAllowed = (name: string): boolean => view.volume(name) !== undefined || volumeNameForm.test(sourceOf(name))
   const scopes = new Set(names.map((name) => scopeOf(ownerOfData(name))))

@@ -20,7 +20,7 @@ import type { Store } from '../../../protocol/store/store.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
 import { explainOps } from '../transfers/admit.js'
 import { askWithinMs } from '../transfers/passes.js'
-import { foundOps, goneSpares, missingNotes, outdatedNotes, strayNotes } from './copies.js'
+import { foundOps, goneSpares, missingMetadata, orphanedMetadata, outdatedMetadata } from './copies.js'
 import { writeHoldReason } from './holds.js'
 import { bindingsByNode, measuredOps } from './sizes.js'
 
@@ -125,12 +125,13 @@ export class DiskController {
         { node: record.name, snapshots },
         'volume snapshots were deleted outside skein, as by docker volume prune; take new ones with skein volume snapshot create',
       )
-    const outdated = measures(record) ? outdatedNotes(store.view(), inventory) : []
+    const outdated = measures(record) ? outdatedMetadata(store.view(), inventory) : []
     for (const name of outdated) await engines.ask(node, 'removeVolume', { name }, askWithinMs, signal)
     const volumes = inventory.volumes.filter(({ name }) => !outdated.includes(name))
-    for (const note of measures(record) ? missingNotes(store.view(), { ...inventory, volumes }) : [])
-      await engines.ask(node, 'noteCopy', note, askWithinMs, signal)
-    for (const name of strayNotes(store.view(), inventory)) await engines.ask(node, 'removeVolume', { name }, askWithinMs, signal)
+    for (const metadata of measures(record) ? missingMetadata(store.view(), { ...inventory, volumes }) : [])
+      await engines.ask(node, 'noteCopy', metadata, askWithinMs, signal)
+    for (const name of orphanedMetadata(store.view(), inventory))
+      await engines.ask(node, 'removeVolume', { name }, askWithinMs, signal)
   }
 
   async #measure(node: string, bindings: readonly string[]): Promise<void> {

@@ -22,7 +22,7 @@ interface Reading extends DataSize {
 }
 
 /** Without a quota, smaller changes are not worth an entry in the log. */
-const notedShare = 0.01
+const recordedChangeMin = 0.01
 /** A new volume takes some blocks before anything is written. */
 const emptyBytes = 64 * 1_024
 /** A first size is growth only for a service this young. Older data gets a first size after a move, or a restore of the cluster. */
@@ -90,7 +90,7 @@ function readingsOf(view: View, node: string, bindings: readonly string[], { dat
 }
 
 function isWorthNoting(view: View, { name, sizeBytes, was }: Reading): boolean {
-  const share = quotaOf(view, namespaceOfData(view, name), 'volumeBytes') === undefined ? notedShare : 0
+  const share = quotaOf(view, namespaceOfData(view, name), 'volumeBytes') === undefined ? recordedChangeMin : 0
   return was === undefined || Math.abs(sizeBytes - was.sizeBytes) > share * was.sizeBytes
 }
 

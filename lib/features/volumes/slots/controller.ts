@@ -55,7 +55,7 @@ export class SlotVolumeController {
   /** By node, when its last survey began, and for which state of the tables. */
   readonly #surveys = new Map<string, { readonly atMs: number; readonly state: string; readonly failures: number }>()
   /** By node, the list of retired volumes that it has got. */
-  readonly #noted = new Map<string, string>()
+  readonly #reported = new Map<string, string>()
   /** By binding, the first and the last inspection since a task was last given the volume. */
   #inspectionTimes = new Map<string, InspectionTimes>()
   /** Counts the removed tasks that may have left a volume without a record. */
@@ -143,7 +143,7 @@ export class SlotVolumeController {
         : []
     })
     for (const chunk of chunksOf(ops)) await submit(chunk)
-    await this.#noteRetired(node)
+    await this.#reportRetired(node)
     return due.length === unmeasured.length && !isReceiving(store.view(), node.id)
   }
 
@@ -159,13 +159,13 @@ export class SlotVolumeController {
     return true
   }
 
-  async #noteRetired({ id, stateAtMs }: Node): Promise<void> {
+  async #reportRetired({ id, stateAtMs }: Node): Promise<void> {
     const { store, engines } = this.#deps
     const expiring = expiringIn(store.view()).filter((spare) => nodeOfSpare(store.view(), spare)?.id === id)
     const names = inOrderOfEviction(expiring).flatMap(({ sources }) => sources)
     const list = [stateAtMs, ...names].join()
-    if (this.#noted.get(id) !== list) await engines.ask(id, 'noteRetired', { names }, lookUpMs, this.loop.signal)
-    this.#noted.set(id, list)
+    if (this.#reported.get(id) !== list) await engines.ask(id, 'noteRetired', { names }, lookUpMs, this.loop.signal)
+    this.#reported.set(id, list)
   }
 
   /** Begins the inspections that are due. Returns the time until the next. */
@@ -202,7 +202,7 @@ export class SlotVolumeController {
 
   #forget(node: string): void {
     this.#surveys.delete(node)
-    this.#noted.delete(node)
+    this.#reported.delete(node)
   }
 }
 

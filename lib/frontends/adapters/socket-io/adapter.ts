@@ -193,7 +193,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
     if (this.#isCutOff) this.#greet(reunionMs)
   }
 
-  #noteReached(): void {
+  #recordReached(): void {
     this.#greetIfCutOff()
     this.#reachedMs = systemClock.now()
   }
@@ -227,7 +227,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
     if (bytes === undefined) return false
     this.#channel
       .send(to, bytes)
-      .then(() => this.#noteReached(), heartbeats.includes(message.type) ? ignore : (error) => this.#channel.report(error))
+      .then(() => this.#recordReached(), heartbeats.includes(message.type) ? ignore : (error) => this.#channel.report(error))
     return true
   }
 

@@ -8,7 +8,7 @@ import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { backupLines } from '../print/backup-lines.js'
 import { problemLines } from '../print/problem-lines.js'
-import { notesOn } from '../print/service-notes.js'
+import { serviceNotes } from '../print/service-notes.js'
 import type { Session } from '../session.js'
 
 export function addClusterCommands(program: Command, act: Act): void {
@@ -70,7 +70,7 @@ async function serviceLines(session: Session): Promise<readonly string[]> {
   const { services } = await session.cluster()
   const list = await services.list({}, { signal: session.signal, deadlineMs: servicesWithinMs }).catch(() => undefined)
   // Tasks that are not ready stand in the list of problems.
-  const notes = (service: Service) => notesOn({ ...service, ready: service.running })
+  const notes = (service: Service) => serviceNotes({ ...service, ready: service.running })
   return (list?.items ?? []).flatMap((service) => notes(service).map((note) => `service  ○ ${service.name}: ${note}`))
 }
 

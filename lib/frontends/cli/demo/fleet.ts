@@ -91,7 +91,7 @@ export class Fleet implements AsyncDisposable {
     peer.process = child
     this.#janitor.stdin?.write(`${child.pid}\n`)
     child.on('message', (report: PeerReport) => {
-      if (report.type === 'sighting' && this.alive(peer)) this.#noteSighting(peer, report)
+      if (report.type === 'sighting' && this.alive(peer)) this.#recordSighting(peer, report)
     })
     child.once('exit', () => this.sightings.forget(peer.name))
     const output: string[] = []
@@ -104,9 +104,9 @@ export class Fleet implements AsyncDisposable {
     return ready
   }
 
-  #noteSighting(observer: DemoPeer, { node, state }: Sighting): void {
+  #recordSighting(observer: DemoPeer, { node, state }: Sighting): void {
     const member = this.peers.find(({ ready }) => ready?.id === node)
-    const line = member && this.sightings.note(observer.name, member.name, state)
+    const line = member && this.sightings.record(observer.name, member.name, state)
     if (line !== undefined) this.onGossip?.(line)
   }
 
@@ -114,7 +114,7 @@ export class Fleet implements AsyncDisposable {
   async kill(peer: DemoPeer): Promise<void> {
     const child = peer.process
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
-    this.noteProcesses()
+    this.recordProcesses()
     const gone = once(child, 'exit')
     child.kill('SIGKILL')
     this.lastKillMs = performance.now()
@@ -145,7 +145,7 @@ export class Fleet implements AsyncDisposable {
   }
 
   /** Records every descendant process of the running peers. */
-  noteProcesses(): void {
+  recordProcesses(): void {
     for (const peer of this.peers) {
       const pid = peer.process?.pid
       if (pid === undefined || !this.alive(peer)) continue
@@ -160,7 +160,7 @@ export class Fleet implements AsyncDisposable {
 
   /** Stops every peer (which stops its tasks), then removes the directory. Any number of times. */
   async stop(): Promise<void> {
-    this.noteProcesses()
+    this.recordProcesses()
     await Promise.all(this.peers.map((peer) => this.#stopOne(peer)))
     if (!this.#keep) await rm(this.dir, { recursive: true, force: true, maxRetries: 5 })
     this.#janitor.stdin?.end()

@@ -22,7 +22,7 @@ export class Sightings {
   }
 
   /** Returns a line for the list of events if the report changes the result of `of`. */
-  note(observer: string, member: string, state: Liveness): string | undefined {
+  record(observer: string, member: string, state: Liveness): string | undefined {
     const before = this.of(member) ?? 'alive'
     this.#views.set(observer, (this.#views.get(observer) ?? new Map<string, Liveness>()).set(member, state))
     if (this.of(member) !== state || state === before) return undefined

@@ -102,7 +102,7 @@ export async function playStory(
   } finally {
     traffic.stop()
     await cluster?.[Symbol.asyncDispose]()
-    fleet.noteProcesses()
+    fleet.recordProcesses()
     await fleet.stop()
   }
   const left = fleet.leftOver()

@@ -1,7 +1,7 @@
 import type { Service } from '../../../protocol/contract/service-state.js'
 
 /** What a count of running tasks does not show: a stop, autoscaling, tasks that are not ready, and a canary that holds the rollout back. */
-export function notesOn({
+export function serviceNotes({
   running,
   ready = running,
   rollout,

@@ -4,7 +4,7 @@ import { withoutLogins } from '../rights.js'
 import { withValue } from './field.js'
 import { type DockerSpec, readDockerSpec } from './shape.js'
 
-export interface Note {
+export interface SpecNote {
   readonly sent: DockerSpec
   /** How often a client has sent back the unchanged spec. Each time counts as a write; see `toSkein`. */
   readonly echoes: number
@@ -16,7 +16,7 @@ const envPath = 'TaskTemplate.ContainerSpec.Env'
  * Viewers can read a note. So the note holds no labels, no logins and no values of variables, which the spec has anyway.
  * Without the mode, a scale leaves the note alone.
  */
-export function noteText({ sent, echoes }: Note): string {
+export function noteText({ sent, echoes }: SpecNote): string {
   const names = sent.TaskTemplate?.ContainerSpec?.Env?.map((entry) => entry.replace(/=.*/s, '='))
   const docker = ['Labels', 'Mode', 'TaskTemplate.ContainerSpec.Labels'].reduce(
     (spec, path) => withValue(spec, path, undefined),
@@ -26,7 +26,7 @@ export function noteText({ sent, echoes }: Note): string {
 }
 
 /** A spec without a note, or with the note of another program, has an empty note. */
-export function noteOf({ note = '{}', task: { env = {} } }: ServiceSpec): Note {
+export function noteOf({ note = '{}', task: { env = {} } }: ServiceSpec): SpecNote {
   try {
     const { docker, echoes } = JSON.parse(note) as { readonly docker?: unknown; readonly echoes?: unknown }
     const sent = readDockerSpec(docker)

@@ -68,11 +68,14 @@ export function toSkein(
   if (was !== undefined && !isEcho) spec = withIsolationKept(was, spec, warnings)
   warnings.push(...sharedVolumeWarnings(spec))
   const { echoes } = noteOf(spec)
-  const noted = (count: number): ServiceSpec => ({
+  const withNote = (count: number): ServiceSpec => ({
     ...(spec.autoscale === undefined ? spec : withValue(spec, 'mode', undefined)),
     note: noteText({ sent, echoes: count }),
   })
-  return { spec: noted((isEcho || mustWrite) && isDeepStrictEqual(noted(echoes), stored?.spec) ? echoes + 1 : echoes), warnings }
+  return {
+    spec: withNote((isEcho || mustWrite) && isDeepStrictEqual(withNote(echoes), stored?.spec) ? echoes + 1 : echoes),
+    warnings,
+  }
 }
 
 function withCount({ spec, desired }: Stored): ServiceSpec {

@@ -3,7 +3,7 @@ import { seconds } from '../link.js'
 import { type Property, properties } from '../safety.js'
 import type { Props } from './player.js'
 
-/** Older notes come back into view when the user goes back in time. */
+/** Older annotations come back into view when the user goes back in time. */
 const notesShown = 80
 const requestsShown = { presenting: 3, working: 8 }
 
@@ -30,15 +30,17 @@ export function Lamps({ player }: Props) {
 }
 
 export function Notes({ player }: Props) {
-  const { notes } = player.timeline.cluster
-  const newestFirst = notes.slice(-notesShown).reverse()
+  const { annotations } = player.timeline.cluster
+  const newestFirst = annotations.slice(-notesShown).reverse()
   return (
     <section class="panel notes">
       <h2>What happened, and why</h2>
-      {notes.length === 0 && <p class="muted">All servers start as followers. The arc around each one is its election timer.</p>}
+      {annotations.length === 0 && (
+        <p class="muted">All servers start as followers. The arc around each one is its election timer.</p>
+      )}
       <ol class="scroll" aria-live={player.isPlaying ? 'off' : 'polite'}>
         {newestFirst.map(({ atMs, text, section, breach, departure }, age) => (
-          <li key={notes.length - age} class={atMs === newestFirst[0]!.atMs ? 'latest' : ''}>
+          <li key={annotations.length - age} class={atMs === newestFirst[0]!.atMs ? 'latest' : ''}>
             <small>{seconds(atMs)}</small>
             <span class={breach ? 'breach' : section ? '' : 'action'}>{text}</span>
             {section && <cite>{section}</cite>}

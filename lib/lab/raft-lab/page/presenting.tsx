@@ -19,7 +19,7 @@ interface Slide {
 export function Presenting({ player }: Props) {
   const { link, cluster } = player.timeline
   const { lead = '', text, cause = '', isBad } = slideOf(player)
-  const departure = player.epilogue === 0 ? departureSince(cluster.notes, player.previousMomentMs) : undefined
+  const departure = player.epilogue === 0 ? departureSince(cluster.annotations, player.previousMomentMs) : undefined
   const off = link.off.map((rule) => rules[rule].title)
   if (off.length === 0 && player.telling?.hasRule === false) off.push(player.lesson!.rule!)
   return (

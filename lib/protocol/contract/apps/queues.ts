@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import type { SkeinError } from '../../../base/errors.js'
-import { lineOverheadBytes, logBytesMax, progressBytesMax } from '../../../model/apps/job-notes.js'
+import { lineOverheadBytes, logBytesMax, progressBytesMax } from '../../../model/apps/job-activity.js'
 import { jobSchedulesLevel } from '../../../model/apps/job-schedule.js'
 import { transactionItemsMax } from '../../../model/apps/kv.js'
 import { handBackLevel } from '../../../model/apps/lease.js'
@@ -244,7 +244,7 @@ export interface JobEnding {
 }
 
 /** What an attempt has reported. `updates` and `logged` count its calls of `progress` and `log`, and `lines` are the newest. @internal */
-export interface JobNote {
+export interface ActivityUpdate {
   readonly id: string
   readonly turn: string
   readonly progress?: Uint8Array

@@ -86,7 +86,7 @@ export class TaskDb {
       if (row !== undefined && compareBytes(key, keyOf(row.task.id)) === 0) {
         rows.push({ task: row.task, report: row.report })
         isSummed ||= row.isSummed === true
-        this.#note(row.task.id, checksumOf(key, value))
+        this.#recordChecksum(row.task.id, checksumOf(key, value))
       } else unreadable.push({ type: 'delete', key })
     }
     const digest = await this.#storage.get(digestKey)
@@ -113,11 +113,11 @@ export class TaskDb {
       const stored: StoredRow = { ...row, isSummed: true }
       const [key, value] = [keyOf(row.task.id), encode(stored)]
       writes.push({ type: 'put', key, value })
-      this.#note(row.task.id, checksumOf(key, value))
+      this.#recordChecksum(row.task.id, checksumOf(key, value))
     }
     for (const id of remove) {
       writes.push({ type: 'delete', key: keyOf(id) })
-      this.#note(id, undefined)
+      this.#recordChecksum(id, undefined)
     }
     await this.#storage.batch([...writes, this.#writeDigest()], writeOptions)
   }
@@ -133,7 +133,7 @@ export class TaskDb {
     return this.#storage.close()
   }
 
-  #note(id: string, checksum: number | undefined): void {
+  #recordChecksum(id: string, checksum: number | undefined): void {
     this.#sum += (checksum ?? 0) - (this.#checksums.get(id) ?? 0)
     if (checksum === undefined) this.#checksums.delete(id)
     else this.#checksums.set(id, checksum)

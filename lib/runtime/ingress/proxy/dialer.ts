@@ -74,7 +74,7 @@ export class Dialer {
     }
     const beganMs = performance.now()
     const wakeMs = to.task === undefined ? catalog.service(to.service)?.wakeTimeoutMs : undefined
-    if (wakeMs !== undefined) sleepers.noteUse(to.service, beganMs)
+    if (wakeMs !== undefined) sleepers.recordUse(to.service, beganMs)
     const untilMs = beganMs + (wakeMs ?? holdMs)
     let tried: Set<string> | undefined
     let reason = noneReady
@@ -148,7 +148,7 @@ export class Dialer {
         fail(error)
       }
     })
-    sleepers.noteAttempt(service, attempt)
+    sleepers.recordAttempt(service, attempt)
     return attempt
   }
 

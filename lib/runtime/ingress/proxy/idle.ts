@@ -3,7 +3,7 @@ import type { DirectConnections } from './drains.js'
 import type { Sleepers } from './sleepers.js'
 
 interface IdleDeps {
-  readonly sleepers: Pick<Sleepers, 'idleMs' | 'noteUse'>
+  readonly sleepers: Pick<Sleepers, 'idleMs' | 'recordUse'>
   readonly local: { readonly all: ReadonlyMap<string, { readonly service: string }>; idleMs(service: string): number }
 }
 
@@ -15,6 +15,6 @@ export async function idleMsOf(
 ): Promise<readonly number[]> {
   const asked = new Set(services)
   for (const [task, { service }] of [...local.all])
-    if (asked.has(service) && (await direct.directActivityOf(task)) !== undefined) sleepers.noteUse(service, performance.now())
+    if (asked.has(service) && (await direct.directActivityOf(task)) !== undefined) sleepers.recordUse(service, performance.now())
   return services.map((id) => Math.floor(Math.min(sleepers.idleMs(id), local.idleMs(id))))
 }

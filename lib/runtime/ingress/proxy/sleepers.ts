@@ -50,19 +50,19 @@ export class Sleepers {
   }
 
   /** A client has asked for the service. */
-  noteUse(service: string, nowMs: number): void {
+  recordUse(service: string, nowMs: number): void {
     this.#usedAtMs.set(service, nowMs)
   }
 
   /** A connection is on its way to a task, whose node cannot count it yet. */
-  noteAttempt(service: string, attempt: Promise<unknown>): void {
+  recordAttempt(service: string, attempt: Promise<unknown>): void {
     if (this.#catalog.service(service)?.wakeTimeoutMs === undefined) return
     this.#attempts.set(service, (this.#attempts.get(service) ?? 0) + 1)
     const end = (): void => {
       const count = this.#attempts.get(service)
       if (!count) return
       this.#attempts.set(service, count - 1)
-      this.noteUse(service, performance.now())
+      this.recordUse(service, performance.now())
     }
     attempt.then(end, end)
   }
@@ -120,7 +120,7 @@ export class Sleepers {
 
   #tick(service: string): void {
     const [queue, nowMs] = [this.#queues.get(service) as Queue, performance.now()]
-    this.noteUse(service, nowMs)
+    this.recordUse(service, nowMs)
     if (queue.waiters.size === 0) this.release(service)
     else this.#askIfDue(service, queue)
     let mayTry = this.#catalog.ready(service).length > 0

@@ -154,7 +154,7 @@ class Simulation {
   play(): this {
     for (const event of this.#story.events) {
       const was = this.service
-      this.#noteRunning()
+      this.#recordRunning()
       this.#insist(this.#opsOf(event))
       this.#checkClaims(was)
       if (was.rollout?.phase === 'paused' && /scale|zero|label/.test(event.act))
@@ -235,7 +235,7 @@ class Simulation {
     return this.managers.tables.spec(this.#sim.id, specVersion)?.task.command.join(' ') ?? ''
   }
 
-  #noteRunning(): void {
+  #recordRunning(): void {
     for (const task of this.#tasks.filter(isServing)) {
       const command = this.#commandOf(task.specVersion)
       this.#ranMs.set(command, Math.max(this.#ranMs.get(command) ?? 0, this.#nowMs - task.observedAtMs))
@@ -290,7 +290,7 @@ class Simulation {
     if (planner === planServices)
       assert.deepEqual(this.#servicePlan(), this.#servicePlan(wholeLayoutOf), 'counting slots equals reading them')
     const [was, tasks] = [this.service, this.#tasks]
-    this.#noteRunning()
+    this.#recordRunning()
     const counting: Planner = (view, nowMs) => planServices(view, nowMs, undefined, () => this.#traffic)
     const plan = runPlanner(planner === planServices ? counting : planner, this.managers.tables, this.#nowMs)
     if (plan.ops.length === 0) return plan

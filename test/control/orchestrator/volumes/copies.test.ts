@@ -4,8 +4,14 @@ import { planCopies } from '../../../../lib/control/orchestrator/volumes/plan-co
 import { keepOf, overdueCopies, tasksToPrepare } from '../../../../lib/control/orchestrator/volumes/schedules.js'
 import { planSpace } from '../../../../lib/control/orchestrator/volumes/snapshot-space.js'
 import { WaitingBackups } from '../../../../lib/features/backup/leader/waiting-backups.js'
-import { foundOps, goneSpares, missingNotes, outdatedNotes, strayNotes } from '../../../../lib/features/volumes/disks/copies.js'
-import { copyVolumeOf, noteLabel, noteVolumeOf } from '../../../../lib/model/data/copy-volume.js'
+import {
+  foundOps,
+  goneSpares,
+  missingMetadata,
+  orphanedMetadata,
+  outdatedMetadata,
+} from '../../../../lib/features/volumes/disks/copies.js'
+import { copyVolumeOf, metadataLabel, metadataVolumeOf } from '../../../../lib/model/data/copy-volume.js'
 import type { Spare, Transfer } from '../../../../lib/model/data/transfer.js'
 import { isActive } from '../../../../lib/model/data/transfer.js'
 import { volumeMetrics } from '../../../../lib/peer/status/workload-metrics.js'
@@ -138,10 +144,10 @@ t.test('a copy is found by its note, and is gone only by an answer that is newer
   const before = [...tables.spares()]
   const { id = '', atMs } = before[0] ?? {}
   const data = { name: copyVolumeOf(id), labels: {} }
-  const note = missingNotes(tables, { node: far, before, volumes: [data] })[0]?.note ?? ''
-  const noted = (change = {}) => ({
-    name: noteVolumeOf(id),
-    labels: { [noteLabel]: JSON.stringify({ ...JSON.parse(note), ...change }) },
+  const metadata = missingMetadata(tables, { node: far, before, volumes: [data] })[0]?.note ?? ''
+  const metadataVolume = (change = {}) => ({
+    name: metadataVolumeOf(id),
+    labels: { [metadataLabel]: JSON.stringify({ ...JSON.parse(metadata), ...change }) },
   })
   t.same(goneSpares(tables, { node: far, before, volumes: [] }), before)
   t.same(goneSpares(tables, { node: far, before: [], volumes: [] }), [])
@@ -150,20 +156,20 @@ t.test('a copy is found by its note, and is gone only by an answer that is newer
   cluster.apply({ op: 'spare.forget', id })
   const ignored = {
     'an incomplete copy': [data],
-    'a note alone': [noted()],
-    'a damaged note': [data, { ...noted(), labels: { [noteLabel]: '{' } }],
-    "another cluster's copy": [data, noted({ clusters: ['other'] })],
-    'a source without a name': [data, noted({ sources: ['/srv'] })],
-    'a path that nothing has bound': [data, noted({ names: ['/srv@db.1'], sources: ['/srv'] })],
-    'two namespaces': [data, noted({ names: ['rows', 'skein-ns.a.b.rows'] })],
+    'a note alone': [metadataVolume()],
+    'a damaged note': [data, { ...metadataVolume(), labels: { [metadataLabel]: '{' } }],
+    "another cluster's copy": [data, metadataVolume({ clusters: ['other'] })],
+    'a source without a name': [data, metadataVolume({ sources: ['/srv'] })],
+    'a path that nothing has bound': [data, metadataVolume({ names: ['/srv@db.1'], sources: ['/srv'] })],
+    'two namespaces': [data, metadataVolume({ names: ['rows', 'skein-ns.a.b.rows'] })],
   }
   for (const [what, volumes] of Object.entries(ignored)) t.same(foundOps(tables, { node: far, before: [], volumes }), [], what)
-  t.same(strayNotes(tables, { node: far, before: [], volumes: [noted()] }), [noteVolumeOf(id)])
-  const whole = { node: far, before: [], volumes: [data, noted()] }
+  t.same(orphanedMetadata(tables, { node: far, before: [], volumes: [metadataVolume()] }), [metadataVolumeOf(id)])
+  const whole = { node: far, before: [], volumes: [data, metadataVolume()] }
   t.same(foundOps(tables, { ...whole, before }), [], 'a copy that was deleted since the question')
   cluster.apply(...foundOps(tables, whole))
   t.match(copiesOf(tables, 'rows'), [{ id, atMs, keep: 2, nodeName: 'far' }])
-  t.same([foundOps(tables, whole), strayNotes(tables, whole)], [[], []])
+  t.same([foundOps(tables, whole), orphanedMetadata(tables, whole)], [[], []])
 })
 
 t.test('only the first attempt after a good copy puts off the alarm', async (t) => {
@@ -188,11 +194,14 @@ t.test('an engine that starts once without its disk costs no undo copy, and no r
   for (const record of [undo, replaced]) tables.write({ kind: 'spare', key: record.id, record })
   const data = { name: copyVolumeOf(undo.id), labels: {} }
   const inventory = { node: far, before: [...tables.spares()], volumes: [data] }
-  const note = { name: noteVolumeOf(undo.id), labels: { [noteLabel]: missingNotes(tables, inventory)[0]?.note ?? '' } }
+  const metadata = {
+    name: metadataVolumeOf(undo.id),
+    labels: { [metadataLabel]: missingMetadata(tables, inventory)[0]?.note ?? '' },
+  }
   t.same(goneSpares(tables, inventory), [replaced])
   t.same(goneSpares(tables, { ...inventory, volumes: [] }), [undo])
   cluster.apply({ op: 'spare.forget', id: undo.id })
-  cluster.apply(...foundOps(tables, { node: far, before: [], volumes: [data, note] }))
+  cluster.apply(...foundOps(tables, { node: far, before: [], volumes: [data, metadata] }))
   t.same([tables.spare(undo.id), copiesOf(tables, 'rows')], [{ ...undo, isFound: true }, []])
 })
 
@@ -226,8 +235,8 @@ t.test('a pinned snapshot survives the schedule, a full disk and the loss of its
   )
 
   const data = { name: copyVolumeOf(id), labels: {} }
-  const [{ note = '' } = {}] = missingNotes(tables, { node: far, before: [...tables.spares()], volumes: [data] })
-  const volumes = [data, { name: noteVolumeOf(id), labels: { [noteLabel]: note } }]
+  const [{ note = '' } = {}] = missingMetadata(tables, { node: far, before: [...tables.spares()], volumes: [data] })
+  const volumes = [data, { name: metadataVolumeOf(id), labels: { [metadataLabel]: note } }]
   cluster.apply({ op: 'spare.forget', id })
   cluster.apply(...foundOps(tables, { node: far, before: [], volumes }))
   t.equal(tables.spare(id)?.isPinned, true)
@@ -248,13 +257,20 @@ t.test('a note is outdated once its snapshot is pinned or unpinned', async (t) =
   minutes(1)
   const [{ id }] = copiesOf(tables, 'rows') as [Spare]
   const data = { name: copyVolumeOf(id), labels: {} }
-  const inventoryOf = (...notes: (typeof data)[]) => ({ node: far, before: [...tables.spares()], volumes: [data, ...notes] })
-  const newNote = () => ({ name: noteVolumeOf(id), labels: { [noteLabel]: missingNotes(tables, inventoryOf())[0]?.note ?? '' } })
+  const inventoryOf = (...metadata: (typeof data)[]) => ({
+    node: far,
+    before: [...tables.spares()],
+    volumes: [data, ...metadata],
+  })
+  const newMetadata = () => ({
+    name: metadataVolumeOf(id),
+    labels: { [metadataLabel]: missingMetadata(tables, inventoryOf())[0]?.note ?? '' },
+  })
   for (const isPinned of [true, false]) {
-    const note = newNote()
-    t.same(outdatedNotes(tables, inventoryOf(note)), [])
+    const metadata = newMetadata()
+    t.same(outdatedMetadata(tables, inventoryOf(metadata)), [])
     cluster.apply({ op: 'spare.pin', id, isPinned })
-    t.same(outdatedNotes(tables, inventoryOf(note)), [note.name])
-    t.same(outdatedNotes(tables, inventoryOf(newNote())), [])
+    t.same(outdatedMetadata(tables, inventoryOf(metadata)), [metadata.name])
+    t.same(outdatedMetadata(tables, inventoryOf(newMetadata())), [])
   }
 })

@@ -13,13 +13,13 @@ t.test('each change of a member is told once, however many peers report it', asy
     ['m3', 'alive', undefined, 'suspect'],
     ['m1', 'alive', 'gossip: w1 is alive again', 'alive'],
   ] as const)
-    t.strictSame([sightings.note(observer, 'w1', state), sightings.of('w1')], [line, combined], `${observer}: ${state}`)
+    t.strictSame([sightings.record(observer, 'w1', state), sightings.of('w1')], [line, combined], `${observer}: ${state}`)
 })
 
 t.test('the reports of a peer that has exited no longer count', async (t) => {
   const sightings = new Sightings()
-  sightings.note('m1', 'w1', 'dead')
-  sightings.note('m2', 'w1', 'alive')
+  sightings.record('m1', 'w1', 'dead')
+  sightings.record('m2', 'w1', 'alive')
   sightings.forget('m1')
   t.equal(sightings.of('w1'), 'alive')
 })

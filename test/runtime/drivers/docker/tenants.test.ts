@@ -7,7 +7,7 @@ import { dataOf, keyOf, ownerOfData, scopedData, unscopedData } from '../../../.
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import { scopedImage } from '../../../../lib/model/tenants/scope.js'
 import { confineDockerfile, isPlainTrigger } from '../../../../lib/runtime/drivers/docker/build/tenant-dockerfile.js'
-import { markOf, namesOfRemoved, namesToDelete, noteOf } from '../../../../lib/runtime/drivers/docker/images/image-marks.js'
+import { markerTagOf, markOf, namesOfRemoved, namesToDelete } from '../../../../lib/runtime/drivers/docker/images/image-marks.js'
 import { engineMounts } from '../../../../lib/runtime/drivers/docker/volume-mounts.js'
 import { isolatedBridgesIn, isolationScript } from '../../../../lib/runtime/ingress/proxy/names/isolation-rules.js'
 
@@ -45,18 +45,18 @@ t.test('only an external volume keeps its name, and a template cannot leave the 
 
 t.test("a namespace's tag goes with the image, and a user's own name stays", async (t) => {
   const [Id, lent] = ['sha256:1', scopedImage(shop, 'a')]
-  const note = noteOf('c', 'lent', Id, lent)
-  t.strictSame(namesToDelete('c', { Id, RepoTags: ['mine:1', lent, note] }), [lent, note])
+  const marker = markerTagOf('c', 'lent', Id, lent)
+  t.strictSame(namesToDelete('c', { Id, RepoTags: ['mine:1', lent, marker] }), [lent, marker])
   const mark = markOf('c', Id, 'a:1')
-  t.strictSame(namesToDelete('c', { Id, RepoTags: ['a:1', lent, note, mark] }), ['a:1', lent, note, mark])
-  t.strictSame(namesToDelete('other', { Id, RepoTags: [lent, note] }), [])
+  t.strictSame(namesToDelete('c', { Id, RepoTags: ['a:1', lent, marker, mark] }), ['a:1', lent, marker, mark])
+  t.strictSame(namesToDelete('other', { Id, RepoTags: [lent, marker] }), [])
 })
 
 t.test("a removed namespace's tags leave an image that others need", async (t) => {
   const [Id, pin] = ['sha256:1', { name: 'a', stored: `sha256:${'0'.repeat(64)}` }]
-  const noted = (...tags: string[]) => [...tags, ...tags.map((tag) => noteOf('c', 'lent', Id, tag))]
-  const ofShop = noted(scopedImage(shop, 'a'), engineNameOf(shop, pin))
-  const image = { Id, RepoTags: [...ofShop, ...noted(engineNameOf({}, pin))] }
+  const withMarkers = (...tags: string[]) => [...tags, ...tags.map((tag) => markerTagOf('c', 'lent', Id, tag))]
+  const ofShop = withMarkers(scopedImage(shop, 'a'), engineNameOf(shop, pin))
+  const image = { Id, RepoTags: [...ofShop, ...withMarkers(engineNameOf({}, pin))] }
   t.strictSame(namesOfRemoved('c', image, new Set()), ofShop)
   t.strictSame(namesOfRemoved('c', image, new Set(['shop'])), [])
   t.strictSame(namesOfRemoved('other', image, new Set()), [])

@@ -1,7 +1,7 @@
 /** Reads `x-skein-autoscale`. */
 import type { Autoscale, AutoscaleMetric, AutoscaleQueue } from '../../../../model/spec/autoscale.js'
+import { type Findings, recordError } from '../diagnostics.js'
 import { type Field, readCount, readDuration, readText, wrong } from '../fields.js'
-import { type Findings, recordError } from '../notes.js'
 import { defined, mapOf, type Reader, readScalar } from '../readers.js'
 
 const numberOf =

@@ -2,9 +2,9 @@
 
 import { resolve } from '../../../../base/paths.js'
 import type { BuildSettings } from '../../../../model/stacks/build-settings.js'
+import { type Findings, report } from '../diagnostics.js'
 import { type Field, readFlag, readPairs, readText } from '../fields.js'
 import { knownBuildKeys } from '../keys.js'
-import { type Findings, report } from '../notes.js'
 import { defined, fieldAt, mapOf, readLabels, readScalar } from '../readers.js'
 import type { FileContext } from './file-context.js'
 

@@ -1,5 +1,5 @@
+import { type Findings, recordError, warn } from '../diagnostics.js'
 import { type Field, readTexts, wrong } from '../fields.js'
-import { type Findings, recordError, warn } from '../notes.js'
 import { isNothing } from '../source/source.js'
 import type { Source } from '../source/source-tree.js'
 import { splitWords } from '../values/words.js'

@@ -3,9 +3,9 @@
 import { resolve } from '../../../../base/paths.js'
 import type { ContainerSettings } from '../../../../model/spec/container.js'
 import type { RestartPolicy } from '../../../../model/spec/service.js'
+import { type Findings, recordError, report } from '../diagnostics.js'
 import { lacksDirectory } from '../enclosure.js'
 import { type Field, readCount, readCpus, readFlag, readMemory, readText, wrong } from '../fields.js'
-import { type Findings, recordError, report } from '../notes.js'
 import {
   defined,
   listOf,
@@ -19,7 +19,7 @@ import {
   unlessEmpty,
   type Values,
 } from '../readers.js'
-import { noteBind } from '../sending.js'
+import { recordBind } from '../sending.js'
 import { isNothing } from '../source/source.js'
 import { seccompFileOf, seccompOptionOf } from '../values/seccomp.js'
 import { readBuild } from './build.js'
@@ -77,7 +77,7 @@ export function containerKeys(context: FileContext) {
       if (mount?.type !== 'bind') return mount
       const isPlaced = enclosure === undefined || /^[/~]/.test(mount.source)
       const placed = isPlaced ? mount : { ...mount, source: resolve(lines.dirOf(field.line), mount.source) }
-      if (noteBind(placed, field, context, findings)) return placed
+      if (recordBind(placed, field, context, findings)) return placed
       return lacksDirectory(mount.source, field, enclosure, findings) ? undefined : placed
     }),
     'x-skein-send': readFlag,

@@ -2,8 +2,8 @@
 
 import type { Placement, RestartPolicy, ServiceSpec } from '../../../../model/spec/service.js'
 import type { CanaryPolicy } from '../../../../model/tasks/canary.js'
+import { type Findings, recordError, report, warn } from '../diagnostics.js'
 import { type Field, readCount, readCpus, readDuration, readFlag, readMemory, readText, readTexts, wrong } from '../fields.js'
-import { type Findings, recordError, report, warn } from '../notes.js'
 import { choiceOf, defined, fieldAt, listOf, mapOf, oneOrListOf, type Reader, readInteger, readLabels } from '../readers.js'
 import { readAutoscale } from './autoscale.js'
 import { readDeviceRequests, readGenericResources } from './generic.js'

@@ -1,8 +1,8 @@
 /** Reads the three ways in which Compose reserves whole resources: `generic_resources`, `devices` of reservations, and `gpus`. */
 import { type GenericNeeds, gpuKind } from '../../../../model/nodes/generic.js'
+import { type Findings, recordError, report, warn } from '../diagnostics.js'
 import { type Field, readCount, readText } from '../fields.js'
 import { knownDeviceRequestKeys } from '../keys.js'
-import { type Findings, recordError, report, warn } from '../notes.js'
 import { fieldAt, listOf, mapOf, type Reader, readScalar, unlessEmpty } from '../readers.js'
 
 type Need = readonly [kind: string, amount: number | 'all']

@@ -1,7 +1,7 @@
 /** Reads `healthcheck:` and `x-skein-ready:` of a service. */
 import type { HealthCheck, ReadyCheck } from '../../../../model/spec/health.js'
+import type { Findings } from '../diagnostics.js'
 import { type Field, readCount, readDuration, readFlag, readText, wrong } from '../fields.js'
-import type { Findings } from '../notes.js'
 import { defined, listOf, mapOf, readScalar, unlessEmpty } from '../readers.js'
 
 const readHttp = mapOf({ path: readText, port: readPort })

@@ -5,9 +5,9 @@ import type { StackNetwork } from '../../../../model/stacks/loaded-stack.js'
 import { checkEngineNetwork, defaultNetwork } from '../../../../model/traffic/network.js'
 import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
 import { namespaceLabel } from '../deploy-plan.js'
+import { type Findings, noFindings, recordError, report } from '../diagnostics.js'
 import { type Field, readFlag, readText, wrong } from '../fields.js'
 import { knownAddressKeys, knownIpamKeys, knownNetworkKeys, knownNetworkUseKeys } from '../keys.js'
-import { type Findings, noFindings, recordError, report } from '../notes.js'
 import {
   asField,
   defined,

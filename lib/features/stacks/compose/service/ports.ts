@@ -1,9 +1,9 @@
 /** Reads `ports:` of a service. */
 import type { Port } from '../../../../model/traffic/port.js'
 import { parsePorts } from '../../../../model/traffic/short-ports.js'
+import { type Findings, noFindings, report, warn } from '../diagnostics.js'
 import { type Field, readCount, wrong } from '../fields.js'
 import { knownPortKeys } from '../keys.js'
-import { type Findings, noFindings, report, warn } from '../notes.js'
 import { choiceOf, defined, listOf, mapOf, readScalar } from '../readers.js'
 import { valueBytes } from '../source/budget.js'
 import { askModel } from './check-spec.js'

@@ -1,7 +1,7 @@
 /** Reads the options of a route in `x-skein-routes`. */
 import type { RouteOptions } from '../../../../model/traffic/route-options.js'
+import { type Findings, recordError } from '../diagnostics.js'
 import { type Field, readCount, readDuration, readFlag, readMemory, readPairs, readText, wrong } from '../fields.js'
-import { type Findings, recordError } from '../notes.js'
 import { choiceOf, fieldAt, mapOf, oneOrListOf, type Reader } from '../readers.js'
 import { isNothing } from '../source/source.js'
 import { expectedRate, parseRate } from '../values/rate.js'

@@ -1,7 +1,7 @@
 /** Reads `x-skein-routes:` of a service. */
 import { type Route, shortRoute } from '../../../../model/traffic/http-route.js'
+import { recordError } from '../diagnostics.js'
 import { readFlag, readMemory, readText } from '../fields.js'
-import { recordError } from '../notes.js'
 import { choiceOf, defined, fieldAt, listOf, mapOf, type Reader } from '../readers.js'
 import type { PayloadNames } from './file-context.js'
 import { readPort } from './health.js'

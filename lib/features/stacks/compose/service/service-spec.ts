@@ -8,7 +8,7 @@ import { hasTemplate, templateAdvice, unknownTemplates } from '../../../../model
 import { defaultNetwork } from '../../../../model/traffic/network.js'
 import type { Port } from '../../../../model/traffic/port.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Findings, recordError, report, warn } from '../notes.js'
+import { type Findings, recordError, report, warn } from '../diagnostics.js'
 import { defined, fieldAt, unlessEmpty } from '../readers.js'
 import { entryOf } from '../source/source.js'
 import { traefikRoutes } from '../traefik/traefik.js'

@@ -9,10 +9,10 @@ import {
   defaultImageDriver,
 } from '../../../../model/nodes/driver-abilities.js'
 import { declarationsForFiles } from '../../../../model/nodes/driver-status.js'
+import { type Findings, recordError, report } from '../diagnostics.js'
 import { lacksDirectory } from '../enclosure.js'
 import { type Field, readDuration, readPairs, readText } from '../fields.js'
 import { knownServiceKeys, processRemedies } from '../keys.js'
-import { type Findings, recordError, report } from '../notes.js'
 import { defined, mapOf, type Reader, readLabels, type Values } from '../readers.js'
 import { entryOf, isNothing } from '../source/source.js'
 import type { Source } from '../source/source-tree.js'

@@ -1,8 +1,8 @@
 /** The keys of a service that each set one field of its task. Such a key needs only its row here. */
 
 import type { TaskTemplate } from '../../../../model/spec/service.js'
+import type { Findings } from '../diagnostics.js'
 import { type Field, readDuration, readText } from '../fields.js'
-import type { Findings } from '../notes.js'
 import type { Reader } from '../readers.js'
 import { readReady } from './health.js'
 

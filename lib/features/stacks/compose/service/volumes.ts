@@ -3,9 +3,9 @@ import { posix } from 'node:path'
 import type { Mount, VolumeMount } from '../../../../model/data/mount.js'
 import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
 import { namespaceLabel } from '../deploy-plan.js'
+import { type Findings, recordError, report } from '../diagnostics.js'
 import { type Field, readFlag, readMemory, readText, wrong } from '../fields.js'
 import { knownBindKeys, knownMountKeys } from '../keys.js'
-import { type Findings, recordError, report } from '../notes.js'
 import { choiceOf, defined, mapOf, readFileMode, readLabels, readScalar, unlessEmpty } from '../readers.js'
 import { isNothing } from '../source/source.js'
 import type { Source } from '../source/source-tree.js'
@@ -75,7 +75,7 @@ const readMountKeys = mapOf(
     target: readText,
     read_only: readFlag,
     'x-skein-shared': readFlag,
-    'x-skein-send': () => undefined, // see `noteBind`
+    'x-skein-send': () => undefined, // see `recordBind`
     bind: mapOf({ propagation: choiceOf(...propagations), create_host_path: readFlag }, knownBindKeys),
     volume: mapOf({
       nocopy: readFlag,

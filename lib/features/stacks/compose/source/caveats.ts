@@ -3,8 +3,8 @@
  * later merges, so that only values that are used give one.
  */
 import { pathTo } from '../../../../model/validate.js'
+import { type Findings, warn } from '../diagnostics.js'
 import type { Field } from '../fields.js'
-import { type Findings, warn } from '../notes.js'
 import { isNothing } from './source.js'
 import type { Source, SourceEntry, SourceList, SourceMap } from './source-tree.js'
 

@@ -1,7 +1,7 @@
 import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseAllDocuments } from 'yaml'
 import { messageOf } from '../../../../base/errors.js'
 import { pathTo } from '../../../../model/validate.js'
-import type { Findings } from '../notes.js'
+import type { Findings } from '../diagnostics.js'
 import { depthMax, depthOf, OverBudget, readBytesOf, valueBytes } from './budget.js'
 import type { Source, SourceEntry, SourceMap, SourceScalar } from './source-tree.js'
 import { unquotedCaveat } from './unquoted.js'

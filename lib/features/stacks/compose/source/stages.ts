@@ -3,7 +3,7 @@
 import { basename } from '../../../../base/paths.js'
 import { pathTo } from '../../../../model/validate.js'
 import { definitionsOf } from '../definitions.js'
-import { noFindings, warn } from '../notes.js'
+import { noFindings, warn } from '../diagnostics.js'
 import { inactiveAmong } from '../profiles.js'
 import type { Reading } from '../reading.js'
 import { warnOfCaveats } from './caveats.js'

@@ -1,5 +1,5 @@
 import type { Note } from '../../../../model/stacks/note.js'
-import type { Findings } from '../notes.js'
+import type { Findings } from '../diagnostics.js'
 import type { Contents } from './contents.js'
 import { type EnvText, type EnvVariable, readEnvText, settingsAmong, valuesOf } from './env-file.js'
 import { type Environment, InterpolationError, interpolate, type LookUp, valueIn } from './interpolate.js'
@@ -53,7 +53,7 @@ export class Variables {
     this.#project = name
   }
 
-  /** Where a missing variable, or a missing file of variables, is noted. */
+  /** Where a missing variable, or a missing file of variables, is recorded. */
   get ifMissing(): 'problems' | 'warnings' {
     return this.#ifUnset === 'refuse' ? 'problems' : 'warnings'
   }
@@ -158,12 +158,12 @@ export class Variables {
         files.push({ ...read(exportsSettings ? settingsAmong(valuesOf(read({}))) : {}), path })
       } else if (!content.isAbsent) throw new InterpolationError(`${name} is not set here, and .env ${content.why}`)
     }
-    for (const file of files) this.#noteIgnoredLines(file)
+    for (const file of files) this.#warnOfIgnoredLines(file)
     return files
   }
 
   /** Such a line may have been meant to replace a default. The warnings do not quote it, because it may hold a password. */
-  #noteIgnoredLines({ path: file, unreadable, variables }: EnvFileText): void {
+  #warnOfIgnoredLines({ path: file, unreadable, variables }: EnvFileText): void {
     for (const { line } of unreadable.slice(0, badLinesShownMax))
       this.#note({ file, line, path: '', why: 'skein skips this line, and Compose rejects it; write KEY=VALUE' })
     const disabling = variables.get('COMPOSE_DISABLE_ENV_FILE')

@@ -7,7 +7,7 @@ import { routeOptionFields } from '../../../../model/traffic/route-option-fields
 import { isRestricted, type RouteOptions } from '../../../../model/traffic/route-options.js'
 import { check } from '../../../../model/validate.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Findings, recordError, report } from '../notes.js'
+import { type Findings, recordError, report } from '../diagnostics.js'
 import { defined, unlessEmpty } from '../readers.js'
 import type { FileContext } from '../service/file-context.js'
 import type { DesiredPayload } from '../service/payloads.js'

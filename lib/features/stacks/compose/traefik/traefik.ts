@@ -3,7 +3,7 @@
 import type { Place } from '../../../../model/stacks/note.js'
 import { hostPatterns, isBelow, pathForm, type Route, routeKey, sharesHost } from '../../../../model/traffic/http-route.js'
 import { isRestricted, type RouteOptions } from '../../../../model/traffic/route-options.js'
-import { type Findings, noFindings, recordError, report, warn, withhold } from '../notes.js'
+import { type Findings, noFindings, recordError, report, warn, withhold } from '../diagnostics.js'
 import { defined, unlessEmpty } from '../readers.js'
 import type { FileService } from '../service/service.js'
 import { OverBudget } from '../source/budget.js'
@@ -64,8 +64,8 @@ export function traefikRoutes(service: FileService, middlewares: Middlewares, fi
     middlewares.listed(label, service).some(({ obstacle, options }) => obstacle !== undefined || isRestricted(options)),
   )
   const used = (router: string) => middlewares.listed(labels.get(`${router}.middlewares`), service)
-  const read = (notes: Findings): readonly Router[] => {
-    const reading = { labels, findings: notes, used, count: counter() }
+  const read = (collector: Findings): readonly Router[] => {
+    const reading = { labels, findings: collector, used, count: counter() }
     return withGuardsInherited(withRedirectsRestricted(names.map((name) => readRouter(service, name, reading))))
   }
   // One unknown guard stops all routes of the service, because another router may cover the same requests.

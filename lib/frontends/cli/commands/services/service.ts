@@ -16,7 +16,7 @@ import { count, planVersion } from '../../flags.js'
 import { planExitCodeHelp } from '../../print/plan-text.js'
 import type { Column } from '../../print/print.js'
 import { shownCall } from '../../print/progress.js'
-import { notesOn } from '../../print/service-notes.js'
+import { serviceNotes } from '../../print/service-notes.js'
 import { addChangeOptions, addSpecOptions } from '../../service-spec/options.js'
 import type { FlagContext } from '../../service-spec/setting.js'
 import type { Session } from '../../session.js'
@@ -112,7 +112,7 @@ export const serviceColumns: readonly Column<Service>[] = [
   { head: 'NAME', text: ({ name }) => name },
   {
     head: 'REPLICAS',
-    text: (service) => `${marks[toneOf(service)]} ${[countText(service), ...notesOn(service)].join(', ')}`,
+    text: (service) => `${marks[toneOf(service)]} ${[countText(service), ...serviceNotes(service)].join(', ')}`,
     tone: toneOf,
   },
   { head: 'DRIVER', text: ({ spec }) => driverOf(spec.task) },

@@ -6,7 +6,7 @@ import { levelOf } from '../../../../model/level.js'
 import type { Access, Root } from '../../../../model/nodes/access.js'
 import type { ClusterKey, Keyring } from '../../../../model/nodes/keyring.js'
 import { count, counts, fields, list, listOr, maybe, openFields, plain, text, texts } from '../../forms.js'
-import { defineResource, kindOfRow, type Note } from '../../resource.js'
+import { defineResource, type EmitEvent, kindOfRow } from '../../resource.js'
 
 const rootForm = fields<Root>({
   certificate: plain(bytes),
@@ -106,10 +106,10 @@ function settingsOf({
   }
 }
 
-function describeCluster(was: Cluster | undefined, now: Cluster | undefined, note: Note): void {
+function describeCluster(was: Cluster | undefined, now: Cluster | undefined, emit: EmitEvent): void {
   if (now === undefined) return
-  if (was === undefined) note('cluster', 'created', now.id)
-  else if (levelOf(was) !== levelOf(now)) note('cluster', 'updated', now.id, `level ${levelOf(now)}`)
-  else if (was.rebuild?.started && !now.rebuild?.started) note('cluster', 'updated', now.id, 'the rehearsal has ended')
-  else if (now.access.revoked[0] !== was.access.revoked[0]) note('cluster', 'rotated', now.id, 'join token')
+  if (was === undefined) emit('cluster', 'created', now.id)
+  else if (levelOf(was) !== levelOf(now)) emit('cluster', 'updated', now.id, `level ${levelOf(now)}`)
+  else if (was.rebuild?.started && !now.rebuild?.started) emit('cluster', 'updated', now.id, 'the rehearsal has ended')
+  else if (now.access.revoked[0] !== was.access.revoked[0]) emit('cluster', 'rotated', now.id, 'join token')
 }

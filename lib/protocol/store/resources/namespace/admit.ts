@@ -16,7 +16,7 @@ import { amountText, inUnit, quotaOf, rejectOverQuota, surgeFactor } from './quo
 import { unboundVolumesIn, unboundVolumesOf } from './volume-count.js'
 
 /**
- * The leader's part: judges the settings, notes the groups that they need, and adds the namespace's defaults.
+ * The leader's part: judges the settings, records the groups that they need, and adds the namespace's defaults.
  * @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED
  */
 export function applyIsolation(tenant: Namespace, spec: ServiceSpec, resolved: ResolvedServiceSpec): ResolvedServiceSpec {

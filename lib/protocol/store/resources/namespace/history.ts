@@ -26,19 +26,20 @@ export function reclaims(view: Pick<View, 'cluster'>): boolean {
 /** When the last release or version that needs a blob, secret or config was replaced. The keys are digests and ids. */
 export function lastUsesIn(view: View, namespace: string): ReadonlyMap<string, number> {
   const uses = new Map<string, number>()
-  const note = (keys: readonly string[], atMs: number): void => {
+  const record = (keys: readonly string[], atMs: number): void => {
     for (const key of keys) uses.set(key, Math.max(uses.get(key) ?? 0, atMs))
   }
-  for (const release of view.releasesIn(namespace)) note(needsOfRelease(view, release), endOf(release, view.releasesOf(release)))
+  for (const release of view.releasesIn(namespace))
+    record(needsOfRelease(view, release), endOf(release, view.releasesOf(release)))
   for (const service of view.servicesIn(namespace)) {
-    note(needsOfVersion(view, service.id, service.specVersion), stillUsed)
+    record(needsOfVersion(view, service.id, service.specVersion), stillUsed)
     const fallback = hasEnded(service.rollout) && isProven(service) ? undefined : lastGood(service.kept)
     for (const kept of service.kept ?? [])
-      note(needsOfVersion(view, service.id, kept.specVersion), kept === fallback ? stillUsed : kept.replacedAtMs)
+      record(needsOfVersion(view, service.id, kept.specVersion), kept === fallback ? stillUsed : kept.replacedAtMs)
   }
   for (const id of namespace === defaultNamespace ? view.servicesOfTasks() : view.servicesOfTasksIn(namespace)) {
     const versions = new Set([...view.tasksOfService(id)].flatMap((task) => (isTerminal(task.observed) ? [] : task.specVersion)))
-    for (const specVersion of versions) note(needsOfVersion(view, id, specVersion), stillUsed)
+    for (const specVersion of versions) record(needsOfVersion(view, id, specVersion), stillUsed)
   }
   return uses
 }

@@ -8,7 +8,7 @@ import { hasNodeReason } from '../../../../model/nodes/node-status.js'
 import { changedKeys } from '../../changed-keys.js'
 import { NamedTable } from '../../collections/named-table.js'
 import { count, type Form, fields, labels, maybe, openFields, plain, text, texts } from '../../forms.js'
-import { defineResource, kindOfRow, type Note } from '../../resource.js'
+import { defineResource, type EmitEvent, kindOfRow } from '../../resource.js'
 
 const nodeForm = openFields<Node>({
   id: text,
@@ -94,22 +94,22 @@ function operatorFieldsOf(node: Node): Node | undefined {
   return { id, name, role, availability, labels, createdAtMs, version, ...state, ...nothing, ...unsaid }
 }
 
-function describeNode(was: Node | undefined, now: Node | undefined, note: Note): void {
+function describeNode(was: Node | undefined, now: Node | undefined, emit: EmitEvent): void {
   if (was === undefined || now === undefined) {
-    if (now !== undefined) note('node', 'joined', now.name, now.role)
-    if (was !== undefined) note('node', 'removed', was.name)
+    if (now !== undefined) emit('node', 'joined', now.name, now.role)
+    if (was !== undefined) emit('node', 'removed', was.name)
     return
   }
   const { name, state, message, role, becoming, availability } = now
-  if (state === 'down' && was.state !== 'down') note('node', hasNodeReason(now, 'stopped') ? 'left' : 'lost', name, message)
-  if (state !== 'down' && was.state === 'down') note('node', 'found', name)
-  if (becoming !== undefined && becoming !== was.becoming) note('node', 'updated', name, `becoming ${becoming}`)
-  if (role !== was.role) note('node', role === 'manager' ? 'promoted' : 'demoted', name)
-  if (availability !== was.availability) note('node', 'updated', name, `availability ${availability}`)
-  if (now.shutdownAtMs !== undefined && was.shutdownAtMs === undefined) note('node', 'updated', name, 'host is shutting down')
-  if (now.isStalled !== was.isStalled) note('node', 'updated', name, now.isStalled ? 'disk stalled' : 'disk recovered')
+  if (state === 'down' && was.state !== 'down') emit('node', hasNodeReason(now, 'stopped') ? 'left' : 'lost', name, message)
+  if (state !== 'down' && was.state === 'down') emit('node', 'found', name)
+  if (becoming !== undefined && becoming !== was.becoming) emit('node', 'updated', name, `becoming ${becoming}`)
+  if (role !== was.role) emit('node', role === 'manager' ? 'promoted' : 'demoted', name)
+  if (availability !== was.availability) emit('node', 'updated', name, `availability ${availability}`)
+  if (now.shutdownAtMs !== undefined && was.shutdownAtMs === undefined) emit('node', 'updated', name, 'host is shutting down')
+  if (now.isStalled !== was.isStalled) emit('node', 'updated', name, now.isStalled ? 'disk stalled' : 'disk recovered')
   const labels = changedKeys(was.labels, now.labels)
-  if (labels.length > 0) note('node', 'updated', name, `labels ${labels.join(', ')}`)
+  if (labels.length > 0) emit('node', 'updated', name, `labels ${labels.join(', ')}`)
 }
 
 /** The length prefix of each encoded string. It matters when a node has many short labels. */

@@ -115,11 +115,11 @@ function endAttempt(draft: Draft, job: JobRecord, end: End, namespace: string | 
   if (isRevoked(job)) endRevoked(draft, job)
   else if (outcome === 'released') putBack(draft, job, job.tries)
   else if (outcome === 'unstarted') putBack(draft, job, { ...job.tries, attempt: job.tries.attempt - 1 })
-  else if (outcome === 'final') fail(draft, job, noted(draft, job, namespace, 'failed', end), 'final', counts)
-  else if (outcome !== 'completed') fail(draft, job, noted(draft, job, namespace, outcome, end), 'retry', counts)
+  else if (outcome === 'final') fail(draft, job, triesWithError(draft, job, namespace, 'failed', end), 'final', counts)
+  else if (outcome !== 'completed') fail(draft, job, triesWithError(draft, job, namespace, outcome, end), 'retry', counts)
   else {
     const error = tryToComplete(draft, job, end, namespace, counts)
-    if (error !== undefined) fail(draft, job, noted(draft, job, namespace, 'commit', { error }), 'retry', counts)
+    if (error !== undefined) fail(draft, job, triesWithError(draft, job, namespace, 'commit', { error }), 'retry', counts)
   }
 }
 
@@ -128,7 +128,7 @@ function endLostAttempt(draft: Draft, job: JobRecord, end: End, namespace: strin
   const { outcome } = end
   if (outcome === 'completed') tryToComplete(draft, job, end, namespace, counts)
   if (!isFailure(end)) return
-  const tries = withoutLostTurn(noted(draft, job, namespace, outcome === 'timeout' ? outcome : 'failed', end))
+  const tries = withoutLostTurn(triesWithError(draft, job, namespace, outcome === 'timeout' ? outcome : 'failed', end))
   if (outcome === 'final' && job.state !== 'dead') fail(draft, job, tries, 'final', counts)
   else writeJob(draft, moved(job, job.state, job.atMs, tries))
 }
@@ -145,11 +145,16 @@ function tryToComplete(
   const rejection = keys && tryToChangeKeys(draft, keys, namespace)
   if (rejection !== undefined) return rejection
   counts.completed = (counts.completed ?? 0) + 1
-  complete(draft, job, error === undefined ? job.tries : noted(draft, job, namespace, 'result', end), result && asText(result))
+  complete(
+    draft,
+    job,
+    error === undefined ? job.tries : triesWithError(draft, job, namespace, 'result', end),
+    result && asText(result),
+  )
   return undefined
 }
 
-function noted(
+function triesWithError(
   draft: Draft,
   job: JobRecord,
   namespace: string | undefined,

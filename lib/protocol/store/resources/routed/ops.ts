@@ -28,7 +28,7 @@ export const routedOps = {
       const { tables } = draft
       if (tables.node(node) === undefined) return
       rejectDuplicateKey(draft, node, report.publicKey)
-      noteOutages(draft, node)
+      recordOutages(draft, node)
       const was = tables.routedNode(node)
       // Workers are not trusted. One must not confirm a withdrawal that has yet to happen.
       writeNode(draft, { ...was, node, report: { ...report, confirmed: Math.min(report.confirmed, draft.version) } })
@@ -107,7 +107,7 @@ function rejectDuplicateKey({ tables }: Draft, node: string, publicKey: string):
 }
 
 /** Call before the node's report changes. If that ends an outage, both of its nodes then have the time of its end. */
-function noteOutages(draft: Draft, node: string): void {
+function recordOutages(draft: Draft, node: string): void {
   const { tables, atMs } = draft
   for (const { id: network } of tables.routedNetworks()) {
     const pairs = brokenTunnelsOf(tables, network).map(({ nodes }) => nodes.map(({ id }) => id))

@@ -5,13 +5,13 @@ import { tasksText } from '../../../../model/tasks/rebalance.js'
 import type { Rollout } from '../../../../model/tasks/rollout.js'
 import { shortageText } from '../../../../model/tasks/shortage.js'
 import { changedKeys } from '../../changed-keys.js'
-import type { Note } from '../../resource.js'
+import type { EmitEvent } from '../../resource.js'
 
-export function describeService(was: Service | undefined, now: Service | undefined, note: Note): void {
+export function describeService(was: Service | undefined, now: Service | undefined, emit: EmitEvent): void {
   if (was === undefined || now === undefined) {
-    if (now !== undefined) note('service', 'created', now.spec.name)
-    if (was?.shortage !== undefined) note('service', 'has-nodes', was.spec.name)
-    if (was !== undefined) note('service', 'removed', was.spec.name)
+    if (now !== undefined) emit('service', 'created', now.spec.name)
+    if (was?.shortage !== undefined) emit('service', 'has-nodes', was.spec.name)
+    if (was !== undefined) emit('service', 'removed', was.spec.name)
     return
   }
   const { name } = now.spec
@@ -19,54 +19,54 @@ export function describeService(was: Service | undefined, now: Service | undefin
   const [from, to] = [replicasOf(was), replicasOf(now)]
   const isScaled = from !== undefined && to !== undefined && from !== to
   const others = isScaled || now.autoscaled ? fields.filter((field) => field !== 'mode') : fields
-  if (isScaled && now.autoscaled) note('service', 'autoscaled', name, `${from} to ${to}: ${now.autoscaled.reason}`)
-  else if (isScaled) note('service', 'scaled', name, `${from} to ${to}`)
+  if (isScaled && now.autoscaled) emit('service', 'autoscaled', name, `${from} to ${to}: ${now.autoscaled.reason}`)
+  else if (isScaled) emit('service', 'scaled', name, `${from} to ${to}`)
   const { obstacle } = now.autoscaled ?? {}
-  if (obstacle !== undefined && obstacle.text !== was.autoscaled?.obstacle?.text) note('service', 'limited', name, obstacle.text)
+  if (obstacle !== undefined && obstacle.text !== was.autoscaled?.obstacle?.text) emit('service', 'limited', name, obstacle.text)
   const isScheduledRun = now.runs !== was.runs && now.specVersion !== was.specVersion
-  if (others.length > 0) note('service', 'updated', name, others.join(', '))
+  if (others.length > 0) emit('service', 'updated', name, others.join(', '))
   else if (now.specVersion !== was.specVersion && now.restartedVersion === now.specVersion && !isScheduledRun)
-    note('service', 'restarted', name)
-  if (!was.stopped !== !now.stopped) note('service', now.stopped ? 'stopped' : 'started', name)
-  describeRuns(was, now, note)
-  describePlacement(was, now, note)
+    emit('service', 'restarted', name)
+  if (!was.stopped !== !now.stopped) emit('service', now.stopped ? 'stopped' : 'started', name)
+  describeRuns(was, now, emit)
+  describePlacement(was, now, emit)
   const { rollout } = now
   if (rollout !== undefined && (rollout.phase !== was.rollout?.phase || rollout.specVersion !== was.rollout.specVersion))
-    note('rollout', rollout.phase, name, rolloutDetail(rollout))
+    emit('rollout', rollout.phase, name, rolloutDetail(rollout))
   if (rollout?.canary === undefined || rollout.canary.stage === was.rollout?.canary?.stage) return
   const { stage, reason } = rollout.canary
   if (stage === 'watching')
-    note('rollout', 'canary', name, `version ${rollout.specVersion}: ${reason ?? 'the canaries are ready'}`)
-  if (stage === 'promoted') note('rollout', 'promoted', name, `version ${rollout.specVersion}: ${reason}`)
+    emit('rollout', 'canary', name, `version ${rollout.specVersion}: ${reason ?? 'the canaries are ready'}`)
+  if (stage === 'promoted') emit('rollout', 'promoted', name, `version ${rollout.specVersion}: ${reason}`)
 }
 
 function replicasOf({ autoscaled, spec }: Service): number | undefined {
   return autoscaled?.replicas ?? declaredReplicas(spec)
 }
 
-function describePlacement(was: Service, { spec: { name }, rebalance, shortage }: Service, note: Note): void {
+function describePlacement(was: Service, { spec: { name }, rebalance, shortage }: Service, emit: EmitEvent): void {
   if (shortage !== was.shortage) {
-    if (shortage === undefined) note('service', 'has-nodes', name)
-    else note('service', 'lacks-nodes', name, shortageText(shortage), { shortage })
+    if (shortage === undefined) emit('service', 'has-nodes', name)
+    else emit('service', 'lacks-nodes', name, shortageText(shortage), { shortage })
   }
   if (rebalance === undefined || rebalance.state === was.rebalance?.state) return
   const moved = `${tasksText(rebalance.moved)} moved`
-  if (rebalance.state === 'moving') note('service', 'rebalancing', name)
-  else if (rebalance.state === 'done') note('service', 'rebalanced', name, moved)
-  else note('service', 'rebalance-stopped', name, `${moved}; ${rebalance.reason}`)
+  if (rebalance.state === 'moving') emit('service', 'rebalancing', name)
+  else if (rebalance.state === 'done') emit('service', 'rebalanced', name, moved)
+  else emit('service', 'rebalance-stopped', name, `${moved}; ${rebalance.reason}`)
 }
 
-function describeRuns(was: Service, { spec: { name }, runs = [], skipped }: Service, note: Note): void {
+function describeRuns(was: Service, { spec: { name }, runs = [], skipped }: Service, emit: EmitEvent): void {
   const time = (ms: number): string => new Date(ms).toISOString()
   // Apply keeps the objects that it does not change.
   const changed = runs.filter((run) => !was.runs?.includes(run))
-  for (const { state, why } of changed) if (state !== 'running') note('job', state === 'timed-out' ? 'failed' : state, name, why)
+  for (const { state, why } of changed) if (state !== 'running') emit('job', state === 'timed-out' ? 'failed' : state, name, why)
   if (skipped !== undefined && skipped !== was.skipped) {
     const { fromMs, toMs, why } = skipped
-    note('job', 'skipped', name, `${time(fromMs)}${toMs > fromMs ? ` to ${time(toMs)}` : ''}: ${why}`)
+    emit('job', 'skipped', name, `${time(fromMs)}${toMs > fromMs ? ` to ${time(toMs)}` : ''}: ${why}`)
   }
   for (const { state, scheduledForMs } of changed)
-    if (state === 'running') note('job', 'started', name, scheduledForMs === undefined ? '' : `for ${time(scheduledForMs)}`)
+    if (state === 'running') emit('job', 'started', name, scheduledForMs === undefined ? '' : `for ${time(scheduledForMs)}`)
 }
 
 function rolloutDetail({ specVersion, phase, reason, rollback }: Rollout): string {

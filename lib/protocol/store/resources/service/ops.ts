@@ -37,7 +37,7 @@ import { forgetRemoved, keepRemoved } from '../kept-service/ops.js'
 import { admitService, applyIsolation } from '../namespace/admit.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 import { joinStack, leaveStack } from '../stack/ops.js'
-import { leftSlots, noteLeftSlots } from '../volume/left-slots.js'
+import { leftSlots, recordLeftSlots } from '../volume/left-slots.js'
 import { countAfterWrite, withCount, withReplicas } from './autoscale.js'
 import { forgetSpecIfUnused } from './forget-spec.js'
 import { unpackSpec } from './forms.js'
@@ -274,7 +274,7 @@ function inheritedImageVolumes(was: Service, specVersion: number): Pick<Service,
 
 function retireService(draft: Draft, { id }: { readonly id: string }): void {
   const was = serviceOf(draft, id)
-  noteLeftSlots(draft, was)
+  recordLeftSlots(draft, was)
   draft.write({ kind: 'service', key: id, record: undefined })
   keepRemoved(draft, was)
   leaveStack(draft, was)

@@ -14,7 +14,7 @@ import { describeData, unscopedData } from '../../../../model/data/volume.js'
 import { unchanged } from '../../backup-rule.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import { count, fields, openFields, plain, text, texts } from '../../forms.js'
-import { defineResource, kindOfRow, type Note } from '../../resource.js'
+import { defineResource, type EmitEvent, kindOfRow } from '../../resource.js'
 
 export const transferKind = oneOf('move', 'return', 'restore', 'copy')
 export const transferPhase = oneOf('preparing', 'copying', 'stopping', 'syncing', 'starting', 'done', 'failed', 'cancelled')
@@ -90,15 +90,15 @@ export const transfers = defineResource({
 
 const switchActions = { move: 'moved', return: 'returned', restore: 'restored', copy: 'copied' } as const
 
-function eventsOf(was: Transfer | undefined, now: Transfer | undefined, note: Note): void {
+function eventsOf(was: Transfer | undefined, now: Transfer | undefined, emit: EmitEvent): void {
   if (now === undefined || (was !== undefined && (isActive(now) || !isActive(was)))) return
   const { kind, names, from, to, phase, reason } = now
   const [name = ''] = names.map(unscopedData)
   const others = names.length > 1 ? `, with the ${names.slice(1).map(describeData).join(', ')}` : ''
   const pause = now.pausedMs ? `, after a pause of ${pauseText(now.pausedMs)}` : ''
   const way = `from ${from.nodeName} to ${to.nodeName}${others}${pause}`
-  if (phase === 'failed') note('volume', kind === 'copy' ? 'uncopied' : 'failed', name, `${kind} ${way}: ${reason}`)
-  else if (phase === 'cancelled') note('volume', 'cancelled', name, `${kind} ${way}`)
-  else if (was !== undefined) note('volume', switchActions[kind], name, [way, ...(now.omissions ?? [])].join('; '))
-  else if (now.scheduledAtMs === undefined) note('volume', 'begun', name, `${kind} ${way}`)
+  if (phase === 'failed') emit('volume', kind === 'copy' ? 'uncopied' : 'failed', name, `${kind} ${way}: ${reason}`)
+  else if (phase === 'cancelled') emit('volume', 'cancelled', name, `${kind} ${way}`)
+  else if (was !== undefined) emit('volume', switchActions[kind], name, [way, ...(now.omissions ?? [])].join('; '))
+  else if (now.scheduledAtMs === undefined) emit('volume', 'begun', name, `${kind} ${way}`)
 }

@@ -9,7 +9,7 @@ import { writeBinding } from './ops.js'
 import { slotsInUse } from './queries.js'
 
 /** Call before the service is removed. Slots that count up from 1 need no record. */
-export function noteLeftSlots(draft: Draft, service: Service): void {
+export function recordLeftSlots(draft: Draft, service: Service): void {
   const [{ tables }, { id, specVersion }] = [draft, service]
   const spec = tables.spec(id, specVersion)
   if (spec === undefined || !hasOwnData(tables, spec, id)) return

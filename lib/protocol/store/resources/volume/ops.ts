@@ -60,7 +60,7 @@ export const volumeOps = {
     if (isReleasable(draft.tables, name)) draft.write({ kind: 'volume', key: name, record: undefined })
   }),
   /** Records that a task of this version has a volume for its image's own VOLUME. */
-  'service.imageVolumes': operation({ level: 5, fields: { id: string, specVersion: natural } }, noteImageVolumes),
+  'service.imageVolumes': operation({ level: 5, fields: { id: string, specVersion: natural } }, recordImageVolumes),
   'service.imagePaths': operation(
     { level: 7, fields: { id: string, image: string, paths: array(string) } },
     (draft, { id, image, paths }) => {
@@ -138,7 +138,7 @@ export function bindPathsInUse(draft: Draft): void {
   }
 }
 
-function noteImageVolumes(draft: Draft, { id, specVersion }: Pick<Service, 'id' | 'specVersion'>): void {
+function recordImageVolumes(draft: Draft, { id, specVersion }: Pick<Service, 'id' | 'specVersion'>): void {
   const was = draft.tables.service(id)
   if (was === undefined || specVersion <= (was.imageVolumesVersion ?? 0)) return
   draft.write({ kind: 'service', key: id, record: { ...was, imageVolumesVersion: specVersion } })
@@ -150,7 +150,7 @@ export function assumeImageVolumes(draft: Draft): void {
     const spec = draft.tables.spec(id, specVersion)
     if (spec?.task.image === undefined || spec.mode.job !== undefined || spec.mode.isGlobal) continue
     // With ports, the assumption would turn a start-first update into a stop-first update.
-    if (spec.mode.replicas === 1 && (spec.task.ports ?? []).length === 0) noteImageVolumes(draft, { id, specVersion })
+    if (spec.mode.replicas === 1 && (spec.task.ports ?? []).length === 0) recordImageVolumes(draft, { id, specVersion })
   }
 }
 

@@ -9,7 +9,7 @@ import { scopedImage, scopeOf } from '../../../../model/tenants/scope.js'
 import type { EngineCalls } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
 import { askHelper, type CredentialHelpers } from '../images/credential-helpers.js'
-import { noteOf } from '../images/image-marks.js'
+import { markerTagOf } from '../images/image-marks.js'
 import { transferFailureMessage } from '../images/image-pull.js'
 import { authHeader, eventsOf, failureOf, inspectImage, tagImage } from '../images/image-requests.js'
 import { type SavedImage, saveImage } from '../images/image-save.js'
@@ -118,14 +118,14 @@ class Build {
     const [image, { signal }] = [scopedImage(order, order.settings.image), this.#cancelled]
     await giveName(engine, tag, image, signal)
     const { Id: id = '', RepoTags, RepoDigests } = (await inspectImage(engine, tag, signal)) ?? {}
-    const note = noteOf(cluster, order.push ? 'pushed' : 'built', id, image)
-    const pushed = RepoTags?.includes(note) ? RepoDigests : undefined
+    const marker = markerTagOf(cluster, order.push ? 'pushed' : 'built', id, image)
+    const pushed = RepoTags?.includes(marker) ? RepoDigests : undefined
     const push = () => this.#push(engine, order, pushed ?? [])
     const end =
       order.namespace !== undefined
         ? await this.#handToTenant(deps, order, id, push)
         : order.push && { digest: await ledger.bring(engine, image, undeployedMs, signal, push) }
-    await tagImage(engine, id, note, signal)
+    await tagImage(engine, id, marker, signal)
     return { id, ...end }
   }
 
@@ -206,7 +206,7 @@ const abandonedMs = 120_000
 const buildsMax = 32
 /** The share of one namespace other than `default`. */
 const buildsOfTenantMax = 4
-/** A stopping peer waits this long for the cache of its last build to be noted. */
+/** A stopping peer waits this long for the cache of its last build to be recorded. */
 const trimAtCloseMs = 5_000
 
 /** The builds of one node, by id. */

@@ -18,7 +18,7 @@ export class BuildCache {
     this.#dir = dir
   }
 
-  /** Notes what a build added, also a failed build, and removes what that build has superseded. */
+  /** Records what a build added, also a failed build, and removes what that build has superseded. */
   trim(engine: Engine, build: Omit<Generation, 'records'>, signal: AbortSignal): Promise<void> {
     return this.#inTurn(async () => {
       const query = { type: 'build-cache' }

@@ -9,7 +9,7 @@ import { parseImage } from '../../../../model/data/image.js'
 import { scopedImage } from '../../../../model/tenants/scope.js'
 import { type Engine, ignoring } from '../engine.js'
 import type { ImageLedger } from '../images/image-ledger.js'
-import { pushingNote } from '../images/image-marks.js'
+import { pushingMarkerTag } from '../images/image-marks.js'
 import { pull } from '../images/image-pull.js'
 import { failureOf, inspectImage, tagImage } from '../images/image-requests.js'
 import { lendImage, pinForTenant } from '../images/tenant-images.js'
@@ -79,22 +79,23 @@ async function fetchBase({ cluster, ledger }: TenantDeps, job: BuildJob, { image
 }
 
 /**
- * An engine pushes only an image that has the registry's name. So the image gets that name for the time of the push, and a note
+ * An engine pushes only an image that has the registry's name. So the image gets that name for the time of the push, and a marker
  * that hides the name from this cluster's other look-ups. Call it through `inTurnFor`.
  * @throws {Error} if the name is in use on this engine
  */
 export async function underPublicName<T>(engine: Engine, id: string, image: string, push: () => Promise<T>): Promise<T> {
-  const note = pushingNote(image)
+  const marker = pushingMarkerTag(image)
   // A cancelled build must still take the name away.
   const signal = new AbortController().signal
   if ((await inspectImage(engine, image, signal)) !== undefined)
     throw new Error(`the push failed: the name ${image} is in use on this node; choose another tag`)
-  await tagImage(engine, id, note, signal)
+  await tagImage(engine, id, marker, signal)
   await giveName(engine, id, image, signal)
   try {
     return await push()
   } finally {
     const isStillHidden = (await inspectImage(engine, image, signal)) === undefined
-    for (const name of isStillHidden ? [image, note] : [note]) await engine.call('DELETE', `/images/${name}`).catch(ignoring(404))
+    for (const name of isStillHidden ? [image, marker] : [marker])
+      await engine.call('DELETE', `/images/${name}`).catch(ignoring(404))
   }
 }

@@ -1,6 +1,6 @@
 /** Answers the leader's calls about moving and copying data. Loaded on first use. */
 
-import { copyVolumeOf, noteVolumeOf } from '../../../../model/data/copy-volume.js'
+import { copyVolumeOf, metadataVolumeOf } from '../../../../model/data/copy-volume.js'
 import { databaseMarkers } from '../../../../model/data/database-markers.js'
 import { isWithin } from '../../../../model/data/transfer.js'
 import { isPath } from '../../../../model/data/volume.js'
@@ -127,7 +127,7 @@ export class DockerData {
     if (user !== undefined) throw new Error(`the container ${nameOf(user)} uses it`)
     const paths = places.filter(({ source }) => volumeAt(source) === undefined)
     // A copy that is half deleted must not pass for a complete one.
-    if (places.some(({ source }) => source === copyVolumeOf(id))) await removeVolume(engine, noteVolumeOf(id), signal)
+    if (places.some(({ source }) => source === copyVolumeOf(id))) await removeVolume(engine, metadataVolumeOf(id), signal)
     if (paths.length > 0) await this.#once('clear', paths, signal)
     for (const name of new Set(places.flatMap(({ source }) => volumeAt(source) ?? []))) {
       if (onlyOwn && (await findVolume(engine, name))?.Labels?.[volumeLabel.id] !== id) continue

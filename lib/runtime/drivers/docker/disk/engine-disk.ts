@@ -1,7 +1,7 @@
 /** The disk of one engine: measures its data for the leader, and guards it against tenants. */
 
 import { messageOf } from '../../../../base/errors.js'
-import { noteLabel, noteVolumeOf } from '../../../../model/data/copy-volume.js'
+import { metadataLabel, metadataVolumeOf } from '../../../../model/data/copy-volume.js'
 import { ownerOf } from '../../../../model/tenants/scope.js'
 import type { Assigned } from '../../driver.js'
 import type { EngineStore } from '../../engine-store.js'
@@ -54,7 +54,7 @@ export class EngineDisk {
       return { data, fillers: this.#guards.flatMap(({ fillers }) => fillers) }
     },
     noteCopy: async ({ id, note }, signal) => {
-      const body = { Name: noteVolumeOf(id), Labels: { [volumeLabel.cluster]: this.#deps.cluster(), [noteLabel]: note } }
+      const body = { Name: metadataVolumeOf(id), Labels: { [volumeLabel.cluster]: this.#deps.cluster(), [metadataLabel]: note } }
       await this.#deps.engine.call('POST', '/volumes/create', { body, signal })
       return null
     },

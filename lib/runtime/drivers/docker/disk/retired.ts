@@ -43,7 +43,7 @@ export class RetiredVolumes {
     if (this.#names === undefined) this.#watch(text.split('\n').slice(0, -1))
   }
 
-  async note(names: readonly string[]): Promise<void> {
+  async record(names: readonly string[]): Promise<void> {
     const { dir } = this.#deps
     const isNews = names.join() !== this.#names?.join()
     this.#watch(names)

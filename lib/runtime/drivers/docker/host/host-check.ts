@@ -75,7 +75,7 @@ export class HostCheck {
       const suspects = findSuspects(await ruleset(), 'input')
       if (suspects.rules === this.#rules) return
       try {
-        this.#note(suspects, suspects.chains.length === 0 ? 'fine' : await this.#probe({ asksOutside: false }))
+        this.#recordProbe(suspects, suspects.chains.length === 0 ? 'fine' : await this.#probe({ asksOutside: false }))
       } finally {
         // A probe that cannot run is not repeated for the same rules.
         this.#rules = suspects.rules
@@ -85,7 +85,7 @@ export class HostCheck {
     return done
   }
 
-  #note(suspects: Suspects, result: ProbeResult): void {
+  #recordProbe(suspects: Suspects, result: ProbeResult): void {
     const isBlocked = suspects.chains.length > 0 && (result === 'no-answer' || result === 'no-connection')
     const obstacle = isBlocked ? legacyDriverText({ code: 'firewall-blocks' }, `run: ${inputRemedy(suspects)}`) : undefined
     if (obstacle === this.obstacle) return
@@ -132,7 +132,7 @@ export class HostCheck {
     const rules = await ruleset()
     const suspects = findSuspects(rules, 'input')
     this.#rules = suspects.rules
-    this.#note(suspects, result)
+    this.#recordProbe(suspects, result)
     if (result === 'fine') return []
     if (result === 'no-outside') {
       const commands = forwardRemedy(findSuspects(rules, 'forward'))

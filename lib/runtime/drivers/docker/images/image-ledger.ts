@@ -7,12 +7,12 @@ import {
   isMark,
   KeepList,
   type ListedImage,
+  markerTagOf,
   markOf,
   marksOf,
   namesOf,
   namesOfRemoved,
   namesToDelete,
-  noteOf,
 } from './image-marks.js'
 import { inspectImage, tagImage } from './image-requests.js'
 
@@ -41,12 +41,12 @@ export class ImageLedger {
 
   /** Runs a build with a tag of its own. containerd's store may lose an image whose only name another build takes. */
   async withOwnTag<T>(engine: Engine, build: (tag: string) => Promise<T>): Promise<T> {
-    const tag = noteOf(this.#cluster(), 'building', randomUUID())
+    const tag = markerTagOf(this.#cluster(), 'building', randomUUID())
     this.#ownTags.add(tag)
     try {
       return await build(tag)
     } finally {
-      // A failed build has no tag. A tag that stays is a note, and goes with its image.
+      // A failed build has no tag. A tag that stays is a marker, and goes with its image.
       await engine.call('DELETE', `/images/${tag}`).catch(() => undefined)
       this.#ownTags.delete(tag)
     }
@@ -92,7 +92,7 @@ export class ImageLedger {
     for (const image of await listImages(engine, signal)) {
       const reason = keep.reasonFor(image)
       if (reason === 'id' && marksOf(this.#cluster(), image).length === 0)
-        await tagImage(engine, image.Id, noteOf(this.#cluster(), 'held', image.Id), signal).catch(ignoring(404))
+        await tagImage(engine, image.Id, markerTagOf(this.#cluster(), 'held', image.Id), signal).catch(ignoring(404))
       if (reason === 'id' || reason === 'digest') this.#heldUntilMs.delete(image.Id)
       if (reason !== undefined && namespaces !== undefined)
         for (const name of namesOfRemoved(this.#cluster(), image, namespaces)) await untag(engine, image.Id, name, signal)

@@ -13,7 +13,7 @@ import {
 import { scopedImage } from '../../../../model/tenants/scope.js'
 import type { EngineCalls, RegistryAnswer } from '../../engine-store.js'
 import { type Engine, type EngineSetup, isPodman, statusOf } from '../engine.js'
-import { noteOf } from './image-marks.js'
+import { markerTagOf } from './image-marks.js'
 import { authHeader, failureOf, inspectImage, serverOf } from './image-requests.js'
 import type { RegistryAccess } from './registry-client.js'
 
@@ -32,7 +32,7 @@ export async function findImage(
   const digest = (RepoDigests ?? [])
     .map(readImage)
     .find((each) => each?.registry === registry && each.repository === repository)?.digest
-  if (digest === undefined || RepoTags?.includes(noteOf(cluster, 'built', id, scopedImage(owner, image)))) return local
+  if (digest === undefined || RepoTags?.includes(markerTagOf(cluster, 'built', id, scopedImage(owner, image)))) return local
   // An image need not have a date.
   const createdAtMs = Date.parse(Created) || 0
   return { ...local, digest, createdAtMs, ...(isPodman(await engine.version(signal)) && { isUnproven: true }) }

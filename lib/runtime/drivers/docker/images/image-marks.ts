@@ -28,12 +28,17 @@ export function markOf(cluster: string, id: string, name: string): string {
  * - `held`: a user's image that a version needs. Without a name, it would be lost to a rebuild or to `docker image prune`
  * - `lent`: this cluster has given the image the tag `name`, for a namespace
  */
-export function noteOf(cluster: string, kind: 'building' | 'built' | 'pushed' | 'held' | 'lent', id: string, name = id): string {
+export function markerTagOf(
+  cluster: string,
+  kind: 'building' | 'built' | 'pushed' | 'held' | 'lent',
+  id: string,
+  name = id,
+): string {
   return `${markPrefix}${cluster}:${kind}-${hashOf(`${id} ${spellingOf(name)}`)}`
 }
 
 /** On an image that has the public `name` only while a namespace pushes it. */
-export function pushingNote(name: string): string {
+export function pushingMarkerTag(name: string): string {
   return `${markPrefix}pushing:name-${hashOf(spellingOf(name))}`
 }
 
@@ -95,26 +100,26 @@ export class KeepList {
 export function namesToDelete(cluster: string, image: ListedImage, restoredFrom: readonly string[] = []): readonly string[] {
   const ids = [cluster, ...restoredFrom]
   const tags = image.RepoTags ?? []
-  const notes = ids.flatMap((id) => marksOf(id, image))
-  if (notes.length === 0) return []
+  const markers = ids.flatMap((id) => marksOf(id, image))
+  if (markers.length === 0) return []
   const marks = [
-    ...tags.filter((name) => isScopedImage(name) && ids.some((id) => notes.includes(noteOf(id, 'lent', image.Id, name)))),
-    ...notes,
+    ...tags.filter((name) => isScopedImage(name) && ids.some((id) => markers.includes(markerTagOf(id, 'lent', image.Id, name)))),
+    ...markers,
   ]
   const isOurs = (name: string): boolean => marks.includes(name) || ids.some((id) => marks.includes(markOf(id, image.Id, name)))
   if (!tags.every(isOurs)) return marks
   return [...new Set(namesOf(image).filter((name) => !isMark(name) && !marks.includes(name) && isOurs(name))), ...marks]
 }
 
-/** The tags that removed namespaces have left on an image that is still needed. Their notes follow, unless those alone keep the image. */
+/** The tags that removed namespaces have left on an image that is still needed. Their markers follow, unless those alone keep the image. */
 export function namesOfRemoved(cluster: string, image: ListedImage, namespaces: ReadonlySet<string>): readonly string[] {
   const tags = image.RepoTags ?? []
-  const noteFor = (tag: string): string => noteOf(cluster, 'lent', image.Id, tag)
+  const markerFor = (tag: string): string => markerTagOf(cluster, 'lent', image.Id, tag)
   const left = tags.filter((tag) => {
     const namespace = namespaceOfTag(tag)
-    return namespace !== undefined && !namespaces.has(namespace) && tags.includes(noteFor(tag))
+    return namespace !== undefined && !namespaces.has(namespace) && tags.includes(markerFor(tag))
   })
-  return tags.length > 2 * left.length ? [...left, ...left.map(noteFor)] : left
+  return tags.length > 2 * left.length ? [...left, ...left.map(markerFor)] : left
 }
 
 export function marksOf(cluster: string, { RepoTags }: ListedImage): readonly string[] {

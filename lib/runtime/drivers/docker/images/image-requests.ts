@@ -7,7 +7,7 @@ import { messageOf } from '../../../../base/errors.js'
 import { withoutSecrets } from '../../../../base/text/provider-message.js'
 import { type Credentials, dockerHub, tokenUser } from '../../../../model/data/image.js'
 import { type Engine, type EngineRequest, type EngineSetup, ignoring } from '../engine.js'
-import { pushingNote } from './image-marks.js'
+import { pushingMarkerTag } from './image-marks.js'
 
 /** One line of the engine's response to a pull, push or build. */
 export interface EngineEvent {
@@ -53,7 +53,7 @@ export async function inspectImage(
   signal: AbortSignal,
 ): Promise<Dockerode.ImageInspectInfo | undefined> {
   const found = await engine.read<Dockerode.ImageInspectInfo>(`/images/${image}/json`, { signal }).catch(ignoring(404))
-  return found?.RepoTags?.includes(pushingNote(image)) ? undefined : found
+  return found?.RepoTags?.includes(pushingMarkerTag(image)) ? undefined : found
 }
 
 export async function hasContainerdStore(engine: Engine, signal: AbortSignal): Promise<boolean> {

@@ -26,7 +26,7 @@ import { askHelper, type CredentialHelpers } from './credential-helpers.js'
 import { ImageLedger } from './image-ledger.js'
 import { loadImage } from './image-load.js'
 import { accessOf, askRegistry, checkLogin, findImage, isInsecure } from './image-lookup.js'
-import { noteOf, variantName } from './image-marks.js'
+import { markerTagOf, variantName } from './image-marks.js'
 import { fitOf, variantConfig, variantFor } from './image-platform.js'
 import { pull } from './image-pull.js'
 import { failureOf, hasContainerdStore, inspectImage, tagImage } from './image-requests.js'
@@ -149,7 +149,7 @@ export class DockerStore implements EngineStore {
     holdVolumes: ({ names }, signal) => this.#driver().holders.hold(names, signal),
     noteRetired: ({ names }) =>
       this.#driver()
-        .disk.retired.note(names)
+        .disk.retired.record(names)
         .then(() => null),
   })
 
@@ -226,7 +226,7 @@ export class DockerStore implements EngineStore {
       const job = { engine, blobs, task, digest: pin.stored, name, progress, signal }
       await this.#ledger.bring(engine, name, untilCreatedMs, signal, () => loadImage(job))
       const info = await engine.read<Dockerode.ImageInspectInfo>(`/images/${name}/json`, { signal })
-      await tagImage(engine, info.Id, noteOf(cluster, 'lent', info.Id, name), signal)
+      await tagImage(engine, info.Id, markerTagOf(cluster, 'lent', info.Id, name), signal)
       return { name, info }
     }
     const turn = (this.#loads.get(name) ?? Promise.resolve()).then(load, load)

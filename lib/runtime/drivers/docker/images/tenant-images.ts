@@ -5,7 +5,7 @@ import { type Credentials, dockerHub, parseImage, registryErrorMessage } from '.
 import { type Scoped, scopedImage } from '../../../../model/tenants/scope.js'
 import type { Engine } from '../engine.js'
 import { accessOf, askRegistry } from './image-lookup.js'
-import { noteOf } from './image-marks.js'
+import { markerTagOf } from './image-marks.js'
 import { tagImage } from './image-requests.js'
 
 /** The registry's response is small. A longer wait only delays the reason why a task cannot start. */
@@ -38,7 +38,7 @@ export async function pinForTenant(
   return `${image.replace(/@.*/, '')}@${response.digest}`
 }
 
-/** Lets the namespace use the image by its id and by `name`. The notes let the cluster remove the tags with the image. */
+/** Lets the namespace use the image by its id and by `name`. The markers let the cluster remove the tags with the image. */
 export async function lendImage(
   { engine, cluster }: { readonly engine: Engine; readonly cluster: string },
   owner: Scoped,
@@ -54,6 +54,6 @@ export async function lendTag(
   tag: string,
   signal: AbortSignal,
 ): Promise<void> {
-  await tagImage(engine, id, noteOf(cluster, 'lent', id, tag), signal)
+  await tagImage(engine, id, markerTagOf(cluster, 'lent', id, tag), signal)
   await tagImage(engine, id, tag, signal)
 }

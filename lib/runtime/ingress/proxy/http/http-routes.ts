@@ -205,7 +205,7 @@ export class HttpRoutes implements ProxyPart {
     const request = new RequestContext(downstream, target ?? noTarget, origin, this.#ended)
     request.service = entry?.to.service
     counters.add('requests')
-    if (entry !== undefined) this.#proxies.note(entry, entry.service.id, connection, downstream.head.headers)
+    if (entry !== undefined) this.#proxies.record(entry, entry.service.id, connection, downstream.head.headers)
     if (target === undefined || (entry !== undefined && mayLeaveRoute(entry, target))) {
       const cause = 'the host or path of the request is malformed'
       counters.add('malformed_requests')

@@ -15,7 +15,7 @@ export class ProxyWatch {
     this.#report = report
   }
 
-  note(route: RouteOptions, service: string, { address, isTrusted }: Origin, headers: IncomingHttpHeaders): void {
+  record(route: RouteOptions, service: string, { address, isTrusted }: Origin, headers: IncomingHttpHeaders): void {
     if (isTrusted || (route.allow ?? route.deny ?? route.rateLimit) === undefined) return
     if ((headers['x-forwarded-for'] ?? headers.forwarded ?? headers['x-real-ip']) === undefined) return
     const nowMs = performance.now()

@@ -161,7 +161,7 @@ export class RequestContext implements Outcome {
     this.downstream.writeHead(status, message, headers)
     this.status = status
     this.hasResponse = true
-    this.#noteGrpcStatus(headers)
+    this.#recordGrpcStatus(headers)
     this.#through = through
     if (this.downstream.sink.writableEnded) this.#through = undefined // the response may have no body
     this.#through?.on('error', () => this.downstream.breakOff()).pipe(this.downstream.sink, { end: false })
@@ -178,12 +178,12 @@ export class RequestContext implements Outcome {
   }
 
   end(trailers: readonly string[]): void {
-    this.#noteGrpcStatus(trailers)
+    this.#recordGrpcStatus(trailers)
     if (this.#through === undefined) this.downstream.end(trailers)
     else this.#through.on('end', () => this.downstream.end(trailers)).end()
   }
 
-  #noteGrpcStatus(fields: readonly string[]): void {
+  #recordGrpcStatus(fields: readonly string[]): void {
     const text = this.isGrpc ? headerOf(fields, 'grpc-status') : undefined
     if (text !== undefined && /^\d{1,2}$/.test(text)) this.grpcStatus = Number(text)
   }

@@ -46,7 +46,7 @@ export class DirectPaths {
   }
 
   /** A connection to the service took the proxy. Its task may listen on a new port. */
-  noteProxied(service: string): void {
+  recordProxied(service: string): void {
     const watched = this.#watched.get(directTaskOf(this.#context, service) ?? '')
     if (watched === undefined || watched.isDue || performance.now() < watched.checkedMs + checkIntervalMs.again) return
     watched.isDue = true

@@ -51,7 +51,7 @@ export class VirtualNetwork implements NetworkView {
       ...deps,
       serviceOf: (owner) => this.#serviceOf(owner),
       admits: (client) => this.#admits(client),
-      proxied: (service) => deps.direct.noteProxied(service),
+      proxied: (service) => deps.direct.recordProxied(service),
     })
     this.redirects = this.#ports.redirects
     this.#book = this.#ports.book

@@ -115,7 +115,7 @@ export class VirtualPorts {
       return undefined
     }
     if (!(await this.#deps.admits(client, service))) return undefined
-    this.#noteUse(to)
+    this.#recordUse(to)
     if (to.protocol === 'tcp') this.#deps.proxied?.(service.id)
     const task = owner === service.name || owner === service.id ? undefined : owner
     const number = this.#deps.targetOf?.(service, to) ?? to.port
@@ -123,7 +123,7 @@ export class VirtualPorts {
     return { ...destinationAt(service, portByNumber(service, to.protocol, number)), task, isSibling }
   }
 
-  #noteUse(port: VirtualPort): void {
+  #recordUse(port: VirtualPort): void {
     if (this.#deps.keepsRules && this.#used.size >= rulesMax) return
     const isKnown = this.#used.delete(keyOf(port))
     this.#used.set(keyOf(port), port)

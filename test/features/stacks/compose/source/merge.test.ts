@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { noFindings } from '../../../../../lib/features/stacks/compose/notes.js'
+import { noFindings } from '../../../../../lib/features/stacks/compose/diagnostics.js'
 import { mergeStacks as mergeIn, withoutResets } from '../../../../../lib/features/stacks/compose/source/merge.js'
 import { parseSource } from '../../../../../lib/features/stacks/compose/source/source.js'
 import type { Source, SourceMap } from '../../../../../lib/features/stacks/compose/source/source-tree.js'

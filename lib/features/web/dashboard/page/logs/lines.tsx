@@ -22,7 +22,7 @@ export function Lines(props: { reader: LogReader; check: LineLook; redraw: () =>
   const entries = entriesOf(rows.slice(from, from + drawnRows))
   const drawn = entries.flat()
 
-  /** Notes the row at the top of the box. */
+  /** Records the row at the top of the box. */
   const hold = (): void => {
     const [{ scrollTop: top }, all] = [box.current!, elements()]
     const index = all.findIndex(({ offsetTop, offsetHeight }) => offsetTop + offsetHeight > top)

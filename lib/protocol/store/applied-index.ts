@@ -1,6 +1,6 @@
 /**
  * Records on disk how far a manager has applied its log. The tables themselves are rebuilt from snapshot and log at each start.
- * The note is written late and not synced, so it is never ahead of the log. A log that ends before the noted index has lost
+ * The marker is written late and not synced, so it is never ahead of the log. A log that ends before the recorded index has lost
  * entries.
  */
 
@@ -15,13 +15,13 @@ import { forgetTables, tablesRoot } from './forget-tables.js'
 const key = makeKey(tablesRoot, 'noted')
 /** Updates within this time share one write. */
 const writeDelayMs = 50
-const noteBytesMax = 64
+const markerBytesMax = 64
 
-export class AppliedNote {
+export class AppliedIndexMarker {
   readonly #storage: Storage
   readonly #clock: Clock
   readonly #ended = deferred<unknown>()
-  /** The index noted before this process started, or 0 if there is no readable note. */
+  /** The index recorded before this process started, or 0 if there is no readable marker. */
   readonly foundIndex: number
   #index: number
   #writtenIndex: number
@@ -38,10 +38,10 @@ export class AppliedNote {
   }
 
   /** Also deletes the table rows that earlier releases stored here. @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED */
-  static async open(storage: Storage, clock: Clock): Promise<AppliedNote> {
+  static async open(storage: Storage, clock: Clock): Promise<AppliedIndexMarker> {
     const stored = await storage.get(key)
     await forgetTables(storage, key)
-    return new AppliedNote(storage, clock, stored === undefined ? 0 : indexIn(stored))
+    return new AppliedIndexMarker(storage, clock, stored === undefined ? 0 : indexIn(stored))
   }
 
   /** Resolves to undefined after `close`, or to the error of a failed write, which stops all writing. Never rejects. */
@@ -84,7 +84,7 @@ export class AppliedNote {
 
 function indexIn(stored: Uint8Array): number {
   try {
-    const [one, other] = read(array(natural), decode(stored, noteBytesMax), 'noted')
+    const [one, other] = read(array(natural), decode(stored, markerBytesMax), 'noted')
     return one !== undefined && one === other ? one : 0
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) return 0

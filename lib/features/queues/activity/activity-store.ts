@@ -1,8 +1,8 @@
 /** The progress and the logs of jobs, as the leader keeps them for its term. Pure. */
-import { LogTail, notesBytesMax } from '../../../model/apps/job-notes.js'
+import { activityBytesMax, LogTail } from '../../../model/apps/job-activity.js'
 import { namespaceOfKey } from '../../../model/apps/lease.js'
 import { asText, type JobRecord, jobKey } from '../../../model/apps/queue.js'
-import type { JobNote } from '../../../protocol/contract/apps/queues.js'
+import type { ActivityUpdate } from '../../../protocol/contract/apps/queues.js'
 import { Tally } from '../../../protocol/store/collections/tally.js'
 
 interface Entry {
@@ -11,7 +11,7 @@ interface Entry {
   attempt: number
   /** Like the data of a job. */
   progress: string
-  /** How many calls of `progress` and of `log` have arrived. Notes can be repeated, and can overtake each other. */
+  /** How many calls of `progress` and of `log` have arrived. Updates can be repeated, and can overtake each other. */
   updates: number
   logged: number
 }
@@ -19,7 +19,7 @@ interface Entry {
 /** What an entry costs besides its key, its progress and its lines. */
 const entryBytes = 300
 
-export class NoteBoard {
+export class ActivityStore {
   /** By namespace, then by `jobKey`. The entry that was written longest ago comes first. */
   readonly #entries = new Map<string | undefined, Map<string, Entry>>()
   readonly #bytes = new Tally()
@@ -38,8 +38,8 @@ export class NoteBoard {
     return [...(this.#get(job)?.logs.lines ?? [])]
   }
 
-  /** Returns true if the progress is new. @param job Held by the attempt that wrote the note. */
-  write(job: JobRecord, { progress, updates, lines, logged }: JobNote): boolean {
+  /** Returns true if the progress is new. @param job Held by the attempt that wrote the update. */
+  write(job: JobRecord, { progress, updates, lines, logged }: ActivityUpdate): boolean {
     const [{ attempt }, namespace, key] = [job.tries, namespaceOfKey(job.queue), jobKey(job.queue, job.id)]
     const was = this.#remove(namespace, key)
     const entry =
@@ -50,7 +50,7 @@ export class NoteBoard {
     if (isNew) Object.assign(entry, { progress: asText(progress), updates })
     this.#entries.set(namespace, (this.#entries.get(namespace) ?? new Map<string, Entry>()).set(key, entry))
     this.#bytes.add(namespace, bytesOf(key, entry))
-    while (this.#bytes.of(undefined) + this.#bytes.ofTenants > notesBytesMax) this.#evict()
+    while (this.#bytes.of(undefined) + this.#bytes.ofTenants > activityBytesMax) this.#evict()
     return isNew
   }
 

@@ -12,31 +12,31 @@ import { homesFor } from '../../../scheduler/index.js'
 import { holdsOn } from '../disks/holds.js'
 
 /** Names the homes that `reason` does not, and gives a task that waits for its data's node the ways out. */
-export function homesNote(view: View, task: Task, reason: string): string {
+export function ownerNodesHint(view: View, task: Task, reason: string): string {
   const isPending = task.observed === 'pending'
   const homes = isPending ? homesFor(view, task) : homesOfTask(view, task)
   const awaited = homes.find(({ volume }) => isLost(view.volume(volume)))
   if (awaited !== undefined)
     return `; the command with --restore brings the data, and \`skein volume restore ${shellName(awaited.volume)} --from URL --run RUN\` takes it from another backup`
-  const notes = homes
+  const hints = homes
     .filter(({ volume }) => !reason.includes(describeData(volume)))
     .map(({ volume, nodeName }) => `; its ${describeData(volume)} is on ${nodeName}`)
   const away = homes.find(({ node }) => view.node(node)?.state !== 'ready' || view.node(node)?.availability !== 'active')
   const stuck = away ?? homes.find(({ node }) => node !== homes[0]?.node)
-  if (!isPending || stuck === undefined) return notes.join('')
+  if (!isPending || stuck === undefined) return hints.join('')
   if (stuck.node === unknownNode)
-    return `${notes.join('')}; the backup does not say where the data is: name its node with \`${bindCommand(stuck.volume)}\`, with --empty to start without it`
+    return `${hints.join('')}; the backup does not say where the data is: name its node with \`${bindCommand(stuck.volume)}\`, with --empty to start without it`
   if (away === undefined)
-    return `${notes.join('')}; bring the data together with \`skein volume move ${shellName(stuck.volume)} --to ${homes[0]?.nodeName}\``
+    return `${hints.join('')}; bring the data together with \`skein volume move ${shellName(stuck.volume)} --to ${homes[0]?.nodeName}\``
   if (view.node(away.node)?.state === 'ready')
-    return `${notes.join('')}; run \`skein node activate ${away.nodeName}\`, or move the data with \`skein volume move ${shellName(stuck.volume)}\``
+    return `${hints.join('')}; run \`skein node activate ${away.nodeName}\`, or move the data with \`skein volume move ${shellName(stuck.volume)}\``
   const isDown = (view.node(stuck.node)?.state ?? 'down') === 'down'
   const archive = isDown ? `; \`skein volume import ${shellName(stuck.volume)} FILE\` takes an archive of it` : ''
-  return `${notes.join('')}; bring ${away.nodeName} back, or copy the data and run \`${bindCommand(stuck.volume)}\`, with --empty to start without it${archive}`
+  return `${hints.join('')}; bring ${away.nodeName} back, or copy the data and run \`${bindCommand(stuck.volume)}\`, with --empty to start without it${archive}`
 }
 
 /** Offers the source of a move, or the newest restore points, to a task whose data is out of reach. skein never falls back to a copy by itself. */
-export function copyNote(view: View, task: Task, nowMs: number): string {
+export function restoreHint(view: View, task: Task, nowMs: number): string {
   for (const { volume, node } of homesOfTask(view, task)) {
     const isDown = (view.node(node)?.state ?? 'down') === 'down'
     if (!isDown && !(task.observed === 'preparing' && waitsForData(task) && !holdsOn(view, task).length)) continue

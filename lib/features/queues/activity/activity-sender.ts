@@ -1,8 +1,8 @@
-/** Sends the notes of a session's running attempts. The last note of an attempt travels with its end instead. */
+/** Sends the updates of a session's running attempts. The last update of an attempt travels with its end instead. */
 import { makeId } from '../../../base/ids.js'
 import type { HolderDeps } from '../../coordination/deps.js'
 import { fitting } from '../batch.js'
-import type { AttemptNotes } from './attempt-notes.js'
+import type { AttemptActivity } from './attempt-activity.js'
 
 type SenderDeps = Pick<HolderDeps, 'caller' | 'clock' | 'random'> & { readonly queue: string }
 
@@ -11,11 +11,11 @@ const sendEveryMs = 100
 const idleTicks = 10
 const deadlineMs = 2_000
 
-export class NoteSender {
+export class ActivitySender {
   readonly #deps: SenderDeps
   readonly #lease: string
   /** Those that were sent longest ago come first. */
-  readonly #running = new Set<AttemptNotes>()
+  readonly #running = new Set<AttemptActivity>()
   #cancel: (() => void) | undefined
   #isSending = false
   #ticks = 0
@@ -26,13 +26,13 @@ export class NoteSender {
     this.#lease = lease
   }
 
-  add(notes: AttemptNotes): void {
-    this.#running.add(notes)
+  add(activity: AttemptActivity): void {
+    this.#running.add(activity)
     this.#cancel ??= this.#deps.clock.every(sendEveryMs, () => void this.#send())
   }
 
-  remove(notes: AttemptNotes): void {
-    if (!this.#running.delete(notes) || this.#running.size > 0) return
+  remove(activity: AttemptActivity): void {
+    if (!this.#running.delete(activity) || this.#running.size > 0) return
     this.#cancel?.()
     this.#cancel = undefined
   }
@@ -40,18 +40,18 @@ export class NoteSender {
   /** Never rejects. What a failed call carried stays unconfirmed. */
   async #send(): Promise<void> {
     if (this.#isSending) return
-    const news = [...this.#running].filter(({ hasNews }) => hasNews).map((notes) => ({ notes, ...notes.unconfirmed() }))
+    const news = [...this.#running].filter(({ hasNews }) => hasNews).map((activity) => ({ activity, ...activity.unconfirmed() }))
     if (news.length === 0 && ++this.#ticks < idleTicks) return
     const [{ caller, random, queue }, batch] = [this.#deps, news.slice(0, fitting(news))]
-    for (const { notes } of batch) if (this.#running.delete(notes)) this.#running.add(notes)
+    for (const { activity } of batch) if (this.#running.delete(activity)) this.#running.add(activity)
     this.#ticks = 0
     this.#isSending = true
-    const request = { queue, lease: this.#lease, notes: batch.map(({ note }) => note) }
+    const request = { queue, lease: this.#lease, notes: batch.map(({ update }) => update) }
     const term = await caller.call('queues.note', request, { requestId: makeId(random), deadlineMs }).catch(() => undefined)
     this.#isSending = false
     if (term === undefined) return
-    if (term !== this.#term) for (const notes of this.#running) notes.resendProgress()
+    if (term !== this.#term) for (const activity of this.#running) activity.resendProgress()
     this.#term = term
-    for (const { notes, note } of batch) notes.confirm(note)
+    for (const { activity, update } of batch) activity.confirm(update)
   }
 }

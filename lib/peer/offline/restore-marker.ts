@@ -1,7 +1,7 @@
-/** The note by which a directory remembers its off-site run, so that the same restore can be repeated for ever. Pure. */
+/** The marker by which a directory remembers its off-site run, so that the same restore can be repeated for ever. Pure. */
 import type { BackupRunInfo } from '../../features/backup/index.js'
 
-export const runNoteFile = 'restored-run.json'
+export const restoreMarkerFile = 'restored-run.json'
 
 /** What a repeated call has to agree with. */
 export interface RunRequest {
@@ -21,13 +21,13 @@ export interface RunFounding {
 }
 
 export function differenceOf(
-  note: RunRequest,
-  { url, run = note.run, isRehearsal, skipCompletedJobs }: RunRequest,
+  marker: RunRequest,
+  { url, run = marker.run, isRehearsal, skipCompletedJobs }: RunRequest,
 ): string | undefined {
-  if (url.replace(/\/+$/, '') !== note.url.replace(/\/+$/, '')) return `from ${note.url}`
-  if (run !== note.run) return `from the backup ${note.run}`
-  if (skipCompletedJobs && !note.skipCompletedJobs) return 'without --skip-completed-jobs'
-  return isRehearsal && !note.isRehearsal ? 'without --rehearse' : undefined
+  if (url.replace(/\/+$/, '') !== marker.url.replace(/\/+$/, '')) return `from ${marker.url}`
+  if (run !== marker.run) return `from the backup ${marker.run}`
+  if (skipCompletedJobs && !marker.skipCompletedJobs) return 'without --skip-completed-jobs'
+  return isRehearsal && !marker.isRehearsal ? 'without --rehearse' : undefined
 }
 
 /** The first line of the input of `skein server found-from-run`. The run's backup of the state follows it. */

@@ -1,15 +1,15 @@
 /** The progress and the log lines of one attempt that the leader has not confirmed yet. Pure. */
 import { inspect } from 'node:util'
 import { type DataFault, packData } from '../../../base/wire/app-data.js'
-import { LogTail, lineOverheadBytes, logBytesMax, progressBytesMax } from '../../../model/apps/job-notes.js'
-import type { JobNote } from '../../../protocol/contract/apps/queues.js'
+import { LogTail, lineOverheadBytes, logBytesMax, progressBytesMax } from '../../../model/apps/job-activity.js'
+import type { ActivityUpdate } from '../../../protocol/contract/apps/queues.js'
 import type { Weight } from '../input.js'
 
 const cutMark = '…'
 /** A character that is cut in two becomes one of three bytes. */
 const lineBytesMax = logBytesMax - lineOverheadBytes - Buffer.byteLength(cutMark) - 3
 
-export class AttemptNotes {
+export class AttemptActivity {
   readonly #id: string
   readonly #turn: string
   readonly #unconfirmed = new LogTail()
@@ -43,15 +43,15 @@ export class AttemptNotes {
     this.#logged++
   }
 
-  /** All that is not confirmed, so that no note depends on an earlier one. */
-  unconfirmed(): Weight & { readonly note: JobNote } {
+  /** All that is not confirmed, so that no update depends on an earlier one. */
+  unconfirmed(): Weight & { readonly update: ActivityUpdate } {
     const [id, turn, { lines, sizeBytes }] = [this.#id, this.#turn, this.#unconfirmed]
     const progress = this.#updates > this.#confirmedUpdates ? this.#progress : undefined
-    const note = { id, turn, ...(progress && { progress }), updates: this.#updates, lines: [...lines], logged: this.#logged }
-    return { note, items: 1 + lines.length, bytes: 3 * id.length + (progress?.length ?? 0) + sizeBytes }
+    const update = { id, turn, ...(progress && { progress }), updates: this.#updates, lines: [...lines], logged: this.#logged }
+    return { update, items: 1 + lines.length, bytes: 3 * id.length + (progress?.length ?? 0) + sizeBytes }
   }
 
-  confirm({ progress, updates, logged }: JobNote): void {
+  confirm({ progress, updates, logged }: ActivityUpdate): void {
     if (progress !== undefined) this.#confirmedUpdates = updates
     while (this.#unconfirmed.lines.length > this.#logged - logged) this.#unconfirmed.shift()
   }

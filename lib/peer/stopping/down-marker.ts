@@ -8,7 +8,7 @@ import type { StateDir } from '../directory/state-dir.js'
 const fileOf = (dir: StateDir, pid: number): string => join(dir.tasks, `down-${pid}`)
 
 /** Without the file, as on a full disk, the peer keeps its containers and the command removes them. */
-export async function withDownNote(dir: StateDir, pid: number, stop: () => Promise<void>): Promise<void> {
+export async function withDownMarker(dir: StateDir, pid: number, stop: () => Promise<void>): Promise<void> {
   await writeFile(fileOf(dir, pid), '', { flag: 'wx' }).catch(() => undefined)
   try {
     await stop()
@@ -17,6 +17,6 @@ export async function withDownNote(dir: StateDir, pid: number, stop: () => Promi
   }
 }
 
-export function hasDownNote(dir: StateDir | undefined): boolean {
+export function hasDownMarker(dir: StateDir | undefined): boolean {
   return dir !== undefined && existsSync(fileOf(dir, process.pid))
 }

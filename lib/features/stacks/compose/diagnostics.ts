@@ -1,7 +1,7 @@
 import type { Note, Place } from '../../../model/stacks/note.js'
 import { Budget } from './source/budget.js'
 
-/** All notes on a stack. Reading continues after a problem, so that one run reports every problem. */
+/** All diagnostics of a stack. Reading continues after a problem, so that one run reports every problem. */
 export interface Findings {
   /** Errors that make the file invalid. */
   readonly problems: Note[]

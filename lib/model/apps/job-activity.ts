@@ -6,7 +6,7 @@ export const listedProgressBytesMax = 256
 /** The log lines of one job, over all its attempts. */
 export const logBytesMax = 16 * 1024
 /** The progress and log lines of all jobs together. */
-export const notesBytesMax = 16 * 1024 * 1024
+export const activityBytesMax = 16 * 1024 * 1024
 
 /** What a line costs besides its text. It also bounds the number of lines. */
 export const lineOverheadBytes = 32
