@@ -6,11 +6,11 @@ type Fields = Record<string, unknown>
 /** Validation rejects anything deeper. */
 const depthMax = 100
 
-const keptByIdentity = new WeakSet<object>()
+const passedByReference = new WeakSet<object>()
 
 /** Exempts a list from `copyInput`, because it is the key of a WeakMap. */
 export function keepIdentity(list: readonly unknown[]): void {
-  keptByIdentity.add(list)
+  passedByReference.add(list)
 }
 
 /**
@@ -37,7 +37,7 @@ function copyValue(value: unknown, ancestors: object[], shared?: readonly string
 }
 
 function copyObject(value: object, ancestors: object[], shared: readonly string[] | undefined): object {
-  if (Array.isArray(value)) return keptByIdentity.has(value) ? value : value.map((item) => copyValue(item, ancestors))
+  if (Array.isArray(value)) return passedByReference.has(value) ? value : value.map((item) => copyValue(item, ancestors))
   if (!isPlain(value) && !hasOnlyFields(value)) {
     if (types.isUint8Array(value)) return copyBytes(value)
     return types.isDate(value) ? new Date(value) : value

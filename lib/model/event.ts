@@ -48,10 +48,10 @@ export interface StoredEvent extends EventFacts {
 }
 
 /** In each namespace, each group has a limit of its own, so that a crash loop or a flapping network cannot push out who changed what. */
-export const eventsKept = { changes: 1_000, nodes: 500, tasks: 200, runs: 200, missedRuns: 200, scalings: 200 } as const
+export const eventsRetained = { changes: 1_000, nodes: 500, tasks: 200, runs: 200, missedRuns: 200, scalings: 200 } as const
 /** For all tenants together, counting each event and each line of its output. At most 40 MB, and a failed task for each of them. */
 export const tenantsEventLinesMax = 125_000
-export type EventGroup = keyof typeof eventsKept
+export type EventGroup = keyof typeof eventsRetained
 
 export function groupOf({ kind, action, by }: Pick<StoredEvent, 'kind' | 'action' | 'by'>): EventGroup {
   if (kind === 'job') return action === 'started' || action === 'succeeded' ? 'runs' : 'missedRuns'

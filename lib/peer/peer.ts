@@ -47,8 +47,8 @@ import { drainNode } from './stopping/drain-node.js'
 import { handOverEarly } from './stopping/hand-over-early.js'
 import { drainForShutdown, lastConnectionsMs } from './stopping/host-shutdown.js'
 import { keepQuorum } from './stopping/keep-quorum.js'
-import { endKeptTasks } from './stopping/kept-tasks.js'
 import { checkLeave, notRemoved, removeOwnNode } from './stopping/leave.js'
+import { stopLeftoverTasks } from './stopping/leftover-tasks.js'
 import { checkLeaveOptions, checkStop, type HostStopOptions, type LeaveOptions } from './stopping/stop-options.js'
 import { Undraining } from './stopping/undo-drain.js'
 import { hangMsOf } from './thread-options.js'
@@ -492,7 +492,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     await this.stop()
     await this.#state.identity.settled()
     await this.#parts.stop()
-    if (isSkeinError(this.failure ?? error, 'ERR_SKEIN_REMOVED')) await endKeptTasks(this.#state)
+    if (isSkeinError(this.failure ?? error, 'ERR_SKEIN_REMOVED')) await stopLeftoverTasks(this.#state)
   }
 
   async #fail(error: unknown): Promise<void> {

@@ -42,7 +42,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
 
   const table = new NodeTable(view)
   const specOf = specReader(view)
-  const kept = new ReservedCapacity(view, groups, yield* unreplacedTasks(view, nowMs))
+  const reserved = new ReservedCapacity(view, groups, yield* unreplacedTasks(view, nowMs))
   let rows = 0
   for (const { id } of table.nodes) {
     // Count a node's tasks within one step, so that its free resources are consistent.
@@ -50,7 +50,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
       table.count(share, specOf(share))
       rows++
     }
-    for (const task of kept.on(id)) table.count({ node: id, holding: 1, meantToRun: 0 }, specOf(task))
+    for (const task of reserved.on(id)) table.count({ node: id, holding: 1, meantToRun: 0 }, specOf(task))
     if (++rows > rowsPerStep) {
       rows = 0
       yield nothing
@@ -69,7 +69,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
     for (const handle of group.tasks) {
       const task = view.task(handle)
       const isNew = task === undefined || task.generation === 1 || isHomeless(view, view.tasksOfSlot(group.service, task.slot))
-      if (kept.released.has(handle)) released.push(handle)
+      if (reserved.released.has(handle)) released.push(handle)
       else if (isNew) homeless.push(handle)
       // It must not take the capacity that the rollout frees for another slot, or the rollout would fail for lack of capacity.
       else if (lostCapacityEarlier(view, view.tasksOfSlot(group.service, task.slot))) waiting.push(handle)

@@ -57,7 +57,7 @@ const coveredInCi = [
   'drill/simulated/seeds-1', // drill/simulated and pairs/played
   'system/engine/docker-stack', // system/engine/docker-tools and system/engine/compose
   'system/chaos', // cluster/kill-all and cluster/leader-change
-  'system/traffic/kept-proxy', // cluster/traffic/kept-proxy
+  'system/traffic/persistent-proxy', // cluster/traffic/persistent-proxy
   'system/engine/exec-kills', // system/engine/docker-containers and system/engine/docker-health
   'system/engine/image-pins', // system/engine/images and features/images/pins
   'system/engine/outside-events', // system/engine/travel and system/engine/docker-containers
@@ -288,7 +288,7 @@ const onEachEngine = [
 ]
 
 /** These files run on other versions of Node too, as the pure ones do. They depend on Node's handles, HTTP/2 or stack traces. */
-export const onEachNode = ['virtual/callbacks/cases', 'cluster/traffic/http2', 'cluster/traffic/kept-proxy']
+export const onEachNode = ['virtual/callbacks/cases', 'cluster/traffic/http2', 'cluster/traffic/persistent-proxy']
 
 /** These files judge times on a whole cluster, or need both processors, so nothing runs beside them. They run last. */
 export const solitary = [

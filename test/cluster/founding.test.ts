@@ -104,8 +104,8 @@ t.test('a founder restarts with the same options as the same node', { timeout: 1
   t.equal(again[1]?.id, id)
   t.equal(again[1]?.status().cluster, first.status().cluster)
   // Two voters on a busy machine may lose each other for a moment.
-  const kept = await eventually('it reads', async () => again[0]?.kv.get('kept'))
-  t.equal(Buffer.from(kept.value).toString(), 'here')
+  const retained = await eventually('it reads', async () => again[0]?.kv.get('kept'))
+  t.equal(Buffer.from(retained.value).toString(), 'here')
 })
 
 t.test('one seed address is enough to discover the other founders', { timeout: 180_000 }, async (t) => {

@@ -1,7 +1,7 @@
 /** Deploys that are overtaken, time out, or follow a failed build. */
 import t from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
-import { releasesKept } from '../../lib/model/stacks/release.js'
+import { releasesRetained } from '../../lib/model/stacks/release.js'
 import { withFence } from '../../lib/protocol/contract/call-options.js'
 import { digestOf } from '../drill/simulated/engine-store.js'
 import { fileOf, onSite } from './site.js'
@@ -58,7 +58,7 @@ t.test('a deploy without a build skips the image that was built for a failed rel
     site.builtDigest = newest
     await t.rejects(stacks.deploy(file(0, nowhere)), { code: 'ERR_SKEIN_ROLLED_BACK' })
     // The failed release leaves the history meanwhile.
-    for (let setting = 1; setting <= releasesKept + 1; setting++) {
+    for (let setting = 1; setting <= releasesRetained + 1; setting++) {
       const { warnings } = await stacks.deploy(file(setting), { build: false })
       t.match(
         warnings.map(({ why }) => why).join(),

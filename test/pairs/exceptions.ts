@@ -317,7 +317,7 @@ function wasAvoidable({ sinceMs, untilMs, host, cause }: Outage, sim: PairSimula
     (stop) =>
       Math.abs(gapMs - stop.atMs) <= noticeMs &&
       stop.host !== host &&
-      stop.kept.includes(host) &&
+      stop.retained.includes(host) &&
       ((stop.scaledAfterMs ?? sinceMs) > sinceMs || stop.unresponsive.includes(host)),
   )
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
 import { gateOf } from '../../lib/control/orchestrator/index.js'
-import { keptRows } from '../../lib/features/backup/kept-rows.js'
+import { rowsToBackUp } from '../../lib/features/backup/backup-rows.js'
 import type { Task } from '../../lib/model/tasks/task.js'
 import { boundVolumesOfTask } from '../../lib/protocol/store/resources/volume/queries.js'
 import { packRow, unpackRow } from '../../lib/protocol/store/row-codec.js'
@@ -97,7 +97,10 @@ t.test('bindings and logins go into snapshots and backups', async (t) => {
     rows.map((row) => unpackRow(packRow(row), 'row')),
     rows,
   )
-  t.match([...keptRows(rows, () => Uint8Array.of(2))], [{ record: { sealed: Uint8Array.of(2) } }, { record: { nodeName: 'n0' } }])
+  t.match(
+    [...rowsToBackUp(rows, () => Uint8Array.of(2))],
+    [{ record: { sealed: Uint8Array.of(2) } }, { record: { nodeName: 'n0' } }],
+  )
 })
 
 const nodesOf = (cluster: BenchCluster, service: string) => cluster.running(service).map(({ node }) => node)
@@ -240,7 +243,7 @@ t.test('a mark survives snapshots, backups and a node that joins again under its
   const rows = [...cluster.tables.rows()].filter(({ kind }) => kind === 'volume')
   t.match(rows, [{ record: { node: id, mark: 'id:1', awaits: 'writers' } }])
   t.equal(
-    JSON.stringify([...keptRows(rows, () => Uint8Array.of())].map((row) => unpackRow(packRow(row), 'row'))),
+    JSON.stringify([...rowsToBackUp(rows, () => Uint8Array.of())].map((row) => unpackRow(packRow(row), 'row'))),
     JSON.stringify(rows),
   )
 })

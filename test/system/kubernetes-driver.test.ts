@@ -146,13 +146,13 @@ test('a pod that others delete has failed, whatever its exit code', async (t) =>
 
 test("a restarted peer keeps its tasks' pods and deletes the others, and no pod outlives the peer's", async (t) => {
   const [owned, dir] = [await addOwner('restarted'), kube.lab.dir()]
-  const [first, kept] = [attached(t, 'restarted', dir), taskOf({})]
-  const [before] = await Promise.all([started(first, kept), started(first, taskOf({}))])
+  const [first, retained] = [attached(t, 'restarted', dir), taskOf({})]
+  const [before] = await Promise.all([started(first, retained), started(first, taskOf({}))])
   await eventually('it has printed', async () => (await textsOf(before)).length > 0)
   await first.close?.()
-  const units = await attached(t, 'restarted', dir).recover?.([kept, taskOf({})])
-  t.same([...(units?.keys() ?? [])], [kept.id])
-  const unit = units?.get(kept.id) as Unit
+  const units = await attached(t, 'restarted', dir).recover?.([retained, taskOf({})])
+  t.same([...(units?.keys() ?? [])], [retained.id])
+  const unit = units?.get(retained.id) as Unit
   t.equal(unit.host, before.host)
   await eventually('the orphan is gone', async () => (await ns.pods(owned)).length === 1)
   await ns.api('DELETE', 'pods/restarted')

@@ -54,13 +54,13 @@ const failoverMs = 20_000
 
 /** Rejects with the story if an invariant breaks. Only one case may be under way in a process. */
 export async function check(testCase: Case): Promise<void> {
-  const isKept = await play(testCase, (scene) => judge(testCase, scene))
-  if (isKept || testCase.variant !== 'plain') return
-  const wasKept = await play({ ...testCase, variant: 'old-cluster' }, async (scene) => {
+  const isRetained = await play(testCase, (scene) => judge(testCase, scene))
+  if (isRetained || testCase.variant !== 'plain') return
+  const wasRetained = await play({ ...testCase, variant: 'old-cluster' }, async (scene) => {
     await operations[testCase.operation](scene)
     await scene.site.sleep(30_000)
   })
-  assert(!wasKept, 'invariant 5: a cluster of 0.7.0 keeps the token')
+  assert(!wasRetained, 'invariant 5: a cluster of 0.7.0 keeps the token')
 }
 
 /** Resolves with true if some volume or path holds the token in the end. */

@@ -3,7 +3,7 @@ import t from 'tap'
 import { play } from './play.js'
 
 t.test('a removal keeps a volume that exceeds a tenth of its disk, and promises only a day', async (t) => {
-  const isKept = await play({ kind: 'database', operation: 'remove', variant: 'plain' }, async (scene) => {
+  const isRetained = await play({ kind: 'database', operation: 'remove', variant: 'plain' }, async (scene) => {
     const { site, cluster, host, container } = scene
     t.match(await cluster.volumes.plan('remove'), [{ fate: 'retired' }])
     const data = host.engine.data.get(container.source ?? '') ?? assert.fail('no volume')
@@ -13,5 +13,5 @@ t.test('a removal keeps a volume that exceeds a tenth of its disk, and promises 
     t.match(site.story.join('\n'), 'for one day at most, because it is larger than a tenth of its disk')
     await site.sleep(20_000)
   })
-  t.equal(isKept, true)
+  t.equal(isRetained, true)
 })

@@ -31,8 +31,8 @@ t.test('a key works on every manager and after the leader’s death, until it is
   await eventually('three voters', async () => (await first.clusterStatus()).quorum.voters === 3)
   await first.namespaces.create({ name: 'shop' })
   const make = (name: string) => second.access.create({ name, role: 'deployer', namespace: 'shop' })
-  const [ci, kept] = await Promise.all([make('ci'), make('kept')])
-  t.equal(parseAccessString(ci.key).anchor, parseAccessString(kept.key).anchor)
+  const [ci, retained] = await Promise.all([make('ci'), make('kept')])
+  t.equal(parseAccessString(ci.key).anchor, parseAccessString(retained.key).anchor)
   await t.rejects(make('ci'), { code: 'ERR_SKEIN_ALREADY_EXISTS' })
   await t.rejects(connect(at(ci.key, worker)), { message: /not as a manager that knows this access key/ })
 
@@ -65,7 +65,7 @@ t.test('a key works on every manager and after the leader’s death, until it is
     return false
   })
 
-  const survivor = await open(t, kept.key)
+  const survivor = await open(t, retained.key)
   const peers = [first, second, third]
   const leader = await eventually('a leader', async () => peers.find((peer) => peer.status().leading))
   await leader.stop()

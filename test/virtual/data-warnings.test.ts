@@ -199,9 +199,9 @@ t.test('a restore names the completed jobs and the access keys, and can keep tho
   await startPeer(t, { dir: again.dir, drivers: drivers() })
   await eventually('it runs again', async () => runs === 2)
 
-  const kept = await restore(true)
-  t.match(kept.warnings, [/access keys/])
-  const peer = await startPeer(t, { dir: kept.dir, drivers: drivers() })
+  const retained = await restore(true)
+  t.match(retained.warnings, [/access keys/])
+  const peer = await startPeer(t, { dir: retained.dir, drivers: drivers() })
   const dependsOn = [{ service: 'seed', condition: 'service_completed_successfully' } as const]
   await pass(10_000)
   t.same([runs, (await peer.services.get('seed')).job?.state], [2, 'succeeded'])

@@ -90,9 +90,9 @@ t.test('a failed deploy names the services that keep the broken image', async (t
   await cli(line, { file: fileOf(1, 'serve') })
   t.notMatch(await cli(line, { file: fileOf(1, 'crash'), code: 3 }), /keeps the image/, 'the image is the same')
   t.notMatch(await cli(line, { file: fileOf(2, 'crash', 1), code: 3 }), /keeps the image/, 'the job has another image')
-  const kept = /shop_report keeps the image with which shop_app failed.*skein stack rollback shop/
-  t.match(await cli(line, { file: fileOf(3, 'crash'), code: 3 }), kept)
-  t.match(JSON.stringify((await peer.stacks.history('shop')).items), kept, 'the history has the warning')
+  const retained = /shop_report keeps the image with which shop_app failed.*skein stack rollback shop/
+  t.match(await cli(line, { file: fileOf(3, 'crash'), code: 3 }), retained)
+  t.match(JSON.stringify((await peer.stacks.history('shop')).items), retained, 'the history has the warning')
   await cli('stack rollback shop --yes')
   t.match((await peer.services.get('shop_report')).spec.task.image, digestOf(1))
 })

@@ -124,7 +124,7 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   t.same(running, during, 'records say the same')
   // A follower's own tables may be a moment behind its leader's.
   await eventually('the smaller half has what the larger one wrote', async () => {
-    const kept = await follower.peer.kv.get('who', { stale: true })
-    return kept !== undefined && Buffer.from(kept.value).toString() === 'the larger half'
+    const retained = await follower.peer.kv.get('who', { stale: true })
+    return retained !== undefined && Buffer.from(retained.value).toString() === 'the larger half'
   })
 })

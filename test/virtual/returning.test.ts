@@ -145,13 +145,13 @@ t.test('a directory without its identity refuses to start and keeps its keys', a
     const peer = role === 'manager' ? founder : await startPeer(t, { name: 'w', dir, join: await founder.invite('worker') })
     const { id } = peer
     await peer.stop()
-    const [identity, kept] = [join(dir, 'identity.json'), join(dir, 'kept')]
+    const [identity, retained] = [join(dir, 'identity.json'), join(dir, 'kept')]
     const keys = readFileSync(join(dir, 'keys.json'))
-    renameSync(identity, kept)
+    renameSync(identity, retained)
     await t.rejects(startPeer(t, { dir }), { code: 'ERR_SKEIN_CORRUPT', message: /identity\.json/ }, role)
     t.ok(readFileSync(join(dir, 'keys.json')).equals(keys), 'not a byte is changed')
     rmSync(identity, { force: true })
-    renameSync(kept, identity)
+    renameSync(retained, identity)
     const back = await startPeer(t, { dir })
     t.equal(back.id, id)
     t.equal(Buffer.from((await back.kv.get('a'))?.value ?? []).toString(), '1')

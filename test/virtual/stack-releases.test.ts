@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import t from 'tap'
 import { type Cluster, inlineDriver, type StackRelease } from '../../lib/index.js'
-import { releasesKept } from '../../lib/model/stacks/release.js'
+import { releasesRetained } from '../../lib/model/stacks/release.js'
 import { eventually, pass, startPeer } from './support.js'
 
 function driversCounting(runs: string[] = []) {
@@ -85,14 +85,14 @@ t.test('the history is bounded, and keeps the last success with its secret', asy
   const idle = (tag: number) =>
     stackOf({ web: service(`environment: {TAG: v${tag}}, secrets: [key]`, 'serve', 'replicas: 0') }, `key ${tag}`)
   for (const tag of [1, 2]) await stacks.deploy(idle(tag))
-  for (let tag = 3; tag < releasesKept + 5; tag++) {
+  for (let tag = 3; tag < releasesRetained + 5; tag++) {
     const stop = new AbortController()
     const onProgress = ({ type }: { readonly type: string }): void => void (type === 'change' && stop.abort())
     await t.rejects(stacks.deploy(idle(tag), { signal: stop.signal, onProgress }), { code: 'ERR_SKEIN_ABORTED' })
   }
   await stacks.deploy(idle(99))
-  const kept = await outline(peer)
-  t.match([kept.length, kept[1], kept.at(-1)], [releasesKept + 1, /interrupted/, /^2 succeeded/])
+  const retained = await outline(peer)
+  t.match([retained.length, retained[1], retained.at(-1)], [releasesRetained + 1, /interrupted/, /^2 succeeded/])
   await stacks.rollback('shop')
   t.equal(await tagOf(peer), 'v2')
   t.ok(await peer.secrets.matches('shop_key-2', 'key 2'))

@@ -26,7 +26,7 @@ const options = {
 const packr = new Packr(options)
 const firstBytes = 8192
 /** msgpackr grows its buffer to four times the value. This much stays, so that a transfer's messages all fit the same one. */
-const keptBytesMax = 12 * 1024 * 1024
+const retainedBytesMax = 12 * 1024 * 1024
 
 /**
  * Encodes plain data: null, booleans, numbers, strings, dates, `Uint8Array`, and arrays and objects of these.
@@ -41,7 +41,7 @@ export function encode(value: unknown): Uint8Array {
 export function encodeLent(value: unknown): Uint8Array {
   try {
     const packed = pack(value)
-    if (packed.buffer.byteLength > keptBytesMax) packr.useBuffer(Buffer.allocUnsafeSlow(firstBytes))
+    if (packed.buffer.byteLength > retainedBytesMax) packr.useBuffer(Buffer.allocUnsafeSlow(firstBytes))
     return packed
   } catch (error) {
     throw new SkeinBug(`cannot encode: ${messageOf(error)}`, { cause: error })

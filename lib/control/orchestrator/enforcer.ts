@@ -72,14 +72,14 @@ function displaced(view: View, node: Node, specOf: SpecReader): readonly Task[] 
 
 /** The tasks whose generic resources the node no longer declares. The oldest tasks stay. */
 function beyondGeneric(node: Node, tasks: readonly Task[], specOf: SpecReader): readonly Task[] {
-  const kept: (readonly [GenericNeeds, number])[] = []
+  const retained: (readonly [GenericNeeds, number])[] = []
   return tasks
     .toSorted((a, b) => a.handle - b.handle)
     .filter((task) => {
       const needs = specOf(task)?.task.reserve.generic
       if (needs === undefined) return false
-      const isBeyond = scarceKindOf(node.description?.generic, [...kept, [needs, 1]]) !== undefined
-      if (!isBeyond) kept.push([needs, 1])
+      const isBeyond = scarceKindOf(node.description?.generic, [...retained, [needs, 1]]) !== undefined
+      if (!isBeyond) retained.push([needs, 1])
       return isBeyond
     })
 }

@@ -8,7 +8,7 @@ import { inSteps, nothing, type PlanStep } from './plan.js'
 import type { RolloutContext } from './rollout/context.js'
 import { noneResting, type Resting, surveyOf } from './rollout/resting.js'
 import { slotStateOf } from './rollout/slot-state.js'
-import { keptOf } from './shrink.js'
+import { retainedSlotsOf } from './shrink.js'
 import { occupancyOf, slotAt, slotsOf } from './slots.js'
 import type { SlotState } from './update.js'
 
@@ -49,17 +49,17 @@ export function* wholeLayoutOf(context: RolloutContext): Generator<PlanStep, Lay
   if (spec.mode.isGlobal) return { ...globalSlots(view, spec, all), resting: noneResting }
   const taken = all.filter(({ occupancy }) => occupancy.state !== 'vacant')
   yield nothing
-  const { slotStates: kept, undecidedUntilMs } = yield* keptOf(context, taken)
+  const { slotStates: retained, undecidedUntilMs } = yield* retainedSlotsOf(context, taken)
   yield nothing
   const surplus: Task[] = []
-  if (kept.length < taken.length) {
-    const stays = new Set(kept)
+  if (retained.length < taken.length) {
+    const stays = new Set(retained)
     yield* inSteps(taken, (slotState) => {
       if (!stays.has(slotState)) surplus.push(...slotState.slot.tasks.filter(({ desired }) => desired !== 'remove'))
     })
   }
   const slotStates: SlotState[] = []
-  yield* inSteps(withNewSlots(context, kept, all), (slotState) => slotStates.push(slotState))
+  yield* inSteps(withNewSlots(context, retained, all), (slotState) => slotStates.push(slotState))
   return { slotStates, resting: noneResting, surplus, undecidedUntilMs }
 }
 

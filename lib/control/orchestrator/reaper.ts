@@ -45,9 +45,9 @@ export function* planReaping(view: View, nowMs: number, silence: Silence = noSil
     yield nothing
     // The task that stopped the last rollout stays for its logs.
     const culprit = view.taskById(service.rollout?.failedTask ?? '')
-    const isKept = (task: Task): boolean => tried.has(task) || (task === culprit && task.desired !== 'remove')
+    const isRetained = (task: Task): boolean => tried.has(task) || (task === culprit && task.desired !== 'remove')
     // Keep a self-fencing task that may still run on an unreachable node, because its replacement must wait for it.
-    const { ops } = removal(gone.filter((task) => !isKept(task) && fencedInMs(view, task, silence) === 0))
+    const { ops } = removal(gone.filter((task) => !isRetained(task) && fencedInMs(view, task, silence) === 0))
     const waits = Number.isFinite(settledAtMs) && gone.some((task) => tried.has(task))
     yield { ops, wakeAtMs: waits ? settledAtMs : undefined }
   }
@@ -80,21 +80,21 @@ function mayGo(view: View, task: Task): boolean {
 
 function forgettable(view: View, { tasks }: Slot, { restart }: ResolvedServiceSpec, history: number): Task[] {
   if (tasks.every(isMeantToRun)) return []
-  const kept = tasks.filter((task) => task.desired !== 'remove')
+  const retained = tasks.filter((task) => task.desired !== 'remove')
   const gone = tasks.filter((task) => task.desired === 'remove' && mayGo(view, task))
   // Always keep the last attempt, because it determines what the slot needs next.
-  const last = kept.at(-1)
-  const past = kept.filter((task) => task !== last && !isMeantToRun(task) && isOver(task)).reverse()
+  const last = retained.at(-1)
+  const past = retained.filter((task) => task !== last && !isMeantToRun(task) && isOver(task)).reverse()
   const ended = past.filter((task) => isTerminal(task.observed))
   let remaining = history - (last !== undefined && isTerminal(last.observed) ? 1 : 0)
   // While the slot waits for a node, keep one earlier task. It shows a rolling update that the slot is down rather than new.
   if (last !== undefined && last.node === undefined) remaining = history < 0 ? history : Math.max(remaining, 1)
   let attempts = restart.attemptsMax
-  const endedMs = kept.filter((task) => isTerminal(task.observed)).map((task) => task.observedAtMs)
+  const endedMs = retained.filter((task) => isTerminal(task.observed)).map((task) => task.observedAtMs)
   const newestMs = endedMs.reduce((newest, atMs) => Math.max(newest, atMs), 0)
   // Without this task, a later attempt would recreate a folder that has vanished.
-  const reader = kept.findLast((task) => foldersReadBy(view, task).length > 0)
-  const runs = runsToKeep(view, kept)
+  const reader = retained.findLast((task) => foldersReadBy(view, task).length > 0)
+  const runs = runsToKeep(view, retained)
   for (const task of ended) {
     const isRecent = restart.windowMs === 0 || newestMs - task.observedAtMs <= restart.windowMs
     const counts = isRecent && task.specVersion === last?.specVersion && countsAsAttempt(tasks, task)

@@ -187,10 +187,10 @@ function* steer(
 function steerWithoutRecord({ view, service, spec, nowMs }: RolloutContext, layout: Layout): Steering {
   if (layout.undecidedUntilMs !== undefined) return { moves: noMoves, verdict: noVerdict }
   const slotStates = layout.slotStates.filter(({ occupancy }) => occupancy.state !== 'vacant')
-  const kept =
+  const retained =
     spec.placement.maxPerNode > 0
       ? new Set(slotStates.flatMap(({ occupancy }) => (occupancy.state === 'filled' ? [occupancy.task] : [])))
       : undefined
-  const { tasks, wakeAtMs } = nextReplacements(slotStates, new Freshness(view, service, spec, kept), nowMs)
+  const { tasks, wakeAtMs } = nextReplacements(slotStates, new Freshness(view, service, spec, retained), nowMs)
   return { moves: { ...noMoves, replaced: tasks }, verdict: { ...noVerdict, wakeAtMs } }
 }

@@ -26,7 +26,7 @@ export const provenMs = 2_000
 /** A short stall must not decide which data is deleted. By default, a node that is silent for this long is down. */
 const reportWaitWithDataMs = 60_000
 
-export interface Kept {
+export interface RetainedSlots {
   readonly slotStates: readonly SlotState[]
   /** All slots are kept until this time or until a task changes, because it is not yet known which tasks are stable. */
   readonly undecidedUntilMs: number | undefined
@@ -37,7 +37,7 @@ export interface Kept {
  * nodes, with the highest numbers. With `binpack`, the nodes with the fewest slots are emptied first.
  * @param taken The occupied slots, sorted by number.
  */
-export function* keptOf(context: RolloutContext, taken: readonly SlotState[]): Generator<PlanStep, Kept> {
+export function* retainedSlotsOf(context: RolloutContext, taken: readonly SlotState[]): Generator<PlanStep, RetainedSlots> {
   const { service, spec, nowMs } = context
   const { replicas } = spec.mode
   if (taken.length <= replicas) return { slotStates: taken, undecidedUntilMs: undefined }
@@ -45,22 +45,22 @@ export function* keptOf(context: RolloutContext, taken: readonly SlotState[]): G
   const wait = reportWaitOf(context.standings)
   if (wait !== undefined) return { slotStates: taken, undecidedUntilMs: wait.untilMs }
   const { ranked, placedCount } = yield* inOrderOfKeeping(context, taken)
-  const kept = ranked.slice(0, replicas)
+  const retained = ranked.slice(0, replicas)
   // Without its slot, a stop-first trial would begin again in the place of a good task, and on that task's data.
   const trial = ranked.find((slotState) => holdsTrial(context, slotState))
-  if (trial !== undefined && !kept.includes(trial)) {
-    if (replicas > Math.max(1, context.policy.minRunning)) kept[replicas - 1] = trial
+  if (trial !== undefined && !retained.includes(trial)) {
+    if (replicas > Math.max(1, context.policy.minRunning)) retained[replicas - 1] = trial
     // No good task can be spared, so the service keeps one extra slot until the new version has passed or failed.
-    else if (context.trial !== undefined) kept.push(trial)
+    else if (context.trial !== undefined) retained.push(trial)
   }
   // A slot that would go could take the place of a kept slot that turns out to fail.
   if (placedCount > replicas) {
-    const provenAtMs = kept.reduce((latest, slotState) => Math.max(latest, provenAt(slotState, nowMs)), nowMs)
+    const provenAtMs = retained.reduce((latest, slotState) => Math.max(latest, provenAt(slotState, nowMs)), nowMs)
     const undecidedUntilMs = Math.min(provenAtMs, service.updatedAtMs + provenMs)
     if (undecidedUntilMs > nowMs) return { slotStates: taken, undecidedUntilMs }
   }
   yield nothing
-  const stays = new Set(kept)
+  const stays = new Set(retained)
   return { slotStates: taken.filter((slotState) => stays.has(slotState)), undecidedUntilMs: undefined }
 }
 

@@ -79,10 +79,10 @@ export function occupancyOf(view: View, slot: Slot, service: Service, spec: Reso
       verdict: { again: false, kind: 'finished', reason: 'it completed before the rollback' },
     }
   const tasks = withoutAbandoned(view, slot.tasks, service, spec)
-  const kept = tasks.filter((task) => task.desired !== 'remove')
-  const able = ableTasks(view, kept)
+  const remaining = tasks.filter((task) => task.desired !== 'remove')
+  const able = ableTasks(view, remaining)
   const filled = able.length > 0 ? ({ state: 'filled', task: able.reduce(furthest) } as const) : undefined
-  const last = kept.findLast((task) => !able.includes(task))
+  const last = remaining.findLast((task) => !able.includes(task))
   if (last === undefined) return filled ?? { state: 'vacant' }
   const hasBegun = filled !== undefined && rank(filled.task.observed) >= rank('starting')
   if (filled !== undefined && (hasBegun || last.observed !== 'complete')) return filled
@@ -100,8 +100,8 @@ export function occupancyOf(view: View, slot: Slot, service: Service, spec: Reso
 export function holderOf(view: View, tasks: readonly Task[]): Task | undefined {
   const leftAtMs = (task: Task): number =>
     task.stopAtMs ?? (isOver(task) || nodeIsGone(view, task) ? task.observedAtMs : Number.MAX_SAFE_INTEGER)
-  const kept = tasks.filter(({ desired }) => desired !== 'remove')
-  return kept.find(isMeantToRun) ?? kept.sort((a, b) => leftAtMs(b) - leftAtMs(a))[0]
+  const remaining = tasks.filter(({ desired }) => desired !== 'remove')
+  return remaining.find(isMeantToRun) ?? remaining.sort((a, b) => leftAtMs(b) - leftAtMs(a))[0]
 }
 
 /** If a task has outlived the successors of an abandoned version, its own end decides what follows, and not theirs. */

@@ -55,11 +55,11 @@ export class Freshness {
   #hasCapacity: boolean | undefined
   #full: boolean | undefined
 
-  readonly #kept: ReadonlySet<Task> | undefined
+  readonly #remaining: ReadonlySet<Task> | undefined
 
-  /** @param kept The tasks that remain after this plan. Default: all tasks. */
-  constructor(view: View, service: Service, spec: ResolvedServiceSpec, kept?: ReadonlySet<Task>) {
-    this.#kept = kept
+  /** @param remaining The tasks that remain after this plan. Default: all tasks. */
+  constructor(view: View, service: Service, spec: ResolvedServiceSpec, remaining?: ReadonlySet<Task>) {
+    this.#remaining = remaining
     this.#view = view
     this.#service = service
     this.#spec = spec
@@ -107,7 +107,7 @@ export class Freshness {
     const key = `${task.node} ${task.specVersion}`
     let can = this.#replaceable.get(key)
     if (can === undefined) {
-      const stays = (other: Task): boolean => this.isCurrent(other) && (this.#kept?.has(other) ?? true)
+      const stays = (other: Task): boolean => this.isCurrent(other) && (this.#remaining?.has(other) ?? true)
       this.#hasCapacity ??= hasCapacityFor(this.#view, this.#service, this.#spec, stays)
       can =
         (this.#hasCapacity && task.pinnedNode === undefined) ||

@@ -8,8 +8,8 @@ import type { PassphraseKey } from '../../protocol/security/index.js'
 import type { Saving } from '../../protocol/store/backup-rule.js'
 import { packRow } from '../../protocol/store/row-codec.js'
 import type { Row } from '../../protocol/store/rows.js'
+import { rowsToBackUp } from './backup-rows.js'
 import { writeHead } from './head.js'
-import { keptRows } from './kept-rows.js'
 import { PieceWriter } from './pieces.js'
 
 /**
@@ -69,7 +69,7 @@ function* allButLast(
   yield pieces.write(new Uint8Array(), 'more follow')
   let gathered: Uint8Array[] = []
   let sizeBytes = 0
-  for (const row of keptRows(rows, openSecret)) {
+  for (const row of rowsToBackUp(rows, openSecret)) {
     const packed = encode(packRow(row))
     gathered.push(packed)
     sizeBytes += packed.length

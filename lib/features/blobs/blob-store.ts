@@ -219,10 +219,10 @@ function sizeOf(path: string): Promise<number> {
 
 async function checkFreeSpace(dir: string, sizeBytes: number): Promise<void> {
   const { bavail, blocks, bsize } = await statfs(dir)
-  const [freeBytes, keptBytes] = [bavail * bsize, Math.min(spareBytes, (blocks * bsize) / 20)]
+  const [freeBytes, reservedBytes] = [bavail * bsize, Math.min(spareBytes, (blocks * bsize) / 20)]
   // Some file systems report no size.
-  if (blocks === 0 || freeBytes - sizeBytes >= keptBytes) return
-  const message = `its disk is full: ${memory(freeBytes)} are free, and ${memory(sizeBytes + keptBytes)} are needed`
+  if (blocks === 0 || freeBytes - sizeBytes >= reservedBytes) return
+  const message = `its disk is full: ${memory(freeBytes)} are free, and ${memory(sizeBytes + reservedBytes)} are needed`
   throw new SkeinError('ERR_SKEIN_STORAGE', message, { file: dir })
 }
 

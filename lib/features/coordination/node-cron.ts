@@ -15,7 +15,7 @@ export interface RunCoordinator {
 }
 
 /** node-cron fires by each process's own clock. A process whose clock is further behind than this would repeat a run. */
-const keptMsMin = 10 * 60_000
+const retentionMsMin = 10 * 60_000
 
 /**
  * Records each started time as an expiring key under `node-cron/`.
@@ -29,9 +29,9 @@ const keptMsMin = 10 * 60_000
 export function runCoordinator({ kv }: Pick<Cluster, 'kv'>): RunCoordinator {
   return {
     async shouldRun(key, ttlMs) {
-      const keptMs = ttlMs > keptMsMin ? Math.min(Math.ceil(ttlMs), ttlMsMax) : keptMsMin
+      const retentionMs = ttlMs > retentionMsMin ? Math.min(Math.ceil(ttlMs), ttlMsMax) : retentionMsMin
       try {
-        await kv.put(`node-cron/${key}`, '', { ifVersion: 'absent', ttlMs: keptMs })
+        await kv.put(`node-cron/${key}`, '', { ifVersion: 'absent', ttlMs: retentionMs })
         return true
       } catch (error) {
         if (isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) return false

@@ -25,8 +25,8 @@ function neededImages(view: View): readonly string[] {
   }
   for (const service of view.services()) {
     const owner = view.spec(service.id, service.specVersion)?.task ?? {}
-    const kept = (service.kept ?? []).map(({ specVersion }) => view.spec(service.id, specVersion))
-    for (const spec of [service.spec, service.previous, ...kept]) keep(owner, spec)
+    const retained = (service.kept ?? []).map(({ specVersion }) => view.spec(service.id, specVersion))
+    for (const spec of [service.spec, service.previous, ...retained]) keep(owner, spec)
   }
   for (const { namespace, spec } of releasedSpecs(view)) keep(scopedIn(view, namespace), spec)
   return [...needed].sort()

@@ -17,8 +17,8 @@ export type Result = { readonly sizeBytes: number } & (
 )
 
 /** As many as the store remembers request ids. */
-const keptMax = 32_768
-const keptBytesMax = 16 * 1024 * 1024
+const retainedMax = 32_768
+const retainedBytesMax = 16 * 1024 * 1024
 /** A checkpoint holds only the newest results, because they are written again each time. */
 const savedBytesMax = 128 * 1024
 /** The assumed size of an object that cannot be measured. */
@@ -70,7 +70,7 @@ export class Results {
   add(index: number, result: Result): void {
     this.#byIndex.set(index, result)
     this.#sizeBytes += result.sizeBytes
-    while (this.#byIndex.size > 1 && (this.#byIndex.size > keptMax || this.#sizeBytes > keptBytesMax)) {
+    while (this.#byIndex.size > 1 && (this.#byIndex.size > retainedMax || this.#sizeBytes > retainedBytesMax)) {
       const [oldest, { sizeBytes }] = this.#oldest.next().value as [number, Result]
       this.#byIndex.delete(oldest)
       this.#sizeBytes -= sizeBytes

@@ -73,8 +73,8 @@ function lastErrors({ lastRequestsOf, wallMs }: ProblemContext, shown: Shown) {
   const last = lastRequestsOf(shown.id)
   if (last === undefined || Math.round(last.failed) < errorsMin || Math.round(last.servedSince) > 0) return undefined
   const [requests, errors, agoMs] = [last.failed + last.served, last.failed, wallMs - last.atMs]
-  const keptMs = last.isMixed || entrancesOf(shown).length === 0 ? silentMs : unknownMsMax
-  return errors >= shareOfErrors.ofFew * requests && agoMs < keptMs && !isSwitchedOff(shown)
+  const retentionMs = last.isMixed || entrancesOf(shown).length === 0 ? silentMs : unknownMsMax
+  return errors >= shareOfErrors.ofFew * requests && agoMs < retentionMs && !isSwitchedOff(shown)
     ? { requests, errors, agoMs }
     : undefined
 }

@@ -11,7 +11,7 @@ export interface Choice {
   readonly forMs?: number
 }
 
-const keptMs = 600_000
+const retentionMs = 600_000
 /** Long enough to take the jobs that need the lease. Any other job that is taken meanwhile moves later after a partition. */
 const askedMs = 1_000
 
@@ -19,7 +19,7 @@ export class LeaseChoice {
   readonly #own: LeaseTerms
   readonly #mayBlock: boolean
   #askedTtlMs: number | undefined
-  #kept = { ttlMs: 0, untilMs: Number.NEGATIVE_INFINITY }
+  #retained = { ttlMs: 0, untilMs: Number.NEGATIVE_INFINITY }
   #rejectedUntilMs = Number.NEGATIVE_INFINITY
 
   /** @param hasThread A thread renews the lease, whatever the handlers do. */
@@ -35,22 +35,22 @@ export class LeaseChoice {
 
   /** The event loop was blocked for longer than a lease of `ttlMs`. */
   blocked(ttlMs: number, nowMs: number): void {
-    const earlierMs = nowMs < this.#kept.untilMs ? this.#kept.ttlMs : 0
-    this.#kept = { ttlMs: Math.max(longerLeaseMs(ttlMs), earlierMs), untilMs: nowMs + keptMs }
+    const earlierMs = nowMs < this.#retained.untilMs ? this.#retained.ttlMs : 0
+    this.#retained = { ttlMs: Math.max(longerLeaseMs(ttlMs), earlierMs), untilMs: nowMs + retentionMs }
   }
 
   /** The cluster grants no further lease, as at a quota. The queue must not wait for one. */
   onRejected(nowMs: number): void {
-    this.#rejectedUntilMs = nowMs + keptMs
+    this.#rejectedUntilMs = nowMs + retentionMs
   }
 
   next(nowMs: number): Choice {
-    const [terms, askedTtlMs, kept] = [this.#own, this.#askedTtlMs, this.#kept]
-    const [mayBlock, wasBlocked] = [this.#mayBlock, this.#mayBlock && nowMs < kept.untilMs]
+    const [terms, askedTtlMs, retained] = [this.#own, this.#askedTtlMs, this.#retained]
+    const [mayBlock, wasBlocked] = [this.#mayBlock, this.#mayBlock && nowMs < retained.untilMs]
     this.#askedTtlMs = undefined
     if (nowMs < this.#rejectedUntilMs) return { terms, mayBlock: false, wasBlocked, forMs: this.#rejectedUntilMs - nowMs }
     if (askedTtlMs !== undefined) return { terms: { ...terms, ttlMs: askedTtlMs }, mayBlock, wasBlocked, forMs: askedMs }
-    if (wasBlocked) return { terms: { ...terms, ttlMs: kept.ttlMs }, mayBlock, wasBlocked, forMs: kept.untilMs - nowMs }
+    if (wasBlocked) return { terms: { ...terms, ttlMs: retained.ttlMs }, mayBlock, wasBlocked, forMs: retained.untilMs - nowMs }
     return { terms, mayBlock, wasBlocked }
   }
 }

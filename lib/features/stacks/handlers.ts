@@ -12,7 +12,6 @@ import { clipped } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
 import { isScheduled, migrationStepsLevel } from '../../model/spec/migration.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
-import { imageText } from '../../model/stacks/kept-service.js'
 import {
   fencesLevel,
   isClaimed,
@@ -24,6 +23,7 @@ import {
 } from '../../model/stacks/release.js'
 import { rejectPartialDuring } from '../../model/stacks/release-conflicts.js'
 import { warningsOf } from '../../model/stacks/release-warnings.js'
+import { imageText } from '../../model/stacks/retained-service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { memoryOf } from '../../model/stacks/stack-mode.js'
 import { runsOnce } from '../../model/tasks/short-runs.js'

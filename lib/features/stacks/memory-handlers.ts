@@ -4,7 +4,7 @@ import type { CallContext, Handlers } from '../../control/manager/api/handlers.j
 import { callerName } from '../../control/manager/api/writer.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
-import { imageText, type KeptService, pinOf } from '../../model/stacks/kept-service.js'
+import { imageText, pinOf, type RetainedService } from '../../model/stacks/retained-service.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { StackMemory, stackMemoryMethods } from '../../protocol/contract/data/stack-memory.js'
 import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
@@ -41,14 +41,14 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps)
 }
 
 function memoryOf(view: View, of: OfStack, nowMs: number): StackMemory {
-  const [services, kept, releases] = [servicesOfStack(view, of), view.keptServicesOf(of), view.releasesOf(of)]
-  const removed = kept.flatMap((each) => each.removed ?? [])
+  const [services, retained, releases] = [servicesOfStack(view, of), view.retainedServicesOf(of), view.releasesOf(of)]
+  const removed = retained.flatMap((each) => each.removed ?? [])
   const last = new Map([...removed, ...services.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
-  const isPending = ({ name, prepared, preparedOver }: KeptService): boolean => {
+  const isPending = ({ name, prepared, preparedOver }: RetainedService): boolean => {
     const image = imageText(last.get(name)?.task ?? {})
     return image === undefined || image === preparedOver || image === imageText(prepared ?? {})
   }
-  const prepared = kept.flatMap((each) =>
+  const prepared = retained.flatMap((each) =>
     each.prepared && isPending(each) ? ({ service: each.name, pin: each.prepared, isPrepared: true } as const) : [],
   )
   for (const release of releases.toReversed())

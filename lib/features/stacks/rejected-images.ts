@@ -1,9 +1,9 @@
 /** Finds the images that skein built for a stack's failed releases. Pure. */
 
 import { tagName } from '../../model/data/stored-image.js'
-import { type ImagePin, imageText, pinOf } from '../../model/stacks/kept-service.js'
 import { lastRestorable } from '../../model/stacks/release.js'
 import type { RejectedImage } from '../../model/stacks/release-run.js'
+import { type ImagePin, imageText, pinOf } from '../../model/stacks/retained-service.js'
 import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
 import type { OfStack } from '../../protocol/store/resources/release/rows.js'
 import type { View } from '../../protocol/store/view.js'

@@ -97,7 +97,7 @@ function stateOf(view: View, { id, specVersion }: Judged, nowMs: number, moment:
   const service = view.service(id)
   if (service === undefined) return 'superseded'
   if ((service.rollout?.specVersion ?? 0) > specVersion) {
-    const { verdict } = service.kept?.find((kept) => kept.specVersion >= specVersion) ?? {}
+    const { verdict } = service.kept?.find((version) => version.specVersion >= specVersion) ?? {}
     // A restart is the way to end a hung migration, and the new run takes its place.
     const isRerun = service.restartedVersion === service.rollout?.specVersion && isMigration(view, service)
     if (verdict === 'good' || verdict === 'failed') return verdict === 'good' ? 'succeeded' : 'failed'

@@ -7,25 +7,25 @@ export type Figures = Omit<UsagePoint, 'at'>
 type Figure = keyof Figures
 
 export const stepMs = 10_000
-export const stepsKept = 360
+export const stepsRetained = 360
 
 /** One figure takes 1,440 bytes, from its first value on. */
 export class Series {
   /** The step whose values each slot holds. Steps count from 1970. */
-  readonly #steps = new Uint32Array(stepsKept)
+  readonly #steps = new Uint32Array(stepsRetained)
   /** NaN stands for an absent value. */
   readonly #columns = new Map<Figure, Float32Array>()
 
   set(step: number, figures: Figures): void {
-    const slot = step % stepsKept
+    const slot = step % stepsRetained
     this.#steps[slot] = step
     for (const name of Object.keys(figures) as Figure[])
-      if (!this.#columns.has(name)) this.#columns.set(name, new Float32Array(stepsKept).fill(Number.NaN))
+      if (!this.#columns.has(name)) this.#columns.set(name, new Float32Array(stepsRetained).fill(Number.NaN))
     for (const [name, column] of this.#columns) column[slot] = figures[name] ?? Number.NaN
   }
 
   get(step: number): Figures | undefined {
-    const slot = step % stepsKept
+    const slot = step % stepsRetained
     if (this.#steps[slot] !== step) return undefined
     const figures: { [Name in Figure]?: number } = {}
     for (const [name, column] of this.#columns) if (!Number.isNaN(column[slot])) figures[name] = column[slot] as number

@@ -8,7 +8,7 @@ import type { NodeLoad } from '../../protocol/contract/nodes.js'
 import type { AskUsage, MeterRow, ObservedRows, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
 import type { View } from '../../protocol/store/view.js'
 import { hostFigures, isProxied, ownerOf, rounded, trafficFigures } from './figures.js'
-import { type Figures, Series, SeriesTable, stepMs, stepsKept, sumFigures } from './hour.js'
+import { type Figures, Series, SeriesTable, stepMs, stepsRetained, sumFigures } from './hour.js'
 import { withTraffic } from './last-requests.js'
 import { type FreshRow, type Integral, UsageTable } from './usage-table.js'
 
@@ -151,7 +151,7 @@ export class UsageWatch {
   steps(): readonly number[] {
     // The step that has just ended is recorded at the next check, and must not pass for a gap until then.
     const end = this.#step() === this.#open.step + 1 ? this.#open.step : this.#step()
-    return Array.from({ length: stepsKept }, (_, index) => end - stepsKept + index)
+    return Array.from({ length: stepsRetained }, (_, index) => end - stepsRetained + index)
   }
 
   hour({ services, node, removed }: Extract<UsageRequest, { type: 'hour' }>): readonly HourEntry[] {
@@ -195,7 +195,7 @@ export class UsageWatch {
   /** A removed service keeps its series for an hour, unless one of `newCount` new services needs its place. */
   #forgetRemoved(view: View, step: number, newCount: number): void {
     for (const [id, { lastStep }] of this.#measured) {
-      const isDue = lastStep <= step - stepsKept || this.#measured.size + newCount > seriesMax.services
+      const isDue = lastStep <= step - stepsRetained || this.#measured.size + newCount > seriesMax.services
       if (isDue && view.service(id) === undefined) this.#measured.delete(id)
     }
     this.#services.keepOnly((id) => this.#measured.has(id))

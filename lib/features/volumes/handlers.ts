@@ -54,7 +54,7 @@ import { admitTask } from './transfers/admit.js'
 import { adoptVolumes, type Planned, plannedIn } from './transfers/adopt.js'
 import { type BindOp, rebindOps } from './transfers/rebind.js'
 import { reserveOps } from './transfers/reserve.js'
-import { checkedOps, keptOps, releasedCopy } from './transfers/sent-files.js'
+import { checkedOps, releasedCopy, retainedFilesOps } from './transfers/sent-files.js'
 import { mayBeSame } from './transfers/verdict.js'
 
 /** An engine that takes longer is left out of the list. */
@@ -159,7 +159,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
           ? (released?.names ?? []).map((name) => ({ op: 'volume.forget', name }) as const)
           : report.type === 'checked'
             ? checkedOps(view(), task, node, report)
-            : keptOps(view(), task, node, report)
+            : retainedFilesOps(view(), task, node, report)
       if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
       // A copy that stays behind does no harm.
       if (released !== undefined) await deps.engines.askAll([node], 'removeVolume', { name: released.volume }, listWithinMs)

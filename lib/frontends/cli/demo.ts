@@ -14,8 +14,8 @@ export interface DemoOptions {
 /** `skein demo`: five real processes on loopback. Resolves with the exit code: 0 when every check held, 130 when told to stop, 1 otherwise. */
 export async function runDemo({ script, format, keep }: DemoOptions): Promise<number> {
   rejectOnWindows('the demo') // its tasks are processes
-  const kept = keep ? 'keep' : 'remove'
-  if (!script) return await playLive(process.stdout, process.stdin, kept)
+  const cleanup = keep ? 'keep' : 'remove'
+  if (!script) return await playLive(process.stdout, process.stdin, cleanup)
   const startedMs = performance.now()
   const stream = format === 'json' ? process.stderr : process.stdout
   const ending = new AbortController()
@@ -24,7 +24,7 @@ export async function runDemo({ script, format, keep }: DemoOptions): Promise<nu
     process.on(name, () => ending.abort(new Error(`interrupted by ${name}`)))
   const { checks, ms, requests } = await playStory(
     (text) => stream.write(`${((performance.now() - startedMs) / 1_000).toFixed(1).padStart(5)}s  ${text}\n`),
-    kept,
+    cleanup,
     ending.signal,
   )
   const failed = checks.filter(({ ok }) => !ok)

@@ -63,7 +63,7 @@ export function networkSpecOf(sent: NetworkCreate): { readonly spec: NetworkSpec
     ...(subnet !== undefined && { subnet }),
     ...(driverOptions.length > 0 && { driverOptions: Object.fromEntries(driverOptions) }),
   }
-  const kept = {
+  const retained = {
     ...(Driver === 'bridge' && { Driver }),
     ...(sent.Attachable && { Attachable: true }),
     ...(sent.EnableIPv6 && { EnableIPv6: true }),
@@ -71,7 +71,7 @@ export function networkSpecOf(sent: NetworkCreate): { readonly spec: NetworkSpec
     ...((IPAM.Config?.length || ignored.includes('IPAM.Driver') || Object.keys(IPAM.Options ?? {}).length > 0) && { IPAM }),
   }
   return {
-    spec: { name, labels, ...noteFor(kept), ...(Object.keys(engine).length > 0 && { engine }) },
+    spec: { name, labels, ...noteFor(retained), ...(Object.keys(engine).length > 0 && { engine }) },
     warnings:
       ignored.length === 0 ? [] : [`skein ignores ${ignored.join(', ')}: each node provides a bridge with one IPv4 subnet`],
   }

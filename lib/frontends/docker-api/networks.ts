@@ -80,10 +80,10 @@ export function networkRoutes({ cluster, clock, reads }: DockerApiDeps): readonl
     await cluster.networks.remove(ref, call).catch((error: unknown) => {
       const use = usersIn(error)
       if (use !== undefined) throw rpcError('FailedPrecondition', `network ${use.name} is in use by service ${use.users}`)
-      const isKept =
+      const isRetained =
         (isPredefined(ref) && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) ||
         (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'network is the default')
-      throw isKept ? new DockerError(403, `${ref} is a pre-defined network and cannot be removed`) : error
+      throw isRetained ? new DockerError(403, `${ref} is a pre-defined network and cannot be removed`) : error
     })
     return empty(204)
   }

@@ -17,10 +17,10 @@ export interface Trust {
 }
 
 /** Every list of nodes needs the roots, and they change once in years. A rotation shows at most this much later. */
-const keptMs = 5_000
+const cacheMs = 5_000
 
 export function trustOf({ cluster, clock, rights, reads }: DockerApiDeps): () => Promise<Trust> {
-  let kept: { readonly trust: Trust; readonly untilMs: number } | undefined
+  let cached: { readonly trust: Trust; readonly untilMs: number } | undefined
   const read = async (): Promise<Trust> => {
     const authority = (await rights()).isConfined
       ? undefined
@@ -28,10 +28,10 @@ export function trustOf({ cluster, clock, rights, reads }: DockerApiDeps): () =>
           if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return undefined // a manager before release 0.5.0
           throw error
         })
-    kept = { trust: trustIn(authority), untilMs: clock.now() + keptMs }
-    return kept.trust
+    cached = { trust: trustIn(authority), untilMs: clock.now() + cacheMs }
+    return cached.trust
   }
-  return async () => (kept !== undefined && clock.now() < kept.untilMs ? kept.trust : await reads.get('trust', read))
+  return async () => (cached !== undefined && clock.now() < cached.untilMs ? cached.trust : await reads.get('trust', read))
 }
 
 function trustIn(authority: CertificateAuthority | undefined): Trust {

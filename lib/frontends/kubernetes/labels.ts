@@ -8,11 +8,11 @@ import type { App, Draft } from './draft.js'
 
 export function annotationsFrom(draft: Draft, app: App, labels: Texts | undefined, at: string): Texts | undefined {
   const own = Object.entries(labels ?? {}).filter(([key]) => !key.startsWith('com.docker.stack.') && key !== builtContainerLabel)
-  const kept = own.filter(([key]) => !/^traefik\./i.test(key) && !isPrivateLabel(key))
-  if (kept.length < own.length) draft.note(app, at, `Traefik's labels are left out; ${mappingOfRoutes(app)}`)
-  const invalid = kept.flatMap(([key]) => (isLabelKey(key) ? [] : key))
+  const retained = own.filter(([key]) => !/^traefik\./i.test(key) && !isPrivateLabel(key))
+  if (retained.length < own.length) draft.note(app, at, `Traefik's labels are left out; ${mappingOfRoutes(app)}`)
+  const invalid = retained.flatMap(([key]) => (isLabelKey(key) ? [] : key))
   if (invalid.length > 0) draft.note(app, at, `${invalid.join(', ')}: not valid as the key of an annotation`)
-  return annotationsOf(Object.fromEntries(kept))
+  return annotationsOf(Object.fromEntries(retained))
 }
 
 /** Only a spec that another client has written has a `note`. */

@@ -156,8 +156,8 @@ async function addTo(
     notes: [...(founding?.notes ?? []), ...shown.notes, ...absent.map(messageOf), ...skipped],
   }
   if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [], context: o.context }
-  const kept = (target: string) => failures.has(target) || servers.some(({ info }) => info.target === target)
-  const known = [...new Set([...(o.context?.targets ?? []), ...targets])].filter(kept)
+  const shouldKeep = (target: string) => failures.has(target) || servers.some(({ info }) => info.target === target)
+  const known = [...new Set([...(o.context?.targets ?? []), ...targets])].filter(shouldKeep)
   const { context, warnings } = await carryOut(jobs, known, build, o, founding)
   return { plan, isApplied: true, context, warnings: [...skipped, ...warnings] }
 }

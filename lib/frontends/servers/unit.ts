@@ -111,9 +111,11 @@ export function changeEnv(text: string, changes: Readonly<Record<string, string 
   const present = readEnv(text)
   const changed = Object.entries(changes).filter(([name, value]) => (present[name] ?? null) !== value)
   if (changed.length === 0) return text
-  const kept = text.split('\n').filter((line) => line !== '' && !changed.some(([name]) => line.split('=')[0]?.trim() === name))
+  const remaining = text
+    .split('\n')
+    .filter((line) => line !== '' && !changed.some(([name]) => line.split('=')[0]?.trim() === name))
   const added = changed.flatMap(([name, value]) => (value === null ? [] : `${name}="${value.replace(/["\\`$]/g, '\\$&')}"`))
-  return [...kept, ...added, ''].join('\n')
+  return [...remaining, ...added, ''].join('\n')
 }
 
 /** By path, the `skein` command, and the unit or its drop-in. */
@@ -151,10 +153,10 @@ ExecStartPost=+/bin/rm -f ${paths.firstStart}`
 
 function dropInText(setup: UnitSetup, { program, flags, startFile, env }: UnitText): string {
   // The manual's units find skein's command on the PATH. Their own line stays in force until a setting changes.
-  const isKept =
+  const isRetained =
     program.join(' ') === '/usr/bin/env skein' && env.PATH === undefined && joinWords(flags) === joinWords(setup.flags)
   const start = `ExecStart=\nExecStart=${paths.command} up ${joinWords(setup.flags)}\n`
-  return `${ownMark}\n[Unit]\n${orderLines}\n\n[Service]\n${serviceLines(setup)}\n${isKept && startFile !== paths.dropIn(setup.name) ? '' : start}`
+  return `${ownMark}\n[Unit]\n${orderLines}\n\n[Service]\n${serviceLines(setup)}\n${isRetained && startFile !== paths.dropIn(setup.name) ? '' : start}`
 }
 
 function unitText(setup: UnitSetup): string {

@@ -311,10 +311,10 @@ async function finish(client: Client, jobs: readonly Job[], o: UpgradeOptions): 
   if (items.some((node) => holderOf(node) === 'user'))
     return ['your own hold on the feature level remains, and so do the earlier versions; skein level release removes it']
   if (own.length > 0) notify('onProgress', o.onProgress, 'the feature level is released')
-  const kept = jobs.map(async (job) =>
+  const leftovers = jobs.map(async (job) =>
     (await removeOldVersions(job)).map(
       (old) => `${job.info.target}: ${old} is still in use; the next skein server upgrade removes it`,
     ),
   )
-  return (await Promise.all(kept)).flat()
+  return (await Promise.all(leftovers)).flat()
 }

@@ -96,9 +96,9 @@ export class Judge {
     const server = this.of(id)
     if (rpc.kind === 'requestVote') {
       if (rpc.term <= server.candidateTerm) return
-      if (!timing.mayBeLate) this.#checkTermKept(server, rpc)
+      if (!timing.mayBeLate) this.#checkTermPersisted(server, rpc)
       this.#campaigns(server, rpc)
-      if (!timing.mayBeLate) this.#checkLogKept(server, rpc)
+      if (!timing.mayBeLate) this.#checkLogPersisted(server, rpc)
     } else {
       if (this.leaders.of(rpc.term)?.id !== id) this.#leads(server, rpc.term)
       if (rpc.term >= server.term) server.ledTerm = rpc.term
@@ -176,7 +176,7 @@ export class Judge {
     server.candidacies.set(term, tip)
   }
 
-  #checkTermKept(server: Conduct, { term }: Rpc): void {
+  #checkTermPersisted(server: Conduct, { term }: Rpc): void {
     const { id } = server
     if (term <= server.promisedTerm) {
       const advice = server.restarts > 0 ? termAdvice(server) : 'Increment currentTerm first'
@@ -185,7 +185,7 @@ export class Judge {
     }
   }
 
-  #checkLogKept(server: Conduct, { index, logTerm }: Rpc): void {
+  #checkLogPersisted(server: Conduct, { index, logTerm }: Rpc): void {
     const { id } = server
     const tip = { index, term: logTerm }
     const promised = this.#promisedTip(server)

@@ -130,6 +130,6 @@ export function shortened(steps: readonly StoryStep[], stepsMax: number): StoryS
   if (steps.length <= stepsMax) return [...steps]
   const mistakeAt = steps.findIndex(({ mistake }) => mistake !== undefined)
   const part = Math.floor(stepsMax / 3)
-  const isKept = (at: number): boolean => at < part || at >= steps.length - part || (at <= mistakeAt && at > mistakeAt - part)
-  return steps.flatMap((step, at) => (isKept(at) ? [step] : isKept(at - 1) ? [{ step: null, text: '…' }] : []))
+  const isRetained = (at: number): boolean => at < part || at >= steps.length - part || (at <= mistakeAt && at > mistakeAt - part)
+  return steps.flatMap((step, at) => (isRetained(at) ? [step] : isRetained(at - 1) ? [{ step: null, text: '…' }] : []))
 }

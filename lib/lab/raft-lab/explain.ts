@@ -109,9 +109,10 @@ function* explainLog({ was, now, received }: Decision): Generator<Explanation> {
     yield [`${who} installs a snapshot up to entry ${now.log.length}: the leader has discarded those entries.`, '§7', key]
     return
   }
-  const kept = commonLength(was.log, now.log)
-  if (kept < was.log.length) yield [`${who} deletes ${span(kept, was.log.length)}: the leader's log differs there.`, '§5.3', key]
-  const appends = `${who} appends ${span(kept, now.log.length)} (${now.log.at(-1)?.text})`
+  const retained = commonLength(was.log, now.log)
+  if (retained < was.log.length)
+    yield [`${who} deletes ${span(retained, was.log.length)}: the leader's log differs there.`, '§5.3', key]
+  const appends = `${who} appends ${span(retained, now.log.length)} (${now.log.at(-1)?.text})`
   if (now.role !== 'leader') yield [`${appends}: its log matches the leader's up to there.`, '§5.3']
   else if (was.role === 'leader') yield [`${appends} and starts to replicate it.`, '§5.3']
   else yield [`${appends}, to have an entry of its own term to commit.`, '§8']

@@ -45,8 +45,9 @@ export class Safety {
     const first = this.#leaderOfTerm.get(term) ?? id
     this.#leaderOfTerm.set(term, first)
     if (first !== id) this.report('Election Safety', `S${first} and S${id} both won term ${term}.`)
-    const kept = commonLength(was.log, log)
-    if (was.role === 'leader' && kept < was.log.length) this.report('Leader Append-Only', `S${id} removed its entry ${kept + 1}.`)
+    const retained = commonLength(was.log, log)
+    if (was.role === 'leader' && retained < was.log.length)
+      this.report('Leader Append-Only', `S${id} removed its entry ${retained + 1}.`)
     const matching = commonLength(this.#committed, log)
     if (term > (this.#committedInTerm[matching] ?? Infinity))
       this.report(

@@ -144,17 +144,17 @@ export class SimDisk {
     if (this.#random() >= this.#plan.tornRate) return
     let atoms = 0
     for (const record of records) atoms += record.entries.length + 2
-    let kept = below(this.#random, atoms + 1)
+    let retained = below(this.#random, atoms + 1)
     for (const record of records) {
-      if (kept === 0) return
+      if (retained === 0) return
       const { commit } = this.hardState
       this.#writeHead({ ...record, hardState: record.hardState && { ...record.hardState, commit } })
-      const entries = record.entries.slice(0, kept - 1)
+      const entries = record.entries.slice(0, retained - 1)
       this.#storage.append(entries)
-      kept -= 1 + entries.length
-      if (kept === 0) return
+      retained -= 1 + entries.length
+      if (retained === 0) return
       if (record.hardState !== undefined) this.#storage.setHardState(record.hardState)
-      kept--
+      retained--
     }
   }
 

@@ -83,8 +83,8 @@ export function expandArgs(word: string, values: ReadonlyMap<string, string>): s
 export function withoutFrontend(text: string): string {
   const lines = linesOf(text)
   const top = lines.splice(0, directivesOf(lines).size)
-  const kept = top.filter((line) => directiveForm.exec(line)?.[1]?.toLowerCase() !== 'syntax')
-  return [...kept, ...(kept.length < top.length ? ['#'] : []), ...lines].join('\n')
+  const remaining = top.filter((line) => directiveForm.exec(line)?.[1]?.toLowerCase() !== 'syntax')
+  return [...remaining, ...(remaining.length < top.length ? ['#'] : []), ...lines].join('\n')
 }
 
 function linesOf(text: string): string[] {

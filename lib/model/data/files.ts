@@ -23,7 +23,7 @@ export const filesLimits = {
 } as const satisfies Record<string, FilesLimit>
 
 /** The action of the event that names the files which tasks have changed. */
-export const keptAction = 'files-kept'
+export const filesRetainedAction = 'files-kept'
 
 /** What a node reports about the files of one of its tasks. */
 export type FilesReport =

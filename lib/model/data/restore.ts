@@ -5,7 +5,7 @@ import { shellName } from './volume.js'
 
 export const safeguardsLevel = 6
 /** A wrong restore is often noticed only the next morning. A longer time would hold more disk space outside every quota. */
-export const undoKeptMs = 86_400_000
+export const undoRetentionMs = 86_400_000
 /** After a warning the tasks run for this long, so that the operator can read it and cancel. */
 export const warnedMs = 10_000
 
@@ -40,5 +40,5 @@ export function noUndoWarning(reason: string): string {
 /** Tells an operator how to get overwritten data back. */
 export function undoHint({ id, volumes }: { readonly id: string; readonly volumes: readonly string[] }): string {
   const flags = `--copy ${id} --force${volumes.length > 1 ? ' --all' : ''}`
-  return `the replaced data is kept for ${ageText(undoKeptMs)}; undo this with \`skein volume restore ${shellName(volumes[0] ?? '')} ${flags}\``
+  return `the replaced data is kept for ${ageText(undoRetentionMs)}; undo this with \`skein volume restore ${shellName(volumes[0] ?? '')} ${flags}\``
 }

@@ -48,7 +48,7 @@ export interface Retirement {
   readonly diskBytes?: number
 }
 
-export const retiredKeptMs = 7 * 86_400_000
+export const retiredRetentionMs = 7 * 86_400_000
 export const retiredPrefix = 'retired-'
 
 /** The paths come from a tenant's image, and are stored in the log. Further or longer ones are neither recorded nor retired. */

@@ -51,7 +51,7 @@ export function oneOffSpec(
     ready: _ready,
     resources,
     container,
-    ...kept
+    ...retained
   } = fillTask({ ...task, env: { ...task.env, ...env } }, fill)
   const { aliases: _aliases, hostname: _hostname, ...settings } = container ?? {}
   return {
@@ -61,7 +61,7 @@ export function oneOffSpec(
     ...(placement && { placement }),
     ...(priority !== undefined && { priority }),
     task: {
-      ...kept,
+      ...retained,
       command,
       ...(container && { container: settings }),
       ...(resources?.limit && { resources: { limit: resources.limit } }),

@@ -9,7 +9,7 @@ import type { VolumeBackup } from '../data/volume-backup.js'
 import type { GenericNeeds } from '../nodes/generic.js'
 import type { RunRecord, SkippedTimes } from '../tasks/job-run.js'
 import type { RebalanceRecord } from '../tasks/rebalance.js'
-import type { KeptVersion, LastingChange, PortCheck, Rollout } from '../tasks/rollout.js'
+import type { LastingChange, PortCheck, RetainedVersion, Rollout } from '../tasks/rollout.js'
 import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from '../tasks/rollout-policy.js'
 import type { Shortage } from '../tasks/shortage.js'
 import type { TerminalSize } from '../tasks/task-io.js'
@@ -306,7 +306,7 @@ export interface Service extends InNamespace {
   /** The latest rollout. Absent until the service is updated. */
   readonly rollout?: Rollout
   /** The versions that a rollback can restore, oldest first. */
-  readonly kept?: readonly KeptVersion[]
+  readonly kept?: readonly RetainedVersion[]
   /** The settings that were changed apart from a version. Needs level 6. */
   readonly lasting?: readonly LastingChange[]
   /** The spec version during which the service was last scaled below level 6. A rollback to an earlier version keeps that scale. */

@@ -5,7 +5,7 @@
 
 import { digestOf } from '../data/slot-volume.js'
 import type { ServiceSpec } from '../spec/service.js'
-import { imageText } from './kept-service.js'
+import { imageText } from './retained-service.js'
 
 export const carriedLabel = 'skein.stack.anonymous-volumes'
 

@@ -142,7 +142,7 @@ export class ReleasePlanner {
   }
 
   /** The addresses that the service must go on serving after its update, until their successors take them. */
-  keptBy(name: string): readonly string[] {
+  addressesRetainedBy(name: string): readonly string[] {
     const claimed = addressesIn(this.initialClaims(name))
     return claimed.length === 0
       ? []
@@ -160,14 +160,17 @@ export class ReleasePlanner {
     const stopped = this.takeovers.filter(
       ({ name }) => begun.has(name) || this.intent.inherited.some((each) => each.name === name),
     )
-    const kept = [...this.pruned, ...late].filter((name) => !stopped.some((each) => each.name === name))
+    const retained = [...this.pruned, ...late].filter((name) => !stopped.some((each) => each.name === name))
     const untried = this.takeovers.flatMap((each) => each.untried)
     const failed = run.steps[failure.at]
     const held = isMigrationStep(failed) ? failed.migration.held : []
     return [
       ...inPhase('restoring', [
         ...noteIf(held.length > 0, `${held.join(', ')}: not updated, because the migration has not succeeded`, 'rollout'),
-        ...noteIf(kept.length > 0, `${kept.join(', ')}: left as before, with all ports and routes, until a deploy succeeds`),
+        ...noteIf(
+          retained.length > 0,
+          `${retained.join(', ')}: left as before, with all ports and routes, until a deploy succeeds`,
+        ),
       ]),
       ...stopped
         .filter(({ name }) => !untried.includes(name))

@@ -6,7 +6,7 @@ import type { ReleaseRun } from './release-run.js'
 
 export const releasesLevel = 5
 /** The number of releases that a stack keeps. Its last successful release stays in any case. */
-export const releasesKept = 10
+export const releasesRetained = 10
 /**
  * A deploy that writes keeps other deploys of its stack waiting, until it has been silent for this long. A longer time delays the
  * deploy after a crash; a shorter time lets a slow write be overtaken.

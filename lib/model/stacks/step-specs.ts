@@ -56,13 +56,13 @@ export function specOfStep(
 function withdrawing({ spec, ports }: Pick<FoundService, 'spec' | 'ports'>, addresses: readonly string[]): ServiceSpec {
   const published = claimsOf(spec, ports).published.filter((claim) => addresses.includes(formatClaim(claim)))
   if (published.length > 0) return yielding(spec, [{ routes: addresses, published, bound: [], volumes: [] }])
-  const kept = spec.routes?.filter((route) => !addresses.includes(routeKey(route))) ?? []
-  const next = withOnlyRoutes(spec, kept)
+  const retained = spec.routes?.filter((route) => !addresses.includes(routeKey(route))) ?? []
+  const next = withOnlyRoutes(spec, retained)
   const first = ports.find(({ protocol }) => protocol === 'tcp')
   const isDeclared = resolvePorts({ ...resolveServiceSpec(spec).resolved, ports: [] }, spec.ports).ports?.some(
     ({ protocol }) => protocol === 'tcp',
   )
-  if (first === undefined || isDeclared || kept.length > 0) return next
+  if (first === undefined || isDeclared || retained.length > 0) return next
   // Only the routes implied the port that the probes use. A declared port with a target would be published.
   if (first.target === undefined) return { ...next, ports: [...(spec.ports ?? []), first] }
   const { health, ready } = spec.task

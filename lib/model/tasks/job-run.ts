@@ -6,7 +6,7 @@ export const runStates = ['running', 'succeeded', 'failed', 'timed-out', 'stoppe
 export type RunState = (typeof runStates)[number]
 
 /** More runs make every read of the service larger. Events reach further back. */
-export const runsKept = 10
+export const jobRunsRetained = 10
 
 export interface RunRecord {
   /** The spec version of the run's tasks. */

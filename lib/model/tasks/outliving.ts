@@ -12,12 +12,12 @@ type Template = Pick<ResolvedServiceSpec['task'], 'image' | 'selfFenceAfterMs'> 
 /** The wait after a crash of a peer or an engine. It covers a restart by a supervisor; a longer wait prolongs real outages. */
 export const containerWaitMs = 5_000
 /** The wait after a peer stopped and kept its containers. It covers an upgrade of skein. */
-export const keptWaitMs = 60_000
+export const peerRestartWaitMs = 60_000
 
 /** Whether a task in this state keeps running without its peer. A self-fencing task never does. */
 export function outlivesPeer(template: Template, state: TaskState, { recover }: Abilities): boolean {
-  const isKept = recover && isContainer(template) && template.selfFenceAfterMs === undefined
-  return isKept && rank(state) >= rank('starting') && !isTerminal(state)
+  const isRetained = recover && isContainer(template) && template.selfFenceAfterMs === undefined
+  return isRetained && rank(state) >= rank('starting') && !isTerminal(state)
 }
 
 /**
@@ -28,7 +28,7 @@ export function awaitedUntilMs(task: Task, template: Template, node: Node | unde
   if (task.desired !== 'running' || !outlivesPeer(template, task.observed, abilitiesOn(node, driverOf(template))))
     return undefined
   if (node?.state !== 'down' || node.availability === 'drain' || node.isEphemeral === true) return undefined
-  if (hasNodeReason(node, 'stopped-keeping-tasks')) return node.stateAtMs + keptWaitMs
+  if (hasNodeReason(node, 'stopped-keeping-tasks')) return node.stateAtMs + peerRestartWaitMs
   if (hasNodeReason(node, 'died-earlier')) return node.stateAtMs + containerWaitMs - lateDeathMs
   return hasNodeReason(node, 'died') ? node.stateAtMs + containerWaitMs : undefined
 }

@@ -94,7 +94,7 @@ export function restoresGood({
   kept = [],
 }: {
   readonly rollout?: Rollout
-  readonly kept?: readonly KeptVersion[]
+  readonly kept?: readonly RetainedVersion[]
 }): boolean {
   return kept.some(({ specVersion, verdict }) => specVersion === rollout?.rollback?.to && verdict === 'good')
 }
@@ -138,10 +138,10 @@ export function trialFromMs(
 }
 
 /** The number of earlier versions that a service keeps. Its last good version stays in any case. */
-export const keptVersionsMax = 5
+export const retainedVersionsMax = 5
 
 /** An earlier version. The user's spec is the `source` of its spec row. */
-export interface KeptVersion {
+export interface RetainedVersion {
   readonly specVersion: number
   readonly replacedAtMs: number
   /** `unproven`: the version was replaced before it had passed its trial in all slots. */
@@ -165,8 +165,8 @@ export interface LastingChange {
 }
 
 /** @param kept Oldest first. */
-export function lastGood(kept: readonly KeptVersion[] = []): KeptVersion | undefined {
-  return kept.findLast(({ verdict }) => verdict === 'good')
+export function lastGood(retained: readonly RetainedVersion[] = []): RetainedVersion | undefined {
+  return retained.findLast(({ verdict }) => verdict === 'good')
 }
 
 export const defaultDrainTimeoutMs = 60_000

@@ -64,7 +64,7 @@ export interface KeyAnchor {
 /** A list of all keys must fit into one message. */
 export const accessKeysMax = 20_000
 /** The holder of a key that was revoked before these learns only that the key is unknown. */
-export const revokedKeysKept = 10_000
+export const revokedKeysRetained = 10_000
 
 const nameSchema = text(/^[A-Za-z0-9][\w.@-]{0,62}$/, '1 to 63 letters, digits, -, _, . and @, first a letter or digit')
 

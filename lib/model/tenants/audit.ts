@@ -3,7 +3,7 @@ import type { InNamespace } from './namespace.js'
 
 export const auditLevel = 5
 /** Entries of all namespaces together. Every manager holds them in memory, about 400 bytes each. */
-export const auditKept = 20_000
+export const auditEntriesMax = 20_000
 /** A namespace keeps this many changes, and as many rejections, until they are the oldest of all. */
 export const auditShare = 100
 

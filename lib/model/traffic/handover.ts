@@ -58,7 +58,7 @@ export function yielding(spec: ServiceSpec, others: readonly Claims[]): ServiceS
     const { host = '', path = '' } = routes[index] ?? {}
     return !others.some((other) => other.routes.includes(host + path))
   }
-  const kept = (spec.routes ?? []).flatMap(({ port, ...route }, index) => {
+  const retained = (spec.routes ?? []).flatMap(({ port, ...route }, index) => {
     if (!isFree(index)) return []
     // A route may name its port by the published number, which is gone.
     const own = ports[routes[index]?.portIndex ?? 0]
@@ -66,7 +66,7 @@ export function yielding(spec: ServiceSpec, others: readonly Claims[]): ServiceS
     return { ...route, ...(name !== undefined && { port: name }) }
   })
   return {
-    ...withOnlyRoutes(spec, kept),
+    ...withOnlyRoutes(spec, retained),
     ports: ports.map((port) => (isTaken(port) || port.published === undefined ? unpublished(port) : port)),
   }
 }

@@ -133,8 +133,8 @@ export function mergeAccusations(
   merged.sort(compareAccusations)
   if (merged.length <= accusationsMax) return merged
   const first = merged.filter(({ by }) => isBelieved(by))
-  const kept = [...first, ...merged.filter(({ by }) => !isBelieved(by))].slice(0, accusationsMax).sort(compareAccusations)
-  return kept.every((each, at) => each === current[at]) ? current : kept
+  const retained = [...first, ...merged.filter(({ by }) => !isBelieved(by))].slice(0, accusationsMax).sort(compareAccusations)
+  return retained.every((each, at) => each === current[at]) ? current : retained
 }
 
 const everyone: Belief = () => true

@@ -1,4 +1,4 @@
-const kept = 100
+const samplesMax = 100
 
 /** Recent round-trip times, from which the ping timeout is derived. */
 export class RoundTrips {
@@ -8,7 +8,7 @@ export class RoundTrips {
 
   add(durationMs: number): void {
     this.#samples[this.#next] = durationMs
-    this.#next = (this.#next + 1) % kept
+    this.#next = (this.#next + 1) % samplesMax
     this.#p99 = undefined
   }
 

@@ -6,10 +6,10 @@ import type { Lanes } from './options.js'
 
 /** The member list as stored on disk. Includes failed members, so that a restarted node keeps trying them (serf#333). */
 export interface MemberSnapshot {
-  readonly members: readonly KeptMember[]
+  readonly members: readonly SavedMember[]
 }
 
-export interface KeptMember {
+export interface SavedMember {
   readonly id: NodeId
   readonly epoch: number
   readonly incarnation: number
@@ -22,7 +22,7 @@ export interface KeptMember {
   readonly goneMs?: number | undefined
 }
 
-const kept = object({
+const savedMember = object({
   id: parseNodeId,
   epoch: natural,
   incarnation: natural,
@@ -33,10 +33,10 @@ const kept = object({
   profileVersion: natural,
   goneMs: optional(natural),
 })
-const snapshot = object({ members: array(kept) })
+const snapshot = object({ members: array(savedMember) })
 
 export function snapshotOf(members: Iterable<MemberRecord>): MemberSnapshot {
-  const all: KeptMember[] = []
+  const all: SavedMember[] = []
   for (const { id, epoch, incarnation, state, profile } of members) {
     if (profile === undefined) continue
     const { address, lanes, meta, version } = profile

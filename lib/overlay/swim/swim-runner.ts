@@ -100,7 +100,7 @@ export class SwimRunner implements Membership, AsyncDisposable {
   readonly #o: SwimRunnerOptions
   readonly #watchers = new Set<(event: SwimEvent) => void>()
   /** Peers to which membership keeps or attempts a link. */
-  readonly #kept = new Set<string>()
+  readonly #linked = new Set<string>()
   /** The dead members among `#kept`, oldest first. */
   readonly #sought = new Set<string>()
   readonly #count = {
@@ -129,8 +129,8 @@ export class SwimRunner implements Membership, AsyncDisposable {
     this.#isStreamOnly = datagrams === undefined
     const lanes = datagrams === undefined ? { lanes: 'stream' as const } : { packetBytesMax: datagrams.payloadMaxBytes }
     const resolved = resolveSwimOptions({ ...swim, ...lanes })
-    const kept = stillRemembered(snapshot ?? { members: [] }, options.clock.wallMs(), resolved.tombstoneMs)
-    this.#gone = goneTimesOf(kept)
+    const saved = stillRemembered(snapshot ?? { members: [] }, options.clock.wallMs(), resolved.tombstoneMs)
+    this.#gone = goneTimesOf(saved)
     this.core = new SwimCore({
       id: node,
       epoch,
@@ -138,7 +138,7 @@ export class SwimRunner implements Membership, AsyncDisposable {
       options: resolved,
       random,
       ...(meta !== undefined && { meta }),
-      ...(snapshot !== undefined && { roster: rosterOf(kept) }),
+      ...(snapshot !== undefined && { roster: rosterOf(saved) }),
     })
   }
 
@@ -216,8 +216,8 @@ export class SwimRunner implements Membership, AsyncDisposable {
     this.#phase = 'stopped'
     this.#cancel?.()
     this.#unobserve?.()
-    for (const node of this.#kept) this.#o.links.release(node, user)
-    this.#kept.clear()
+    for (const node of this.#linked) this.#o.links.release(node, user)
+    this.#linked.clear()
     this.#watchers.clear()
   }
 
@@ -275,8 +275,8 @@ export class SwimRunner implements Membership, AsyncDisposable {
       }
       case 'neighbours': {
         const wanted = new Map(effect.peers.map((peer) => [peer.id as string, addressOf(peer)]))
-        for (const kept of this.#kept) {
-          if (!wanted.has(kept)) this.#release(kept)
+        for (const linked of this.#linked) {
+          if (!wanted.has(linked)) this.#release(linked)
         }
         for (const [peer, address] of wanted) {
           this.#sought.delete(peer)
@@ -311,19 +311,19 @@ export class SwimRunner implements Membership, AsyncDisposable {
   }
 
   #keep(peer: string, address: string): void {
-    this.#kept.add(peer)
+    this.#linked.add(peer)
     this.#o.links.keep(peer, address, user)
   }
 
   #release(peer: string): void {
-    this.#kept.delete(peer)
+    this.#linked.delete(peer)
     this.#sought.delete(peer)
     this.#o.links.release(peer, user)
   }
 
   /** Dials a dead member until the neighbours next change. At most `soughtMax` members are dialled at once. */
   #seek(peer: string, address: string): void {
-    if (this.#kept.has(peer)) return
+    if (this.#linked.has(peer)) return
     this.#sought.add(peer)
     this.#keep(peer, address)
     const [oldest] = this.#sought

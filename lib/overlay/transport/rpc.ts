@@ -258,8 +258,8 @@ export class Rpc {
           throw badMessage('rpc.item', 'a smaller chunk', undefined)
         if (tally.values > (this.#outgoing.get(id)?.itemValuesMax ?? tally.values))
           throw badMessage('rpc.item', 'fewer values', undefined)
-        const kept = this.#flowOf(id)?.inlet?.push(message.value, bytes.length) ?? true
-        if (!kept) throw badMessage('rpc.item', 'credit for it', message.value)
+        const isAccepted = this.#flowOf(id)?.inlet?.push(message.value, bytes.length) ?? true
+        if (!isAccepted) throw badMessage('rpc.item', 'credit for it', message.value)
         break
       }
       case 'credit':

@@ -70,8 +70,8 @@ export async function advertisedAddress(
   const first = addressToAdvertise(bound, advertise, interfaces)
   if (advertise !== undefined || !isAnywhere(bound)) return first
   const sources = await Promise.all(hostsOf(others).map(sourceTo))
-  const kept = sources.filter((each) => each === parseHostPort(last)?.host)
-  const finding = findingByRoute([...kept, ...sources, ...(await Promise.all(anywhere.map(sourceTo)))], bound, interfaces)
+  const retained = sources.filter((each) => each === parseHostPort(last)?.host)
+  const finding = findingByRoute([...retained, ...sources, ...(await Promise.all(anywhere.map(sourceTo)))], bound, interfaces)
   return finding.state === 'found' ? finding.address : first
 }
 

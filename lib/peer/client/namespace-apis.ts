@@ -69,7 +69,7 @@ export function depsIn(namespace: string, deps: ApiDeps): ApiDeps {
 export class NamespaceApis {
   readonly #deps: ApiDeps
   readonly #made = new Map<string, WeakRef<Made>>()
-  readonly #keptBy = new WeakMap<ControlCaller | Disposable, Made>()
+  readonly #retainedBy = new WeakMap<ControlCaller | Disposable, Made>()
   /** The registrations of `kv.onLost`, which must outlast a time without leases. */
   readonly #listening = new Set<Disposable>()
   readonly #collected = new FinalizationRegistry<string>((name) => {
@@ -100,14 +100,14 @@ export class NamespaceApis {
     const onLost: KV['onLost'] = (listener) => {
       const registration = cluster.kv.onLost(listener)
       this.#listening.add(registration)
-      this.#keptBy.set(registration, made)
+      this.#retainedBy.set(registration, made)
       return { [Symbol.dispose]: () => void (this.#listening.delete(registration) && registration[Symbol.dispose]()) }
     }
     const api = { ...cluster, kv: { ...cluster.kv, onLost } }
     const made: Made = { api, coordinator }
     names.set(api, name)
     this.#made.set(name, new WeakRef(made))
-    this.#keptBy.set(deps.caller, made)
+    this.#retainedBy.set(deps.caller, made)
     this.#collected.register(made, name)
     return api
   }

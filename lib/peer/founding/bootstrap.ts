@@ -101,8 +101,8 @@ export class Bootstrap {
     const { token, self, expect, random, clock, transport, memory } = deps
     this.#deps = deps
     const { id, name, address } = self
-    const kept = memory && readMemory(token.root, memory)
-    this.#core = new FoundingCore({ id, name, address }, expect, random, kept)
+    const saved = memory && readMemory(token.root, memory)
+    this.#core = new FoundingCore({ id, name, address }, expect, random, saved)
     this.#people.set(id, self)
     this.#obstacles = new FoundingObstacles(name, expect)
     const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, () => clock.wallMs())

@@ -23,8 +23,8 @@ export class Probes {
   /** Sets the addresses to probe. One that has left DNS still counts if it accepted a connection. */
   list(addresses: readonly string[], nowMs: number): void {
     const known = this.#addresses
-    const kept = [...(known ?? [])].filter(([, { result }]) => result === 'unresponsive' || result === 'member')
-    this.#addresses = new Map(kept)
+    const retained = [...(known ?? [])].filter(([, { result }]) => result === 'unresponsive' || result === 'member')
+    this.#addresses = new Map(retained)
     for (const each of addresses) this.#addresses.set(each, known?.get(each) ?? { result: 'untried', sinceMs: nowMs })
   }
 

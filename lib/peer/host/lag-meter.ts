@@ -10,11 +10,11 @@ export interface Lag {
 }
 
 /** Half a minute of samples. The worst are dropped, because a single stall or a suspended host is no overload. */
-const [samplesKept, samplesDropped] = [15, 3]
+const [samplesRetained, samplesDropped] = [15, 3]
 
 export class LagMeter {
   readonly #clock: Pick<Clock, 'now'>
-  readonly #samples: number[] = Array(samplesKept).fill(0)
+  readonly #samples: number[] = Array(samplesRetained).fill(0)
   #turnMs = 0
 
   constructor(clock: Pick<Clock, 'now'>) {

@@ -96,10 +96,10 @@ function comeBack(
   }
   // A crash may have left founding data in keys.json after the first records were written. Drop it, so that the founding token no
   // longer gives access to it.
-  const kept = isFounded ? { ...keys, founding: undefined, meeting: undefined } : keys
+  const retained = isFounded ? { ...keys, founding: undefined, meeting: undefined } : keys
   return {
     identity: stored,
-    keys: kept,
+    keys: retained,
     invitation: undefined,
     doubtful: invitation && !isOf(keys, invitation.token) ? invitation.token : undefined,
   }

@@ -99,7 +99,7 @@ export class MemberFile {
 }
 
 /** The saved members. Undefined if the file is missing or unreadable; the managers then supply the list. */
-export async function keptMembers(file: string, logger: Logger): Promise<MemberSnapshot | undefined> {
+export async function loadSavedMembers(file: string, logger: Logger): Promise<MemberSnapshot | undefined> {
   try {
     return readSnapshot(decode(await readFile(file), snapshotBytesMax))
   } catch (error) {

@@ -6,7 +6,7 @@ import type { Random } from '../../base/random.js'
 import type { Membership as NodeSigns } from '../../control/dispatcher/index.js'
 import { type MemberSnapshot, type MemberView, type SwimDatagrams, SwimRunner, type Triage } from '../../overlay/swim/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
-import { keptMembers, MemberFile } from './member-file.js'
+import { loadSavedMembers, MemberFile } from './member-file.js'
 import { StateTimes } from './state-times.js'
 
 export interface PeerMembershipOptions {
@@ -60,7 +60,7 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
   /** Loads the members saved by the previous run. Sends and receives nothing until `start`. */
   static async open(options: PeerMembershipOptions): Promise<PeerMembership> {
     const { file, logger } = options
-    return new PeerMembership(options, file === undefined ? undefined : await keptMembers(file, logger))
+    return new PeerMembership(options, file === undefined ? undefined : await loadSavedMembers(file, logger))
   }
 
   /** Starts the protocol, using the links that are already up. */
@@ -144,9 +144,9 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
 
   async #leave(): Promise<void> {
     for (const undo of this.#undo.splice(0)) undo()
-    const kept = this.#file?.stop() // saves the list as it was before leaving
+    const saved = this.#file?.stop() // saves the list as it was before leaving
     await this.#runner.leave()
-    await kept
+    await saved
   }
 
   /** Leaves if necessary, then stops the protocol. Idempotent. */

@@ -3,7 +3,7 @@ import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SkeinError } from '../../base/errors.js'
-import { keptProxiesOf } from '../../runtime/ingress/index.js'
+import { persistentProxiesOf } from '../../runtime/ingress/index.js'
 import { removeRoutesOf } from '../../runtime/routed/index.js'
 import { readIdentity, type StateDir, stateDirAt } from '../directory/state-dir.js'
 import { withDownMarker } from '../stopping/down-marker.js'
@@ -40,10 +40,10 @@ export async function bringDown({ dir, socket, usualSocket, signal }: DownOption
   const pid = await runningPeerOf(stateDirAt(dir))
   const byPeer = pid === undefined ? undefined : await stopPeer(dir, pid, identity.node, engine, signal)
   // Stopping containers may still call each other, so the proxy ends last. It also ends if the engine is away.
-  const proxies = await keptProxiesOf(dir)
+  const proxies = await persistentProxiesOf(dir)
   try {
-    const { removeKept } = await import('../../runtime/drivers/docker/host/remove-kept.js')
-    const removed = engine === undefined ? [] : await removeKept(identity.node, engine, dir)
+    const { removeLeftoverContainers } = await import('../../runtime/drivers/docker/host/leftover-containers.js')
+    const removed = engine === undefined ? [] : await removeLeftoverContainers(identity.node, engine, dir)
     await removeRoutesOf(identity.node, stateDirAt(dir).tasks)
     return {
       hasStoppedPeer: byPeer !== undefined,
@@ -74,10 +74,10 @@ async function stopPeer(
   signal: AbortSignal,
 ): Promise<Omit<Down, 'hasStoppedPeer'>> {
   const dir = stateDirAt(path)
-  const { listKept } = await import('../../runtime/drivers/docker/host/remove-kept.js')
+  const { listLeftoverContainers } = await import('../../runtime/drivers/docker/host/leftover-containers.js')
   // The removal of what is left reports an engine that is away.
-  const containers = engine === undefined ? [] : await listKept(node, engine, path).catch(() => [])
-  const proxies = await keptProxiesOf(path)
+  const containers = engine === undefined ? [] : await listLeftoverContainers(node, engine, path).catch(() => [])
+  const proxies = await persistentProxiesOf(path)
   proxies.leave()
   await withDownMarker(dir, pid, async () => {
     if ((await holderOf(dir)) === pid) process.kill(pid, 'SIGTERM')

@@ -19,7 +19,7 @@ export function localLogs(
   if (request.kept !== undefined) {
     if (agent === undefined)
       throw new SkeinError('ERR_SKEIN_PRECONDITION', 'its peer is still starting', { what: 'agent', reason: 'starting' })
-    return agent.keptLogs(task, request, signal)
+    return agent.retainedLogs(task, request, signal)
   }
   const options = {
     follow: request.follow,

@@ -6,8 +6,8 @@ import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { isDisconnect } from '../../base/retry.js'
 import type { LinkChoice } from '../../control/client/connection/link-caller.js'
-import { gatherLogs, type LogScope, rejectConflicts } from '../../control/manager/api/logs/kept-logs.js'
 import { noticeLine, retryMs } from '../../control/manager/api/logs/merge-logs.js'
+import { gatherLogs, type LogScope, rejectConflicts } from '../../control/manager/api/logs/retained-logs.js'
 import { visibilityOf } from '../../control/manager/api/visibility.js'
 import { LogPosition } from '../../model/tasks/log-position.js'
 import { parseTaskId } from '../../model/tasks/task.js'
@@ -132,7 +132,7 @@ async function* withoutManager(
 async function read({ clock, agent, self, scope, signal }: Reading, request: LogRequest) {
   const node = { ...self(), state: 'ready' } as const
   const listed = (agent()?.loggedTasks() ?? []).map(({ id }) => ({ id, node: node.id }))
-  const agentLogs = (_: string, ...asked: Parameters<Agent['keptLogs']>) => (agent() as Agent).keptLogs(...asked)
+  const agentLogs = (_: string, ...asked: Parameters<Agent['retainedLogs']>) => (agent() as Agent).retainedLogs(...asked)
   const { lines, notices, responses } = await gatherLogs({ clock, agentLogs, nodes: [node], listed }, scope, request, signal)
   return { lines, notices, beganMs: responses[0]?.beganMs ?? clock.wallMs() }
 }

@@ -42,10 +42,10 @@ export async function drainNode(options: DrainOptions): Promise<void> {
   }
   try {
     const { availability } = await nodes.get(node, call)
-    const isKept = availability !== 'active' || (await keep())
+    const isRetained = availability !== 'active' || (await keep())
     if (availability !== 'drain') await nodes.drain(node, call)
     await tasksGone(options, call)
-    if (!isKept) await keep() // the disk may have room again
+    if (!isRetained) await keep() // the disk may have room again
   } catch (error) {
     if (deserted?.aborted) logger.info({ node }, 'the whole cluster stops: its tasks stop with it')
     else logger.warn({ error: messageOf(error) }, 'could not drain; stopping anyway')

@@ -6,7 +6,7 @@ import type { Ports, ThreadData } from './protocol.js'
 
 const file = 'skein-thread.js'
 /** Any other flag may run the app's code a second time, as `--import` does, or is refused in a worker. */
-const keptFlags =
+const inheritedFlags =
   /^--(?:preserve-symlinks|no-warnings|no-deprecation|dns-result-order=.*|experimental-(?:strip|transform)-types)$/
 
 /** @throws {SkeinError} ERR_SKEIN_MODULE_MISSING, ERR_SKEIN_THREAD_FAILED */
@@ -23,7 +23,7 @@ export function spawn(data: Omit<ThreadData, 'ports' | 'nodeOptions'>): { readon
       trackUnmanagedFds: false,
       // Yarn's Plug'n'Play finds packages only through its preloads.
       env: process.versions.pnp === undefined ? env : { ...process.env },
-      execArgv: [...(nodeOptions?.split(' ') ?? []), ...process.execArgv].filter((flag) => keptFlags.test(flag)),
+      execArgv: [...(nodeOptions?.split(' ') ?? []), ...process.execArgv].filter((flag) => inheritedFlags.test(flag)),
       workerData: { ...data, nodeOptions, ports: ends('port2') } satisfies ThreadData,
       transferList: Object.values(ends('port2')),
     })

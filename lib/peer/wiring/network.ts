@@ -133,11 +133,11 @@ export function watchAddress(peer: PeerState): void {
   const [{ advertise, logger }, { signal }, { address: bound }] = [peer.options, peer.stopping, peer.thePool()]
   const [node, told, clock, managers] = [peer.id, peer.known().address, peer.chores, () => peer.managerAddresses()]
   const moved = async (address: string): Promise<void> => {
-    const kept = peer.identity.keep({ ...peer.known(), address })
+    const saved = peer.identity.keep({ ...peer.known(), address })
     for (const each of [peer.membership, peer.gossip?.ownEndpoints]) each?.moved(address)
     peer.agent?.registerAnew()
     peer.keyWork?.renewControlFile()
-    await kept
+    await saved
   }
   const location = { interfaces: hostAddresses, sourceTo: hostSourceTo }
   followAddress({

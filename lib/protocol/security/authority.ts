@@ -40,9 +40,9 @@ export const lifetimes = {
 } as const
 
 /** Number of revoked tokens remembered, to distinguish them from wrong tokens. */
-const revokedKept = 16
+const revokedRetained = 16
 /** Number of retired roots kept. A member that missed at most this many rotations can still renew. */
-const retiredKept = 4
+const retiredRetained = 4
 
 /** What an authority needs besides the record. */
 export interface AuthorityWorld {
@@ -137,7 +137,7 @@ export function rotateToken(access: Access, context: AuthorityWorld, role: Token
   return {
     ...access,
     tokens: { ...access.tokens, [role]: sealToken(context, role, makeSecret(random)) },
-    revoked: [old, ...access.revoked].slice(0, revokedKept),
+    revoked: [old, ...access.revoked].slice(0, revokedRetained),
   }
 }
 
@@ -165,7 +165,7 @@ export async function addRoot(access: Access, context: AuthorityWorld, random: R
 export function retireRoots(access: Access): Access {
   const issuing = issuingRoot(access)
   const retired = access.roots.filter((root) => root !== issuing).map((root) => ({ ...root, state: 'retired' as const }))
-  return { ...access, roots: [issuing, ...retired.slice(0, retiredKept)] }
+  return { ...access, roots: [issuing, ...retired.slice(0, retiredRetained)] }
 }
 
 async function makeRoot({ cluster, dataKey }: AuthorityWorld, random: Random, before: Issuer | undefined): Promise<Root> {

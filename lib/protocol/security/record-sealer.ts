@@ -22,7 +22,7 @@ const algorithm = 'aes-256-gcm'
 /** Nonce: four zeros, then the counter. */
 const nonceBytes = 12
 /** Size of the derived-key cache. Each manager start adds a salt, but the records on disk use only a few. */
-const keysKept = 256
+const keysRetained = 256
 
 /** What sealing adds to a record. */
 export const sealedExtraBytes = headBytes + tagBytes
@@ -108,7 +108,7 @@ export class RecordSealer {
     this.#keys.delete(name)
     this.#keys.set(name, key)
     const [oldest] = this.#keys.keys()
-    if (this.#keys.size > keysKept && oldest !== undefined) this.#keys.delete(oldest)
+    if (this.#keys.size > keysRetained && oldest !== undefined) this.#keys.delete(oldest)
     return key
   }
 }

@@ -12,7 +12,7 @@ import { Draft } from './draft.js'
 import { recordEvents } from './record-events.js'
 import { addToAudit } from './resources/audit/ops.js'
 import { withRequest } from './resources/counters/rows.js'
-import { requestsKept } from './resources/request/rows.js'
+import { requestsRetained } from './resources/request/rows.js'
 import type { Tables } from './tables.js'
 import type { Change } from './watch/changes.js'
 
@@ -24,7 +24,7 @@ export interface Applied {
 
 /**
  * Applies one committed command atomically at raft index `index`. If an operation is refused, the outcome gives the reason.
- * A `requestId` among the last `requestsKept` changes nothing: a retry gets the first outcome, and another request is rejected.
+ * A `requestId` among the last `requestsRetained` changes nothing: a retry gets the first outcome, and another request is rejected.
  * @throws {SkeinBug} only when our own invariants are broken
  */
 export function applyCommand(tables: Tables, command: StoreCommand, index: number, term = 0): Applied {
@@ -54,9 +54,9 @@ export function attempt(draft: Draft, ops: readonly Op[]): Outcome {
 
 function remember(tables: Tables, { requestId: id, fingerprints }: StoreCommand, outcome: Outcome): void {
   const { counters, cluster } = tables
-  const kept = outcome.ok ? outcome : storedRejection(outcome, levelOf(cluster))
-  const record = { id, outcome: kept, fingerprints, isRun: undefined }
-  tables.write({ kind: 'request', key: counters.requests % requestsKept, record })
+  const stored = outcome.ok ? outcome : storedRejection(outcome, levelOf(cluster))
+  const record = { id, outcome: stored, fingerprints, isRun: undefined }
+  tables.write({ kind: 'request', key: counters.requests % requestsRetained, record })
   tables.write({ kind: 'counters', key: '', record: withRequest(counters) })
 }
 

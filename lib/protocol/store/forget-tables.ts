@@ -6,13 +6,13 @@ export const tablesRoot = 'store'
 const keysPerBatch = 500
 
 /**
- * Deletes the store's local data except the key `kept`, for example after a demotion. Run it again if it was interrupted.
+ * Deletes the store's local data except the key `retainedKey`, for example after a demotion. Run it again if it was interrupted.
  * @throws {SkeinError} ERR_SKEIN_STORAGE
  */
-export async function forgetTables(storage: Storage, kept?: Uint8Array): Promise<void> {
+export async function forgetTables(storage: Storage, retainedKey?: Uint8Array): Promise<void> {
   let writes: Write[] = []
   for await (const { key } of storage.range(keysUnder(tablesRoot))) {
-    if (kept !== undefined && compareBytes(key, kept) === 0) continue
+    if (retainedKey !== undefined && compareBytes(key, retainedKey) === 0) continue
     writes.push({ type: 'delete', key })
     if (writes.length < keysPerBatch) continue
     await storage.batch(writes, { sync: false })

@@ -7,7 +7,7 @@ import { type NumberedId, numberedId } from '../../model/apps/put-run.js'
 import type { CommandHead, Outcome } from '../../model/command.js'
 import { type Applied, applyCommand, attempt } from './apply.js'
 import { Draft } from './draft.js'
-import { requestsKept } from './resources/request/rows.js'
+import { requestsRetained } from './resources/request/rows.js'
 import type { Tables } from './tables.js'
 
 /** Plain puts in the namespace `default`. The id is that of the first. */
@@ -78,9 +78,9 @@ function reserve(tables: Tables, count: number): number {
   const { counters } = tables
   const requests = counters.requests + count
   for (let each = counters.requests; each < requests; each++) {
-    const key = each % requestsKept
+    const key = each % requestsRetained
     if (tables.hasRequestAt(key)) tables.write({ kind: 'request', key, record: undefined })
   }
   tables.write({ kind: 'counters', key: '', record: { ...counters, requests } })
-  return (requests - 1) % requestsKept
+  return (requests - 1) % requestsRetained
 }

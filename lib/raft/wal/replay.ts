@@ -53,12 +53,12 @@ export class Replay {
   #append(entries: readonly Entry[]): void {
     const first = entries[0]?.index
     if (first === undefined) return
-    const kept = first - (this.#entries[0]?.index ?? first)
-    if (kept < 0 || kept > this.#entries.length) {
+    const retained = first - (this.#entries[0]?.index ?? first)
+    if (retained < 0 || retained > this.#entries.length) {
       this.#entries = [...entries]
       return
     }
-    this.#entries.length = kept
+    this.#entries.length = retained
     for (const entry of entries) this.#entries.push(entry)
   }
 }

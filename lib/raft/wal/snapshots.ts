@@ -195,8 +195,8 @@ export class Snapshots {
   /** Keeps the newest `keep` snapshots up to `current`, and all newer ones. Removes the rest and any superseded partial file. */
   async prune(current: SnapshotId): Promise<void> {
     const upToCurrent = this.#found.filter((id) => byAge(id, current) <= 0)
-    const kept = upToCurrent.slice(-this.#keep)
-    const gone = this.#found.filter((id) => byAge(id, current) <= 0 && !kept.includes(id))
+    const retained = upToCurrent.slice(-this.#keep)
+    const gone = this.#found.filter((id) => byAge(id, current) <= 0 && !retained.includes(id))
     await this.#remove(gone)
     await this.#dropPartials((one) => one.index <= current.index)
   }

@@ -23,13 +23,13 @@ import type { DriverHost, RuntimeDriver } from '../drivers/driver.js'
 import { DriverRegistry } from '../drivers/registry.js'
 import type { TaskBlobs } from '../drivers/task-blobs.js'
 import { liveSession, openSession, type SessionParts } from './agent-session.js'
-import { LogArchive, type LogRetention } from './kept-logs/archive.js'
-import { LogCollector } from './kept-logs/collector.js'
-import { searchKept } from './kept-logs/search.js'
-import { segmentsInMemory, segmentsOnDisk } from './kept-logs/segments.js'
 import { taskLogs } from './logs.js'
 import { ProbeTroubles } from './probe-troubles.js'
 import { Reporter, type ReportSink } from './reporter.js'
+import { LogArchive, type LogRetention } from './retained-logs/archive.js'
+import { LogCollector } from './retained-logs/collector.js'
+import { searchRetainedLogs } from './retained-logs/search.js'
+import { segmentsInMemory, segmentsOnDisk } from './retained-logs/segments.js'
 import type { DiskWatch } from './stored/disk-watch.js'
 import { noTaskRows, TaskDb, type TaskRows } from './stored/task-db.js'
 import { TaskAccess } from './task-access.js'
@@ -276,8 +276,8 @@ export class Agent implements AsyncDisposable {
   }
 
   /** The lines that this node has of a service, also of tasks that are gone. */
-  async *keptLogs(service: string, request: LogRequest, signal: AbortSignal): AsyncGenerator<NodeLine> {
-    if (this.#logs !== undefined) yield* searchKept(this.#logs, service, request, signal)
+  async *retainedLogs(service: string, request: LogRequest, signal: AbortSignal): AsyncGenerator<NodeLine> {
+    if (this.#logs !== undefined) yield* searchRetainedLogs(this.#logs, service, request, signal)
   }
 
   async #stop(drain: AgentStopOptions['drain'], unheard: AbortSignal): Promise<void> {

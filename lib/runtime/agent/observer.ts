@@ -41,7 +41,7 @@ const idlePingMs = 5_000
 /** The time between pings without a session. A monitor period may be running, and no leader can say so. */
 const lonePingMs = 1_000
 /** Heartbeats repeat a gap for this long after its end, so that a new leader needs no history. */
-const keptMs = 3_600_000
+const retentionMs = 3_600_000
 /** Stands for an unknown age. */
 const longAgoMs = 365 * 86_400_000
 
@@ -104,7 +104,7 @@ export class Observer {
     // The tasks of one engine have the same gap.
     const gaps = new Map<string, ReportedGap & { readonly tasks: string[] }>()
     for (const [task, { sinceMs, untilMs, why, causes }] of this.#gaps) {
-      if (causes.size === 0 && nowMs > untilMs + keptMs) {
+      if (causes.size === 0 && nowMs > untilMs + retentionMs) {
         this.#gaps.delete(task)
         continue
       }

@@ -21,9 +21,9 @@ import type { Assigned, KeptLog, RuntimeDriver, Unit, UnitEnd, UnitStreams } fro
 import type { GenericPool } from './generic-pool.js'
 import { type HealthResult, type HealthWatch, watchHealth, watchReadiness } from './health-check.js'
 import { earlyExitReason } from './health-rules.js'
-import type { LogCollector } from './kept-logs/collector.js'
 import type { Observer } from './observer.js'
 import type { ProbeTroubles } from './probe-troubles.js'
+import type { LogCollector } from './retained-logs/collector.js'
 import {
   endsFromOutside,
   type HaltReason,
@@ -50,7 +50,7 @@ export interface TaskRunnerOptions {
   /** A unit that kept running through a restart of the agent. */
   readonly unit?: Unit | undefined
   /** Lines of the task from before a restart of the agent. */
-  readonly kept?: KeptLog | undefined
+  readonly retainedLog?: KeptLog | undefined
   /** @throws {SkeinError} ERR_SKEIN_NO_DRIVER */
   readonly driver: (name: string) => RuntimeDriver
   /** The task's secrets and configs by target, once they are here. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED, ERR_SKEIN_ABORTED */
@@ -243,7 +243,7 @@ export class TaskRunner {
     if (this.#options.logs) await this.#options.logs.remove(this.#report.id)
     try {
       await this.#lifecycle?.remove()
-      await this.#options.kept?.remove()
+      await this.#options.retainedLog?.remove()
     } catch (error) {
       // The task has ended. Leftover files must not prevent its removal.
       this.#options.logger.warn({ task: this.#report.id, why: messageOf(error) }, 'could not remove what a task left behind')
@@ -259,7 +259,9 @@ export class TaskRunner {
     }
     const { unit } = this
     const lines =
-      unit === undefined || unit.isSelfSupervised ? (unit ?? this.#options.kept)?.logs(options) : checkedLines(unit, options)
+      unit === undefined || unit.isSelfSupervised
+        ? (unit ?? this.#options.retainedLog)?.logs(options)
+        : checkedLines(unit, options)
     if (lines !== undefined) yield* await Promise.resolve(lines)
   }
 

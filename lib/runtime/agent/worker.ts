@@ -17,12 +17,12 @@ import type { DriverRegistry } from '../drivers/registry.js'
 import { byTask, callDriver, type DriverCaller } from './driver-calls.js'
 import { Fence, type FencedTask } from './fence.js'
 import { GenericPool } from './generic-pool.js'
-import type { LogCollector } from './kept-logs/collector.js'
 import { Observer } from './observer.js'
 import { PayloadVault } from './payload-vault.js'
 import { isPredecessor, writtenData } from './predecessors.js'
 import type { ProbeTroubles } from './probe-troubles.js'
 import type { Reporter } from './reporter.js'
+import type { LogCollector } from './retained-logs/collector.js'
 import { canContinue, isAsAssigned } from './same-task.js'
 import type { DiskWatch } from './stored/disk-watch.js'
 import { afterRestart, mayRun, newReport, recoverWith } from './stored/recovery.js'
@@ -81,7 +81,7 @@ export class Worker {
   readonly #leaving = new Map<string, AssignedTask | undefined>()
   readonly #removals = new Set<Promise<void>>()
   /** Logs of unknown tasks from before this start. The next complete assignment decides which logs stay. */
-  readonly #kept = new Map<string, KeptLog>()
+  readonly #retainedLogs = new Map<string, KeptLog>()
   readonly #secrets = new PayloadVault('secret')
   readonly #configs = new PayloadVault('config')
   readonly #fence: Fence
@@ -118,7 +118,7 @@ export class Worker {
     const { db } = this.#options
     const rows = await db.load()
     const units = await this.#recover(rows)
-    await this.#findKept()
+    await this.#findRetainedLogs()
     await this.#options.folders?.open(() =>
       Array.from(this.#runners.values(), ({ task, report }) => ({ task, hasEnded: isTerminal(report.state) })),
     )
@@ -203,7 +203,7 @@ export class Worker {
       if (db.hasForgotten && set.length > 0)
         logger.warn({ tasks: set.length }, 'the task table in db/ was damaged; tasks that may have started are replaced')
       await this.writes.awaitBriefly(db.filled())
-      this.#dropKept()
+      this.#dropRetainedLogs()
       this.#options.folders?.sweep()
     }
     const wanted = new Set(set.map(({ id }) => id))
@@ -306,12 +306,12 @@ export class Worker {
   /** Detaches from the tasks that outlive the peer, so that `halt` leaves them running. */
   async releaseContainers(): Promise<void> {
     this.#closing = true
-    const kept = [...this.#runners.values()].filter(
+    const retained = [...this.#runners.values()].filter(
       ({ task, report, isStopping }) =>
         !isStopping && outlivesPeer(task.spec, report.state, this.#options.drivers.abilities(task.spec.driver)),
     )
-    for (const { task } of kept) this.#runners.delete(task.id)
-    await Promise.all(kept.map((runner) => this.#guarded(runner.leave())))
+    for (const { task } of retained) this.#runners.delete(task.id)
+    await Promise.all(retained.map((runner) => this.#guarded(runner.leave())))
   }
 
   /** Detaches from all tasks and leaves them running. Only self-fencing tasks are stopped. */
@@ -413,12 +413,12 @@ export class Worker {
   }
 
   /** Collects the logs of earlier tasks. Never rejects, because the node works without them. */
-  async #findKept(): Promise<void> {
+  async #findRetainedLogs(): Promise<void> {
     const { drivers, logger } = this.#options
     for (const driver of drivers.all()) {
       try {
-        const kept = await callDriver(driver, 'kept', async () => byTask('kept', await driver.kept?.()), this.#driverCaller)
-        for (const [id, log] of kept) this.#kept.set(id, log)
+        const retained = await callDriver(driver, 'kept', async () => byTask('kept', await driver.kept?.()), this.#driverCaller)
+        for (const [id, log] of retained) this.#retainedLogs.set(id, log)
       } catch (error) {
         logger.warn({ driver: driver.name, why: messageOf(error) }, 'the lines of earlier tasks cannot be read')
       }
@@ -426,13 +426,13 @@ export class Worker {
   }
 
   /** Removes the old logs that no assigned task has claimed. */
-  #dropKept(): void {
+  #dropRetainedLogs(): void {
     const { logger } = this.#options
-    for (const [id, log] of this.#kept)
+    for (const [id, log] of this.#retainedLogs)
       invoke('remove', () => log.remove()).catch((error: unknown) =>
         logger.warn({ task: id, why: messageOf(error) }, 'could not remove old lines'),
       )
-    this.#kept.clear()
+    this.#retainedLogs.clear()
   }
 
   #begin(task: AssignedTask, report: TaskReport, unit: Unit | undefined): void {
@@ -444,7 +444,7 @@ export class Worker {
       task,
       report,
       unit,
-      kept: this.#kept.get(task.id),
+      retainedLog: this.#retainedLogs.get(task.id),
       driver: (name) => drivers.get(name),
       payloads: (task, signal) => this.#gather(task, signal),
       predecessors: () => this.#predecessorsOf(task),
@@ -470,7 +470,7 @@ export class Worker {
       random,
       logger,
     })
-    this.#kept.delete(task.id)
+    this.#retainedLogs.delete(task.id)
     this.#runners.set(task.id, runner)
     this.#recordMeasurable(runner)
     if (!isTerminal(report.state)) this.#reserve(task, 1)

@@ -80,8 +80,8 @@ export class Catalog {
   }
 
   #missingFrom({ services, tasks }: CatalogUpdate): readonly string[] {
-    const kept = new Set([...services, ...tasks].map(({ id }) => id))
-    return [...this.#services.keys(), ...this.#tasks.keys()].filter((id) => !kept.has(id))
+    const retained = new Set([...services, ...tasks].map(({ id }) => id))
+    return [...this.#services.keys(), ...this.#tasks.keys()].filter((id) => !retained.has(id))
   }
 
   #remove(id: string): void {

@@ -64,16 +64,16 @@ export class LogStore {
   /** The logs left by earlier processes, by task id. Call it before the first `open`. */
   async kept(): Promise<ReadonlyMap<string, KeptLog>> {
     const { dir } = this.#options
-    const kept = new Map<string, KeptLog>()
+    const retained = new Map<string, KeptLog>()
     for (const name of dir === undefined ? [] : await readdir(dir)) {
       const task = taskOf(name)
       if (task === undefined) continue
-      kept.set(task, this.#keptLog(task, join(dir as string, name)))
+      retained.set(task, this.#keptLog(task, join(dir as string, name)))
       this.#uncounted.add(task)
     }
     // Not awaited: measuring thousands of files is slow, and must not delay tasks.
     void this.#count()
-    return kept
+    return retained
   }
 
   #keptLog(task: string, dir: string): KeptLog {

@@ -128,14 +128,14 @@ export class TaskLog {
     // Remember the current end, because a task may write faster than the reader reads.
     const end = { number: this.#first + this.#segments.length - 1, offset: this.#segments.at(-1)?.sizeBytes ?? 0 }
     if (tail !== undefined) {
-      const kept: UnitLogLine[] = []
+      const retained: UnitLogLine[] = []
       while (!reader.isPast(end)) {
         const lines = await reader.next()
         if (lines.length === 0) break
-        kept.push(...lines.filter(wanted))
-        kept.splice(0, Math.max(0, kept.length - tail))
+        retained.push(...lines.filter(wanted))
+        retained.splice(0, Math.max(0, retained.length - tail))
       }
-      yield* kept
+      yield* retained
     }
     for (;;) {
       if (isAborted() || (!follow && reader.isPast(end))) return

@@ -34,7 +34,7 @@ export interface Merge {
   /** A directory is removed with its content. */
   readonly remove: readonly string[]
   /** The sent paths that do not follow the new version. A directory stands for its content. */
-  readonly kept: readonly string[]
+  readonly retained: readonly string[]
   /** The next merge's `base`. */
   readonly base: Listing
 }
@@ -53,7 +53,7 @@ export function planMerge(input: MergeInput): Merge {
   const spared = sparedFiles(input)
   // A spared file counts as a task's from now on, so that no later version removes it.
   const merge = mergeOf({ ...input, base: new Map([...input.base].filter(([path]) => !spared.has(path))) })
-  return { ...merge, kept: [...spared, ...merge.kept] }
+  return { ...merge, retained: [...spared, ...merge.retained] }
 }
 
 /**
@@ -85,7 +85,7 @@ function mergeOf(input: MergeInput): Merge {
   const databaseOf = databaseFinder(input, changed)
   const holdingData = ancestorsOf(changed.filter((path) => now.has(path)))
   const merge = { write: new Map<string, Shape>(), remove: [] as string[], base: new Map<string, Shape>() }
-  const kept = new Set<string>()
+  const retained = new Set<string>()
   /** The directories that the copy has after the merge. */
   const directories = new Set([''])
   for (const path of [...new Set([...base.keys(), ...next.keys()])].sort()) {
@@ -97,7 +97,7 @@ function mergeOf(input: MergeInput): Merge {
     if (database !== undefined || isData || !hasParent) {
       const isDropped = wanted === undefined && !hasParent
       if (was !== undefined && !isDropped) merge.base.set(path, was)
-      if (hasParent && !isSame(found, wanted)) kept.add(database ?? path)
+      if (hasParent && !isSame(found, wanted)) retained.add(database ?? path)
       if (hasParent && found?.type === 'directory') directories.add(path)
     } else if (wanted === undefined) {
       if (found !== undefined) merge.remove.push(path)
@@ -108,7 +108,7 @@ function mergeOf(input: MergeInput): Merge {
       if (wanted.type === 'directory') directories.add(path)
     }
   }
-  return { ...merge, kept: [...kept] }
+  return { ...merge, retained: [...retained] }
 }
 
 export function isSame(a: Shape | undefined, b: Shape | undefined): boolean {

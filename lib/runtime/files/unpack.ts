@@ -66,11 +66,11 @@ export async function changedIn(dir: string, sinceMs: number, below = ''): Promi
 }
 
 /** Removes everything below `dir` except these files. */
-export async function keepOnly(dir: string, kept: ReadonlySet<string>, below = ''): Promise<void> {
+export async function keepOnly(dir: string, retained: ReadonlySet<string>, below = ''): Promise<void> {
   for (const each of await readdir(join(dir, below), { withFileTypes: true })) {
     const path = join(below, each.name)
-    if (each.isDirectory()) await keepOnly(dir, kept, path)
-    else if (!kept.has(path)) await rm(join(dir, path), { force: true })
+    if (each.isDirectory()) await keepOnly(dir, retained, path)
+    else if (!retained.has(path)) await rm(join(dir, path), { force: true })
   }
   await rmdir(join(dir, below)).catch(() => {}) // it holds a kept file
 }

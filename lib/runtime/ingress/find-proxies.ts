@@ -23,7 +23,9 @@ export async function findProxies(dir: SocketDir, local: (pid: number) => object
 }
 
 /** For a directory whose peer has stopped. `end` lets the connections finish as a peer's stop does. */
-export async function keptProxiesOf(peerDir: string): Promise<{ readonly count: number; end(): Promise<void>; leave(): void }> {
+export async function persistentProxiesOf(
+  peerDir: string,
+): Promise<{ readonly count: number; end(): Promise<void>; leave(): void }> {
   const dir = SocketDir.open(peerDir)
   const found = dir === undefined ? [] : await findProxies(dir, () => ({})).finally(() => dir.close())
   const end = async ({ call, ended }: FoundProxy): Promise<void> => {

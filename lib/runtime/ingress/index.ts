@@ -11,5 +11,5 @@
  * May import: base, model, wire, discovery, contract, drivers, agent, overlay/transport. Must never know: the store, Raft, who leads.
  * @module
  */
-export { keptProxiesOf } from './find-proxies.js'
+export { persistentProxiesOf } from './find-proxies.js'
 export { Ingress } from './peer/ingress.js'

@@ -135,10 +135,10 @@ function bytesAsText(_key: string, value: unknown): unknown {
 }
 
 t.test('lent encodings of a transfer share one buffer, and leave earlier results alone', async (t) => {
-  const kept = encode('kept')
+  const retained = encode('kept')
   const buffers = new Set([2, 1, 2, 1].map((mebibytes) => encodeLent(new Uint8Array(mebibytes << 20)).buffer))
   t.equal(buffers.size, 1)
-  t.equal(decode(kept, 100), 'kept')
+  t.equal(decode(retained, 100), 'kept')
 })
 
 t.test('fields named constructor and toJSON are data', async (t) => {

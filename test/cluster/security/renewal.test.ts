@@ -168,10 +168,10 @@ t.test(
     t.equal(Buffer.from((await one.kv.get('kept'))?.value ?? '').toString(), 'through the winter')
     await one.kv.put('kept', 'and the spring')
     await eventually('all are renewed, for good', async () => {
-      const kept = await Promise.all(
+      const retained = await Promise.all(
         [...dirs.values()].map(async (dir) => (await new KeyStore(dir).read(undefined))?.certificate),
       )
-      return kept.every(
+      return retained.every(
         (der) => Date.parse(new X509Certificate(der ?? new Uint8Array()).validTo) > calendar.wallMs() + 89 * dayMs,
       )
     })

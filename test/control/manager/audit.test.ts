@@ -4,7 +4,7 @@ import { silentLogger } from '../../../lib/base/logger.js'
 import { describeCall, describeRejection } from '../../../lib/control/manager/audit/describe.js'
 import { RejectionRecorder } from '../../../lib/control/manager/audit/rejections.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { type AuditFacts, auditKept, auditShare } from '../../../lib/model/tenants/audit.js'
+import { type AuditFacts, auditEntriesMax, auditShare } from '../../../lib/model/tenants/audit.js'
 import type { Principal } from '../../../lib/protocol/contract/principal.js'
 import { applyCommand, snapshotChunks, Tables, tablesFromChunks } from '../../../lib/protocol/store/index.js'
 
@@ -23,8 +23,8 @@ t.test('a flood displaces only its own kind, and a replica that starts from a sn
   const sizeOf = (namespace?: string) => [...tables.audit.after(0, namespace)].length
   add(tables, 500, () => ({ namespace: 'blog' }))
   add(tables, 7, () => ({ namespace: 'shop' }))
-  add(tables, auditKept, () => ({ namespace: 'shop', error: 'ERR_SKEIN_FORBIDDEN' }))
-  t.same([sizeOf(), sizeOf('blog')], [auditKept, 500])
+  add(tables, auditEntriesMax, () => ({ namespace: 'shop', error: 'ERR_SKEIN_FORBIDDEN' }))
+  t.same([sizeOf(), sizeOf('blog')], [auditEntriesMax, 500])
   t.equal([...tables.audit.after(0, 'shop')].filter(({ error }) => error === undefined).length, 7)
 
   const replica = await tablesFromChunks(
@@ -32,10 +32,14 @@ t.test('a flood displaces only its own kind, and a replica that starts from a sn
       yield* snapshotChunks(tables)
     })(),
   )
-  for (const each of [tables, replica]) add(each, auditKept, (at) => ({ namespace: `n${at % 250}` }))
+  for (const each of [tables, replica]) add(each, auditEntriesMax, (at) => ({ namespace: `n${at % 250}` }))
   t.ok(Buffer.concat([...snapshotChunks(tables)]).equals(Buffer.concat([...snapshotChunks(replica)])))
-  t.same([sizeOf(), sizeOf('n0')], [auditKept, auditKept / 250], 'small groups go by age, so silent namespaces make room')
-  t.ok(auditKept / 250 < auditShare)
+  t.same(
+    [sizeOf(), sizeOf('n0')],
+    [auditEntriesMax, auditEntriesMax / 250],
+    'small groups go by age, so silent namespaces make room',
+  )
+  t.ok(auditEntriesMax / 250 < auditShare)
 })
 
 t.test('an entry holds no value that the caller sent', async (t) => {

@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import t from 'tap'
 import { decode, encode } from '../../../lib/base/wire/codec.js'
 import { drainOps, newTry } from '../../../lib/control/orchestrator/index.js'
-import { keptRows } from '../../../lib/features/backup/kept-rows.js'
-import { eventsKept } from '../../../lib/model/event.js'
+import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
+import { eventsRetained } from '../../../lib/model/event.js'
 import type { Schedule } from '../../../lib/model/spec/mode.js'
 import { levelRejection } from '../../../lib/protocol/store/level-reached.js'
 import { packRow, unpackRow } from '../../../lib/protocol/store/row-codec.js'
@@ -105,11 +105,11 @@ t.test('every time of a schedule is either served or named in one event', async 
 
 t.test('runs push out neither a change nor a failed run', async (t) => {
   const { cluster, id, actions } = withJob(modeOf())
-  for (let run = 0; run < eventsKept.runs; run++) {
+  for (let run = 0; run < eventsRetained.runs; run++) {
     cluster.after(minuteMs)
     cluster.end(id, run === 0 ? 'failed' : 'complete')
   }
-  t.strictSame([actions().length, actions()[0]], [eventsKept.runs + 1, 'failed'])
+  t.strictSame([actions().length, actions()[0]], [eventsRetained.runs + 1, 'failed'])
   t.strictSame(
     [...cluster.tables.events.values()].filter(({ kind }) => kind === 'service').map(({ action }) => action),
     ['created'],
@@ -126,8 +126,8 @@ t.test('the history survives a snapshot, and its ended runs a backup', async (t)
     rows.map((row) => unpackRow(decode(encode(packRow(row)), 2 ** 20), 'row')),
     rows,
   )
-  const [kept] = keptRows(rows, () => new Uint8Array())
-  t.strictSame(kept?.kind === 'service' && kept.record?.runs?.map(({ state }) => state), ['succeeded'])
+  const [retained] = rowsToBackUp(rows, () => new Uint8Array())
+  t.strictSame(retained?.kind === 'service' && retained.record?.runs?.map(({ state }) => state), ['succeeded'])
 })
 
 t.test('below level 5 a deadline and a suspension are refused by name, and runs are not recorded', async (t) => {

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { newTry } from '../../../lib/control/orchestrator/index.js'
-import { oneOffKeptMs } from '../../../lib/control/orchestrator/jobs/plan-runs.js'
+import { oneOffRetentionMs } from '../../../lib/control/orchestrator/jobs/plan-runs.js'
 import { settledRunOf } from '../../../lib/control/orchestrator/jobs/run.js'
-import { keptRows } from '../../../lib/features/backup/kept-rows.js'
+import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
 import { oneOffLabel } from '../../../lib/model/spec/one-off.js'
 import type { ServiceShape } from './bench-cluster.js'
 import { JobCluster } from './job-cluster.js'
@@ -151,10 +151,10 @@ await t.test('an update, a repeated command, a clock set back and a new node sta
 
 await t.test('a one-off job stays out of backups, and the leader removes it if its caller does not', async (t) => {
   const { cluster, job } = started({ mode: { job: {} }, labels: { [oneOffLabel]: 'true' } })
-  t.same([...keptRows([{ kind: 'service', key: job, record: cluster.tables.service(job) }], ({ sealed }) => sealed)], [])
-  cluster.after(2 * oneOffKeptMs)
+  t.same([...rowsToBackUp([{ kind: 'service', key: job, record: cluster.tables.service(job) }], ({ sealed }) => sealed)], [])
+  cluster.after(2 * oneOffRetentionMs)
   cluster.end(job, 'complete')
   t.ok(cluster.tables.service(job))
-  cluster.after(oneOffKeptMs)
+  cluster.after(oneOffRetentionMs)
   t.same([cluster.tables.service(job), cluster.tasks(job)], [undefined, []])
 })

@@ -217,14 +217,14 @@ t.test('a scale to one takes a starting canary away, and no timer promotes it th
 })
 
 t.test('a scale-down keeps a replica that its node can observe', async (t) => {
-  const keptWith = (gap: { untilMs?: number }) => {
+  const retainedWith = (gap: { untilMs?: number }) => {
     const sim = simWith().deploy('v1', { replicas: 1 })
     const gaps = new Map([[taskId(sim.running(sim.id)[0] as Task), { sinceMs: 0, why: 'the engine is away', ...gap }]])
     const silence = Object.assign(() => 0, { reports: { ...instantReports, gapsOn: () => gaps } })
     sim.apply(...runPlanner((view, nowMs) => planServices(view, nowMs, silence), sim.tables, sim.nowMs).ops)
     return runningSlots(sim.run())
   }
-  t.same([keptWith({}), keptWith({ untilMs: 1 })], [[2], [1]])
+  t.same([retainedWith({}), retainedWith({ untilMs: 1 })], [[2], [1]])
 })
 
 t.test('a canary that has no slot is not reported as ready', async (t) => {

@@ -70,13 +70,13 @@ export async function restore(operator: Operator): Promise<void> {
 }
 
 /** The commands of the manual for what a peer with `--keep-tasks` leaves. */
-const removeKept = `docker ps -aq --filter label=skein.node.id | xargs -r docker stop | xargs -r docker rm
+const removeLeftoverContainers = `docker ps -aq --filter label=skein.node.id | xargs -r docker stop | xargs -r docker rm
 docker network prune --force --filter label=skein.node.id
 rm -rf /dev/shm/skein-container-*`
 
 async function stopOldCluster(host: Host): Promise<void> {
   await host.peer.stop()
-  if (host.keepsTasks) await host.run(['sh', '-c', removeKept])
+  if (host.keepsTasks) await host.run(['sh', '-c', removeLeftoverContainers])
   rmSync(host.pathOf(peerDir), { recursive: true })
   rmSync(host.pathOf(backupFile), { force: true })
 }

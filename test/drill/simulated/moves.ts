@@ -44,7 +44,7 @@ async function tidyUp(operator: Operator): Promise<void> {
     const open = (await terminal.cluster.volumes.transfers()).items.find(isOpen)
     if (open !== undefined) return `a ${open.kind} is ${open.phase}: ${open.reason}`
     for (const { id } of (await terminal.cluster.volumes.copies()).items) await terminal.run(`volume discard ${id}`)
-    const kept = sim.hosts.flatMap(({ name, engine }) => [...engine.data.keys()].map((source) => `${source} on ${name}`))
-    return kept.length > Object.keys(names).length ? `the hosts have ${kept.join(', ')}` : undefined
+    const retained = sim.hosts.flatMap(({ name, engine }) => [...engine.data.keys()].map((source) => `${source} on ${name}`))
+    return retained.length > Object.keys(names).length ? `the hosts have ${retained.join(', ')}` : undefined
   })
 }

@@ -6,7 +6,7 @@ import { submitPuts } from '../../../lib/features/kv/gathered-puts.js'
 import { numberedId, numberedIds, readNumberedId } from '../../../lib/model/apps/put-run.js'
 import { fingerprintsOf } from '../../../lib/protocol/contract/fingerprint.js'
 import { encodePutRun } from '../../../lib/protocol/store/command-codec.js'
-import { requestsKept } from '../../../lib/protocol/store/resources/request/rows.js'
+import { requestsRetained } from '../../../lib/protocol/store/resources/request/rows.js'
 import type { Store } from '../../../lib/protocol/store/store.js'
 import { found, openHarness } from '../../protocol/store/harness.js'
 
@@ -88,12 +88,12 @@ t.test('a retry completes a run that a new leader has cut short', async (t) => {
 
 t.test('the store remembers as many puts in runs as alone, and no more', async (t) => {
   const { store, submit } = await open()
-  for (let run = 0; run <= requestsKept / 256; run++) await submit(putsOf(`p${run}`, 256))
+  for (let run = 0; run <= requestsRetained / 256; run++) await submit(putsOf(`p${run}`, 256))
   t.same(
     ['p0~255', 'p1~0'].map((id) => store.view().outcomeOf(id)?.ok),
     [undefined, true],
   )
-  t.equal(requestRows(store), requestsKept / 256)
+  t.equal(requestRows(store), requestsRetained / 256)
 })
 
 t.test('a malformed run is refused, and changes nothing', async (t) => {

@@ -141,10 +141,10 @@ t.test('the namespace with the most notes loses its oldest', async (t) => {
   board.write(jobOf('default', 0), note)
   board.write(jobOf('quiet', 0), note)
   for (let id = 0; id < 2_000; id++) board.write(jobOf('loud', id), note)
-  const kept = [jobOf('default', 0), jobOf('quiet', 0), jobOf('loud', 900), jobOf('loud', 1_000)].map(
+  const retained = [jobOf('default', 0), jobOf('quiet', 0), jobOf('loud', 900), jobOf('loud', 1_000)].map(
     (job) => board.logsOf(job).length,
   )
-  t.strictSame(kept, [1, 1, 0, 1])
+  t.strictSame(retained, [1, 1, 0, 1])
 })
 
 t.test('events wait while the managers of a new cluster report their levels', async (t) => {

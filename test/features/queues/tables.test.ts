@@ -3,7 +3,7 @@ import { deepStrictEqual, ok } from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
 import { packData, unpackData } from '../../../lib/base/wire/app-data.js'
-import { keptRows } from '../../../lib/features/backup/kept-rows.js'
+import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
 import { jobStates, jobsBytesMax, jobsMax, type NewJob } from '../../../lib/model/apps/queue.js'
 import { OrderedList } from '../../../lib/protocol/store/collections/ordered-list.js'
 import type { Tally } from '../../../lib/protocol/store/collections/tally.js'
@@ -277,7 +277,7 @@ t.test('after a restore, nothing waits for the handler of a cancelled or replace
   replica.run({ op: 'queue.add', queue, jobs: [newJob('a', { group: 'g' }), newJob('b', { group: 'g' }), newJob('c')] })
   replica.run({ op: 'queue.exchange', queue, lease: replica.lease(), turn: '1', ends: [], take: 9 })
   replica.run({ op: 'queue.cancel', queue, ids: ['a'] }, { op: 'queue.add', queue, jobs: [newJob('c')], replace: [0] })
-  for (const row of keptRows(replica.tables.rows(), ({ sealed }) => sealed))
+  for (const row of rowsToBackUp(replica.tables.rows(), ({ sealed }) => sealed))
     if (row.kind.startsWith('queue')) restored.tables.write(row)
   restored.run({ op: 'queue.tidy', queue, count: 9 })
   const index = restored.tables.queues.index(queue)
@@ -342,7 +342,7 @@ t.test('a refused write undoes the earlier writes of its own commit only', async
     state: 'active',
     tries: { attempt: 2, errors: [{ reason: 'commit' }] },
   })
-  const saved = [...keptRows(replica.tables.rows(), ({ sealed }) => sealed)].filter(({ kind }) => kind === 'queueJob')
+  const saved = [...rowsToBackUp(replica.tables.rows(), ({ sealed }) => sealed)].filter(({ kind }) => kind === 'queueJob')
   t.hasStrict(saved, [{ record: { id: 'b', state: 'waiting', hold: undefined } }, { record: { state: 'completed' } }])
 })
 

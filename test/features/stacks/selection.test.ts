@@ -13,8 +13,8 @@ const route = { routes: [{ host: 'shop.test', port: 80 }] }
 const port = { ports: ['8080:80'] }
 const volume = { task: { mounts: [{ type: 'volume', source: 'shop_data', target: '/data' }] } }
 
-/** The service `new` is deployed alone. `old` runs with `claimed`, and its file says `kept`. */
-for (const [title, wanted, claimed, kept, rejection] of [
+/** The service `new` is deployed alone. `old` runs with `claimed`, and its file says `retained`. */
+for (const [title, wanted, claimed, retained, rejection] of [
   ['a route', route, route, {}, /shop_new would take a route or port from shop_old.*deploy old too/],
   ['a port', port, port, {}, /a route or port/],
   ['a volume', volume, volume, {}, /the volume shop_data/],
@@ -27,7 +27,7 @@ for (const [title, wanted, claimed, kept, rejection] of [
       rejectConflicts(
         { name: 'shop', mode: 'swarm' },
         [specOf('new', wanted as object)],
-        [specOf('old', kept as object)],
+        [specOf('old', retained as object)],
         current,
       )
     if (rejection === undefined) t.doesNotThrow(check)

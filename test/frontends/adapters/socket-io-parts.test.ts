@@ -35,8 +35,8 @@ t.test('a message arrives as JSON would, and binary values arrive as buffers', a
 t.test('no bytes make the decoder throw, and other values are not parts', async (t) => {
   const whole = encodeMessage({ a: Buffer.from('b') }, 1000, 'a message')
   fc.assert(
-    fc.property(fc.nat(whole.length), fc.uint8Array(), (kept, rest) => {
-      decodeMessage(Buffer.concat([whole.subarray(0, kept), rest]))
+    fc.property(fc.nat(whole.length), fc.uint8Array(), (retained, rest) => {
+      decodeMessage(Buffer.concat([whole.subarray(0, retained), rest]))
     }),
     runs,
   )

@@ -407,8 +407,8 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
       },
       async label(ref, labels) {
         heard('nodes.label', ref, labels)
-        const kept = Object.entries(labels).filter((entry): entry is [string, string] => entry[1] !== null)
-        return { ...find('node', state.nodes, ref), labels: Object.fromEntries(kept) }
+        const retained = Object.entries(labels).filter((entry): entry is [string, string] => entry[1] !== null)
+        return { ...find('node', state.nodes, ref), labels: Object.fromEntries(retained) }
       },
       async remove(ref, o) {
         heard('nodes.remove', ref, o?.force)

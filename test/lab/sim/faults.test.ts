@@ -190,9 +190,10 @@ function cutBefore(start: MemoryStorageStart, index: number): MemoryStorageStart
 
 function misread(start: MemoryStorageStart, index: number, position: number): MemoryStorageStart {
   const found = start.entries?.find((entry) => entry.index === index)
-  const kept = cutBefore(start, index)
-  const entries = kept.entries?.map((entry) => (entry.index === position && found ? { ...found, index: position } : entry)) ?? []
-  return { ...kept, entries }
+  const retained = cutBefore(start, index)
+  const entries =
+    retained.entries?.map((entry) => (entry.index === position && found ? { ...found, index: position } : entry)) ?? []
+  return { ...retained, entries }
 }
 
 /** Describes the first seed whose run breaks a claim. Empty if none does. */

@@ -304,17 +304,17 @@ t.test('accusations by live members survive the limit, and credible accusations 
 
 t.test('a tombstone expires after a day, however often the peer restarts', async (t) => {
   const dayMs = 86_400_000
-  let kept = dated(snapshotOf([record(1), record(2, { state: 'dead' }), record(3, { state: 'left' })]), new Map(), 1_000)
+  let saved = dated(snapshotOf([record(1), record(2, { state: 'dead' }), record(3, { state: 'left' })]), new Map(), 1_000)
   for (let hour = 1; hour < 24; hour++) {
-    kept = stillRemembered(kept, hour * 3_600_000, dayMs)
-    t.equal(kept.members.length, 3)
-    kept = dated(kept, goneTimesOf(kept), hour * 3_600_000)
+    saved = stillRemembered(saved, hour * 3_600_000, dayMs)
+    t.equal(saved.members.length, 3)
+    saved = dated(saved, goneTimesOf(saved), hour * 3_600_000)
   }
   t.strictSame(
-    stillRemembered(kept, 1_000 + dayMs, dayMs).members.map(({ id }) => id),
+    stillRemembered(saved, 1_000 + dayMs, dayMs).members.map(({ id }) => id),
     [nodeId(1)],
   )
-  t.strictSame(readSnapshot(decode(encode(kept), 100_000)), kept)
+  t.strictSame(readSnapshot(decode(encode(saved), 100_000)), saved)
 })
 
 t.test('a snapshot is plain data and restores a table with the same digest, without suspicions', async (t) => {

@@ -35,8 +35,8 @@ export class ServingJudge {
       .filter((each) => !workers.busy.has(each) && !each.isUnready && each.program.version === stopped.program.version)
     const { items } = await operator.insist(() => cluster.tasks.list({ service: names.service }))
     const host = items.find(({ id }) => id === stopped.task)?.nodeName ?? ''
-    const kept = items.filter(({ desired }) => desired === 'running' || desired === 'ready')
-    if (!kept.some(({ slot }) => slot === stopped.slot) && idle.some(({ task }) => kept.some(({ id }) => id === task)))
+    const remaining = items.filter(({ desired }) => desired === 'running' || desired === 'ready')
+    if (!remaining.some(({ slot }) => slot === stopped.slot) && idle.some(({ task }) => remaining.some(({ id }) => id === task)))
       judge.finds({
         promise: 'serving',
         kind: 'busy-worker',

@@ -115,10 +115,10 @@ async function playReuse(sim: PairSimulation, meanwhile: Meanwhile): Promise<voi
   const { id } = await operator.insist(() => cluster.services.get(`${stack}_db`))
   const layers = () => sim.host(home).engine.retained.flatMap(({ service, name }) => (service === id ? name : []))
   const first = layers().join()
-  const give = async (label: string, command: () => Promise<unknown>, isKept: boolean): Promise<void> => {
+  const give = async (label: string, command: () => Promise<unknown>, isRetained: boolean): Promise<void> => {
     sim.tell(`$ compose ${label}, of ${stack}`)
     await operator.insist(command, stack)
-    if (layers().length !== 1 || (layers().join() === first) !== isKept)
+    if (layers().length !== 1 || (layers().join() === first) !== isRetained)
       judge.finds({ promise: 'data', text: `${stack} had the container "${first}", and has "${layers()}" after ${label}` })
   }
   await Promise.all([give('restart', () => cluster.stacks.restart(stack), true), meanwhile()])

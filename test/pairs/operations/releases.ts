@@ -67,12 +67,12 @@ async function rename(sim: PairSimulation, disturbance: Disturbance, meanwhile: 
   const outcome = async () => (await operator.insist(() => stacks.history('site'))).items[0]?.outcome
   await sim.within(120_000, async () => (await outcome()) !== 'under-way')
   const left = (await operator.insist(() => services.list())).items.map(({ name }) => name).join()
-  const [isRenamed, isKept] = [left === 'site_api2,site_web2', /api1.*web1/.test(left)]
+  const [isRenamed, isRetained] = [left === 'site_api2,site_web2', /api1.*web1/.test(left)]
   const isStopped = disturbance === 'cancel' || disturbance === 'revoke'
   const text = `a rename is ${await outcome()}, and leaves ${left}`
   if (isSubmitted && isStopped && isRenamed)
     sim.judge.finds({ promise: 'settling', kind: 'late', sinceMs: attempt.sinceMs, text })
-  else if (!isRenamed && !(isKept && (isStopped || !isSubmitted))) sim.judge.finds({ promise: 'settling', text })
+  else if (!isRenamed && !(isRetained && (isStopped || !isSubmitted))) sim.judge.finds({ promise: 'settling', text })
   // The list of problems names the pending switch until the tenant deploys again.
   if (!isRenamed) await operator.insist(() => stacks.deploy(filesOf(team, 2), { prune: true }), team)
 }

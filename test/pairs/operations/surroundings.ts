@@ -59,11 +59,11 @@ export const surroundings = {
       await operator.run({ label: 'add a job for each worker', write: () => workers.add(jobs) })
       await sim.within(2_000, () => workers.busy.size >= jobs.length)
       // Only the highest slot stays busy, because a shrink by slot numbers would stop it first.
-      const kept = sim
+      const retained = sim
         .running()
         .flatMap((each) => workers.busy.get(each)?.job ?? [])
         .at(-1)
-      for (const job of jobs) if (job !== kept) workers.held.delete(job)
+      for (const job of jobs) if (job !== retained) workers.held.delete(job)
       await sim.sleep(noticeMs)
       await meanwhile()
       for (const job of jobs) workers.held.delete(job)

@@ -59,8 +59,8 @@ export class Outages {
     const connected = sim.hosts.filter(({ name, peer, isHung }) => peer !== undefined && !isHung && !sim.network.isCut(name))
     const hasLeader = connected.length > 1 && connected.some(({ peer }) => peer?.isLeading)
     // The surplus of a scale-down gets no new visitors, however long it drains.
-    const kept = sim.serving().filter(({ slot }) => sim.records.wanted.has(slot))
-    const hasTask = kept.some((container) => !failed.includes(sim.hostOf(container)))
+    const retained = sim.serving().filter(({ slot }) => sim.records.wanted.has(slot))
+    const hasTask = retained.some((container) => !failed.includes(sim.hostOf(container)))
     if (sim.running().some(({ program }) => !isGood(program.version))) this.brokenAtMs = sim.time.nowMs
     this.#track(this.leaderless, down.length > 0 && !hasLeader)
     this.#track(this.gaps, !hasTask)

@@ -14,7 +14,7 @@ interface Stop {
   /** If its slot goes in a scale-down, the last time at which the service still had the earlier count. */
   readonly scaledAfterMs: number | undefined
   /** Where the other running tasks were. */
-  readonly kept: readonly string[]
+  readonly retained: readonly string[]
   readonly unresponsive: readonly string[]
 }
 
@@ -101,7 +101,7 @@ export class Records {
         atMs: this.#sim.time.nowMs,
         host: hostOf(task),
         scaledAfterMs,
-        kept: running.map(hostOf),
+        retained: running.map(hostOf),
         unresponsive,
       })
     }
@@ -116,9 +116,9 @@ export class Records {
   #followSlots(view: View): void {
     const { ledger } = this.#sim
     const { id = '', parked = [] } = view.serviceByName(names.service) ?? {}
-    const kept = [...view.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')
-    if (kept.length > 0) this.wanted = new Set(kept.map(({ slot }) => slot))
-    const slots = new Set([...kept, ...parked].map(({ slot }) => slot))
+    const remaining = [...view.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')
+    if (remaining.length > 0) this.wanted = new Set(remaining.map(({ slot }) => slot))
+    const slots = new Set([...remaining, ...parked].map(({ slot }) => slot))
     for (const slot of this.#slots) {
       if (slots.has(slot) || ledger.slotsToRemove === 0) continue
       ledger.slotsToRemove--

@@ -6,8 +6,8 @@ import type { NodeId } from '../../../lib/base/ids.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { decode } from '../../../lib/base/wire/index.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { type KeptMember, type MemberSnapshot, readSnapshot } from '../../../lib/overlay/swim/index.js'
-import { keptMembers, MemberFile } from '../../../lib/peer/membership/member-file.js'
+import { type MemberSnapshot, readSnapshot, type SavedMember } from '../../../lib/overlay/swim/index.js'
+import { loadSavedMembers, MemberFile } from '../../../lib/peer/membership/member-file.js'
 
 const turns = async (): Promise<void> => {
   for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
@@ -21,7 +21,7 @@ function setUp(number = 3) {
     group.snapshots++
     const { epoch } = group
     const profile = { address: 'a:1', lanes: 'both', meta: new Uint8Array(), profileVersion: 1 } as const
-    const member = (at: number): KeptMember => ({
+    const member = (at: number): SavedMember => ({
       id: String(at).padStart(12, '0') as NodeId,
       epoch,
       incarnation: 0,
@@ -143,12 +143,12 @@ t.test('a failed write is logged once and retried until it succeeds', async (t) 
 
 t.test('saved members are read back', async (t) => {
   const path = join(t.testdir(), 'members')
-  t.equal(await keptMembers(path, silentLogger), undefined)
+  t.equal(await loadSavedMembers(path, silentLogger), undefined)
   const members = [{ id: 'member000001' as NodeId, epoch: 1, incarnation: 2, state: 'dead', address: 'a:1' } as const]
   const snapshot = {
     members: members.map((each) => ({ ...each, lanes: 'both' as const, meta: Uint8Array.of(7), profileVersion: 3 })),
   }
   await new MemberFile(path, { clock: new ManualClock(), logger: silentLogger, snapshot: () => snapshot }).stop()
-  t.match(await keptMembers(path, silentLogger), snapshot)
+  t.match(await loadSavedMembers(path, silentLogger), snapshot)
   t.notOk(existsSync(`${path}.tmp`))
 })

@@ -7,7 +7,7 @@ import { canAdvance, rank, type Task, taskId } from '../../../lib/model/tasks/ta
 import { applyCommand } from '../../../lib/protocol/store/apply.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { brokenInvariants } from '../../../lib/protocol/store/invariants.js'
-import { requestsKept } from '../../../lib/protocol/store/resources/request/rows.js'
+import { requestsRetained } from '../../../lib/protocol/store/resources/request/rows.js'
 import { packRow } from '../../../lib/protocol/store/row-codec.js'
 import { Tables } from '../../../lib/protocol/store/tables.js'
 import { someAccess } from './access.js'
@@ -162,12 +162,12 @@ t.test('a repeated request id returns its first outcome and changes nothing', as
 t.test('exactly the last requestsKept requests are remembered', async (t) => {
   const tables = new Tables()
   const put: Op = { op: 'kv.put', key: 'k', value: new Uint8Array() }
-  for (let index = 1; index <= requestsKept; index++) applyCommand(tables, command(`r${index}`, [put]), index)
+  for (let index = 1; index <= requestsRetained; index++) applyCommand(tables, command(`r${index}`, [put]), index)
   t.same(tables.outcomeOf('r1'), { ok: true, version: 1 })
-  applyCommand(tables, command('one more', [put]), requestsKept + 1)
+  applyCommand(tables, command('one more', [put]), requestsRetained + 1)
   t.equal(tables.outcomeOf('r1'), undefined)
   t.same(tables.outcomeOf('r2'), { ok: true, version: 2 })
-  t.equal([...tables.rows()].filter((row) => row.kind === 'request').length, requestsKept)
+  t.equal([...tables.rows()].filter((row) => row.kind === 'request').length, requestsRetained)
 })
 
 t.test('all operations of a command happen or none does', async (t) => {

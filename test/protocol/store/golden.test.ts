@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import { encode } from '../../../lib/base/wire/codec.js'
-import { keptRows } from '../../../lib/features/backup/kept-rows.js'
+import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
 import {
   applyCommand,
   decodeCommand,
@@ -30,7 +30,8 @@ t.test('the log, snapshots and backups of level 5 keep their bytes', async (t) =
     hashes.log.update(entry)
     const chunks = [...snapshotChunks(tables)]
     for (const chunk of chunks) hashes.snapshots.update(chunk)
-    for (const row of keptRows(tables.rows(), ({ sealed }) => sealed.toReversed())) hashes.backups.update(encode(packRow(row)))
+    for (const row of rowsToBackUp(tables.rows(), ({ sealed }) => sealed.toReversed()))
+      hashes.backups.update(encode(packRow(row)))
     tables = await tablesFromChunks(streamed(chunks))
   }
   t.strictSame(rejected, [])

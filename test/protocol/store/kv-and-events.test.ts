@@ -3,11 +3,11 @@ import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { writerOf } from '../../../lib/control/manager/api/writer.js'
 import { EventRecorder } from '../../../lib/control/manager/controllers/event-recorder.js'
-import { keptRows } from '../../../lib/features/backup/kept-rows.js'
+import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
 import { kvHandlers } from '../../../lib/features/kv/handlers.js'
 import { keyExpiry } from '../../../lib/features/kv/key-expiry.js'
 import { leaseId } from '../../../lib/model/apps/lease.js'
-import { eventsKept } from '../../../lib/model/event.js'
+import { eventsRetained } from '../../../lib/model/event.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { type Store, tablesFromChunks } from '../../../lib/protocol/store/index.js'
 import { ephemeralKeysMax } from '../../../lib/protocol/store/resources/kv/ops.js'
@@ -38,7 +38,9 @@ t.test('ephemeral keys are limited, stay out of backups, and end with their leas
   await t.rejects(submit(...ephemeral('extra')), { code: 'ERR_SKEIN_TOO_LARGE', message: /key extra: .* use ttlMs/ })
   await t.resolves(submit(...ephemeral('k0')), 'rewriting a key needs no room')
   await t.resolves(submit({ op: 'kv.delete', key: 'k0' }, ...ephemeral('extra')))
-  const backedUp = [...keptRows(store.rows(), () => new Uint8Array())].flatMap(({ kind, key }) => (kind === 'kv' ? [key] : []))
+  const backedUp = [...rowsToBackUp(store.rows(), () => new Uint8Array())].flatMap(({ kind, key }) =>
+    kind === 'kv' ? [key] : [],
+  )
   t.same(backedUp, ['lasting'])
   await submit({ op: 'lease.end', lease, wallMs: 0 })
   t.equal(keysOf(store), 'lasting')
@@ -119,7 +121,7 @@ t.test('a flapping node cannot push out the changes', async (t) => {
   await submit(...node('node00000001', 'n1'))
   for (let n = 0; n < 600; n++)
     await submit({ op: 'node.status', id: 'node00000001', state: n % 2 ? 'ready' : 'down', message: '' })
-  t.equal(eventsOf(store).length, 1 + eventsKept.nodes)
+  t.equal(eventsOf(store).length, 1 + eventsRetained.nodes)
   t.strictSame(eventsOf(store).slice(0, 3), ['cluster00001 created', 'n1 lost', 'n1 found'])
 })
 

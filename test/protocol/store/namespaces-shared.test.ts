@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { fairCap } from '../../../lib/base/fair-cap.js'
-import { keptRows } from '../../../lib/features/backup/kept-rows.js'
+import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
 import { leaseId } from '../../../lib/model/apps/lease.js'
-import { eventsKept, tenantsEventLinesMax } from '../../../lib/model/event.js'
+import { eventsRetained, tenantsEventLinesMax } from '../../../lib/model/event.js'
 import { inNamespace } from '../../../lib/model/tenants/namespace.js'
 import type { Quota } from '../../../lib/model/tenants/quota.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
@@ -91,9 +91,9 @@ t.test('keys expire and end with their lease in each namespace, and a backup hol
   const lease = await shop.lease()
   for (const each of [shop, other]) await each.submit(put('a'), { op: 'kv.lifetime', key: 'a', ttlMs: 5 }, put('b'))
   await shop.submit({ op: 'kv.lifetime', key: 'b', lease })
-  const kept = [...keptRows(view().rows(), () => new Uint8Array())].filter(({ kind }) => kind === 'tenantKey')
+  const retained = [...rowsToBackUp(view().rows(), () => new Uint8Array())].filter(({ kind }) => kind === 'tenantKey')
   t.strictSame(
-    kept.map(({ key }) => key),
+    retained.map(({ key }) => key),
     ['shop-2/a', 'shop-2/b', 'shop/a'],
   )
   clock.advance(10)
@@ -222,8 +222,8 @@ t.test('floods of events cost quiet namespaces none of theirs, and a restored ta
     for (let count = 0; count < 20_000; count++) add(into, `n${count % 100}`, count % 7 === 0 ? 'service' : 'task')
   }
   for (const name of ['default', 'quiet']) add(table, name, 'service')
-  for (let count = 0; count <= eventsKept.changes; count++) add(table, 'loud', 'service')
-  t.equal(table.valuesIn('loud').length, eventsKept.changes)
+  for (let count = 0; count <= eventsRetained.changes; count++) add(table, 'loud', 'service')
+  t.equal(table.valuesIn('loud').length, eventsRetained.changes)
   flood(table)
   for (const { key, record } of table.rows('event')) copy.put(key, record)
   for (const each of [table, copy]) flood(each)

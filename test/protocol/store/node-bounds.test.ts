@@ -57,9 +57,9 @@ t.test('the total size of node records is limited, but a record may always shrin
   await submit(statusOp)
   for (let at = 0; at < 16; at++) await submit({ ...boasts, id: idOf(at) })
   await submit({ ...statusOp, state: 'degraded' }, boasts)
-  const kept = store.view().node('aaaa00000000')
+  const stored = store.view().node('aaaa00000000')
   t.match(
-    kept,
+    stored,
     { state: 'ready', message: /no room/, description: { drivers: ['process'] } },
     'a report counts without its words',
   )

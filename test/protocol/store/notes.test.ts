@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream'
 import t from 'tap'
-import { keptRows } from '../../../lib/features/backup/kept-rows.js'
+import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { snapshotChunks, type Tables, tablesFromChunks } from '../../../lib/protocol/store/index.js'
 import { found, openHarness } from './harness.js'
@@ -27,7 +27,9 @@ t.test('notes are in snapshots and backups, and a new note makes no new version'
   await submit(found, { op: 'cluster.level', level: 5 })
   await submit(...ops)
   const copy = await tablesFromChunks(Readable.from(snapshotChunks(store.view() as Tables)))
-  const saved = [...keptRows(copy.rows(), ({ sealed }) => sealed)].filter((row) => JSON.stringify(row).includes('"note":"kept"'))
+  const saved = [...rowsToBackUp(copy.rows(), ({ sealed }) => sealed)].filter((row) =>
+    JSON.stringify(row).includes('"note":"kept"'),
+  )
   t.strictSame(saved.map(({ kind }) => kind).sort(), ['config', 'network', 'secret', 'service'])
   await submit({ op: 'service.update', id: 'service00001', spec: { ...spec, note: 'other' } })
   t.hasStrict(store.view().service('service00001'), { specVersion: 1, spec: { note: 'other' } })

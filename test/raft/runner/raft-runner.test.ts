@@ -373,16 +373,16 @@ t.test('a machine that kept its own state gets only what it has not seen', async
   const { texts, lastPosition } = leader.machine
   await leader.runner.stop()
   await cluster.kill(1)
-  const kept = new ListMachine()
-  kept.texts = texts.slice(0, 2)
-  kept.appliedIndex = lastPosition.index - 1
-  kept.lastPosition = { index: kept.appliedIndex, term: lastPosition.term }
-  const again = await cluster.start(1, { stateMachine: kept })
+  const retained = new ListMachine()
+  retained.texts = texts.slice(0, 2)
+  retained.appliedIndex = lastPosition.index - 1
+  retained.lastPosition = { index: retained.appliedIndex, term: lastPosition.term }
+  const again = await cluster.start(1, { stateMachine: retained })
   await again.runner.propose(bytes('d')).catch(() => undefined) // it may not lead yet
   again.runner.campaign()
   await cluster.leader()
   await again.runner.propose(bytes('e'))
-  t.strictSame(kept.texts.slice(0, 3), ['a', 'b', 'c'])
+  t.strictSame(retained.texts.slice(0, 3), ['a', 'b', 'c'])
 })
 
 t.test('a machine that is ahead of the log is refused: the log was lost', async (t) => {

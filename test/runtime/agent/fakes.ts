@@ -254,7 +254,7 @@ export interface LastingStorage {
 
 /** Survives the agent that closes it, as a directory survives a process. */
 export function lastingStorage(): LastingStorage {
-  const kept = new MemoryStorage()
+  const retained = new MemoryStorage()
   const state = {
     writes: 0,
     failure: undefined as Error | undefined,
@@ -265,14 +265,14 @@ export function lastingStorage(): LastingStorage {
         if (isClosed) throw new SkeinError('ERR_SKEIN_STOPPED', 'the storage is closed', { what: 'storage' })
       }
       return {
-        get: (key) => kept.get(key),
-        range: (range) => kept.range(range),
+        get: (key) => retained.get(key),
+        range: (range) => retained.range(range),
         async batch(writes, options) {
           check()
           await state.gate?.promise
           if (state.failure !== undefined) throw state.failure
           state.writes++
-          await kept.batch(writes, options)
+          await retained.batch(writes, options)
         },
         async close() {
           isClosed = true

@@ -71,10 +71,10 @@ t.test('a new stream that omits a task drops the secret of that task', async (t)
 t.test('the agent keeps only the secrets of unfinished tasks without a session, and none after stop', async (t) => {
   const fixture = bench(t)
   const { agent, manager, driver } = fixture
-  const [kept, over] = [secretIn(), { id: 'secret000002', data: Buffer.from(text) }]
+  const [retained, over] = [secretIn(), { id: 'secret000002', data: Buffer.from(text) }]
   const ending = needy('web.2.1')
   const second = { ...ending, spec: { ...ending.spec, secrets: [{ id: over.id, target: 'other' }] } }
-  manager.first = { ...complete([needy('web.1.1'), second]), secrets: [kept, over] }
+  manager.first = { ...complete([needy('web.1.1'), second]), secrets: [retained, over] }
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running' && manager.stateOf('web.2.1') === 'running')
   driver.unit('web.2.1').exit({ code: 0 })
@@ -84,9 +84,9 @@ t.test('the agent keeps only the secrets of unfinished tasks without a session, 
   fixture.loseLeader()
   await settle()
   t.ok(isGone(over.data))
-  t.notOk(isGone(kept.data))
+  t.notOk(isGone(retained.data))
   await agent.stop()
-  t.ok(isGone(kept.data))
+  t.ok(isGone(retained.data))
 })
 
 t.test('the agent stores the ids of secrets on disk, but never their values', async (t) => {

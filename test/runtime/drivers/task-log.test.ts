@@ -90,14 +90,14 @@ for (const body of ['memory', 'files'] as const) {
             all.push(...lines)
             await taskLog.append('stdout', lines.map(lineOf))
           }
-          const kept = await texts(taskLog)
+          const retained = await texts(taskLog)
           await taskLog.remove()
-          const keptBytes = kept.reduce((sum, line) => sum + line.length, 0)
+          const retainedBytes = retained.reduce((sum, line) => sum + line.length, 0)
           const mustKeepAll = all.reduce((sum, line) => sum + line.length + 40, 0) <= bytesMax
           return (
-            kept.join('\n') === all.slice(all.length - kept.length).join('\n') &&
-            keptBytes <= 2 * bytesMax &&
-            (kept.length === all.length || !mustKeepAll)
+            retained.join('\n') === all.slice(all.length - retained.length).join('\n') &&
+            retainedBytes <= 2 * bytesMax &&
+            (retained.length === all.length || !mustKeepAll)
           )
         },
       ),

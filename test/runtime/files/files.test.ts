@@ -109,10 +109,10 @@ t.test('a merge leaves what a task has changed, and follows the new version else
   ]
   for (const [base, now, next, outcome, pending] of table) {
     const listings = { base: listing(base), now: listing(now), next: listing(next) }
-    const { write, remove, kept } = planMerge({ ...listings, isComplete: true, pending: new Set([`${rootName}/${pending}`]) })
+    const { write, remove, retained } = planMerge({ ...listings, isComplete: true, pending: new Set([`${rootName}/${pending}`]) })
     const marked = (mark: string, paths: Iterable<string>) => [...paths].map((path) => mark + path.slice(rootName.length + 1))
     t.equal(
-      [...marked('+', write.keys()), ...marked('-', remove), ...marked('!', kept)].join(' '),
+      [...marked('+', write.keys()), ...marked('-', remove), ...marked('!', retained)].join(' '),
       outcome,
       `${base} → ${now} → ${next}`,
     )

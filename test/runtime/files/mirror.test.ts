@@ -136,7 +136,7 @@ t.test('nobody gains a right when an ACL is left out', async (t) => {
     ['user::rw-,user:33:rw-\t#effective:---,group::r--,mask::---,other::r--', 0o604, 0o600],
     ['user::rwx,group::r-x,other::r-x,default:user:33:---,default:group::---', 0o2755, 0o2755],
   ] as const
-  for (const [acl, mode, kept] of table) t.equal(mode & maskOf(acl), kept, acl)
+  for (const [acl, mode, retained] of table) t.equal(mode & maskOf(acl), retained, acl)
 })
 
 t.test('a sealed copy is refused after a file has changed, vanished or got another name', async (t) => {

@@ -23,8 +23,8 @@ t.test('only the status 100 before each final response is dropped, wherever the 
     const filter = new ContinueFilter()
     return responses.every(([before, head, body, cuts]) => {
       const { text, dropped } = filtered(filter, before.join('') + head + body, cuts)
-      const kept = before.filter((each) => each === hints)
-      return text === kept.join('') + head + body && dropped === before.length - kept.length
+      const retained = before.filter((each) => each === hints)
+      return text === retained.join('') + head + body && dropped === before.length - retained.length
     })
   })
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 300 }))

@@ -214,13 +214,13 @@ t.test('skein compared with BullMQ', { timeout: 600_000, skip: !hasRedis() && 'n
   let count = 0
   async function onBoth<T>(play: (open: Open) => Promise<T>): Promise<T[]> {
     const [name, opened] = [`q${count++}`, [] as ComparedQueue[]]
-    const kept = (queue: ComparedQueue) => {
+    const retained = (queue: ComparedQueue) => {
       opened.push(queue)
       return queue
     }
     return await Promise.all([
-      play((settings) => openBullMq(redis.connection, name, settings).then(kept)),
-      play((settings) => openSkein(peer, name, settings).then(kept)),
+      play((settings) => openBullMq(redis.connection, name, settings).then(retained)),
+      play((settings) => openSkein(peer, name, settings).then(retained)),
     ]).finally(() => Promise.all(opened.map((queue) => queue.close())))
   }
 

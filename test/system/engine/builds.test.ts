@@ -95,8 +95,8 @@ t.test('stages of earlier builds do not pile up, with either builder', async (t)
     (all ?? []).filter(({ Description }) => Description.includes('urandom')).length
   for (const version of '123') await build(text, { image: 'kit', context: contextWith(version) })
   // In containerd's store, so few remains are left alone.
-  const kept = (await engine.hasContainerdStore()) ? 3 : 2
-  t.ok(await eventually('the superseded stage is gone', async () => large((await docker.df()).BuildCache) === kept))
+  const retained = (await engine.hasContainerdStore()) ? 3 : 2
+  t.ok(await eventually('the superseded stage is gone', async () => large((await docker.df()).BuildCache) === retained))
   const { Id } = await docker.getImage('kit').inspect()
   await build(text, { image: 'kit', context: contextWith('3') })
   t.equal((await docker.getImage('kit').inspect()).Id, Id, 'the last build is still cached')

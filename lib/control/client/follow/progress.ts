@@ -136,7 +136,7 @@ export function notConvergedText(
     newest.find(({ observed, finished }) => observed !== 'running' && !finished) ??
     newest.find(isFailing)
   const older = tasks.filter((task) => shouldRun(task) && !task.current && task.observed === 'running' && !task.away)
-  const kept = older.find((task) => hasReason(task, 'update-blocked'))
+  const blocked = older.find((task) => hasReason(task, 'update-blocked'))
   const failed = lastFailure(service, tasks)
   const isOnTrial = !isStale && service.job === undefined && desired > 0 && running === desired && ending.length === 0
   return (
@@ -145,7 +145,7 @@ export function notConvergedText(
     (isStale && running === desired ? ', as one manager remembers it: no majority confirms that' : '') +
     (isOnTrial ? ', but the trial period is not over' : '') +
     (service.why === undefined ? '' : `; ${service.why}`) +
-    (kept === undefined ? '' : `; ${kept.name} is ${kept.why}`) +
+    (blocked === undefined ? '' : `; ${blocked.name} is ${blocked.why}`) +
     (waiting === undefined || isRetrying(waiting, failed) ? '' : `; ${waitingText(waiting)}`) +
     (failed === undefined ? '' : `; ${failureText(failed)}${logsHint(failed)}`) +
     (ending.length === 0 ? '' : `; ${restsText(ending)}`)

@@ -7,8 +7,8 @@ import type { ClientDeps } from '../calls.js'
 import { goalUnlessStopped, kindOfWrite, type ServiceGoal } from '../follow/goals.js'
 import { Workflow } from '../workflow.js'
 import { warnOfImageVolumes } from './image-volumes.js'
-import { warnOfKeptFiles } from './kept-files.js'
 import { warnOfLocalSnapshots } from './local-snapshots.js'
+import { warnOfRetainedFiles } from './retained-files.js'
 import { awaitRoutes } from './routes.js'
 import { ServiceOutcomes } from './service-outcomes.js'
 import { awaitStops } from './stops.js'
@@ -44,7 +44,7 @@ export async function waitForServices(
       await outcomes.wait(goalOf).finally(() => reportUnreachableNames(flow, changed).catch(() => undefined))
       if (after !== 'scale') await awaitRoutes(flow, outcomes.services, after === 'restart' ? 'tasks' : 'routes')
       await warnOfLocalSnapshots(flow, outcomes.services).catch(() => undefined)
-      await warnOfKeptFiles(flow, outcomes.services).catch(() => undefined)
+      await warnOfRetainedFiles(flow, outcomes.services).catch(() => undefined)
       await warnOfImageVolumes(flow, outcomes.services).catch(() => undefined)
       await outcomes.recheckUntried()
     }

@@ -16,12 +16,12 @@ export function eventHandlers(view: () => View): Handlers<keyof typeof eventMeth
       // Events about namespaces belong to `default`, but only a caller that reaches all namespaces may learn their names.
       const isHidden = ({ kind }: StoredEvent): boolean =>
         kind === 'namespace' ? homeOf(context.principal) !== undefined : restrictedTo !== undefined && operatorsKinds.has(kind)
-      const kept = context.seesAll ? [...events.values()] : events.valuesIn(context.namespace)
-      const found = kept.filter((event) => event.id > after && (event.wallMs ?? event.atMs) >= sinceMs && !isHidden(event))
+      const retained = context.seesAll ? [...events.values()] : events.valuesIn(context.namespace)
+      const found = retained.filter((event) => event.id > after && (event.wallMs ?? event.atMs) >= sinceMs && !isHidden(event))
       const items = found.map(presentEvent)
       const tenant = view().namespace(context.namespace)
       if (tenant === undefined) return { items, newest: events.newest }
-      return { items, newest: kept.at(-1)?.id ?? 0, namespace: { id: tenant.id, name: tenant.name } }
+      return { items, newest: retained.at(-1)?.id ?? 0, namespace: { id: tenant.id, name: tenant.name } }
     },
   }
 }

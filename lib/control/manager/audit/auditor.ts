@@ -43,7 +43,7 @@ export class Auditor {
     params: unknown,
     { principal, namespace, signal, deadlineMs = 10_000 }: Caller,
   ): Promise<unknown> | undefined {
-    if (auditingOf(method, params) !== 'always' || !this.#isKept) return undefined
+    if (auditingOf(method, params) !== 'always' || !this.#isRetained) return undefined
     const entries = [describeCall(this.#deps.view(), method, params, principal, namespace)]
     return this.#deps.control.call('audit.report', { entries }, { requestId: nanoid(), deadlineMs, ...(signal && { signal }) })
   }
@@ -61,14 +61,14 @@ export class Auditor {
 
   /** Never rejects. */
   async recordRejection(fields: AuditFacts): Promise<void> {
-    if (this.#isKept) await this.#rejections.add(fields)
+    if (this.#isRetained) await this.#rejections.add(fields)
   }
 
   stop(): void {
     this.#rejections.stop()
   }
 
-  get #isKept(): boolean {
+  get #isRetained(): boolean {
     return levelOf(this.#deps.view().cluster) >= auditLevel
   }
 }

@@ -25,7 +25,7 @@ const user = 'mesh'
 /** Keeps a link to every other manager in the records, so that the managers form a full mesh. */
 export class Mesh {
   readonly #deps: MeshDeps
-  readonly #kept = new Set<string>()
+  readonly #linked = new Set<string>()
   readonly #goodbyes = new Map<string, () => void>()
   readonly #rejectedNodeTracker = new RejectedNodeTracker()
 
@@ -40,10 +40,10 @@ export class Mesh {
     for (const { id, raftId } of managers) if (raftId !== undefined) links.learn(raftId, id)
     const wanted = managers.length > 0 ? this.#deps.managers().map(({ id, address }) => ({ node: id, address })) : known
     for (const { node: id, address } of wanted) if (id !== node) this.#keep(id, address)
-    for (const id of this.#kept) if (!wanted.some((each) => each.node === id)) this.#takeLeave(id)
+    for (const id of this.#linked) if (!wanted.some((each) => each.node === id)) this.#takeLeave(id)
     for (const gone of this.#rejectedNodeTracker.since(view().cluster)) {
       this.#stay(gone)
-      this.#kept.delete(gone)
+      this.#linked.delete(gone)
       pool.forget(gone)
     }
   }
@@ -54,12 +54,12 @@ export class Mesh {
 
   /** Releases all mesh links. Called after `stop` on a peer that continues as a worker. */
   release(): void {
-    for (const id of [...this.#kept]) this.#release(id)
+    for (const id of [...this.#linked]) this.#release(id)
   }
 
   #keep(id: string, address: string): void {
     this.#stay(id)
-    this.#kept.add(id)
+    this.#linked.add(id)
     this.#deps.pool.keep(id, address, user)
   }
 
@@ -73,7 +73,7 @@ export class Mesh {
 
   #release(id: string): void {
     this.#stay(id)
-    this.#kept.delete(id)
+    this.#linked.delete(id)
     this.#deps.pool.release(id, user)
   }
 

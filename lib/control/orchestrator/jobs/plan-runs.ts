@@ -12,7 +12,7 @@ import { historyStep } from './run-history.js'
 import { type Instant, scheduleStep } from './schedule.js'
 
 /** The output of a one-off job that its caller did not remove can be read for this long after its end. */
-export const oneOffKeptMs = 10 * 60_000
+export const oneOffRetentionMs = 10 * 60_000
 
 export function* planJobRuns(view: View, instant: Instant): Generator<PlanStep, void> {
   for (const { id } of [...view.services()].filter(({ spec }) => spec.mode?.job !== undefined)) {
@@ -45,7 +45,7 @@ function expiryStep(view: View, job: Service, nowMs: number): PlanStep {
   const run = runOf(view, job)
   const outcome = run && outcomeOf(run)
   if (outcome === undefined || outcome.state === 'running') return nothing
-  const dueMs = outcome.endedAtMs + oneOffKeptMs
+  const dueMs = outcome.endedAtMs + oneOffRetentionMs
   return dueMs <= nowMs ? removal(job) : { ops: [], wakeAtMs: dueMs }
 }
 

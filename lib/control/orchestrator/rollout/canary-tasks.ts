@@ -63,9 +63,9 @@ export function* canariesOf(
     return { slots, begun: [], takenOver: new Set(broken.map(({ slot }) => slot.number)), stopped: [], surplus: [] }
   }
   for (const [number, tasks] of bySlot) tally.recordCrash({ number, tasks })
-  const kept = new Set(slots.flatMap(({ task }) => (task === undefined || tally.isOverdue(task) ? [] : [task])))
+  const retained = new Set(slots.flatMap(({ task }) => (task === undefined || tally.isOverdue(task) ? [] : [task])))
   const present = new Set(slotStates.map(({ slot }) => slot.number))
-  const others = [...bySlot.values()].flat().filter((task) => !kept.has(task))
+  const others = [...bySlot.values()].flat().filter((task) => !retained.has(task))
   const isDue = (slotState: SlotState): boolean => {
     const [tasks, last] = [ownOf(slotState), ownOf(slotState).at(-1)]
     const own = last && ({ slot: { ...slotState.slot, tasks }, occupancy: { state: 'filled', task: last } } as const)
@@ -73,7 +73,7 @@ export function* canariesOf(
   }
   const mustWait =
     isStopped(context) || (tally.serving === 0 && slotStates.some((slotState) => isWaking(context, slotState, tally)))
-  const empty = mustWait ? [] : slots.filter(({ slotState, task }) => !(task && kept.has(task)) && isDue(slotState))
+  const empty = mustWait ? [] : slots.filter(({ slotState, task }) => !(task && retained.has(task)) && isDue(slotState))
   return {
     slots,
     begun: empty.map(({ slotState }) => ({ slotState, specVersion: service.specVersion })),

@@ -99,7 +99,7 @@ function* playRelease(
     if (spec === undefined || (step.type === 'write' && unbuilt.some(({ name }) => name === step.name))) continue
     stage.assumeFilesOf(spec)
     stage.assumeNeedsOf(spec)
-    const plan = yield* stage.play(spec, step.type === 'write' ? { keeps: planner.keptBy(step.name) } : undefined)
+    const plan = yield* stage.play(spec, step.type === 'write' ? { keeps: planner.addressesRetainedBy(step.name) } : undefined)
     if (step.type === 'write') plans.set(step.name, plan)
   }
   return specs.flatMap(({ name }) => plans.get(name) ?? [])

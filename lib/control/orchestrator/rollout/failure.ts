@@ -80,7 +80,7 @@ export function isRepeating({ view, service, spec }: RolloutContext, { specVersi
   )
   if (!wasServer) return completed.length > 0 || isPeriodic(service.spec)
   // An update that was rolled back for its exit must not excuse its own repetition.
-  const failed = (service.kept ?? []).flatMap((kept) => (kept.verdict === 'failed' ? kept.specVersion : []))
+  const failed = (service.kept ?? []).flatMap((version) => (version.verdict === 'failed' ? version.specVersion : []))
   return completed.some((task) => !failed.includes(task.specVersion))
 }
 

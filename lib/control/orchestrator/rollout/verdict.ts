@@ -4,7 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { describeData } from '../../../model/data/volume.js'
 import { legacyServiceText } from '../../../model/legacy-text/service.js'
 import { isUnready } from '../../../model/spec/health.js'
-import { type KeptVersion, lastGood, type Rollout, type RolloutStep, restoresGood } from '../../../model/tasks/rollout.js'
+import { lastGood, type RetainedVersion, type Rollout, type RolloutStep, restoresGood } from '../../../model/tasks/rollout.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import { hasReason, taskText } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -195,7 +195,7 @@ function halt(context: RolloutContext, step: RolloutStep, { reason, task }: Fail
 }
 
 /** A version that an outage may have kept from its proof. It has not failed, and must pass its monitor period when restored. */
-function lastUnobserved({ kept = [], unobserved }: RolloutContext['service']): KeptVersion | undefined {
+function lastUnobserved({ kept = [], unobserved }: RolloutContext['service']): RetainedVersion | undefined {
   return kept.findLast(({ verdict, specVersion }) => verdict === 'unproven' && specVersion <= (unobserved?.specVersion ?? 0))
 }
 

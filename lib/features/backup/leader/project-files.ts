@@ -55,19 +55,19 @@ export function plannedFiles(view: View): { readonly files: readonly RunFiles[];
 
 /** `compose down` keeps a stack's volumes in backups, but no service mounts its project files any more. */
 function filesOfRemoved(view: View): readonly LeftOut[] {
-  const removed = [...view.keptServices()].flatMap((kept) =>
-    kept.removed === undefined
+  const removed = [...view.retainedServices()].flatMap((retained) =>
+    retained.removed === undefined
       ? []
-      : { kept, removedSpec: kept.removed, ...plannedIn(view, namespaceOf(kept), '', kept.removed) },
+      : { retained, removedSpec: retained.removed, ...plannedIn(view, namespaceOf(retained), '', retained.removed) },
   )
   const withData = removed.filter(({ spec }) => dataOf(spec, '', 1).some(({ name }) => view.volume(name)?.hasData))
-  const stacks = new Set(withData.map(({ kept }) => stackKey(kept)))
-  return removed.flatMap(({ kept, removedSpec, spec }) =>
-    (stacks.has(stackKey(kept)) ? projectFilesOf(spec) : [])
+  const stacks = new Set(withData.map(({ retained }) => stackKey(retained)))
+  return removed.flatMap(({ retained, removedSpec, spec }) =>
+    (stacks.has(stackKey(retained)) ? projectFilesOf(spec) : [])
       .filter(({ target }) => mountBackupAt(removedSpec, target)?.mode !== 'skip')
       .map(({ source, target }) => ({
-        ...inNamespace(kept.namespace),
-        service: kept.name,
+        ...inNamespace(retained.namespace),
+        service: retained.name,
         mount: target,
         why: `${source} is a project path of a service that is down`,
         cure: 'back it up on its host, or use skein compose stop instead of down',

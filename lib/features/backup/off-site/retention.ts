@@ -38,15 +38,15 @@ export function expiredRuns(all: readonly ListedRun[], policy: Policy): readonly
     wallMs,
     all.reduce((last, run) => Math.max(last, writtenAtMs(run)), wallMs - dayMs),
   )
-  const kept = new Set([
-    ...keptOf(having('complete'), policy),
+  const retained = new Set([
+    ...retainedRuns(having('complete'), policy),
     // A damaged run takes no other run's place. Most of its volumes may still be good.
-    ...keptOf(having('complete', 'damaged'), policy),
+    ...retainedRuns(having('complete', 'damaged'), policy),
     // These alone hold the recent data. One night's repeats, which may lack a further volume, must not push them all out.
-    ...keptOf(sinceComplete, policy),
+    ...retainedRuns(sinceComplete, policy),
     ...having('unfinished').filter((run) => nowMs - writtenAtMs(run) < abandonedMs),
   ])
-  return own.filter((run) => !kept.has(run) && !policy.needed?.includes(run.name))
+  return own.filter((run) => !retained.has(run) && !policy.needed?.includes(run.name))
 }
 
 /** The manifest goes first, so that a run that is half removed never looks complete. */
@@ -74,7 +74,7 @@ export async function pinRun(
   await rejectMissing()
 }
 
-function keptOf(runs: readonly ListedRun[], { keep, timezone }: Policy): readonly ListedRun[] {
+function retainedRuns(runs: readonly ListedRun[], { keep, timezone }: Policy): readonly ListedRun[] {
   const days = runs.map(({ startedAt }) => Math.floor((startedAt.getTime() + offsetMs(timezone, startedAt.getTime())) / dayMs))
   // Day 0 was a Thursday.
   const weeks = days.map((day) => Math.floor((day + 3) / 7))

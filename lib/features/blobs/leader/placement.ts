@@ -31,11 +31,11 @@ export interface BlobPlan {
 export function planBlobs(view: View, nowMs: number): BlobPlan {
   const needed = neededBlobs(view)
   const reserved = [...view.blobs()].filter((blob) => !needed.has(blob) && blob.reservedUntilMs > nowMs)
-  const kept = new Set([...needed, ...reserved.flatMap(({ digest, namespace }) => withLayers(view, [digest], namespace))])
+  const retained = new Set([...needed, ...reserved.flatMap(({ digest, namespace }) => withLayers(view, [digest], namespace))])
   const blobStores = blobStoresOf(view)
-  const ops: Op[] = [...kept].flatMap((blob) => surplusHolders(view, blob).map((node) => holdOp(blob, node, false)))
-  if (kept.size < view.blobCount() && mayCollect(view, kept)) ops.push({ op: 'blobs.collect' })
-  const wanting = [...kept]
+  const ops: Op[] = [...retained].flatMap((blob) => surplusHolders(view, blob).map((node) => holdOp(blob, node, false)))
+  if (retained.size < view.blobCount() && mayCollect(view, retained)) ops.push({ op: 'blobs.collect' })
+  const wanting = [...retained]
     .filter((blob) => liveHolders(view, blob).length > 0)
     .map((blob) => ({ blob, takers: takersOf(view, blob, blobStores) }))
     .filter(({ takers }) => takers.length > 0)
@@ -43,9 +43,11 @@ export function planBlobs(view: View, nowMs: number): BlobPlan {
 }
 
 /** Below level 6, `blobs.collect` spares no namespace. */
-function mayCollect(view: View, kept: ReadonlySet<StoredBlob>): boolean {
+function mayCollect(view: View, retained: ReadonlySet<StoredBlob>): boolean {
   const paused = pausedSinceRestore(view)
-  return paused.size === 0 || (reclaims(view) && [...view.blobs()].some((blob) => !kept.has(blob) && !paused.has(blob.namespace)))
+  return (
+    paused.size === 0 || (reclaims(view) && [...view.blobs()].some((blob) => !retained.has(blob) && !paused.has(blob.namespace)))
+  )
 }
 
 /** A single copy is reported only if another node could take a second. */

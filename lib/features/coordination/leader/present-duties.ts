@@ -3,7 +3,7 @@
 import { type Claim, type DutyRecord, keyIn, type Run, type Skip, skipReasons } from '../../../model/apps/lease.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Claimant, Duty, DutyRun } from '../../../protocol/contract/apps/leases.js'
-import { runsKept } from '../../../protocol/store/resources/lease/run-ops.js'
+import { runsRetained } from '../../../protocol/store/resources/lease/run-ops.js'
 import type { View } from '../../../protocol/store/view.js'
 
 export function presentDuties(view: View, namespace: string, only: 'lock' | undefined): readonly Duty<number>[] {
@@ -32,7 +32,7 @@ function claimant(view: View, { node, sinceMs }: Claim): Claimant {
 
 function history(view: View, { runs, skips = [] }: DutyRecord): readonly DutyRun<number>[] {
   const all = [...runs.map((run) => presentRun(view, run)), ...skips.map((skip) => presentSkip(view, skip))]
-  return all.sort((a, b) => b.fence - a.fence).slice(0, runsKept)
+  return all.sort((a, b) => b.fence - a.fence).slice(0, runsRetained)
 }
 
 function presentSkip(view: View, { node, fence, atMs, fromMs, toMs, why }: Skip): DutyRun<number> {

@@ -71,8 +71,8 @@ export class Episodes {
     }
     for (const [id, episode] of this.#open) {
       if (present.has(id)) episode.lastSeenMs = nowMs
-      const keptMs = episode.presentMs >= times.beginMs ? times.undeliveredMs : times.holdMs
-      if (!noticed.has(id) && nowMs - episode.lastSeenMs >= keptMs) this.#open.delete(id)
+      const retentionMs = episode.presentMs >= times.beginMs ? times.undeliveredMs : times.holdMs
+      if (!noticed.has(id) && nowMs - episode.lastSeenMs >= retentionMs) this.#open.delete(id)
     }
     for (const [id, { atMs }] of this.#ended) if (nowMs - atMs > times.calmMs && !this.#open.has(id)) this.#ended.delete(id)
     this.#checkedAtMs = nowMs

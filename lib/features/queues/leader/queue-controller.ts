@@ -102,11 +102,11 @@ export class QueueController implements Controller {
     const [{ store }, queue] = [this.#deps, keyIn(namespace, name)]
     const [nowMs, sinceMs] = [store.time.now(), store.view().namespace(namespace)?.createdAtMs ?? 0]
     const find = (id: string, version = 0): JobRecord | undefined => {
-      const kept = this.#queues.index(queue).get(id)
+      const stored = this.#queues.index(queue).get(id)
       const job =
-        version > 0 ? jobAsOf(this.#queues, queue, id, version, nowMs) : (kept ?? this.#queues.dropped.get(queue, id, nowMs))
+        version > 0 ? jobAsOf(this.#queues, queue, id, version, nowMs) : (stored ?? this.#queues.dropped.get(queue, id, nowMs))
       // An earlier namespace of this name may have belonged to another tenant.
-      return job === kept || (job !== undefined && job.addedAtMs >= sinceMs) ? job : undefined
+      return job === stored || (job !== undefined && job.addedAtMs >= sinceMs) ? job : undefined
     }
     const awaited = (id: string, at: number) => ({ id, version: versions?.[at], job: find(id, versions?.[at]) })
     yield* this.#results.follow(queue, ids.map(awaited), signal)

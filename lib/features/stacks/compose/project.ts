@@ -84,16 +84,18 @@ export class Project {
     const { parsed, outline, payloads, error } = { swarm, compose }[reading]
     if (parsed === undefined || outline === undefined) throw reading === 'swarm' && compose.outline ? withAdvice(error) : error
     const isRenamed = first.name !== files.compose.name
-    const isKept = reading === 'swarm' || (found !== undefined && found.project === undefined)
+    const isRetained = reading === 'swarm' || (found !== undefined && found.project === undefined)
     const notes = [
-      ...(isKept && swarm.parsed && compose.parsed
+      ...(isRetained && swarm.parsed && compose.parsed
         ? differenceWarnings(differences, { swarm: swarm.parsed, compose: compose.parsed, shown: parsed })
         : []),
       ...(reading === 'swarm' && compose.error ? [noteOf(`Compose's reading fails: ${firstProblemOf(compose.error)}`)] : []),
     ]
     const warnings = [
       ...outline.warnings,
-      ...(isKept && isRenamed ? [noteOf(`Compose calls this project ${files.compose.name}; the stack is ${first.name}`)] : []),
+      ...(isRetained && isRenamed
+        ? [noteOf(`Compose calls this project ${files.compose.name}; the stack is ${first.name}`)]
+        : []),
       ...notes,
       ...(notes.length > 0 ? [noteOf(outcomeMessage(first.name, reading))] : []),
     ]

@@ -72,9 +72,9 @@ export async function applyMode(
     inputStack.paths?.some(({ path, target }) => target !== undefined && (namespace !== undefined || isTemporary(path)))
   const found = needsSite ? await readSite(flow, inputStack, running) : { hosts: [], running, volumes: [] }
   const site = { ...found, isDown: running.length === removed.length }
-  const { stack, kept, sent, isOnNode } = translates
+  const { stack, retained, sent, isOnNode } = translates
     ? translated(inputStack, site)
-    : { stack: inputStack, kept: [], sent: [], isOnNode: site.hosts.some(({ isCaller }) => isCaller) }
+    : { stack: inputStack, retained: [], sent: [], isOnNode: site.hosts.some(({ isCaller }) => isCaller) }
   const active = current.flatMap(({ name, stopped }) => (stopped ? [] : name))
   const files = await planFiles(flow, stack, all, translates && isOnNode ? { active } : undefined)
   const isHostFolder = (path: string): boolean =>
@@ -92,7 +92,7 @@ export async function applyMode(
   const remarks = [
     ...modeRemarks(inputStack.name, services, site, differences),
     ...swarmRemarks(inputStack.name, fromSwarm),
-    ...notesOn(kept, (to) => `is not sent: the stack mounts ${to} on its node; edit it there, or set \`x-skein-send: true\``),
+    ...notesOn(retained, (to) => `is not sent: the stack mounts ${to} on its node; edit it there, or set \`x-skein-send: true\``),
     ...notesOn(sent, (to) => `is uploaded, because the stack's new node lacks ${to}`),
     ...notesOn(moved, (to) => `is kept in ${to} on its node, because a reboot may empty a temporary directory`),
     ...services.flatMap(firewallWarnings),
@@ -120,14 +120,14 @@ function translated(inputStack: Stack, site: Site) {
   const onNode = isOnNode || isText || home.dir === undefined ? [] : projectRedirects(inputStack, site, home.dir)
   const declined = paths.filter(({ send }) => send === false).map(({ path }) => path)
   const sent = lostWithNode(onNode, site, home).filter(({ path }) => !declined.includes(path) && existsSync(localPath(path)))
-  const kept = onNode.filter((each) => !sent.includes(each))
+  const retained = onNode.filter((each) => !sent.includes(each))
   const others = paths
-    .filter(({ path, target }) => target === undefined || !kept.some((each) => each.path === path))
+    .filter(({ path, target }) => target === undefined || !retained.some((each) => each.path === path))
     .map((each) => (sent.some(({ path }) => path === each.path) ? { ...each, send: true } : each))
-  const composed = inComposeMode({ ...inputStack, services: redirected(inputStack.services, kept) }, site, home)
+  const composed = inComposeMode({ ...inputStack, services: redirected(inputStack.services, retained) }, site, home)
   const stack = onNode.length === 0 ? composed : { ...composed, paths: others }
   if (isOnNode) rejectStaleFolders(stack, site)
-  return { stack, kept, sent, isOnNode }
+  return { stack, retained, sent, isOnNode }
 }
 
 /** A text cannot reach the project directory on the node, unless its caller names that directory. */

@@ -5,20 +5,20 @@ import type { ClientDeps } from '../../../control/client/calls.js'
 import { goalAfter } from '../../../control/client/follow/goals.js'
 import { addressesOf } from '../../../control/client/waiting/addresses.js'
 import { warnOfImageVolumes } from '../../../control/client/waiting/image-volumes.js'
-import { warnOfKeptFiles } from '../../../control/client/waiting/kept-files.js'
 import { warnOfLocalSnapshots } from '../../../control/client/waiting/local-snapshots.js'
+import { warnOfRetainedFiles } from '../../../control/client/waiting/retained-files.js'
 import { awaitRoutes } from '../../../control/client/waiting/routes.js'
 import { reportUnreachableNames } from '../../../control/client/waiting/unreachable-names.js'
 import { warnOfZeroReplicas } from '../../../control/client/waiting/zero-replicas.js'
 import { Workflow } from '../../../control/client/workflow.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import { imageText } from '../../../model/stacks/kept-service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { imageText } from '../../../model/stacks/retained-service.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { RollbackTarget } from '../../../protocol/contract/releases.js'
 import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../../../protocol/contract/stacks.js'
-import { warnOfKeptImages } from '../images/kept-images.js'
 import { withImagesBuilt } from '../images/resolve.js'
+import { warnOfRetainedImages } from '../images/retained-images.js'
 import { prepareImages } from '../memory.js'
 import { leaderRunsReleases, releasesOver } from '../releases.js'
 import { OpenRelease } from '../run/open-release.js'
@@ -251,11 +251,11 @@ async function carryOut(
     } else await runInClient(flow, prepared, work)
   } finally {
     // These remarks may explain a failure, and must not replace its error.
-    warnOfKeptImages(flow, record.result())
+    warnOfRetainedImages(flow, record.result())
     warnOfZeroReplicas(flow, prepared.stack.services, record.outcomes.services)
     await warnOfLocalSnapshots(flow, record.outcomes.services).catch(() => undefined)
     await reportUnreachableNames(flow, record.outcomes.services).catch(() => undefined)
-    await warnOfKeptFiles(flow, record.outcomes.services).catch(() => undefined)
+    await warnOfRetainedFiles(flow, record.outcomes.services).catch(() => undefined)
     await warnOfImageVolumes(flow, record.outcomes.services).catch(() => undefined)
   }
   const { hasChanges } = diffOf(prepared)

@@ -48,7 +48,7 @@ export async function planPayloads(
   }
   rejectMissing(kind, stack, new Set([...taken, ...names.keys()]))
   const inUse = new Set(services.flatMap(({ spec }) => namesUsed(spec, kind)))
-  const kept: (Stored & StackConfig)[] = []
+  const retained: (Stored & StackConfig)[] = []
   const outdated: Stored[] = []
   for (const payload of declared) {
     const generations = generationsOf(payload, stored)
@@ -61,11 +61,11 @@ export async function planPayloads(
     const name = same?.name ?? (newest === undefined ? payload.name : nextName(payload.name, newest, taken))
     taken.add(name)
     names.set(payload.name, name)
-    if (same !== undefined) kept.push({ ...same, data: payload.data })
+    if (same !== undefined) retained.push({ ...same, data: payload.data })
     outdated.push(...generations.filter((each) => each !== same))
   }
   const desired = declared.map((payload) => asGeneration(payload, names.get(payload.name) ?? payload.name))
-  const { create, relabel } = configPlan(kept, { name: stack.name, configs: desired })
+  const { create, relabel } = configPlan(retained, { name: stack.name, configs: desired })
   const named = new Set([...names.keys(), ...stack.services.flatMap((spec) => namesUsed(spec, kind))])
   const dropped = stored.filter(
     ({ name, labels }) => labels[stackLabel] === stack.name && !named.has(labels[generationLabel] ?? name),

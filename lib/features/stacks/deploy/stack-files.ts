@@ -94,7 +94,7 @@ class FilesPlan {
   readonly #sent = new Map<string, Sent>()
   readonly #read: { readonly path: string; readonly services: readonly string[]; readonly upload: Upload }[] = []
   /** The nodes' paths that stand in for paths of this checkout. */
-  readonly #kept = new Map<string, string>()
+  readonly #nodePaths = new Map<string, string>()
   readonly #staying: PlannedFiles[] = []
 
   constructor(flow: Workflow, stack: Stack, running: readonly ServiceSpec[], onNode: OnNode | undefined) {
@@ -234,8 +234,8 @@ class FilesPlan {
   async #keepPathOnNodes(group: PathGroup, around: Surroundings): Promise<void> {
     const { path, source, uses } = group
     const [earlier, ...more] = otherCheckoutsOf(group, around)
-    const outer = [...this.#kept].findLast(([each]) => isInside(path, each))
-    let kept = outer && resolve(outer[1], relative(outer[0], path))
+    const outer = [...this.#nodePaths].findLast(([each]) => isInside(path, each))
+    let nodePath = outer && resolve(outer[1], relative(outer[0], path))
     if (this.#onNode && earlier !== undefined && more.length === 0 && !holdsData(earlier) && (await this.#isHere(earlier))) {
       this.#report('note', `${source} is now ${path}, because ${earlier} is gone or empty`)
     } else if (earlier !== undefined && (more.length > 0 || (await this.#hasMoved(earlier, path)))) {
@@ -243,15 +243,15 @@ class FilesPlan {
       this.#report('warn', `${source} is now ${path} on the nodes; the tasks do not see data that is still in ${left}`)
     } else if (earlier !== undefined) {
       this.#rejectOtherProject(group, earlier)
-      kept = earlier
+      nodePath = earlier
       this.#report(
         this.#onNode ? 'warn' : 'note',
         `${source} stays ${earlier} on the nodes, where its data is; for another place, write an absolute path`,
       )
     }
-    if (kept === undefined) return
-    this.#kept.set(path, kept)
-    for (const { service, mount } of uses) this.#replaceMount(service, mount, { ...mount, source: kept })
+    if (nodePath === undefined) return
+    this.#nodePaths.set(path, nodePath)
+    for (const { service, mount } of uses) this.#replaceMount(service, mount, { ...mount, source: nodePath })
   }
 
   /** A project that was stopped may have been copied to another disk, or another app may have the same name. */

@@ -2,8 +2,8 @@
 
 import { canonicalImage, readImage } from '../../../model/data/image.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import { type ImagePin, withPin } from '../../../model/stacks/kept-service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { type ImagePin, withPin } from '../../../model/stacks/retained-service.js'
 import type { StackMemory } from '../../../protocol/contract/data/stack-memory.js'
 import { isPinned } from '../../images/choose-pin.js'
 

@@ -5,8 +5,8 @@ import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { ClientDeps } from '../../../control/client/calls.js'
 import { rejectNonBooleans, Workflow } from '../../../control/client/workflow.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import { imageText } from '../../../model/stacks/kept-service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { imageText } from '../../../model/stacks/retained-service.js'
 import type {
   PreparedImage,
   StackBuildOptions,

@@ -1,8 +1,8 @@
 /** Keeps a deploy without a build from running an image that was built for a failed release. Pure. */
 
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import { imageText, withPin } from '../../../model/stacks/kept-service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { imageText, withPin } from '../../../model/stacks/retained-service.js'
 import type { StackMemory } from '../../../protocol/contract/data/stack-memory.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { isPinned } from '../../images/choose-pin.js'

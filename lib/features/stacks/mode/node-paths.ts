@@ -26,8 +26,8 @@ export function projectRedirects({ paths = [] }: Stack, site: Site, dir: string)
       return { path, name, to }
     // Data stays in the directory of its first deploy, which may be an earlier one.
     const before = site.running.filter((spec) => spec.name === service).flatMap(bindsOf)
-    const kept = before.find((mount) => mount.target === target && mount.source.endsWith(`/${name}`))
-    return kept === undefined ? [] : { path, name, to: kept.source }
+    const retained = before.find((mount) => mount.target === target && mount.source.endsWith(`/${name}`))
+    return retained === undefined ? [] : { path, name, to: retained.source }
   })
 }
 

@@ -32,7 +32,7 @@ export interface VolumeChoice {
 
 export function doomedVolumes(volumes: readonly Volume[], removals: readonly Removal[]): VolumeChoice {
   const leaving = new Set(removals.flatMap(({ specs, jobs = [] }) => [...specs.map(({ name }) => name), ...jobs]))
-  const [doomed, kept, unseen] = [new Map<string, string>(), new Set<string>(), new Set<string>()]
+  const [doomed, retained, unseen] = [new Map<string, string>(), new Set<string>(), new Set<string>()]
   for (const { stack, specs, isWhole, declared } of removals) {
     const mounts = specs.flatMap(({ task }) => task.mounts ?? [])
     // One declaration as external is enough, because that of a removed service may be outdated.
@@ -49,21 +49,21 @@ export function doomedVolumes(volumes: readonly Volume[], removals: readonly Rem
       const staying = services.filter((service) => !leaving.has(service))
       if (declared ? isAmong(declared) : isAmong(own) || (isWhole && isLabelled && !external.includes(name))) {
         if (staying.length === 0) doomed.set(name, stack)
-        else kept.add(`volume ${name} stays, because ${staying.join(', ')} still uses it`)
+        else retained.add(`volume ${name} stays, because ${staying.join(', ')} still uses it`)
       } else if (isWhole && staying.length === 0 && !external.includes(name) && (isLabelled || isAmong(own)))
-        kept.add(`volume ${name} stays, because no service of the files mounts it; skein volume rm ${name} deletes it`)
+        retained.add(`volume ${name} stays, because no service of the files mounts it; skein volume rm ${name} deletes it`)
     }
-    for (const name of external) if (!declared?.includes(name)) kept.add(`volume ${name} stays, because it is external`)
+    for (const name of external) if (!declared?.includes(name)) retained.add(`volume ${name} stays, because it is external`)
     for (const mount of mounts) {
-      if (mount.type === 'bind' && !mount.readOnly) kept.add(`${mount.source} stays on its node, and is no longer backed up`)
-      if (mount.type === 'files' && !mount.readOnly) kept.add(`the copy of ${mount.source} stays on its node`)
+      if (mount.type === 'bind' && !mount.readOnly) retained.add(`${mount.source} stays on its node, and is no longer backed up`)
+      if (mount.type === 'files' && !mount.readOnly) retained.add(`the copy of ${mount.source} stays on its node`)
     }
   }
   return {
     doomed: Array.from(doomed, ([name, stack]) => ({ name, stack })),
     unbound: removals.flatMap((removal) => directoriesOf(volumes, removal, leaving)),
     unseen: [...unseen],
-    kept: [...kept],
+    kept: [...retained],
   }
 }
 

@@ -279,7 +279,7 @@ class LeaderRun {
   #callerOf({ submitter, results, failure }: ReleaseRun, step: Step, warning: () => Pick<StepResult, 'warning'>): ControlCaller {
     const { store, clock } = this.#deps
     const [control, { namespace }, { key, ...named }] = [this.#deps.control(), this.#ref, submitter]
-    const handover = (step.type === 'write' || step.type === 'restart') && { keeps: this.#planner.keptBy(step.name) }
+    const handover = (step.type === 'write' || step.type === 'restart') && { keeps: this.#planner.addressesRetainedBy(step.name) }
     const starts =
       (step.type === 'write' || step.type === 'retry') &&
       this.#planner.intent.services.some((each) => each.name === step.name && each.starts)

@@ -10,9 +10,9 @@ export function rejectNewTemplates(stack: Stack, deployed: readonly ServiceSpec[
   const origin = originOf(stack)
   if (origin === undefined) return
   const problems = stack.services.flatMap((spec) => {
-    const kept = deployed.filter(({ name }) => name === spec.name).flatMap(unsupportedIn)
+    const retained = deployed.filter(({ name }) => name === spec.name).flatMap(unsupportedIn)
     return unsupportedIn(spec)
-      .filter(({ template }) => !kept.some((each) => each.template === template))
+      .filter(({ template }) => !retained.some((each) => each.template === template))
       .map(({ path, template }) => ({
         ...origin.locationOf({ kind: 'service', name: spec.name, path }),
         why: `${template} is not filled in by this version; ${templateAdvice}`,

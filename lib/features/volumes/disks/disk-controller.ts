@@ -15,7 +15,7 @@ import type { Node } from '../../../model/nodes/node.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { knowsDisks, lineageOf } from '../../../protocol/store/resources/disk/queries.js'
-import { isKeptCopy, nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
+import { isRetainedSnapshot, nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
 import { explainOps } from '../transfers/admit.js'
@@ -119,7 +119,7 @@ export class DiskController {
     const gone = goneSpares(store.view(), inventory)
     const forgotten = gone.map(({ id }): Op => ({ op: 'spare.forget', id }))
     await this.loop.submit([...forgotten, ...foundOps(store.view(), inventory, foundAtOnceMax)])
-    const snapshots = gone.filter(isKeptCopy).map(({ id }) => id)
+    const snapshots = gone.filter(isRetainedSnapshot).map(({ id }) => id)
     if (snapshots.length > 0)
       this.#deps.logger.warn(
         { node: record.name, snapshots },

@@ -152,8 +152,8 @@ export class SlotVolumeController {
     const { store, engines } = this.#deps
     const recorded = recordedBySource(store.view())
     for (const volume of volumes) {
-      const isKept = recorded.has(volume.name) || occupantOf(store.view(), node, volume.name) !== undefined
-      if (!isKept && hasLostItsSlot(store.view(), volume))
+      const isRetained = recorded.has(volume.name) || occupantOf(store.view(), node, volume.name) !== undefined
+      if (!isRetained && hasLostItsSlot(store.view(), volume))
         await engines.ask(node, 'removeVolume', { name: volume.name }, responseTimeoutMs, this.loop.signal)
     }
     return true

@@ -23,8 +23,8 @@ export function hasLostItsSlot(view: View, { service: id, slot, path }: Omit<Slo
   if (mode.replicas === 0 || service.autoscaled !== undefined || service.parked?.some((each) => each.slot === slot)) return false
   if (mode.isGlobal || [...view.tasksOfSlot(id, slot)].some(({ desired }) => desired !== 'remove')) return false
   if (slot > mode.replicas) return true
-  const kept = [...view.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')
-  return new Set(kept.map((task) => task.slot)).size >= mode.replicas
+  const remaining = [...view.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')
+  return new Set(remaining.map((task) => task.slot)).size >= mode.replicas
 }
 
 export function slotOf(name: string): number {

@@ -149,14 +149,18 @@ export async function checkTarget({ store, engines }: TransferDeps, plan: Transf
   const obstacle = absenceOf(target) ?? unsuitabilityOf(view, names, target, plan.stack)
   if (obstacle !== undefined) throw transferError(`the ${describeData(name)} cannot go to ${target.name}: ${obstacle}`)
   for (const { source } of parts) {
-    const kept = occupantOf(view, target.id, source)
-    if (kept === undefined || 'phase' in kept || namespaceOfData(view, kept.names[0] ?? '') !== namespaceOfData(view, name))
+    const occupant = occupantOf(view, target.id, source)
+    if (
+      occupant === undefined ||
+      'phase' in occupant ||
+      namespaceOfData(view, occupant.names[0] ?? '') !== namespaceOfData(view, name)
+    )
       continue
-    const back = kept.kind === 'source' ? `go back to it with \`skein volume move ${shellName(name)} --back\`, or ` : ''
-    const newer = kind === 'restore' ? retainedCopyMessage(view, name, kept) : ''
-    const remedy = kept.isDropped
+    const back = occupant.kind === 'source' ? `go back to it with \`skein volume move ${shellName(name)} --back\`, or ` : ''
+    const newer = kind === 'restore' ? retainedCopyMessage(view, name, occupant) : ''
+    const remedy = occupant.isDropped
       ? 'it is being deleted, so try again in a moment'
-      : `${newer}${back}delete it with \`skein volume snapshot rm ${kept.id}\``
+      : `${newer}${back}delete it with \`skein volume snapshot rm ${occupant.id}\``
     throw taken(source, target.name, remedy)
   }
   if (kind === 'move' || spare !== undefined) checkPlan(view, plan)

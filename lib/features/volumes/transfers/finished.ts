@@ -8,7 +8,7 @@ import { isFinalPhase, type Transfer } from '../../../model/data/transfer.js'
 import type { Store } from '../../../protocol/store/store.js'
 
 /** Long enough for a client to poll again, also across an election. */
-const keptMs = 60_000
+const retentionMs = 60_000
 
 export class FinishedTransfers {
   readonly #store: Store
@@ -31,7 +31,7 @@ export class FinishedTransfers {
 
   get(id: string): Transfer | undefined {
     const found = this.#byId.get(id)
-    return found !== undefined && this.#clock.now() - found.seenAtMs < keptMs ? found.transfer : undefined
+    return found !== undefined && this.#clock.now() - found.seenAtMs < retentionMs ? found.transfer : undefined
   }
 
   #update(): void {

@@ -286,9 +286,9 @@ export function transferHandlers(
       const plan = goesOn
         ? { to: { node: earlier.node, nodeName: earlier.nodeName } }
         : await restorePlan(deps, id, { names: [name], sources: [sourceOf(name)] }, request)
-      const isKept = earlier?.node === plan.to.node && (goesOn || !earlier.isInPlace)
-      const drops: Op[] = earlier === undefined || isKept ? [] : [{ op: 'spare.drop', id: earlier.id, kind: earlier.kind }]
-      const upload = isKept ? earlier.id : id
+      const isRetained = earlier?.node === plan.to.node && (goesOn || !earlier.isInPlace)
+      const drops: Op[] = earlier === undefined || isRetained ? [] : [{ op: 'spare.drop', id: earlier.id, kind: earlier.kind }]
+      const upload = isRetained ? earlier.id : id
       await submit([...drops, { op: 'spare.upload', id: upload, name, to: plan.to, ...inNamespace(context.namespace) }], context)
       return upload
     },

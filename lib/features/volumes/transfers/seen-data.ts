@@ -150,10 +150,10 @@ export function withInnerVolumes(locations: readonly DataPlace[], users: readonl
   )
   const counts = new Map<string | undefined, number>()
   for (const { at } of all) counts.set(at, (counts.get(at) ?? 0) + 1)
-  const isKept = (at: string | undefined): at is string => at !== undefined && counts.get(at) === 1
+  const isRetained = (at: string | undefined): at is string => at !== undefined && counts.get(at) === 1
   const innerOf = ({ source }: DataPlace): readonly InnerVolume[] =>
     all.flatMap(({ service, slot, spec, path, at, retired }) =>
-      isKept(at) && at.startsWith(`${source}/`)
+      isRetained(at) && at.startsWith(`${source}/`)
         ? {
             ...scopedOf(spec.task),
             slot: `${service}.${slot}`,
@@ -164,7 +164,7 @@ export function withInnerVolumes(locations: readonly DataPlace[], users: readonl
         : [],
     )
   const warnings = all.flatMap(({ spec, path, at, skipped }) =>
-    isKept(at) || skipped?.includes(path)
+    isRetained(at) || skipped?.includes(path)
       ? []
       : `${spec.name}: the image's VOLUME ${path} is left out; mount a named volume there to keep its data`,
   )

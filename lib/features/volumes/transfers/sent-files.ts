@@ -1,6 +1,6 @@
 /** What the leader makes of a node's report about sent files. Pure. */
 
-import { copyPathOf, type FilesReport, keptAction } from '../../../model/data/files.js'
+import { copyPathOf, type FilesReport, filesRetainedAction } from '../../../model/data/files.js'
 import { isPath, namedSourceOf, type SlotData, sourceOf } from '../../../model/data/volume.js'
 import { clipped } from '../../../model/event.js'
 import type { Node } from '../../../model/nodes/node.js'
@@ -11,7 +11,12 @@ import type { Op } from '../../../protocol/store/command.js'
 import { dataOfTask, homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
-export function keptOps(view: View, task: Task, node: Node, report: Extract<FilesReport, { paths: unknown }>): readonly Op[] {
+export function retainedFilesOps(
+  view: View,
+  task: Task,
+  node: Node,
+  report: Extract<FilesReport, { paths: unknown }>,
+): readonly Op[] {
   const own = view.service(task.service)
   // A pre-deploy task is the first to get its service's new version.
   const service = view.service(own?.spec.labels?.[preDeployLabels.service] ?? '') ?? own
@@ -30,7 +35,7 @@ function eventOps(service: string, task: Task, detail: string): readonly Op[] {
   return [
     {
       op: 'events.add',
-      events: [{ kind: 'task', action: keptAction, name, detail: clipped(detail), ...inNamespace(task.namespace) }],
+      events: [{ kind: 'task', action: filesRetainedAction, name, detail: clipped(detail), ...inNamespace(task.namespace) }],
     },
   ]
 }

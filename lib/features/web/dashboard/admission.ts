@@ -5,7 +5,7 @@ import type { Access } from './protocol.js'
 /** Long enough to open a tunnel first, and short enough that a link in an old log is worthless. */
 export const linkLifeMs = 15 * 60_000
 /** The limit on unused links, and on sessions. Beyond it the oldest is dropped. */
-const keptMax = 1_000
+const retainedMax = 1_000
 
 /** Trades single-use link keys for session tokens. Both are kept as digests, so the time of a lookup reveals nothing. */
 export class Admission {
@@ -38,11 +38,11 @@ export class Admission {
 }
 
 /** Stores the value under a new secret, and returns the secret. */
-export function issue<T>(kept: Map<string, T>, value: T, countMax = keptMax): string {
+export function issue<T>(entries: Map<string, T>, value: T, countMax = retainedMax): string {
   const secret = randomBytes(24).toString('base64url')
-  kept.set(digestOf(secret), value)
-  const [oldest = ''] = kept.keys()
-  if (kept.size > countMax) kept.delete(oldest)
+  entries.set(digestOf(secret), value)
+  const [oldest = ''] = entries.keys()
+  if (entries.size > countMax) entries.delete(oldest)
   return secret
 }
 

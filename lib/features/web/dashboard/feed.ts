@@ -27,7 +27,7 @@ const problemsEveryMs = 1_000
 const queuesEveryMs = 1_000
 const usageEveryMs = 2_000
 /** Task failures are counted apart, so that a crash loop cannot push out who changed what. */
-const eventsKept = { tasks: 50, others: 500 }
+const eventsRetained = { tasks: 50, others: 500 }
 
 export class Feed {
   readonly tables = new Tables()
@@ -128,14 +128,14 @@ export class Feed {
   }
 
   async #followEvents(): Promise<void> {
-    const kept: Record<keyof typeof eventsKept, EventRow[]> = { tasks: [], others: [] }
+    const retained: Record<keyof typeof eventsRetained, EventRow[]> = { tasks: [], others: [] }
     let cancel: (() => void) | undefined
     for await (const event of this.#cluster.events({ follow: true, signal: this.#stopping.signal })) {
       const group = event.kind === 'task' ? 'tasks' : 'others'
-      if (kept[group].push(eventRow(event)) > eventsKept[group]) kept[group].shift()
+      if (retained[group].push(eventRow(event)) > eventsRetained[group]) retained[group].shift()
       // Events arrive in batches. Publish once for each batch.
       cancel?.()
-      cancel = this.#clock.after(0, () => this.#publish('events', [...kept.tasks, ...kept.others]))
+      cancel = this.#clock.after(0, () => this.#publish('events', [...retained.tasks, ...retained.others]))
     }
   }
 

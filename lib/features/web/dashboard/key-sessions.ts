@@ -123,27 +123,27 @@ export class KeySessions {
       largest?.sort((a, b) => a.usedMs - b.usedMs)[0].ended.abort()
     }
     const viewer = new Viewer(client.namespace(allNamespaces), this.#deps.clock, key.role === 'coordinator' ? 'queues' : 'all')
-    const kept = { key, viewer, ended, streams: 0, usedMs: this.#deps.clock.now(), sessions: new Map<string, true>() }
-    this.#keys.set(key.id, kept)
+    const signedIn = { key, viewer, ended, streams: 0, usedMs: this.#deps.clock.now(), sessions: new Map<string, true>() }
+    this.#keys.set(key.id, signedIn)
     setMaxListeners(0, ended.signal)
     ended.signal.addEventListener('abort', () => this.#keys.delete(key.id))
-    const watch = this.#watch(kept, client).finally(() => this.#watches.delete(watch))
+    const watch = this.#watch(signedIn, client).finally(() => this.#watches.delete(watch))
     this.#watches.add(watch)
-    return kept
+    return signedIn
   }
 
   /** Never rejects. Without a manager the sessions last, except that the key still expires. */
-  async #watch(kept: SignedInKey, client: Cluster & AsyncDisposable): Promise<void> {
+  async #watch(signedIn: SignedInKey, client: Cluster & AsyncDisposable): Promise<void> {
     const { clock } = this.#deps
-    const { signal } = kept.ended
+    const { signal } = signedIn.ended
     while (!signal.aborted) {
       const isRejected = await client.access.self({ signal, deadlineMs: 2_000 }).then(
         (key) => key === undefined,
         (error: unknown) => isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY'),
       )
-      if (kept.streams > 0) kept.usedMs = clock.now()
-      const hasExpired = clock.wallMs() >= (kept.key.expiresAt?.getTime() ?? Number.POSITIVE_INFINITY)
-      if (isRejected || hasExpired || clock.now() > kept.usedMs + idleMs) kept.ended.abort()
+      if (signedIn.streams > 0) signedIn.usedMs = clock.now()
+      const hasExpired = clock.wallMs() >= (signedIn.key.expiresAt?.getTime() ?? Number.POSITIVE_INFINITY)
+      if (isRejected || hasExpired || clock.now() > signedIn.usedMs + idleMs) signedIn.ended.abort()
       await pause(clock, checkEveryMs, signal)
     }
     await client[Symbol.asyncDispose]()

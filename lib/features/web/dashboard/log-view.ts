@@ -31,11 +31,11 @@ export function trimmed(stretch: Stretch, reading: LogRow | undefined, limit = b
   while (first < last && (last - first >= limit.rows || chars > limit.chars))
     chars -= rows[at - first >= last - at ? first++ : last--]?.text.length ?? 0
   const [firstMs = 0, lastMs = 0] = [rows[first]?.atMs, rows[last]?.atMs]
-  const kept = rows.filter(({ atMs }) => atMs >= firstMs && atMs <= lastMs)
+  const retained = rows.filter(({ atMs }) => atMs >= firstMs && atMs <= lastMs)
   return {
-    rows: kept,
-    earlierMs: kept[0] === rows[0] ? stretch.earlierMs : firstMs - 1,
-    laterMs: kept.at(-1) === rows.at(-1) ? stretch.laterMs : lastMs + 1,
+    rows: retained,
+    earlierMs: retained[0] === rows[0] ? stretch.earlierMs : firstMs - 1,
+    laterMs: retained.at(-1) === rows.at(-1) ? stretch.laterMs : lastMs + 1,
   }
 }
 

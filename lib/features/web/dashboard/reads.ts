@@ -37,8 +37,8 @@ const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<R
       if (!isOneOf(error, ofOlderCluster)) throw error
       return cluster.services.versions(service.id, { signal })
     })
-    const [urls, kept] = await Promise.all([urlsOf(request, service), versions])
-    return { urls, versions: kept.map(versionRow), runs: service.job?.runs?.map(runRow) ?? [], spec: specRows(service.spec) }
+    const [urls, retained] = await Promise.all([urlsOf(request, service), versions])
+    return { urls, versions: retained.map(versionRow), runs: service.job?.runs?.map(runRow) ?? [], spec: specRows(service.spec) }
   },
   async stack(request) {
     const { signal } = request

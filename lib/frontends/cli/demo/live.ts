@@ -11,7 +11,7 @@ import { describeCounts, Traffic } from './traffic.js'
 
 const refreshMs = 250
 const askMs = 2_000
-const eventsKept = 100
+const eventsRetained = 100
 const service = 'demo_web'
 
 /** What is known of the cluster at this moment; `cluster` is there once it is founded. */
@@ -95,7 +95,7 @@ function setStage(out: NodeJS.WriteStream, fleet: Fleet, ending: AbortController
     if (ending.signal.aborted || events.at(-1)?.text === text) return
     const atMs = performance.now() - startedMs
     events.push({ atMs, text })
-    if (events.length > eventsKept) events.shift()
+    if (events.length > eventsRetained) events.shift()
     if (interactive) draw()
     else out.write(`${(atMs / 1_000).toFixed(1).padStart(5)}s  ${text}\n`)
   }

@@ -14,7 +14,7 @@ import { hasHealthCheck, imageOf } from './present.js'
 import { stateOf } from './state.js'
 
 /** Services remembered by one stream. A removed one stays, so that the last events of its containers have their labels. */
-const servicesKeptMax = 1_000
+const servicesRetainedMax = 1_000
 const life = ['create', 'start', 'die'] as const
 const stepsDone = { none: 0, created: 1, running: 2, exited: 3, dead: 3 }
 const signals: Readonly<Record<string, number>> = constants.signals
@@ -48,7 +48,7 @@ export function containerEventsOf(deps: DockerApiDeps): (change: ObjectChange, a
   const services = new Map<string, Service | undefined>()
   const keep = (id: string, service: Service | undefined): void => {
     services.delete(id)
-    if (services.size >= servicesKeptMax) services.delete(services.keys().next().value as string)
+    if (services.size >= servicesRetainedMax) services.delete(services.keys().next().value as string)
     services.set(id, service)
   }
   return async (change, at) => {

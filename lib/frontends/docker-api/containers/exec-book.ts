@@ -25,7 +25,7 @@ export interface Exec extends ExecSpec {
 /** Linux takes 128 KiB in one argument. */
 const execBytesMax = 256 * 1024
 /** Each command counts as at least `least`, so the book holds the last 4,096. The nodes bound those that run. */
-const keptBytes = { least: 8 * 1024, all: 32 * 1024 ** 2 }
+const retainedBytes = { least: 8 * 1024, all: 32 * 1024 ** 2 }
 
 export class ExecBook {
   /** Oldest first. */
@@ -34,11 +34,11 @@ export class ExecBook {
 
   /** @throws {DockerError} 400 */
   add(spec: ExecSpec, size: TerminalSize): Exec {
-    const sizeBytes = Math.max(keptBytes.least, Buffer.byteLength(JSON.stringify(spec)))
+    const sizeBytes = Math.max(retainedBytes.least, Buffer.byteLength(JSON.stringify(spec)))
     if (sizeBytes > execBytesMax)
       throw badRequest(`a command with its variables may have ${execBytesMax} bytes; send more as input`)
     for (const old of this.#execs.values()) {
-      if (this.#bytes + sizeBytes <= keptBytes.all) break
+      if (this.#bytes + sizeBytes <= retainedBytes.all) break
       if (old.state !== 'running' && this.#execs.delete(old.id)) this.#bytes -= old.sizeBytes
     }
     const exec: Exec = { ...spec, id: randomBytes(32).toString('hex'), sizeBytes, state: 'created', size }

@@ -2,10 +2,10 @@
 import { posix } from 'node:path'
 import { type Mount, tmpfsOptionForm } from '../../../model/data/mount.js'
 import { defined, type Lens, type Objections, unlessEmpty, withValue } from './field.js'
-import { hasSameTarget } from './kept-mounts.js'
+import { hasSameTarget } from './preserve-mounts.js'
 import type { DockerMount } from './shape.js'
 
-/** Files that skein sends are not shown, and stay. `kept-mounts` decides whether another mount may take their target. */
+/** Files that skein sends are not shown, and stay. `preserve-mounts` decides whether another mount may take their target. */
 export const mounts: Lens<readonly DockerMount[]> = {
   isSet: true,
   show: ({ task }) => unlessEmpty(task.mounts?.flatMap((mount) => showMount(mount) ?? [])),

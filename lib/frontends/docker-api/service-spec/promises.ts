@@ -5,7 +5,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { promisesOf } from '../../../model/spec/spec-promises.js'
 import { routeKey } from '../../../model/traffic/http-route.js'
 import { invalid } from '../../../model/validate.js'
-import { isCopy, standsFor } from './kept-mounts.js'
+import { isCopy, standsFor } from './preserve-mounts.js'
 
 /** The loader makes no routes of a rule with more matches. */
 const matchesMax = 1_000

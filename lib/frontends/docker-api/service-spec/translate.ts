@@ -9,10 +9,10 @@ import { isCommon } from '../../../model/spec/spec-promises.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { type Field, objectionsTo, toNanos, valueAt, withValue } from './field.js'
 import { fields } from './fields.js'
-import { withIsolationKept } from './kept-isolation.js'
-import { withMountsKept } from './kept-mounts.js'
 import { noteOf, noteText } from './note.js'
 import { defaultPace } from './policy-fields.js'
+import { withIsolationPreserved } from './preserve-isolation.js'
+import { withMountsPreserved } from './preserve-mounts.js'
 import { type DockerSpec, readDockerSpec } from './shape.js'
 
 /** A stored spec, with the count that its autoscaler has chosen. */
@@ -64,8 +64,8 @@ export function toSkein(
     if (was === undefined || !means(field, isEcho ? was : spec, value)) spec = next
   }
   if (was !== undefined)
-    spec = withMountsKept(was, spec, { ...objectionsTo('TaskTemplate.ContainerSpec.Mounts', warnings), isEcho })
-  if (was !== undefined && !isEcho) spec = withIsolationKept(was, spec, warnings)
+    spec = withMountsPreserved(was, spec, { ...objectionsTo('TaskTemplate.ContainerSpec.Mounts', warnings), isEcho })
+  if (was !== undefined && !isEcho) spec = withIsolationPreserved(was, spec, warnings)
   warnings.push(...sharedVolumeWarnings(spec))
   const { echoes } = noteOf(spec)
   const withNote = (count: number): ServiceSpec => ({

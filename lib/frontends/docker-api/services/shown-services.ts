@@ -9,7 +9,7 @@ import { AwaitedUpdates } from './awaited-updates.js'
 import type { ShownService } from './present-service.js'
 
 /** Bounds the translations of removed services, for a server that nobody asks for the whole list. */
-const keptMax = 5_000
+const retainedMax = 5_000
 
 type Translated = Omit<ShownService, 'service'>
 
@@ -56,8 +56,8 @@ class ShownServices {
 
   async #translated(services: readonly Service[]): Promise<readonly ShownService[]> {
     const known = services.map((service) => {
-      const kept = this.#byId.get(service.id)
-      return kept?.state === stateOf(service) ? kept : undefined
+      const cached = this.#byId.get(service.id)
+      return cached?.state === stateOf(service) ? cached : undefined
     })
     const missing = services.filter((_, index) => known[index] === undefined)
     const directory = await this.#directoryFor(missing)
@@ -73,7 +73,7 @@ class ShownServices {
       previous: previous && withIds(toDocker({ spec: previous, desired }), directory),
       networks: names.flatMap((name) => directory.networks.find((network) => network.name === name) ?? []),
     }
-    if (this.#byId.size >= keptMax) this.#byId.delete(this.#byId.keys().next().value as string)
+    if (this.#byId.size >= retainedMax) this.#byId.delete(this.#byId.keys().next().value as string)
     this.#byId.set(id, translated)
     return translated
   }

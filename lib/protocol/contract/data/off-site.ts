@@ -262,7 +262,7 @@ export type GroupItem =
 /** These messages repeat no value. */
 const secret = v.optional(v.pipe(v.string('expected a text'), v.maxLength(8_192, 'expected at most 8,192 characters')))
 const url = v.pipe(v.string(), v.maxLength(4_400))
-const kept = v.pipe(count, v.maxValue(10_000))
+const retentionCount = v.pipe(count, v.maxValue(10_000))
 const ofAdmin = { access: 'operators', keyRole: 'clusterAdmin', level: 6 } as const
 const reads = { ...ofAdmin, params: nothing, effect: 'read', stale: 'refused' } as const
 const writes = { ...ofAdmin, result: returns<null>(), effect: 'write' } as const
@@ -319,7 +319,9 @@ export const offSiteMethods = {
       ...backupKey,
       cron: v.optional(v.string()),
       timezone: v.optional(v.string()),
-      keep: v.optional(v.partial(v.strictObject({ last: v.pipe(kept, v.minValue(1)), daily: kept, weekly: kept }))),
+      keep: v.optional(
+        v.partial(v.strictObject({ last: v.pipe(retentionCount, v.minValue(1)), daily: retentionCount, weekly: retentionCount })),
+      ),
       prune: v.optional(v.boolean()),
     }),
     hidden: 'key',

@@ -2,8 +2,8 @@
 
 import * as v from 'valibot'
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import { type ImagePin, keptServicesLevel, keptServicesMax } from '../../../model/stacks/kept-service.js'
 import type { RejectedImage } from '../../../model/stacks/release-run.js'
+import { type ImagePin, retainedServicesLevel, retainedServicesMax } from '../../../model/stacks/retained-service.js'
 import { defineMethod, returns } from '../define.js'
 import { shortText, spec } from '../schemas.js'
 
@@ -22,9 +22,9 @@ export interface StackMemory {
   readonly unfinished?: number
 }
 
-const deployers = { access: 'operators', keyRole: 'deployer', level: keptServicesLevel } as const
+const deployers = { access: 'operators', keyRole: 'deployer', level: retainedServicesLevel } as const
 const write = { ...deployers, result: returns<null>(), effect: 'write', target: ['stack'] } as const
-const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.maxLength(keptServicesMax))
+const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.maxLength(retainedServicesMax))
 
 /** @internal */
 export const stackMemoryMethods = {

@@ -246,9 +246,9 @@ export class Snapshotter {
     const from = Math.min(snapshotIndex - trailingEntries, awaited ?? snapshotIndex) + 1
     const first = Math.max(storage.firstIndex(), from)
     if (first > snapshotIndex) return snapshotIndex
-    const kept = storage.entries(first, snapshotIndex + 1, Number.POSITIVE_INFINITY)
+    const retained = storage.entries(first, snapshotIndex + 1, Number.POSITIVE_INFINITY)
     let sizeBytes = 0
-    const tooMany = kept.findLastIndex((entry) => {
+    const tooMany = retained.findLastIndex((entry) => {
       sizeBytes += entrySizeBytes(entry)
       return sizeBytes > limitBytes
     })

@@ -30,7 +30,7 @@ export function coalesce(messages: readonly Message[]): readonly Message[] {
 /** Drops each acknowledgement that a later one to the same peer and term supersedes. Keeps all other responses in order. */
 export function latestAcknowledgements(responses: readonly Message[]): readonly Message[] {
   if (responses.length < 2) return responses
-  const kept: Message[] = []
+  const retained: Message[] = []
   const newest = new Map<number, Message>()
   for (let at = responses.length - 1; at >= 0; at--) {
     const message = responses[at] as Message
@@ -39,9 +39,9 @@ export function latestAcknowledgements(responses: readonly Message[]): readonly 
       if (later !== undefined && outdates(later, message)) continue
       newest.set(message.to, message)
     }
-    kept.push(message)
+    retained.push(message)
   }
-  return kept.reverse()
+  return retained.reverse()
 }
 
 function isAcknowledgement(m: Message): boolean {

@@ -73,7 +73,7 @@ export async function mergeInto(
   if (merge.write.size > 0) await put(location, written())
   for (const path of merge.remove) await remove(location, path)
   await writeState(location, { serial: state.serial + 2, digest: version.digest, base: [...merge.base], pending: [] })
-  return merge.kept.map(shownPath)
+  return merge.retained.map(shownPath)
 }
 
 /** Whether the copy holds exactly what skein has put there. Stops at the first difference. */

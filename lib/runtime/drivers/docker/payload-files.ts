@@ -116,8 +116,8 @@ export class PayloadFiles {
   async keepOnly(tasks: ReadonlySet<string>): Promise<void> {
     await this.#inTurn(async () => {
       const found = await this.#list()
-      const kept = new Set([...tasks].map(digest))
-      await this.#removeAll(found.filter(({ task }) => !kept.has(task)))
+      const retained = new Set([...tasks].map(digest))
+      await this.#removeAll(found.filter(({ task }) => !retained.has(task)))
     })
   }
 

@@ -199,10 +199,10 @@ export class SentFiles {
       if (blobs === undefined) throw new Error('this driver has no peer from which to get files')
       const file = await blobs.file(task.id, digest, signal ?? AbortSignal.timeout(othersTurn.maxMs))
       try {
-        const kept = await mergeInto(location, state, { name: source, digest, archive: () => createReadStream(file.path) })
+        const retained = await mergeInto(location, state, { name: source, digest, archive: () => createReadStream(file.path) })
         volume.digest = digest
-        const report = { type: 'kept', source, paths: kept.slice(0, reportedPathsMax), count: kept.length } as const
-        if (kept.length > 0) void this.#parts.reportFiles?.(task.id, report)
+        const report = { type: 'kept', source, paths: retained.slice(0, reportedPathsMax), count: retained.length } as const
+        if (retained.length > 0) void this.#parts.reportFiles?.(task.id, report)
       } finally {
         await file[Symbol.asyncDispose]()
       }

@@ -65,15 +65,15 @@ export class RemoteIndex {
   enter(entry: Entry, signature?: string): readonly Change[] {
     const was = this.#known.get(entry.path)
     // An archive may name a file twice, and the first may have got hard links.
-    const isKept = was?.entry.type === entry.type && (was.pass < this.#pass || entry.type === 'directory')
-    const known = { entry, digests: isKept ? was.digests : new Map<number, string>(), pass: this.#pass, signature }
-    if (isKept && was.entry.sizeBytes > entry.sizeBytes)
+    const isRetained = was?.entry.type === entry.type && (was.pass < this.#pass || entry.type === 'directory')
+    const known = { entry, digests: isRetained ? was.digests : new Map<number, string>(), pass: this.#pass, signature }
+    if (isRetained && was.entry.sizeBytes > entry.sizeBytes)
       for (const index of known.digests.keys()) if (index * mirrorBlockBytes >= entry.sizeBytes) known.digests.delete(index)
     this.#known.set(entry.path, known)
     // The receiver's own work changes the times of directories, and may break hard links.
-    const isAnnounced = !isKept || !isSame(was.entry, entry) || entry.type === 'directory' || entry.type === 'hard-link'
-    this.#file = { known, hadBytes: isKept ? was.entry.sizeBytes : 0, isAnnounced }
-    return isAnnounced ? [{ type: 'entry', entry, isNew: !isKept }] : []
+    const isAnnounced = !isRetained || !isSame(was.entry, entry) || entry.type === 'directory' || entry.type === 'hard-link'
+    this.#file = { known, hadBytes: isRetained ? was.entry.sizeBytes : 0, isAnnounced }
+    return isAnnounced ? [{ type: 'entry', entry, isNew: !isRetained }] : []
   }
 
   /** @param bytes A whole block, or the end of the file. */

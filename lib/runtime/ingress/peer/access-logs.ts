@@ -26,10 +26,10 @@ export class AccessLogs {
   }
 
   /** Deletes the logs of all other services. Never rejects. */
-  async keepOnly(isKept: (service: string) => boolean): Promise<void> {
+  async keepOnly(isRetained: (service: string) => boolean): Promise<void> {
     const stored = this.#dir === undefined ? [] : await readdir(this.#dir).catch(() => [])
     for (const service of new Set([...this.#logs.keys(), ...stored])) {
-      if (isKept(service)) continue
+      if (isRetained(service)) continue
       const log = this.#logs.get(service)
       this.#logs.delete(service)
       try {

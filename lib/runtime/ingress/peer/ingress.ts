@@ -89,7 +89,7 @@ export class Ingress implements TaskTraffic {
   readonly #started = new Set<StartedProxy>()
   #proxy: StartedProxy | undefined
   /** Set if this peer's proxies outlive it. */
-  #kept: { readonly dir: string; readonly build: string } | undefined
+  #persistence: { readonly dir: string; readonly build: string } | undefined
   #metrics: ProxyMetrics = {}
   #closedPorts: readonly ClosedPort[] | undefined
   /** Cached until the membership changes. */
@@ -130,7 +130,7 @@ export class Ingress implements TaskTraffic {
   async start(): Promise<void> {
     const { dir, identity, membership, options } = this.#deps
     const build = options.keepTasks ? buildOf(identity) : undefined
-    if (dir !== undefined && build !== undefined) this.#kept = { dir, build }
+    if (dir !== undefined && build !== undefined) this.#persistence = { dir, build }
     const sockets = dir === undefined ? undefined : SocketDir.open(dir)
     try {
       if (sockets !== undefined) await this.#adopt(sockets)
@@ -273,10 +273,10 @@ export class Ingress implements TaskTraffic {
   /** Lets the proxy outlive a peer without `keepTasks` that must leave its containers. Call this before `announceStop`. */
   async keepProxy(): Promise<void> {
     const [{ dir, identity }, proxy] = [this.#deps, this.#proxy]
-    if (this.#kept !== undefined || dir === undefined || proxy === undefined) return
+    if (this.#persistence !== undefined || dir === undefined || proxy === undefined) return
     const build = buildOf(identity)
     if (build === undefined || !(await this.#atMost(checkMs, proxy.call('countContainers')))) return
-    this.#kept = { dir, build }
+    this.#persistence = { dir, build }
     await this.#outlive(proxy)
   }
 
@@ -307,7 +307,7 @@ export class Ingress implements TaskTraffic {
   }
 
   get #isKeeping(): boolean {
-    return this.#kept !== undefined && this.#deps.keepsContainers()
+    return this.#persistence !== undefined && this.#deps.keepsContainers()
   }
 
   async #adopt(sockets: SocketDir): Promise<void> {
@@ -343,7 +343,7 @@ export class Ingress implements TaskTraffic {
       this.names.adopt(state)
     }
     if (current === undefined) return
-    if (current.greeting.build !== this.#kept?.build && (await this.#replace(current, sockets))) return
+    if (current.greeting.build !== this.#persistence?.build && (await this.#replace(current, sockets))) return
     this.#proxy = current
     this.#sendState()
   }
@@ -395,18 +395,18 @@ export class Ingress implements TaskTraffic {
 
   #spawn(): StartedProxy {
     const peer = this.#peerCalls(() => proxy === this.#proxy)
-    const proxy: StartedProxy = startProxy(this.#deps.identity, peer, { isKept: this.#kept !== undefined })
+    const proxy: StartedProxy = startProxy(this.#deps.identity, peer, { isKept: this.#persistence !== undefined })
     this.#watch(proxy, { isStarting: true })
     return proxy
   }
 
   /** Call once the proxy has the whole state. Until then the next peer must not find it. */
   async #outlive(proxy: StartedProxy): Promise<void> {
-    if (this.#kept === undefined) return
-    const kept = proxy.call('outlive', this.#kept.dir, this.#kept.build)
+    if (this.#persistence === undefined) return
+    const outliving = proxy.call('outlive', this.#persistence.dir, this.#persistence.build)
     const why = await this.#atMost(
       checkMs,
-      kept.then(() => undefined, messageOf),
+      outliving.then(() => undefined, messageOf),
     )
     // The peer may have ended the proxy as unused meanwhile, which is no failure.
     if (why !== undefined && proxy === this.#proxy)

@@ -2,7 +2,7 @@
 import { type UntrustedProxy, untrustedProxiesMax } from '../../../model/traffic/untrusted-proxy.js'
 
 /** Covers a night without visitors. Trusting a proxy restarts the peer, which forgets them at once. */
-const keptMs = 86_400_000
+const retentionMs = 86_400_000
 
 export class UntrustedProxies {
   /** By service, the latest last. */
@@ -15,6 +15,6 @@ export class UntrustedProxies {
   }
 
   read(nowMs: number): readonly UntrustedProxy[] {
-    return [...this.#seen].flatMap(([service, { address, atMs }]) => (nowMs - atMs < keptMs ? { service, address } : []))
+    return [...this.#seen].flatMap(([service, { address, atMs }]) => (nowMs - atMs < retentionMs ? { service, address } : []))
   }
 }

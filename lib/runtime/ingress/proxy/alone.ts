@@ -1,5 +1,5 @@
 /** What a kept proxy does without its peer. Pure. */
-import { keptWaitMs } from '../../../model/tasks/outliving.js'
+import { peerRestartWaitMs } from '../../../model/tasks/outliving.js'
 
 export interface Alone {
   /** The node's containers that still run. */
@@ -13,7 +13,7 @@ export interface Alone {
 
 /** A node that only passes clients on has no container to end with. It serves for as long as the cluster waits for a peer. */
 export function staysAlone({ containers, hadContainers, servesOtherNodes, aloneMs }: Alone): boolean {
-  return containers > 0 || (!hadContainers && servesOtherNodes && aloneMs < keptWaitMs)
+  return containers > 0 || (!hadContainers && servesOtherNodes && aloneMs < peerRestartWaitMs)
 }
 
 /** A peer's restart is shorter, and its clients are better held than refused. */

@@ -43,7 +43,7 @@ export class Lifetime {
   readonly #proxy: NodeProxy
   readonly #startedAt = process.hrtime.bigint()
   #peer: Call<PeerCalls> | undefined
-  #kept: { readonly server: Server; readonly path: string; readonly build: string } | undefined
+  #persistence: { readonly server: Server; readonly path: string; readonly build: string } | undefined
   #alone: { readonly sinceMs: number; readonly hadContainers: boolean } | undefined
   #outliving: Promise<void> | undefined
   #isEnding = false
@@ -67,7 +67,13 @@ export class Lifetime {
       outlive: (peerDir, build) => (this.#outliving ??= this.#outlive(peerDir, build)),
       greet: () => {
         const { cluster, node } = this.#identity
-        return { cluster, node, build: this.#kept?.build ?? '', startedAt: this.#startedAt, isRetired: this.#proxy.isRetired() }
+        return {
+          cluster,
+          node,
+          build: this.#persistence?.build ?? '',
+          startedAt: this.#startedAt,
+          isRetired: this.#proxy.isRetired(),
+        }
       },
       attach: () => {
         if (this.#isEnding) throw new Error('the proxy is exiting')
@@ -75,13 +81,13 @@ export class Lifetime {
         this.#alone = undefined
         this.#proxy.peerReturned()
       },
-      wouldStay: () => this.#kept !== undefined && this.#stays(),
+      wouldStay: () => this.#persistence !== undefined && this.#stays(),
       end: () => void this.#end(),
     }
     const peer: Call<PeerCalls> = openChannel(port, (method) => (Object.hasOwn(own, method) ? own : this.#proxy))
     port.on('disconnect', () => {
       if (this.#peer !== peer) return
-      if (this.#kept === undefined) process.exit()
+      if (this.#persistence === undefined) process.exit()
       this.#peer = undefined
       this.#alone = { sinceMs: performance.now(), hadContainers: this.#proxy.countContainers() > 0 }
       this.#check()
@@ -94,7 +100,7 @@ export class Lifetime {
     const path = dir.socketOf(process.pid)
     const server = await dir.listen(path)
     server.on('error', ignore).on('connection', (socket) => this.#serve(new SocketPort(Carrier.over(socket))))
-    this.#kept = { server, path, build }
+    this.#persistence = { server, path, build }
     this.#proxy.prepareToOutlive()
     setInterval(() => this.#check(), checkIntervalMs)
     // A kept proxy has no standard error, because it would hold open the pipe of a peer that has ended.
@@ -112,7 +118,7 @@ export class Lifetime {
     this.#proxy.forgetEnded()
     this.#proxy.closeDeadPorts(performance.now() - this.#alone.sinceMs)
     // Without its socket no peer can ever reach this proxy again, and its ports would block the next cluster.
-    if (!this.#stays() || !existsSync(this.#kept?.path ?? '')) void this.#end()
+    if (!this.#stays() || !existsSync(this.#persistence?.path ?? '')) void this.#end()
   }
 
   #stays(): boolean {
@@ -137,7 +143,7 @@ export class Lifetime {
   }
 
   #exit(code: number): void {
-    this.#kept?.server.close()
+    this.#persistence?.server.close()
     process.exit(code)
   }
 }

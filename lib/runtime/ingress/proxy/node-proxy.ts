@@ -102,7 +102,7 @@ export class NodeProxy {
   #otherNodes: OtherNodes | undefined
   #reported: unknown
   #isTrusted = addressMatcher([])
-  #isKept = false
+  #isPersistent = false
   /** `retired`: another proxy listens. `closed`: the last datagrams are answered too. `finished`: the proxy is about to end. */
   #phase: 'serving' | 'retired' | 'closed' | 'finished' = 'serving'
 
@@ -250,7 +250,7 @@ export class NodeProxy {
 
   /** From now on the proxy provides in advance for what it cannot get without its peer. */
   prepareToOutlive(): void {
-    this.#isKept = true
+    this.#isPersistent = true
     loadParser()
     this.#refresh()
   }
@@ -384,7 +384,7 @@ export class NodeProxy {
 
   #refresh(): void {
     this.#tunnels.keep(this.#wantedTunnels())
-    if (this.#isKept && this.#context.catalog.services().some(({ users }) => users !== undefined)) passwordChecks.keep()
+    if (this.#isPersistent && this.#context.catalog.services().some(({ users }) => users !== undefined)) passwordChecks.keep()
     for (const part of this.#parts) part.refresh()
   }
 
@@ -394,7 +394,7 @@ export class NodeProxy {
     if (this.#otherNodes === undefined || this.#phase !== 'serving') return new Map()
     const { mustDial, addresses } = this.#otherNodes
     if (local.all.size > 0 && mustDial.size > 0) return mustDial
-    if (this.#isKept && addresses.size <= meshNodesMax && catalog.services().length > 0) return addresses
+    if (this.#isPersistent && addresses.size <= meshNodesMax && catalog.services().length > 0) return addresses
     return new Map(
       this.#tunnels.nodes().flatMap((node) => {
         const address = this.#tunnels.hasDetour(node) ? addresses.get(node) : undefined

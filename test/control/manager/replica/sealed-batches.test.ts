@@ -18,14 +18,14 @@ t.test('each entry opens to its own command, wherever new leaders cut the batche
   const property = fc.property(batches, (all) => {
     const [leader, follower] = [new LogSealing(sealing), new LogSealing(sealing)]
     let index = 0
-    return all.every(([commands, kept], term) => {
+    return all.every(([commands, retained], term) => {
       const isFree = !follower.isMidBatch(++index) // a leader's first entry is empty
       const opens = (entry: Uint8Array, at: number): boolean => {
         index++
         const isSame = [leader, follower].every((log) => Buffer.compare(log.open(entry, index, term), commands[at]!) === 0)
         return isSame && follower.isMidBatch(index) === at < commands.length - 1
       }
-      return isFree && leader.sealBatch(commands).slice(0, kept).every(opens)
+      return isFree && leader.sealBatch(commands).slice(0, retained).every(opens)
     })
   })
   t.doesNotThrow(() => fc.assert(property, { seed: 1 }))

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { ProblemContext } from '../../../../lib/control/manager/problem-context.js'
 import { countOp } from '../../../../lib/control/orchestrator/index.js'
-import { keptRows } from '../../../../lib/features/backup/kept-rows.js'
+import { rowsToBackUp } from '../../../../lib/features/backup/backup-rows.js'
 import { findQueues } from '../../../../lib/features/queues/leader/problems.js'
 import { keyIn } from '../../../../lib/model/apps/lease.js'
 import type { NewJob } from '../../../../lib/model/apps/queue.js'
@@ -109,7 +109,7 @@ t.test('in a backup an active job waits again', async (t) => {
   const { cluster, add, take } = open()
   add(2)
   take(1)
-  const jobs = [...keptRows(cluster.tables.rows(), ({ sealed }) => sealed)].flatMap((row) =>
+  const jobs = [...rowsToBackUp(cluster.tables.rows(), ({ sealed }) => sealed)].flatMap((row) =>
     row.kind === 'queueJob' ? [row.record] : [],
   )
   t.same(

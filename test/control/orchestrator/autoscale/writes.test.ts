@@ -2,7 +2,7 @@
 import t from 'tap'
 import { decode, encode } from '../../../../lib/base/wire/codec.js'
 import { countOp, dryRun, gateOf, requestedRollback } from '../../../../lib/control/orchestrator/index.js'
-import { keptRows } from '../../../../lib/features/backup/kept-rows.js'
+import { rowsToBackUp } from '../../../../lib/features/backup/backup-rows.js'
 import { deployPlan, loadStack } from '../../../../lib/features/stacks/compose/index.js'
 import { newServiceSpec } from '../../../../lib/model/spec/new-spec.js'
 import { scaledMode } from '../../../../lib/model/spec/resolve-mode.js'
@@ -135,7 +135,7 @@ t.test('a sleeping service keeps the capacity for its replica in the quota', asy
 })
 
 t.test('a backup keeps the count', async (t) => {
-  const rows = [...keptRows(grownTo(6).tables.rows(), ({ sealed }) => sealed)].map((row) =>
+  const rows = [...rowsToBackUp(grownTo(6).tables.rows(), ({ sealed }) => sealed)].map((row) =>
     unpackRow(decode(encode(packRow(row)), 1_000_000), 'row'),
   )
   t.match(rows.find(({ kind }) => kind === 'service')?.record, { autoscaled: { replicas: 6 } })

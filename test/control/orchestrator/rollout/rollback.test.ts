@@ -1,7 +1,7 @@
 import t from 'tap'
 import { decode, encode } from '../../../../lib/base/wire/codec.js'
 import { requestedRollback } from '../../../../lib/control/orchestrator/index.js'
-import { keptRows } from '../../../../lib/features/backup/kept-rows.js'
+import { rowsToBackUp } from '../../../../lib/features/backup/backup-rows.js'
 import type { Task } from '../../../../lib/model/tasks/task.js'
 import { brokenInvariants, findTask } from '../../../../lib/protocol/store/index.js'
 import { packRow, unpackRow } from '../../../../lib/protocol/store/row-codec.js'
@@ -69,7 +69,7 @@ t.test('rollouts, kept versions and drains survive snapshots, and kept versions 
     rows,
   )
   t.strictSame(
-    [...keptRows(rows, () => new Uint8Array())].filter(({ kind }) => kind === 'spec'),
+    [...rowsToBackUp(rows, () => new Uint8Array())].filter(({ kind }) => kind === 'spec'),
     specRows(sim),
   )
 })

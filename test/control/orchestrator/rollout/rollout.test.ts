@@ -296,12 +296,12 @@ t.test('a container that outlives its peer stays during the first trial, and dur
     const sim = new RolloutSimulation({ replicas: 2, task: { image: 'web' } }, { level: 5, drivers: ['docker'] })
       .deploy('hangs')
       .run(1_000)
-    const [{ id }, [kept]] = [sim.named('n2'), sim.running(sim.id)]
+    const [{ id }, [retained]] = [sim.named('n2'), sim.running(sim.id)]
     if (isPaused) sim.steer('pause')
     sim.apply({ op: 'node.status', id, state: 'down', message: 'stopped; its containers keep running' })
     sim.run(2_000).apply({ op: 'node.status', id, state: 'ready', message: '' })
-    t.equal(kept?.node, id)
-    t.strictSame(sim.run(2_000).running(sim.id), [kept])
+    t.equal(retained?.node, id)
+    t.strictSame(sim.run(2_000).running(sim.id), [retained])
   }
 })
 

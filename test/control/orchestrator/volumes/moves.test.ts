@@ -95,9 +95,9 @@ function play(seed: number): readonly string[] {
     attempt({ op: 'transfer.begin', id: `m${serial++}`, kind: 'move', names, parts, from: refOf(from), to: refOf(to) })
   }
   const plan = (): void => {
-    const kept = [...tables.spares()].filter(({ kind, isDropped }) => kind === 'source' && !isDropped)
+    const retained = [...tables.spares()].filter(({ kind, isDropped }) => kind === 'source' && !isDropped)
     attempt(...runPlanner(planTransfers, tables, cluster.nowMs).ops)
-    for (const { id, sources } of kept)
+    for (const { id, sources } of retained)
       if (tables.spare(id)?.isDropped)
         assert(!sources.every((source) => unproven.has(source)), 'the source went before a task ran')
   }

@@ -9,7 +9,7 @@ import type { TransferDeps } from '../../../../lib/features/volumes/transfers/be
 import { routeOf } from '../../../../lib/features/volumes/transfers/locations.js'
 import { restorePlan } from '../../../../lib/features/volumes/transfers/restore-plan.js'
 import { lackWithoutUndo, safeguarded } from '../../../../lib/features/volumes/transfers/safeguards.js'
-import { undoKeptMs, warnedMs } from '../../../../lib/model/data/restore.js'
+import { undoRetentionMs, warnedMs } from '../../../../lib/model/data/restore.js'
 import { isActive, type Spare, type Transfer } from '../../../../lib/model/data/transfer.js'
 import { undoCopyOf } from '../../../../lib/protocol/store/resources/transfer/legs.js'
 import { copiesOf, sparesIn } from '../../../../lib/protocol/store/resources/transfer/queries.js'
@@ -107,7 +107,7 @@ t.test('a restore changes the named volume, and keeps its data for a day outside
     ['c', 'c'],
   )
   t.same([tables.spare('r-new')?.isDropped, tables.spare('r-undo')?.isDropped], [true, undefined])
-  cluster.nowMs += undoKeptMs
+  cluster.nowMs += undoRetentionMs
   settle()
   t.ok(tables.spare('r-undo')?.isDropped)
 })
@@ -143,8 +143,11 @@ for (const moment of ['preparing fetch', 'copying fetch', 'copying save', 'stopp
       cancel()
       playTo('the end')
       settle()
-      const kept = [...tables.spares()].flatMap(({ id, isDropped }) => (isDropped ? [] : id))
-      t.same([now().phase, data.get('aa'), tables.volume('aa')?.awaits, runs(), kept], [phase, 'old aa', undefined, true, ['c']])
+      const retained = [...tables.spares()].flatMap(({ id, isDropped }) => (isDropped ? [] : id))
+      t.same(
+        [now().phase, data.get('aa'), tables.volume('aa')?.awaits, runs(), retained],
+        [phase, 'old aa', undefined, true, ['c']],
+      )
     }
   })
 }
@@ -157,7 +160,7 @@ t.test('a revert that is held up can be given up, and its undo copy then does no
   fail(true)
   t.match(now(), { phase: 'syncing', leg: 'revert' })
   cancel()
-  cluster.nowMs += 2 * undoKeptMs
+  cluster.nowMs += 2 * undoRetentionMs
   settle()
   t.same(
     [tables.volume('aa')?.awaits, tables.spare('r-undo')?.isUndo, tables.spare('r-undo')?.isDropped],

@@ -28,7 +28,7 @@ function runsOf(sketches: readonly Sketch[]): readonly ListedRun[] {
   )
 }
 
-function keptOf(sketches: readonly Sketch[], keep: Partial<Policy['keep']> = {}, timezone = 'UTC'): readonly number[] {
+function retainedRuns(sketches: readonly Sketch[], keep: Partial<Policy['keep']> = {}, timezone = 'UTC'): readonly number[] {
   const runs = runsOf(sketches)
   const expired = expiredRuns(runs, { cluster, wallMs, timezone, keep: { last: 1, daily: 0, weekly: 0, ...keep } })
   return runs.filter((run) => !expired.includes(run)).map(({ name }) => Number(name.slice(-6)))
@@ -36,32 +36,32 @@ function keptOf(sketches: readonly Sketch[], keep: Partial<Policy['keep']> = {},
 
 t.test('each rule keeps its runs', async (t) => {
   const twiceADay = Array.from({ length: 60 }, (_, at): Sketch => [at * 12 * hour])
-  t.same(keptOf(twiceADay, { last: 3 }), [0, 1, 2])
-  t.same(keptOf(twiceADay, { daily: 3 }), [0, 2, 4])
-  t.same(keptOf(twiceADay, { daily: 3 }, 'America/New_York'), [0, 1, 3], 'days are local')
-  t.same(keptOf(twiceADay, { weekly: 3 }), [0, 6, 20], 'a week ends on Sunday')
-  t.same(keptOf([[300 * day], [400 * day], [500 * day]], { daily: 2 }), [0, 1], 'days without a run do not count')
-  t.same(keptOf([[-400 * day], [0], [day]]), [0, 1], 'a run from the future takes no place')
-  t.same(keptOf([[0, 'damaged'], [day], [2 * day, 'damaged'], [3 * day]]), [0, 1])
-  t.same(keptOf([[0, 'incomplete'], [hour, 'incomplete'], [day], [2 * day, 'incomplete']]), [0, 2])
+  t.same(retainedRuns(twiceADay, { last: 3 }), [0, 1, 2])
+  t.same(retainedRuns(twiceADay, { daily: 3 }), [0, 2, 4])
+  t.same(retainedRuns(twiceADay, { daily: 3 }, 'America/New_York'), [0, 1, 3], 'days are local')
+  t.same(retainedRuns(twiceADay, { weekly: 3 }), [0, 6, 20], 'a week ends on Sunday')
+  t.same(retainedRuns([[300 * day], [400 * day], [500 * day]], { daily: 2 }), [0, 1], 'days without a run do not count')
+  t.same(retainedRuns([[-400 * day], [0], [day]]), [0, 1], 'a run from the future takes no place')
+  t.same(retainedRuns([[0, 'damaged'], [day], [2 * day, 'damaged'], [3 * day]]), [0, 1])
+  t.same(retainedRuns([[0, 'incomplete'], [hour, 'incomplete'], [day], [2 * day, 'incomplete']]), [0, 2])
 })
 
 t.test("one night's repeats do not push out the incomplete runs of the days before", async (t) => {
   const incomplete = [0, 25 * minute, 30 * minute, 31 * minute, day, 2 * day].map((ageMs): Sketch => [ageMs, 'incomplete'])
-  t.same(keptOf([...incomplete, [30 * day]], { last: 3, daily: 2 }), [0, 1, 2, 4, 6])
+  t.same(retainedRuns([...incomplete, [30 * day]], { last: 3, daily: 2 }), [0, 1, 2, 4, 6])
 })
 
 t.test('a run without a manifest goes only after an hour of silence', async (t) => {
-  t.same(keptOf([[0], [9 * hour, 'unfinished', cluster, 5 * minute], [2 * hour, 'unfinished']]), [0, 1])
+  t.same(retainedRuns([[0], [9 * hour, 'unfinished', cluster, 5 * minute], [2 * hour, 'unfinished']]), [0, 1])
   t.same(
-    keptOf([
+    retainedRuns([
       [0, 'complete', cluster, 3 * hour],
       [minute, 'unfinished', cluster, 3 * hour],
     ]),
     [0, 1],
     'the target’s clock lags',
   )
-  t.same(keptOf([[2 * day, 'unfinished']]), [], 'nothing newer could be written')
+  t.same(retainedRuns([[2 * day, 'unfinished']]), [], 'nothing newer could be written')
 })
 
 const states = fc.constantFrom(...(Object.keys(objectsOf) as ListedRun['state'][]))
@@ -80,14 +80,14 @@ t.test('retention keeps its promises for any runs', async (t) => {
     const [runs, policy] = [runsOf(input), { cluster, wallMs, timezone: 'UTC', keep }]
     const isGood = (run: ListedRun) => run.cluster === cluster && run.state === 'complete'
     const [expired, good] = [expiredRuns(runs, policy), runs.filter(isGood)]
-    const kept = runs.filter((run) => !expired.includes(run))
+    const retained = runs.filter((run) => !expired.includes(run))
     const promises = {
       'only its own': expired.every((run) => run.cluster === cluster),
-      'the last stay': good.slice(0, keep.last).every((run) => kept.includes(run)),
+      'the last stay': good.slice(0, keep.last).every((run) => retained.includes(run)),
       'no other run pushes out a complete one':
         String(expired.filter(isGood).map(({ name }) => name)) === String(expiredRuns(good, policy).map(({ name }) => name)),
-      'no more than the rules allow': kept.filter(isGood).length <= keep.last + keep.daily + keep.weekly,
-      'time pushes out nothing': !expiredRuns(kept, { ...policy, wallMs: wallMs + 999 * day }).some(isGood),
+      'no more than the rules allow': retained.filter(isGood).length <= keep.last + keep.daily + keep.weekly,
+      'time pushes out nothing': !expiredRuns(retained, { ...policy, wallMs: wallMs + 999 * day }).some(isGood),
     }
     const broken = Object.entries(promises).filter(([, holds]) => !holds)
     if (broken.length > 0) throw new Error(broken.join())

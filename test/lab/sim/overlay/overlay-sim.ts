@@ -62,7 +62,7 @@ interface SimMember {
   isDeafToDatagrams: boolean
   /** The member is behind a firewall that refuses inbound connections. */
   isHidden: boolean
-  kept: Roster | undefined
+  savedRoster: Roster | undefined
   sentPackets: number
   sentBytes: number
 }
@@ -225,7 +225,7 @@ export class OverlaySim {
     member.epoch++
     member.pausedUntil = 0
     member.inbox.length = 0
-    member.core = this.#newCore(member, member.kept ?? Roster.empty)
+    member.core = this.#newCore(member, member.savedRoster ?? Roster.empty)
     member.wakeAt = Number.POSITIVE_INFINITY
     this.#carry(member, member.core.start(this.nowMs))
   }
@@ -289,7 +289,7 @@ export class OverlaySim {
       hasLocalFault: false,
       isDeafToDatagrams: false,
       isHidden: false,
-      kept: undefined,
+      savedRoster: undefined,
       sentPackets: 0,
       sentBytes: 0,
     }
@@ -357,7 +357,7 @@ export class OverlaySim {
   }
 
   #stop(member: SimMember, phase: 'down' | 'gone'): void {
-    member.kept = this.#rosterOf(member.core)
+    member.savedRoster = this.#rosterOf(member.core)
     member.phase = phase
     member.inbox.length = 0
   }
@@ -504,9 +504,9 @@ export class OverlaySim {
   /** The roster that the member would load from disk on restart. */
   #rosterOf(core: SwimCore): Roster {
     const known = `${core.digest}/${core.knownCount}`
-    const kept = this.#rosters.get(known) ?? rosterOf(core.snapshot())
-    this.#rosters.set(known, kept)
-    return kept
+    const saved = this.#rosters.get(known) ?? rosterOf(core.snapshot())
+    this.#rosters.set(known, saved)
+    return saved
   }
 }
 

@@ -30,9 +30,9 @@ class Receiving {
     return this.#settle(this.receiver.wrote(bytes.length))
   }
 
-  restart(keptBytes: number): void {
+  restart(retainedBytes: number): void {
     this.receiver.end()
-    if (!this.isStored) this.file.length = Math.min(this.file.length, keptBytes)
+    if (!this.isStored) this.file.length = Math.min(this.file.length, retainedBytes)
   }
 
   #settle(next: 'whole' | PieceResponse): PieceResponse {

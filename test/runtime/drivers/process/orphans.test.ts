@@ -146,15 +146,15 @@ t.test(
 t.test('a group that was forgotten is not killed', async (t) => {
   const guardian = new Guardian('mark-of-forgetting')
   guardian.ensure()
-  const kept = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' })
+  const retained = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' })
   const killed = [1, 2].map(() => spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' }))
-  t.teardown(() => kept.kill('SIGKILL'))
+  t.teardown(() => retained.kill('SIGKILL'))
   const ends = killed.map((child) => once(child, 'exit'))
-  for (const child of [killed[0], kept, killed[1]]) guardian.watch(child?.pid ?? 0)
-  guardian.forget(kept.pid ?? 0)
+  for (const child of [killed[0], retained, killed[1]]) guardian.watch(child?.pid ?? 0)
+  guardian.forget(retained.pid ?? 0)
   await guardian.close()
   await Promise.all(ends)
-  t.ok(isRunning(kept.pid ?? 0))
+  t.ok(isRunning(retained.pid ?? 0))
 })
 
 t.test('the replacement of a killed guardian receives all groups, marked or not', async (t) => {

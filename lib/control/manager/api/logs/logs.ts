@@ -14,20 +14,20 @@ import type { ControlDeps } from '../deps.js'
 import type { StreamContext } from '../handlers.js'
 import { presentMode } from '../present/present-mode.js'
 import { accessLogs } from './access-logs.js'
-import { keptLogs, type LogScope, rejectConflicts } from './kept-logs.js'
 import { mergeLogs } from './merge-logs.js'
+import { type LogScope, rejectConflicts, retainedLogs } from './retained-logs.js'
 
 export async function* logs(deps: ControlDeps, asked: Params<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
   // Only the leader may set `kept`: it makes a node take an id for that of a service.
   const { kept: _, ...request } = asked
   const { signal } = context
   const { store, clock, agentLogs: open } = deps
-  const isKept = levelOf(store.view().cluster) >= 5
+  const isRetained = levelOf(store.view().cluster) >= 5
   if (request.head !== undefined && levelOf(store.view().cluster) < 6) {
     const message = 'reading logs forward (head) needs feature level 6; see skein level show'
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
-  if (!isKept && (request.access || isSearch(request))) {
+  if (!isRetained && (request.access || isSearch(request))) {
     const message = `${request.access ? 'access logs need' : 'a search of logs (grep, until) needs'} feature level 5; see skein level show`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
@@ -41,19 +41,19 @@ export async function* logs(deps: ControlDeps, asked: Params<'logs'>, context: S
     scope = scopeOf(deps, request, context)
   } catch (error) {
     const gone =
-      isKept && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')
+      isRetained && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')
         ? (preDeployScopeOf(deps, request, context) ?? goneScopeOf(deps, request.task, context))
         : undefined
     if (gone === undefined) throw error
     let isKnown = isSearch(request) || request.service !== undefined
-    for await (const line of keptLogs(deps, gone, { ...request, follow: false }, signal)) {
+    for await (const line of retainedLogs(deps, gone, { ...request, follow: false }, signal)) {
       isKnown ||= line.notice === undefined || request.sinceMs !== undefined || request.streams !== undefined
       yield line
     }
     if (isKnown) return
     throw error
   }
-  if (isKept && !request.untilJobEnds) return yield* keptLogs(deps, scope, request, signal)
+  if (isRetained && !request.untilJobEnds) return yield* retainedLogs(deps, scope, request, signal)
   const isComplete = (): boolean => {
     const job = within(store.view(), context).service(request.service ?? '')
     return job === undefined || presentMode(store.view(), job).job?.state !== 'running'

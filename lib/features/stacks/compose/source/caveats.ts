@@ -37,8 +37,9 @@ export function withHostCaveats(merged: Source, base: Source): Source {
   const caveat = 'skein keeps only the later address of this host, and Compose also keeps the earlier one'
   return mapEntries(merged, ({ key, value }) => {
     const before = earlier.get(key)
-    const kept = itemsOf(value).map(scalarText)
-    const isLost = (address: Source) => address.kind === 'scalar' && (address.caveat === caveat || !kept.includes(address.text))
+    const retained = itemsOf(value).map(scalarText)
+    const isLost = (address: Source) =>
+      address.kind === 'scalar' && (address.caveat === caveat || !retained.includes(address.text))
     if (before === undefined || !itemsOf(before).some(isLost)) return value
     const marked = (address: Source): Source => (address.kind === 'scalar' ? { ...address, caveat } : address)
     return value.kind === 'list' ? { ...value, items: value.items.map(marked) } : marked(value)
@@ -66,11 +67,15 @@ export function withRepeatCaveats(merged: SourceMap, base: SourceMap, over: Sour
 
 /** The same holds for mounts and devices. */
 export function withRepeatedItems(merged: SourceList, base: SourceList): SourceList {
-  const [earlier, kept] = [new Set(base.replaced?.map(scalarText)), new Set(merged.items.map(scalarText))]
+  const [earlier, retained] = [new Set(base.replaced?.map(scalarText)), new Set(merged.items.map(scalarText))]
   const items = merged.items.map((item) =>
     item.kind === 'scalar' && earlier.has(item.text) ? { ...item, isRepeated: true } : item,
   )
-  return { ...merged, items, replaced: [...(base.replaced ?? []), ...base.items.filter((item) => !kept.has(scalarText(item)))] }
+  return {
+    ...merged,
+    items,
+    replaced: [...(base.replaced ?? []), ...base.items.filter((item) => !retained.has(scalarText(item)))],
+  }
 }
 
 /** Warns of the caveats in a service or another definition. */

@@ -58,8 +58,8 @@ export function withoutResets(root: SourceMap, { endsFile = false } = {}): Sourc
   const visit = (source: SourceMap): SourceMap => {
     const before = done.get(source)
     if (before !== undefined) return before
-    const kept = source.entries.filter(({ merge }) => merge !== 'reset')
-    const entries = kept.map(({ key, line, value }) => ({
+    const remaining = source.entries.filter(({ merge }) => merge !== 'reset')
+    const entries = remaining.map(({ key, line, value }) => ({
       key,
       line,
       value: value.kind === 'map' ? visit(value) : settled(value),
@@ -124,8 +124,8 @@ function mergeAsSwarm(key: string, base: Source, over: Source): Source {
     if (first !== undefined && second !== undefined) return mergeMaps(first, second, mergeAsSwarm)
   }
   const names = new Set(over.items.flatMap((item) => namesOf(key, item)))
-  const kept = base.items.filter((item) => !namesOf(key, item).some((name) => names.has(name)))
-  return { ...base, items: [...kept, ...over.items] }
+  const remaining = base.items.filter((item) => !namesOf(key, item).some((name) => names.has(name)))
+  return { ...base, items: [...remaining, ...over.items] }
 }
 
 /** @see Compose specification, "Merge and override" */

@@ -137,10 +137,10 @@ async function show(session: Session): Promise<ExitCode> {
   if (status.stale) session.output.printStale()
   else if (status.schedule?.url !== undefined) session.output.print(planLines(await backups.plan(session.call)))
   const { url, cron, timezone, keep, prune, failure, verifiedAt } = status.schedule ?? {}
-  const kept = prune === false ? 'every backup' : keep && `${keep.last} last, ${keep.daily} daily, ${keep.weekly} weekly`
+  const retentionText = prune === false ? 'every backup' : keep && `${keep.last} last, ${keep.daily} daily, ${keep.weekly} weekly`
   const rows = [
     url && `target   ${url}`,
-    kept && `runs     at ${cron} (${timezone}); keeps ${kept}`,
+    retentionText && `runs     at ${cron} (${timezone}); keeps ${retentionText}`,
     ...backupLines(status, session.deps.clock.wallMs()),
     verifiedAt && `verified ${verifiedAt.toISOString()}`,
     failure && `failure  ${failure}`,

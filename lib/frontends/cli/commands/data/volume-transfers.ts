@@ -141,14 +141,16 @@ async function follow(
   if (kind === 'copy' && !session.output.options.quiet) printRetention(session, transfer)
   if (kind !== 'copy' && phase === 'done') {
     const { items } = await volumes.copies(session.call)
-    const kept = items.filter((each) => each.kind === 'replaced' && each.volumes.some((name) => transfer.volumes.includes(name)))
-    printRetainedCopies(session, kept)
+    const retained = items.filter(
+      (each) => each.kind === 'replaced' && each.volumes.some((name) => transfer.volumes.includes(name)),
+    )
+    printRetainedCopies(session, retained)
     // A volume's source is deleted, so a restored cluster would wait for it. An old directory would be used.
     if (kind === 'move' && transfer.volumes.some((name) => name.startsWith('/')))
       session.output.print(
         `if you use skein backup FILE, repeat it: an earlier file restores the outdated directory on ${transfer.from}`,
       )
-    const left = kind === 'restore' ? kept.find((each) => each.id === id) : undefined
+    const left = kind === 'restore' ? retained.find((each) => each.id === id) : undefined
     const binds = left?.volumes.map((name) => `\`${bindCommand(name, left.nodeName)}\``)
     if (binds !== undefined) session.output.print(`to undo this, stop its services and run ${binds.join(' and ')}`)
   }

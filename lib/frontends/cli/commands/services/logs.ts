@@ -53,9 +53,9 @@ export function addLogOptions(command: Command): Command {
 /** Connects. A peer that is stopped, still starts or does not listen gives no lines, so the error then leads to its files. */
 export async function clusterForLogs(session: Session): Promise<Cluster> {
   return await session.cluster().catch((error: unknown) => {
-    const kept = join(dataDir(session.deps, session.options), 'tasks', 'logs')
-    if (!(error instanceof SkeinError) || session.signal.aborted || !existsSync(kept)) throw error
-    const message = `${error.message}; this node's own lines are text files in ${kept}, which \`grep -r\` can search`
+    const logsDir = join(dataDir(session.deps, session.options), 'tasks', 'logs')
+    if (!(error instanceof SkeinError) || session.signal.aborted || !existsSync(logsDir)) throw error
+    const message = `${error.message}; this node's own lines are text files in ${logsDir}, which \`grep -r\` can search`
     throw new SkeinError(error.code, message, error.detail, { cause: error })
   })
 }

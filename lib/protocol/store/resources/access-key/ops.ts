@@ -8,7 +8,7 @@ import {
   holderOf,
   idOfKey,
   keyRoles,
-  revokedKeysKept,
+  revokedKeysRetained,
 } from '../../../../model/tenants/access-key.js'
 import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
@@ -76,7 +76,7 @@ export function revokeKey(draft: Draft, key: AccessKey): void {
   draft.write({ kind: 'accessKey', key: key.id, record: undefined })
   const rowKey = `${String(version).padStart(16, '0')} ${key.id}`
   draft.write({ kind: 'revokedKey', key: rowKey, record: { ...holderOf(key), revokedAtMs: atMs } })
-  if (tables.revokedKeyCount() <= revokedKeysKept) return
+  if (tables.revokedKeyCount() <= revokedKeysRetained) return
   const [oldest = ''] = tables.revokedKeyRowKeys()
   draft.write({ kind: 'revokedKey', key: oldest, record: undefined })
 }

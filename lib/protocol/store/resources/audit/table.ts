@@ -1,5 +1,5 @@
 /** The kept entries of the audit trail. They are written in the order of their ids. Pure. */
-import { auditKept, auditShare, type StoredAudit } from '../../../../model/tenants/audit.js'
+import { auditEntriesMax, auditShare, type StoredAudit } from '../../../../model/tenants/audit.js'
 import { namespaceOf } from '../../../../model/tenants/namespace.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import type { RowOf } from '../../resource.js'
@@ -31,7 +31,7 @@ export class AuditTable {
 
   /** The key of the entry that must go for a new one. The largest group gives way, so that a flood displaces only its own kind. */
   displaced(): string | undefined {
-    if (this.#byKey.size < auditKept) return undefined
+    if (this.#byKey.size < auditEntriesMax) return undefined
     const oldestOf = (keys: Set<string>): string => keys.values().next().value as string
     // Ties go by age, because the order of `#large` differs between a replay and a snapshot.
     const [largest] = [...this.#large].sort((a, b) => b.size - a.size || (oldestOf(a) < oldestOf(b) ? -1 : 1))

@@ -36,11 +36,11 @@ export const blobOps = {
         reclaimShared(draft, 'blobs', blobsMax)
       }
       if (was === undefined && draft.tables.blobCount() >= blobsMax) throw tooMany('files and layers', blobsMax)
-      const isKept = was !== undefined && (was.file !== undefined || was.sizeBytes === sizeBytes)
+      const isRetained = was !== undefined && (was.file !== undefined || was.sizeBytes === sizeBytes)
       const subject = `blob ${shortDigest(digest)}`
       rejectOverQuota(draft.tables, namespace, 'blobs', { subject, more: was === undefined ? 1 : 0 })
-      rejectOverQuota(draft.tables, namespace, 'blobBytes', { subject, more: isKept ? 0 : sizeBytes - (was?.sizeBytes ?? 0) })
-      const blob = isKept ? was : { id, digest, sizeBytes, sealed, holders: [], ...inNamespace(namespace) }
+      rejectOverQuota(draft.tables, namespace, 'blobBytes', { subject, more: isRetained ? 0 : sizeBytes - (was?.sizeBytes ?? 0) })
+      const blob = isRetained ? was : { id, digest, sizeBytes, sealed, holders: [], ...inNamespace(namespace) }
       write(draft, { ...blob, reservedUntilMs: draft.atMs + blobReservedMs, uploadAt })
     },
     () => ({ what: 'sending files and images', level: 5 }),
@@ -63,10 +63,10 @@ export const blobOps = {
     const { tables, atMs } = draft
     const needed = neededBlobs(tables)
     const reserved = [...tables.blobs()].filter(({ reservedUntilMs }) => reservedUntilMs > atMs)
-    const kept = new Set(reserved.flatMap(({ digest, namespace }) => withLayers(tables, [digest], namespace)))
+    const retained = new Set(reserved.flatMap(({ digest, namespace }) => withLayers(tables, [digest], namespace)))
     const paused = reclaims(tables) ? pausedSinceRestore(tables) : undefined
     for (const blob of tables.blobs())
-      if (!needed.has(blob) && !kept.has(blob) && !paused?.has(blob.namespace))
+      if (!needed.has(blob) && !retained.has(blob) && !paused?.has(blob.namespace))
         draft.write({ kind: 'blob', key: blobKey(blob.namespace, blob.digest), record: undefined })
     for (const { name, digest, namespace } of tables.imageTags())
       if (tables.blob(digest, namespace) === undefined)

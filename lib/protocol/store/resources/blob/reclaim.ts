@@ -50,7 +50,7 @@ function dispensableIn({ tables, atMs }: Draft, namespace: string, reservedMs: n
     return reservedAtMs + reservedMs > atMs && reservedAtMs >= (uses.get(digest) ?? -Infinity)
   })
   const pushed = [...tables.imageTagsIn(namespace)].filter(({ isBuilt }) => !isBuilt)
-  const kept = new Set(
+  const retained = new Set(
     withLayers(
       tables,
       [...reserved, ...pushed].map(({ digest }) => digest),
@@ -60,7 +60,7 @@ function dispensableIn({ tables, atMs }: Draft, namespace: string, reservedMs: n
   const groups = new Map<number, StoredBlob[]>()
   for (const blob of blobs) {
     const usedAtMs = uses.get(blob.digest) ?? 0
-    if (usedAtMs === stillUsed || kept.has(blob)) continue
+    if (usedAtMs === stillUsed || retained.has(blob)) continue
     if (!groups.has(usedAtMs)) groups.set(usedAtMs, [])
     groups.get(usedAtMs)?.push(blob)
   }

@@ -8,7 +8,7 @@ import { defineResource, kindOfRow } from '../../resource.js'
 export interface Counters {
   /** Handle of the next task; never reused. */
   readonly nextHandle: number
-  /** The number of outcomes recorded so far. The next outcome goes to ring position `requests mod requestsKept`. */
+  /** The number of outcomes recorded so far. The next outcome goes to ring position `requests mod requestsRetained`. */
   readonly requests: number
   /** Added to the log index to make a fence. Absent until a recovery or a restore. See `protocol/store/fences`. */
   readonly fenceBase?: number

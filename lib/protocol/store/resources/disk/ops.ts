@@ -23,8 +23,8 @@ export const diskOps = {
     { level: 6, isAnonymous: true, fields: { node: string, changed: dataSizes, gone: array(string), holds: writeHolds } },
     (draft, { node, changed, gone, holds }) => {
       const outdated = new Set([...gone, ...changed.map(({ name }) => name)])
-      const kept = draft.tables.disk(node)?.sizes.filter(({ name }) => !outdated.has(name)) ?? []
-      const sizes = [...kept, ...changed.map(({ name, sizeBytes }) => ({ name, sizeBytes, atMs: draft.atMs }))]
+      const remaining = draft.tables.disk(node)?.sizes.filter(({ name }) => !outdated.has(name)) ?? []
+      const sizes = [...remaining, ...changed.map(({ name, sizeBytes }) => ({ name, sizeBytes, atMs: draft.atMs }))]
       draft.write({ kind: 'disk', key: node, record: sizes.length + holds.length === 0 ? undefined : { node, sizes, holds } })
     },
   ),

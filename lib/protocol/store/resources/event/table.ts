@@ -1,6 +1,6 @@
 /** The kept events. They are written in the order of their ids. Each namespace has a window of its own. Pure. */
 import { fairCap } from '../../../../base/fair-cap.js'
-import { type EventGroup, eventsKept, groupOf, type StoredEvent, tenantsEventLinesMax } from '../../../../model/event.js'
+import { type EventGroup, eventsRetained, groupOf, type StoredEvent, tenantsEventLinesMax } from '../../../../model/event.js'
 import { defaultNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
 import { Tally } from '../../collections/tally.js'
 import type { RowOf } from '../../resource.js'
@@ -56,7 +56,7 @@ export class EventTable {
     this.#byKey.set(key, event)
     this.#lines.add(event.namespace, linesOf(event))
     this.#newest = event.id
-    if (group.size > eventsKept[name]) this.#delete(oldestOf(group))
+    if (group.size > eventsRetained[name]) this.#delete(oldestOf(group))
   }
 
   rows(kind: 'event'): Iterable<RowOf<'event', string, StoredEvent>> {

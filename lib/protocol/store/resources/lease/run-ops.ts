@@ -15,7 +15,7 @@ import { quotaOf, rejectOverQuota } from '../namespace/quotas.js'
 
 /** In `default`. One response lists all its duties with their runs, and must fit in a message. */
 export const dutiesMax = 1_000
-export const runsKept = 20
+export const runsRetained = 20
 
 export const runOps = {
   'run.start': operationInNamespace(
@@ -65,7 +65,7 @@ export const runOps = {
       const skips = continues
         ? [{ ...last, toMs: Math.max(last.toMs, toMs) }, ...older]
         : [{ fromMs, toMs, why, node: claim.node, fence: fenceOf(draft), atMs: wallMs }, ...(duty.skips ?? [])]
-      write(draft, { ...duty, skips: skips.slice(0, runsKept) })
+      write(draft, { ...duty, skips: skips.slice(0, runsRetained) })
     },
   ),
   /** The run returned after its claim had ended. */
@@ -159,7 +159,7 @@ function newRun(draft: Draft, { ticket, node }: Claim, startedMs: number): Run {
 }
 
 function withRun(duty: DutyRecord, run: Run): DutyRecord {
-  return { ...duty, runs: [run, ...duty.runs].slice(0, runsKept) }
+  return { ...duty, runs: [run, ...duty.runs].slice(0, runsRetained) }
 }
 
 function dutyOf(draft: Draft, claim: Claim): DutyRecord {

@@ -190,11 +190,11 @@ function dropCommands(draft: Draft, machine: Machine, upToIndex: number): Machin
   let { firstPage, tailCommands, tailBytes } = machine
   for (; firstPage < machine.endPage; firstPage++) {
     const page = draft.tables.machines.page(machine.name, firstPage)
-    const kept = page.filter(({ index }) => index > upToIndex)
-    tailCommands -= page.length - kept.length
-    tailBytes -= bytesOf(page) - bytesOf(kept)
-    draft.write({ kind: 'page', key: pageKey(machine.name, firstPage), record: kept.length > 0 ? kept : undefined })
-    if (kept.length > 0) break
+    const remaining = page.filter(({ index }) => index > upToIndex)
+    tailCommands -= page.length - remaining.length
+    tailBytes -= bytesOf(page) - bytesOf(remaining)
+    draft.write({ kind: 'page', key: pageKey(machine.name, firstPage), record: remaining.length > 0 ? remaining : undefined })
+    if (remaining.length > 0) break
   }
   return { ...machine, firstPage, tailCommands, tailBytes }
 }

@@ -34,8 +34,8 @@ export function lastUsesIn(view: View, namespace: string): ReadonlyMap<string, n
   for (const service of view.servicesIn(namespace)) {
     record(needsOfVersion(view, service.id, service.specVersion), stillUsed)
     const fallback = hasEnded(service.rollout) && isProven(service) ? undefined : lastGood(service.kept)
-    for (const kept of service.kept ?? [])
-      record(needsOfVersion(view, service.id, kept.specVersion), kept === fallback ? stillUsed : kept.replacedAtMs)
+    for (const version of service.kept ?? [])
+      record(needsOfVersion(view, service.id, version.specVersion), version === fallback ? stillUsed : version.replacedAtMs)
   }
   for (const id of namespace === defaultNamespace ? view.servicesOfTasks() : view.servicesOfTasksIn(namespace)) {
     const versions = new Set([...view.tasksOfService(id)].flatMap((task) => (isTerminal(task.observed) ? [] : task.specVersion)))

@@ -361,15 +361,15 @@ function dropNode(draft: Draft, { id, name }: Node, message: string): void {
 
 /** Removes the records of the lost managers. Otherwise the leader would add them to raft again. */
 export function keepOneManager(draft: Draft, keep: string): void {
-  const kept = nodeOf(draft, keep)
-  if (kept.role !== 'manager')
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', `node ${kept.name} is no manager and cannot lead alone`, {
+  const survivor = nodeOf(draft, keep)
+  if (survivor.role !== 'manager')
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `node ${survivor.name} is no manager and cannot lead alone`, {
       what: 'recover',
       reason: 'not-applicable',
     })
   for (const { id, role } of [...draft.tables.nodes()]) if (role === 'manager' && id !== keep) removeNode(draft, { id })
   // Cancel a pending demotion, because this node is now the only manager.
-  if (kept.becoming !== undefined) draft.write({ kind: 'node', key: keep, record: { ...kept, becoming: undefined } })
+  if (survivor.becoming !== undefined) draft.write({ kind: 'node', key: keep, record: { ...survivor, becoming: undefined } })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */

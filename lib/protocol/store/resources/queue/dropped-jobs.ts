@@ -6,7 +6,7 @@ import type { JobRecord } from '../../../../model/apps/queue.js'
 import { bytesOf } from './job-index.js'
 
 /** Counted from the end of the job. */
-const keptMs = 60_000
+const retentionMs = 60_000
 /** Of each of the two generations. */
 const bytesMax = 16 * 1024 * 1024
 const bytesPerRecord = 200
@@ -29,8 +29,8 @@ export class DroppedJobs {
   #youngSinceMs = 0
 
   add(job: JobRecord, nowMs: number, lastIn: number): void {
-    if (nowMs - job.atMs > keptMs) return
-    if (this.#youngBytes >= bytesMax || nowMs - this.#youngSinceMs > keptMs) {
+    if (nowMs - job.atMs > retentionMs) return
+    if (this.#youngBytes >= bytesMax || nowMs - this.#youngSinceMs > retentionMs) {
       this.#old = this.#young
       this.#young = new Map()
       this.#youngBytes = 0
@@ -72,5 +72,5 @@ function always(): boolean {
 }
 
 function unlessExpired(dropped: Dropped | undefined, nowMs: number): JobRecord | undefined {
-  return dropped !== undefined && nowMs - dropped.job.atMs <= keptMs ? dropped.job : undefined
+  return dropped !== undefined && nowMs - dropped.job.atMs <= retentionMs ? dropped.job : undefined
 }

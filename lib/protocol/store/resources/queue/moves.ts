@@ -13,7 +13,7 @@ import type { Draft } from '../../draft.js'
 import { moved, withoutLostTurn } from './job.js'
 import { nextToDrop } from './queries.js'
 
-const errorsKept = 10
+const errorsRetained = 10
 
 export type Counts = { -readonly [Name in keyof QueueTotals]?: number }
 
@@ -113,7 +113,7 @@ export function withError(
   message: string,
   stack = '',
 ): Tries {
-  const [earlier, last] = [tries.errors.slice(1 - errorsKept), tries.errors.at(-1)]
+  const [earlier, last] = [tries.errors.slice(1 - errorsRetained), tries.errors.at(-1)]
   const node = (hold ?? last)?.node ?? ''
   const error = { attempt: tries.attempt, atMs: draft.atMs, node, reason, message, ...(stack && { stack }) }
   // Most retries fail in the same place.

@@ -40,7 +40,7 @@ const firing = object({
 export type Firing = Read<typeof firing>
 
 /** An outage starts one span, and a jump of the clock with its correction two. */
-const spansKept = 8
+const spansRetained = 8
 /** A delayed job is tried again after half of its delay, within these bounds. */
 const [retryMsMin, retryMsMax] = [1_000, 30_000]
 
@@ -177,5 +177,5 @@ function withUsed({ timing, used, isAfterGap }: JobScheduleRecord, dueMs: number
   if (!('cron' in timing)) return used
   const current = isAfterGap ? undefined : used.at(-1)
   if (current !== undefined) return used.with(-1, [current[0], dueMs])
-  return [...used.toSorted((a, b) => a[1] - b[1]).slice(1 - spansKept), [dueMs, dueMs]]
+  return [...used.toSorted((a, b) => a[1] - b[1]).slice(1 - spansRetained), [dueMs, dueMs]]
 }

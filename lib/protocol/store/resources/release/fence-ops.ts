@@ -18,7 +18,7 @@ type Deploy = OfStack & { readonly place: number }
 const ofWrite = { stack: string, namespace: optional(string), by: string }
 const ofDeploy = { ...ofWrite, place: natural }
 /** A namespace keeps this many fences of stacks without a history. Each stops a deploy that was building when its stack was removed. */
-const bareFencesKept = 200
+const bareFencesRetained = 200
 
 export const fenceOps = {
   /** The command's version is the deploy's place. Nothing is stored, so a deploy that dies holds nobody up. */
@@ -164,7 +164,7 @@ function writeFence(
   }
   if (tables.stackFence(record) === undefined) {
     const bare = [...tables.stackFencesIn(namespace)].filter((each) => tables.releasesOf(each).length === 0)
-    forgetFences(draft, bare.sort((a, b) => b.place - a.place).slice(bareFencesKept))
+    forgetFences(draft, bare.sort((a, b) => b.place - a.place).slice(bareFencesRetained))
   }
   draft.write({ kind: 'stackFence', key: prefixOf(record), record })
 }

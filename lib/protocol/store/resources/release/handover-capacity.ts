@@ -10,7 +10,7 @@ import { sharesOf } from '../task/task-counts.js'
 import type { OfStack } from './rows.js'
 
 /** Counts from the deploy's last write. A longer time wastes the capacity of a dead deploy; a shorter one may end before a slow stop. */
-const keptMs = 5 * 60_000
+const retentionMs = 5 * 60_000
 
 /** The stack's capacity after a write of a deploy. */
 export function handoverCapacityAfter(
@@ -18,7 +18,7 @@ export function handoverCapacityAfter(
   write: OfStack & { readonly place: number; readonly handover?: readonly string[] },
 ): HandoverCapacity | undefined {
   const [{ namespace, handover }, { room, writer } = {}] = [write, tables.stackFence(write)]
-  const untilMs = atMs + keptMs
+  const untilMs = atMs + retentionMs
   const was = room && (writer === write.place ? { ...room, untilMs } : room.untilMs > atMs ? room : undefined)
   if (handover === undefined) return was
   const grown = ({ services = [], nodes = {} }: Partial<HandoverCapacity>): HandoverCapacity => {

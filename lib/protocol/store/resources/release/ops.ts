@@ -13,7 +13,6 @@ import {
   record,
   string,
 } from '../../../../base/wire/decode.js'
-import { keptServicesLevel } from '../../../../model/stacks/kept-service.js'
 import {
   fencesLevel,
   isClaimed,
@@ -21,16 +20,17 @@ import {
   type Release,
   releaseOutcomes,
   releaseStages,
-  releasesKept,
+  releasesRetained,
   verdictsLevel,
 } from '../../../../model/stacks/release.js'
 import { nextStep, submissionLevel } from '../../../../model/stacks/release-run.js'
+import { retainedServicesLevel } from '../../../../model/stacks/retained-service.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
-import { forgetKept } from '../kept-service/ops.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { quotaOf, rejectOverQuota, surgeFactor } from '../namespace/quotas.js'
+import { forgetRetainedServices } from '../retained-service/ops.js'
 import { captured, writeReleases } from './capture.js'
 import { displaced, endHandover, forgetFences, overtakeAll, rejectOutdated, rejectOvertaken } from './fence-ops.js'
 import { releaseBytesIn } from './queries.js'
@@ -100,13 +100,13 @@ export const releaseOps = {
         ...(partial && { selection: partial.selection, ...(!partial.isSound && { isRestorable: false }) }),
       }
       const all = [...closed, next]
-      const isKept = (each: Release, at: number): boolean => at >= all.length - releasesKept || isIndispensable(each, all)
-      const { used, more } = writeWithEviction(draft, head, was, all.filter(isKept), comingBytes)
+      const isRetained = (each: Release, at: number): boolean => at >= all.length - releasesRetained || isIndispensable(each, all)
+      const { used, more } = writeWithEviction(draft, head, was, all.filter(isRetained), comingBytes)
       rejectOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${fields.stack}`, used, more })
       if (place === undefined) overtakeAll(draft, head)
     },
     (op) =>
-      (op.partial && { what: 'a deploy of selected services', level: keptServicesLevel }) ??
+      (op.partial && { what: 'a deploy of selected services', level: retainedServicesLevel }) ??
       needOfVerdict(op.replaced) ??
       (op.request === undefined ? needOfPlace(op) : { what: 'the request id of a rollback', level: submissionLevel }),
   ),
@@ -130,11 +130,11 @@ export const releaseOps = {
       const limit = quotaOf(draft.tables, of.namespace, 'releaseBytes')
       if (limit === undefined || more <= 0 || used + more <= surgeFactor * limit) return
       // Far more was written than the deploy announced. The history stays bounded, and this release cannot be restored.
-      const kept = draft.tables.releasesOf(of)
+      const retained = draft.tables.releasesOf(of)
       writeReleases(
         draft,
-        kept,
-        kept.map((each) => (each.id === id ? { ...each, services: [], uses: [], changes: [] } : each)),
+        retained,
+        retained.map((each) => (each.id === id ? { ...each, services: [], uses: [], changes: [] } : each)),
       )
     },
     (op) => needOfVerdict(op.verdict) ?? needOfPlace(op),
@@ -143,7 +143,7 @@ export const releaseOps = {
     { level: 5, fields: { ...ofStack, by: optional(string) } },
     (draft, { by = '', ...of }) => {
       writeReleases(draft, draft.tables.releasesOf(of), [])
-      forgetKept(draft, draft.tables.keptServicesOf(of))
+      forgetRetainedServices(draft, draft.tables.retainedServicesOf(of))
       if (of.namespace === undefined || draft.tables.namespace(of.namespace)) overtakeAll(draft, { ...of, by, kind: 'removal' })
     },
     ({ by }) => (by === undefined ? undefined : { what: 'release.forget', level: fencesLevel }),
@@ -151,7 +151,7 @@ export const releaseOps = {
   /** Begins a removal that remembers the services. The newest release gets its verdict, and the specs that it holds back are discarded. */
   'release.down': operation(
     {
-      level: keptServicesLevel,
+      level: retainedServicesLevel,
       fields: { ...ofStack, by: string, keepsHistory: boolean, closed: optional(object({ id: string, verdict })) },
     },
     (draft, { closed, keepsHistory, ...of }) => {
@@ -177,7 +177,7 @@ export const releaseOps = {
 export function forgetReleasesIn(draft: Draft, namespace: string): void {
   writeReleases(draft, [...draft.tables.releasesIn(namespace)], [])
   forgetFences(draft, [...draft.tables.stackFencesIn(namespace)])
-  forgetKept(draft, [...draft.tables.keptServicesIn(namespace)])
+  forgetRetainedServices(draft, [...draft.tables.retainedServicesIn(namespace)])
 }
 
 /** A deploy that opened a release and wrote nothing has overtaken nobody. The release that it closed becomes the newest again. */

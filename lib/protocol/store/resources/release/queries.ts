@@ -2,9 +2,9 @@
 
 import { encode } from '../../../../base/wire/codec.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
-import { withPin } from '../../../../model/stacks/kept-service.js'
 import { type Release, specsStoredBy } from '../../../../model/stacks/release.js'
 import { type FoundService, nextStep } from '../../../../model/stacks/release-run.js'
+import { withPin } from '../../../../model/stacks/retained-service.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
 import type { View } from '../../view.js'
 import type { OfStack } from './rows.js'
@@ -19,7 +19,7 @@ export function* releasedSpecs(view: View): Generator<{ readonly namespace: stri
       seen.add(spec)
       yield { namespace: release.namespace, spec }
     }
-  for (const { namespace, name, removed, prepared } of view.keptServices()) {
+  for (const { namespace, name, removed, prepared } of view.retainedServices()) {
     if (removed !== undefined) yield { namespace, spec: removed }
     if (prepared !== undefined) yield { namespace, spec: withPin({ name, task: {} }, prepared) }
   }
@@ -47,8 +47,8 @@ export function releaseBytesIn(view: View, namespace: string): number {
     entries += 8 + services.length + uses.length + changes.length + scaled.length + (overlap?.leaving.length ?? 0)
     for (const { digest, sizeBytes } of specsStoredBy(release)) specs.set(digest, sizeBytes)
   }
-  const kept = Array.from(view.keptServicesIn(namespace), ({ sizeBytes }) => sizeBytes)
-  return [...specs.values(), ...kept].reduce((sum, each) => sum + each, entries * entryBytes)
+  const retained = Array.from(view.retainedServicesIn(namespace), ({ sizeBytes }) => sizeBytes)
+  return [...specs.values(), ...retained].reduce((sum, each) => sum + each, entries * entryBytes)
 }
 
 /** A service as the planner of releases needs it. */

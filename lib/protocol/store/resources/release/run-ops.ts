@@ -36,11 +36,11 @@ export const releaseRunOps = {
       if (spec === undefined || measured(spec).digest !== digest) throw displaced(tables, op)
       return spec
     }
-    const kept = [
+    const retained = [
       ...services.flatMap(({ found }) => (found ? specOf(found.spec, found.id) : [])),
       ...inherited.map(({ undo }) => specOf(undo)),
     ]
-    writeWithinQuota(draft, { ...withStaged(draft, unsubmitted(draft, op), kept), run })
+    writeWithinQuota(draft, { ...withStaged(draft, unsubmitted(draft, op), retained), run })
   }),
   /** Finishes a step. It follows the step's write in one command, so that no leader repeats or skips the step. */
   'release.step': operation(
@@ -54,8 +54,8 @@ export const releaseRunOps = {
         results: [...release.run.results, { ...service, ...(error && { error }), ...(warning && { warning }) }],
       }
       // A later release may inherit a takeover.
-      const isKept = (digest: string) => nextStep(run) !== undefined || run.takeovers.some(({ undo }) => undo === digest)
-      replaceRelease(draft, { ...release, run, staged: release.staged?.filter(({ digest }) => isKept(digest)) ?? [] })
+      const isRetained = (digest: string) => nextStep(run) !== undefined || run.takeovers.some(({ undo }) => undo === digest)
+      replaceRelease(draft, { ...release, run, staged: release.staged?.filter(({ digest }) => isRetained(digest)) ?? [] })
     },
     ({ warning }) => (warning === undefined ? undefined : { what: 'the warnings of a release', level: verdictsLevel }),
   ),

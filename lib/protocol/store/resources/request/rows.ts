@@ -8,7 +8,7 @@ import { defineResource, kindOfRow, type RowOf } from '../../resource.js'
 import { type AppliedRequest, Runs } from './runs.js'
 
 /** The number of recent outcomes kept. A retry within this many commands is not applied twice. */
-export const requestsKept = 32_768
+export const requestsRetained = 32_768
 
 export const fingerprintsLevel = 7
 
@@ -49,11 +49,11 @@ export const requests = defineResource({
             else if (request !== undefined) byId.set(request.id, request)
             ring[position] = request
           },
-          rows: () => requestRows(ring.slice(0, requestsKept)),
+          rows: () => requestRows(ring.slice(0, requestsRetained)),
         },
       },
       view: {
-        /** The outcome of this request, if its id is among the last `requestsKept`. A rejection if another request used the id. */
+        /** The outcome of this request, if its id is among the last `requestsRetained`. A rejection if another request used the id. */
         outcomeOf(requestId: string, fingerprints?: readonly number[]): Outcome | undefined {
           const first = byId.get(requestId) ?? runs.find(requestId)
           return first === undefined || isRetryOf(first, fingerprints?.[0]) ? first?.outcome : reusedId(requestId)

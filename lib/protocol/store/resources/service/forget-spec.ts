@@ -5,7 +5,7 @@ import { specKey } from './keys.js'
 export function forgetSpecIfUnused(draft: Draft, service: string, specVersion: number): void {
   const { tables } = draft
   if (tables.service(service)?.specVersion === specVersion || tables.taskCountOfSpec(service, specVersion) > 0) return
-  if (tables.service(service)?.kept?.some((kept) => kept.specVersion === specVersion)) return
+  if (tables.service(service)?.kept?.some((version) => version.specVersion === specVersion)) return
   if (tables.spec(service, specVersion) === undefined) return
   draft.write({ kind: 'spec', key: specKey(service, specVersion), record: undefined })
 }

@@ -2,7 +2,7 @@
 
 import { boolean, integer, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import type { Service } from '../../../../model/spec/service.js'
-import { type RunRecord, runStates, runsKept } from '../../../../model/tasks/job-run.js'
+import { jobRunsRetained, type RunRecord, runStates } from '../../../../model/tasks/job-run.js'
 import { type OpsOf, operation } from '../../operation.js'
 import { forgetSpecIfUnused } from './forget-spec.js'
 import { specKey } from './keys.js'
@@ -92,7 +92,7 @@ function withNewRun(
     (each): RunRecord =>
       each.state === 'running' ? { ...each, state: 'stopped', why: 'a new run took its place', endedAtMs: atMs } : each,
   )
-  return [...earlier, { ...run, state: 'running' as const, startedAtMs: atMs }].slice(-runsKept)
+  return [...earlier, { ...run, state: 'running' as const, startedAtMs: atMs }].slice(-jobRunsRetained)
 }
 
 export type JobOp = OpsOf<typeof jobOps>

@@ -38,7 +38,7 @@ export function claimPorts(view: Services, id: string, spec: ResolvedServiceSpec
   const before = view.spec(id, view.service(id)?.specVersion ?? 0)?.ports ?? []
   const pool = poolOf(view, spec.task.namespace)
   const ports = spec.ports
-    .map((port) => (port.published === 0 ? take(port, keptPort(port, before, taken, pool), taken) : port))
+    .map((port) => (port.published === 0 ? take(port, retainedPort(port, before, taken, pool), taken) : port))
     .map((port) => (port.published === 0 ? take(port, freePort(taken, pool), taken) : port))
   return withPorts(spec, ports)
 }
@@ -97,7 +97,7 @@ function take(port: ResolvedPort, published: number, taken: Set<number>): Resolv
 }
 
 /** The free port that the previous spec had for the same target, or 0. */
-function keptPort(port: ResolvedPort, before: readonly ResolvedPort[], taken: ReadonlySet<number>, pool: Pool): number {
+function retainedPort(port: ResolvedPort, before: readonly ResolvedPort[], taken: ReadonlySet<number>, pool: Pool): number {
   for (const { name, target, protocol, published = 0 } of before) {
     const isSame = protocol === port.protocol && (name === undefined ? target === port.target : name === port.name)
     if (isSame && coversPort(pool.ranges, published) && !taken.has(published)) return published

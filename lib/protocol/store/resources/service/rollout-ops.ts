@@ -10,12 +10,12 @@ import { haveSameProgram } from '../../../../model/spec/spec-change.js'
 import { type CanaryRecord, openCanaryOf } from '../../../../model/tasks/canary.js'
 import {
   isUnderWay,
-  type KeptVersion,
-  keptVersionsMax,
   lastGood,
   portStates,
+  type RetainedVersion,
   type RollbackCause,
   type Rollout,
+  retainedVersionsMax,
   rolloutPhases,
   trialSlotsLevel,
 } from '../../../../model/tasks/rollout.js'
@@ -213,9 +213,9 @@ function rolledBack(was: Service, rollout: Rollout, { failedTask, ...cause }: Ro
   }
 }
 
-function newestVersions(versions: readonly KeptVersion[]): readonly KeptVersion[] {
+function newestVersions(versions: readonly RetainedVersion[]): readonly RetainedVersion[] {
   const good = lastGood(versions)
-  return versions.filter((version, index) => version === good || index >= versions.length - keptVersionsMax)
+  return versions.filter((version, index) => version === good || index >= versions.length - retainedVersionsMax)
 }
 
 function withoutDeadline({ deadlineAtMs: _deadline, stuckSinceMs: _stuck, ...rest }: Rollout): Rollout {

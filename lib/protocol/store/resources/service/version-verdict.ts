@@ -8,8 +8,8 @@ import {
   hasEnded,
   isProven,
   isUnderWay,
-  type KeptVersion,
   lastGood,
+  type RetainedVersion,
   trialFromMs,
   wasUnobserved,
 } from '../../../../model/tasks/rollout.js'
@@ -19,7 +19,7 @@ import { isCutOff } from '../routed/tunnels.js'
 import { sharesOf } from '../task/task-counts.js'
 import { portWaitOf } from './port-wait.js'
 
-type VersionVerdict = KeptVersion['verdict']
+type VersionVerdict = RetainedVersion['verdict']
 
 /** A version is good only if it has run healthy: the leader has recorded that, or its tasks show it now. */
 export function verdictOnReplaced(view: View, service: Service, atMs: number): VersionVerdict {

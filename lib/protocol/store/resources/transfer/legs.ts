@@ -1,6 +1,6 @@
 /** Takes a restore from leg to leg. The bound data is overwritten only once its undo copy is recorded, or has been forgone. Pure. */
 
-import { canRevert, firstLegOf, isMidway, legIdOf, undoKeptMs } from '../../../../model/data/restore.js'
+import { canRevert, firstLegOf, isMidway, legIdOf, undoRetentionMs } from '../../../../model/data/restore.js'
 import { isActive, isWithin, type Spare, type Transfer } from '../../../../model/data/transfer.js'
 import { sourceOf } from '../../../../model/data/volume.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
@@ -14,7 +14,7 @@ export function endLeg(draft: Draft, was: Transfer, sizeBytes: number): void {
   const { leg, phase, outcome, safeguards: { saved = [] } = {} } = was
   if (leg === 'fetch') enterPhase(draft, { ...was, leg: firstLegOf({ isStaged: false, saved }) }, phase)
   if (leg === 'save' && phase === 'syncing') {
-    writeSpare(draft, { ...copyOf(draft, was, 'save'), sizeBytes, isUndo: true, expiresAtMs: draft.atMs + undoKeptMs })
+    writeSpare(draft, { ...copyOf(draft, was, 'save'), sizeBytes, isUndo: true, expiresAtMs: draft.atMs + undoRetentionMs })
     markOverwritten(draft, was)
     enterPhase(draft, { ...was, leg: 'write' }, phase)
   }
@@ -54,7 +54,7 @@ export function abandonRestore(draft: Draft, was: Transfer, phase: 'failed' | 'c
 export function settleCopies(draft: Draft, transfer: Transfer): void {
   if (transfer.safeguards?.isStaged) dropCopy(draft, transfer, 'fetch')
   const undo = draft.tables.spare(legIdOf(transfer.id, 'save'))
-  if (undo?.isUndo) writeSpare(draft, { ...undo, expiresAtMs: draft.atMs + undoKeptMs })
+  if (undo?.isUndo) writeSpare(draft, { ...undo, expiresAtMs: draft.atMs + undoRetentionMs })
 }
 
 /** From here on the tasks wait, until a restore or its revert has ended. */
@@ -66,8 +66,8 @@ export function markOverwritten(draft: Draft, transfer: Transfer): void {
 
 /** The undo copy that a restore has kept, or is about to keep. */
 export function undoCopyOf(view: View, transfer: Transfer): Spare | undefined {
-  const kept = view.spare(legIdOf(transfer.id, 'save'))
-  if (kept !== undefined) return kept.isUndo && !kept.isDropped ? kept : undefined
+  const retained = view.spare(legIdOf(transfer.id, 'save'))
+  if (retained !== undefined) return retained.isUndo && !retained.isDropped ? retained : undefined
   const planned = copyOf({ atMs: transfer.startedAtMs }, transfer, 'save')
   return isActive(transfer) && planned.names.length > 0 ? { ...planned, isUndo: true } : undefined
 }

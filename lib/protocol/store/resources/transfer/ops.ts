@@ -33,7 +33,7 @@ import { keepCopy, switchBindings } from './switch.js'
 
 const nodeRef = object({ node: string, nodeName: string })
 /** An interrupted import goes on where it was, if it is repeated within this time. */
-const uploadKeptMs = 86_400_000
+const uploadRetentionMs = 86_400_000
 
 export const transferOps = {
   /** With `failure`, records a scheduled copy that cannot begin. */
@@ -195,7 +195,7 @@ export const transferOps = {
       const isInPlace = was === undefined ? isLost(tables.volume(name)) : was.isInPlace
       if (was === undefined && isInPlace) rejectTaken(tables, to, sourceOf(name))
       else if (was === undefined) rejectOverQuota(tables, namespace, 'volumeCopies', { subject: describeData(name), more: 1 })
-      const state = { sizeBytes: sizeBytes ?? 0, atMs, expiresAtMs: atMs + uploadKeptMs, isOpen: sizeBytes === undefined }
+      const state = { sizeBytes: sizeBytes ?? 0, atMs, expiresAtMs: atMs + uploadRetentionMs, isOpen: sizeBytes === undefined }
       writeSpare(draft, {
         id,
         kind: 'upload',

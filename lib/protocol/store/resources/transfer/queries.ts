@@ -149,17 +149,19 @@ export function nodeOfSpare(view: View, { node, nodeName }: Spare) {
 
 /** The copies of a binding, newest first. */
 export function copiesOf(view: View, name: string): readonly Spare[] {
-  return [...view.spares()].filter((spare) => isKeptCopy(spare) && spare.names.includes(name)).sort((a, b) => b.atMs - a.atMs)
+  return [...view.spares()]
+    .filter((spare) => isRetainedSnapshot(spare) && spare.names.includes(name))
+    .sort((a, b) => b.atMs - a.atMs)
 }
 
 /** True for a snapshot, as opposed to the temporary copy of an export or a restore. */
-export function isKeptCopy({ kind, isDropped, expiresAtMs }: Spare): boolean {
+export function isRetainedSnapshot({ kind, isDropped, expiresAtMs }: Spare): boolean {
   return kind === 'copy' && !isDropped && !expiresAtMs
 }
 
 /** `newestGoodCopyOf` for all bindings, in one pass. */
 export function newestGoodCopies(view: View): ReadonlyMap<string, Spare> {
-  const good = [...view.spares()].filter((spare) => isKeptCopy(spare) && isWithinReach(view, spare))
+  const good = [...view.spares()].filter((spare) => isRetainedSnapshot(spare) && isWithinReach(view, spare))
   return new Map(good.sort((a, b) => a.atMs - b.atMs).flatMap((spare) => spare.names.map((name) => [name, spare])))
 }
 

@@ -19,7 +19,7 @@ import { settleCopies } from './legs.js'
 import { awaitedTasks, copiesDisplacedBy, leftBehindBy } from './queries.js'
 
 /** An export that is interrupted cannot discard its copy. */
-const exportKeptMs = 3_600_000
+const exportRetentionMs = 3_600_000
 
 export function keepCopy(draft: Draft, transfer: Transfer): void {
   const { id, names, parts, to, keep, namespace, totalBytes: sizeBytes, pausedMs, shortage, isPinned } = transfer
@@ -27,7 +27,7 @@ export function keepCopy(draft: Draft, transfer: Transfer): void {
   const displaced = copiesDisplacedBy(draft.tables, transfer)
   for (const old of displaced) writeSpare(draft, { ...old, isDropped: true })
   const rest = {
-    ...(keep === undefined ? { expiresAtMs: atMs + exportKeptMs } : knowsDisks(draft.tables) && { keep }),
+    ...(keep === undefined ? { expiresAtMs: atMs + exportRetentionMs } : knowsDisks(draft.tables) && { keep }),
     ...(recordsRestorePoints(draft.tables) && { isScheduled: transfer.scheduledAtMs !== undefined }),
     ...(pausedMs && { pausedMs }),
     ...(shortage && { shortage }),

@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, number, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { holds, retiredKeptMs, slotVolumeKinds } from '../../../../model/data/slot-volume.js'
+import { holds, retiredRetentionMs, slotVolumeKinds } from '../../../../model/data/slot-volume.js'
 import type { Spare } from '../../../../model/data/transfer.js'
 import { sourceOf } from '../../../../model/data/volume.js'
 import { isTerminal } from '../../../../model/tasks/task.js'
@@ -83,7 +83,7 @@ export const slotVolumeOps = {
         sizeBytes: 0,
         atMs,
         retired: { service: automatic.service, isMissed, wasEmpty: automatic.isEmpty === true },
-        ...(expires && { expiresAtMs: atMs + retiredKeptMs }),
+        ...(expires && { expiresAtMs: atMs + retiredRetentionMs }),
         ...inNamespace(namespaceOfData(tables, name)),
       })
     },
@@ -105,7 +105,7 @@ export const slotVolumeOps = {
 
 export function releaseRetired(draft: Draft, spare: Spare | undefined): void {
   if (spare?.retired === undefined) return
-  const { retired, expiresAtMs = draft.atMs + retiredKeptMs } = spare
+  const { retired, expiresAtMs = draft.atMs + retiredRetentionMs } = spare
   writeSpare(draft, { ...spare, expiresAtMs, retired: { ...retired, isMissed: false } })
 }
 

@@ -27,7 +27,7 @@ export interface CachePlan {
 }
 
 /** With one generation, going back to the previous source would build everything again. More only fill the disk. */
-const generationsKept = 2
+const generationsRetained = 2
 /** Bounds builds that get a new tag each time. The latest build is kept, whatever its size. */
 export const cacheBytesMax = 5 * 1024 ** 3
 const generationsMax = 32
@@ -57,16 +57,16 @@ export function planCache(
   // Each build sends its context anew, so that copy is of no further use.
   const isContext = (id: string): boolean => byId.get(id)?.Type === 'source.local'
   const isCache = (id: string): boolean => byId.get(id)?.Type === 'exec.cachemount'
-  let keptBytes = 0
+  let retainedBytes = 0
   for (const generation of [...generations].reverse()) {
     const layers = generation.records.filter((id) => !isContext(id))
     const successors = newer.filter(({ image }) => image === generation.image).length
-    const isOld = successors >= generationsKept
+    const isOld = successors >= generationsRetained
     // A step that is cached touches no record of `RUN --mount=type=cache`, so only the bounds remove such a record.
-    const kept = isOld ? layers.filter(isCache) : layers
-    keptBytes += kept.reduce((sum, id) => sum + (byId.get(id)?.Size ?? 0), 0)
-    const isOver = newer.length > 0 && (keptBytes > cacheBytesMax || newer.length >= generationsMax)
-    plan.records.push(...generation.records.filter((id) => isOver || !kept.includes(id)))
+    const retained = isOld ? layers.filter(isCache) : layers
+    retainedBytes += retained.reduce((sum, id) => sum + (byId.get(id)?.Size ?? 0), 0)
+    const isOver = newer.length > 0 && (retainedBytes > cacheBytesMax || newer.length >= generationsMax)
+    plan.records.push(...generation.records.filter((id) => isOver || !retained.includes(id)))
     // The classic builder lists cached stages too, so the latest build names all that are of use.
     if (isOver || successors > 0) plan.stages.push(...generation.stages)
     if (layers.length + generation.stages.length > 0) newer.push(generation)

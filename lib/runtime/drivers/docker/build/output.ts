@@ -2,7 +2,7 @@
 
 const lineCharsMax = 1_000
 /** Beyond this size the oldest lines are dropped, even if they were not read. Each line counts `lineOverhead` more. */
-const keptCharsMax = 4 * 1024 * 1024
+const retainedCharsMax = 4 * 1024 * 1024
 const lineOverhead = 40
 const pageLines = 500
 
@@ -42,7 +42,7 @@ export class BuildLog {
       this.#chars += line.length + lineOverhead
     }
     let count = 0
-    while (this.#chars > keptCharsMax) this.#chars -= (this.lines[count++]?.length ?? 0) + lineOverhead
+    while (this.#chars > retainedCharsMax) this.#chars -= (this.lines[count++]?.length ?? 0) + lineOverhead
     this.#dropped += this.lines.splice(0, count).length
   }
 

@@ -27,7 +27,7 @@ export interface TenantDeps {
 }
 
 /** A base image is kept this long, so that the builds of one afternoon pull it once. */
-const baseKeptMs = 4 * 3_600_000
+const baseRetentionMs = 4 * 3_600_000
 
 export async function buildForTenant(deps: TenantDeps, job: BuildJob): Promise<void> {
   const { engine, settings, signal } = job
@@ -61,11 +61,11 @@ async function fetchBase({ cluster, ledger }: TenantDeps, job: BuildJob, { image
         credentials: async () => credentials,
         progress: (_: string, message: string) => print(`pulling ${image}: ${message}`),
       }
-      await ledger.bring(engine, pinned, baseKeptMs, signal, () => pull(engine, host, pinned, platform, signal))
+      await ledger.bring(engine, pinned, baseRetentionMs, signal, () => pull(engine, host, pinned, platform, signal))
       found = await engine.read<Dockerode.ImageInspectInfo>(`/images/${pinned}/json`, { signal })
       await lendImage({ engine, cluster }, job, { id: found.Id, name: image }, signal)
     }
-    ledger.hold(found.Id, baseKeptMs)
+    ledger.hold(found.Id, baseRetentionMs)
     await fetchSkippedLayers(ledger, job, image, found.Id)
   } catch (error) {
     throw new Error(`${image} was not pulled: ${failureOf(error).why}`)

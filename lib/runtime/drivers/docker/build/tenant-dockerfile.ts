@@ -73,8 +73,8 @@ export function confineDockerfile(dockerfile: string, settings: BuildSettings, o
 }
 
 function flagsOf({ line, name, flags, rest, hasHeredoc, isTrigger }: Instruction): readonly string[] {
-  const kept = flags.filter((flag) => !dispensableFlag.test(flag)).map((flag) => flag.replace(/="([^"]*)"$/, '=$1'))
-  const unknown = kept.find((flag) => !plainFlag.test(flag) || !knownFlags[name]?.test(flag))
+  const retained = flags.filter((flag) => !dispensableFlag.test(flag)).map((flag) => flag.replace(/="([^"]*)"$/, '=$1'))
+  const unknown = retained.find((flag) => !plainFlag.test(flag) || !knownFlags[name]?.test(flag))
   const isOdd = !/^[A-Z]+$/.test(name) || (isTrigger && (name === 'FROM' || name === 'ONBUILD'))
   if (isOdd || (['COPY', 'ADD', 'RUN'].includes(name) && !plainStart.test(rest)))
     throw new Error(`line ${line}: the instruction cannot be read; begin its arguments with a plain character, such as ./`)
@@ -82,7 +82,7 @@ function flagsOf({ line, name, flags, rest, hasHeredoc, isTrigger }: Instruction
     throw new Error(
       `line ${line}: ADD with a URL or a variable would bypass namespace isolation; use RUN with curl or wget, or COPY`,
     )
-  if (!hasHeredoc && unknown === undefined) return kept
+  if (!hasHeredoc && unknown === undefined) return retained
   const what = hasHeredoc ? 'a heredoc' : `${name} ${unknown?.replace(/=.*/s, '')}`
   throw new Error(
     `line ${line}: ${what} needs BuildKit, which does not support namespace isolation; rewrite the line, or build elsewhere and push the image`,

@@ -67,8 +67,8 @@ export function planServers(
  */
 export function planOptions(own: readonly string[], host: HostDns): readonly string[] | undefined {
   const input = (own.length > 0 ? own : host.options).flatMap((option) => option.split(/\s+/))
-  const kept = input.filter((option) => !option.startsWith('ndots'))
-  if (kept.length === input.length) return undefined
+  const remaining = input.filter((option) => !option.startsWith('ndots'))
+  if (remaining.length === input.length) return undefined
   // For an empty list the engine takes the host's. Two attempts are the default of glibc and musl.
-  return kept.length > 0 ? kept : ['attempts:2']
+  return remaining.length > 0 ? remaining : ['attempts:2']
 }

@@ -160,8 +160,8 @@ export class RetainedContainers {
     const isIdle = (name: string): boolean => {
       const record = this.ledger.get(name)
       // A container that is set aside waits for the operator, who has been told that its files are kept.
-      const isKept = record?.setAside !== undefined && !record.isDiscarded
-      return record !== undefined && !isKept && !this.ledger.released(name)
+      const isRetained = record?.setAside !== undefined && !record.isDiscarded
+      return record !== undefined && !isRetained && !this.ledger.released(name)
     }
     // With any other user, the volume stays anyway.
     for (const name of names.every(isIdle) ? names : []) {

@@ -8,17 +8,17 @@ const idleMs = 1_000
 const idlePerKindMax = 256
 
 /** A connection from its first time in the pool until it closes. */
-interface Kept extends Connected {
+interface PooledConnection extends Connected {
   readonly timer: NodeJS.Timeout
   /** The list that holds it while it is idle. */
-  list: Kept[] | undefined
+  list: PooledConnection[] | undefined
 }
 
 export class IdlePool {
   readonly #context: ProxyContext
   /** By task and kind, the newest last. */
-  readonly #idle = new Map<string, Map<string, Kept[]>>()
-  readonly #kept = new WeakMap<Duplex, Kept>()
+  readonly #idle = new Map<string, Map<string, PooledConnection[]>>()
+  readonly #pooled = new WeakMap<Duplex, PooledConnection>()
 
   constructor(context: ProxyContext) {
     this.#context = context
@@ -27,8 +27,8 @@ export class IdlePool {
 
   /** @param kind Names the port and the sender. A sender keeps state on its connections. */
   take(task: string, kind: string): Duplex | undefined {
-    const kept = this.#idle.get(task)?.get(kind)?.findLast(isUsable)
-    return kept && this.#takeOut(kept)
+    const pooled = this.#idle.get(task)?.get(kind)?.findLast(isUsable)
+    return pooled && this.#takeOut(pooled)
   }
 
   keep({ task, stream }: Connected, kind: string): void {
@@ -38,45 +38,45 @@ export class IdlePool {
       stream.destroy()
       return
     }
-    const kept = this.#kept.get(stream) ?? this.#adopt(task, stream)
-    kept.timer.refresh()
-    kept.list = list
-    list.push(kept)
+    const pooled = this.#pooled.get(stream) ?? this.#adopt(task, stream)
+    pooled.timer.refresh()
+    pooled.list = list
+    list.push(pooled)
     // The dialer counts a connection as load until it closes, but an idle connection is no load.
     balancer.count(task, -1)
   }
 
-  #listOf(task: string, kind: string): Kept[] {
+  #listOf(task: string, kind: string): PooledConnection[] {
     if (!this.#idle.has(task)) this.#idle.set(task, new Map())
-    const kinds = this.#idle.get(task) as Map<string, Kept[]>
+    const kinds = this.#idle.get(task) as Map<string, PooledConnection[]>
     if (!kinds.has(kind)) kinds.set(kind, [])
-    return kinds.get(kind) as Kept[]
+    return kinds.get(kind) as PooledConnection[]
   }
 
-  #adopt(task: string, stream: Duplex): Kept {
-    const timer = setTimeout(() => kept.list && this.#takeOut(kept).destroy(), idleMs).unref()
-    const kept: Kept = { task, stream, timer, list: undefined }
-    this.#kept.set(stream, kept)
+  #adopt(task: string, stream: Duplex): PooledConnection {
+    const timer = setTimeout(() => pooled.list && this.#takeOut(pooled).destroy(), idleMs).unref()
+    const pooled: PooledConnection = { task, stream, timer, list: undefined }
+    this.#pooled.set(stream, pooled)
     stream.on('close', () => {
       clearTimeout(timer)
-      if (kept.list !== undefined) this.#takeOut(kept)
+      if (pooled.list !== undefined) this.#takeOut(pooled)
     })
-    return kept
+    return pooled
   }
 
-  #takeOut(kept: Kept): Duplex {
-    kept.list?.splice(kept.list.lastIndexOf(kept), 1)
-    kept.list = undefined
-    this.#context.balancer.count(kept.task, 1)
-    return kept.stream
+  #takeOut(pooled: PooledConnection): Duplex {
+    pooled.list?.splice(pooled.list.lastIndexOf(pooled), 1)
+    pooled.list = undefined
+    this.#context.balancer.count(pooled.task, 1)
+    return pooled.stream
   }
 
   #closeTask(task: string): void {
-    for (const kept of [...(this.#idle.get(task)?.values() ?? [])].flat()) this.#takeOut(kept).destroy()
+    for (const pooled of [...(this.#idle.get(task)?.values() ?? [])].flat()) this.#takeOut(pooled).destroy()
     this.#idle.delete(task)
   }
 }
 
-function isUsable({ stream }: Kept): boolean {
+function isUsable({ stream }: PooledConnection): boolean {
   return stream.writable
 }

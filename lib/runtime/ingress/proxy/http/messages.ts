@@ -126,7 +126,7 @@ function isNamed(input: string, name: string): boolean {
 
 /** Names and values in turn, in their original case. Their order stays too, except as `withLengthLast` needs. */
 export function endToEndHeaders(headers: readonly string[], except?: RegExp): string[] {
-  let kept: string[] = []
+  let retained: string[] = []
   let connection = ''
   let hasDisposition = false
   for (let index = 0; index < headers.length; index += 2) {
@@ -135,14 +135,14 @@ export function endToEndHeaders(headers: readonly string[], except?: RegExp): st
     const key = name.toLowerCase()
     if (key === 'connection' && value !== 'keep-alive') connection += `,${value}`
     hasDisposition ||= key === 'content-disposition'
-    if (!hopByHop.has(key) && !except?.test(key)) kept.push(name, value)
+    if (!hopByHop.has(key) && !except?.test(key)) retained.push(name, value)
   }
   if (connection !== '') {
     const named = new Set(connection.split(',').map((name) => name.trim().toLowerCase()))
     named.delete('content-length') // without its length, a body would be read as the next message
-    kept = pairsOf(kept).flatMap((pair) => (named.has(pair[0].toLowerCase()) ? [] : pair))
+    retained = pairsOf(retained).flatMap((pair) => (named.has(pair[0].toLowerCase()) ? [] : pair))
   }
-  return hasDisposition ? withLengthLast(kept) : kept
+  return hasDisposition ? withLengthLast(retained) : retained
 }
 
 /** Node decodes a Content-Disposition as UTF-8 if it follows Content-Length, which changes its bytes or makes it invalid. */

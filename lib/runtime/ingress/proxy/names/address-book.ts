@@ -45,9 +45,9 @@ export class AddressBook {
     for (const owner of owners) if (this.#owners.size < this.#count / 2) this.addressOf(owner)
   }
 
-  keepOnly(isKept: (owner: string) => boolean): void {
+  keepOnly(isRetained: (owner: string) => boolean): void {
     for (const [address, owner] of this.#owners) {
-      if (isKept(owner)) continue
+      if (isRetained(owner)) continue
       this.#owners.delete(address)
       this.#addresses.delete(owner)
     }

@@ -65,8 +65,8 @@ export class Redirects {
     this.#closeExcept(new Map())
   }
 
-  #closeExcept(kept: ReadonlyMap<string, Match>): void {
-    for (const [key, { listener }] of this.#open) if (!kept.has(key) && this.#open.delete(key)) listener.close()
+  #closeExcept(retained: ReadonlyMap<string, Match>): void {
+    for (const [key, { listener }] of this.#open) if (!retained.has(key) && this.#open.delete(key)) listener.close()
   }
 
   /** A port follows from its match, because the kernel keeps sending a UDP flow to the same port after the proxy has restarted. */

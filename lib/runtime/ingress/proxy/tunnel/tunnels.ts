@@ -33,7 +33,7 @@ export class Tunnels {
   readonly #detours = new Map<string, Tunnel>()
   /** The other ends of the successor's detours. */
   readonly #offered = new Map<string, Tunnel>()
-  #kept: ReadonlyMap<string, string> = new Map()
+  #retained: ReadonlyMap<string, string> = new Map()
   #isStopped = false
 
   constructor(deps: TunnelsDeps) {
@@ -105,7 +105,7 @@ export class Tunnels {
     }
     for (const [node, detour] of this.#detours) if (detour.isIdle && this.#open.has(node)) detour.close()
     for (const [node, offered] of this.#offered) if (!this.reaches(node)) offered.close()
-    this.keep(this.#kept)
+    this.keep(this.#retained)
   }
 
   /** Resolves when the other nodes have received everything sent so far, or their tunnels have closed. */
@@ -115,7 +115,7 @@ export class Tunnels {
 
   /** Keeps tunnels to these addresses, by node. A node that cannot be dialled offers its tasks this way. */
   keep(addresses: ReadonlyMap<string, string>): void {
-    this.#kept = addresses
+    this.#retained = addresses
     // After a failure the next tick tries again.
     for (const [node, address] of addresses) if (!this.#open.has(node) && !this.#dials.has(node)) void this.#dial(node, address)
   }

@@ -81,9 +81,9 @@ t.test('a text without a dollar sign is left alone, and $$ brings back any text'
   fc.assert(
     fc.property(fc.string({ unit: 'binary' }), (text) => {
       const plain = text.replaceAll('$', '')
-      const kept = interpolate(plain, env)
+      const retained = interpolate(plain, env)
       const escaped = interpolate(text.replaceAll('$', '$$$$'), env)
-      return kept.ok && kept.text === plain && escaped.ok && escaped.text === text
+      return retained.ok && retained.text === plain && escaped.ok && escaped.text === text
     }),
   )
   t.end()

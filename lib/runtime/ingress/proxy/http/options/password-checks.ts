@@ -39,11 +39,11 @@ class PasswordChecks {
   #worker: Worker | undefined
   #idle: NodeJS.Timeout | undefined
   #isBusy = false
-  #isKept = false
+  #isPersistent = false
 
   /** Starts the thread for good. A proxy that outlives its peer may later find the packages replaced. */
   keep(): void {
-    this.#isKept = true
+    this.#isPersistent = true
     try {
       if (this.#worker === undefined) this.#start().unref()
     } catch {
@@ -74,7 +74,7 @@ class PasswordChecks {
     }
     this.#isBusy = false
     this.#worker?.unref()
-    if (!this.#isKept) this.#idle = setTimeout(() => this.#end(), idleMs).unref()
+    if (!this.#isPersistent) this.#idle = setTimeout(() => this.#end(), idleMs).unref()
   }
 
   async #ask({ password, hash }: PasswordCheck): Promise<boolean> {

@@ -20,7 +20,7 @@ export class ContinueFilter {
   pass(chunk: Buffer): Buffer {
     if (this.#onContinue === undefined) return chunk
     let rest = this.#pending.length === 0 ? chunk : Buffer.concat([this.#pending, chunk])
-    const kept: Buffer[] = []
+    const retained: Buffer[] = []
     while (rest.length >= statusEnd) {
       const start = rest.toString('latin1', 0, statusEnd)
       const end = interim.test(start) ? rest.indexOf('\r\n\r\n') : undefined
@@ -28,13 +28,13 @@ export class ContinueFilter {
       if (end === undefined || end === -1) {
         this.#onContinue = undefined
         this.#pending = nothing
-        return kept.length === 0 ? rest : Buffer.concat([...kept, rest])
+        return retained.length === 0 ? rest : Buffer.concat([...retained, rest])
       }
       if (start.endsWith('100')) this.#onContinue()
-      else kept.push(rest.subarray(0, end + 4))
+      else retained.push(rest.subarray(0, end + 4))
       rest = rest.subarray(end + 4)
     }
     this.#pending = rest
-    return Buffer.concat(kept)
+    return Buffer.concat(retained)
   }
 }

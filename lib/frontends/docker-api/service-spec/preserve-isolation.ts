@@ -4,14 +4,14 @@ import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { valueAt, withValue } from './field.js'
 import { noteOf } from './note.js'
 
-export function withIsolationKept(was: ServiceSpec, spec: ServiceSpec, warnings: string[]): ServiceSpec {
+export function withIsolationPreserved(was: ServiceSpec, spec: ServiceSpec, warnings: string[]): ServiceSpec {
   const stack = spec.labels?.[stackLabel]
   if (stack === undefined) return spec
   const { networkMode, securityOptions = [] } = was.task.container ?? {}
-  let kept = spec
+  let retained = spec
   const keep = (key: string, ...paths: readonly string[]): void => {
     warnings.push(`${spec.name} keeps its ${key}, which Docker's client does not send; change it with \`skein stack deploy\``)
-    for (const path of paths) kept = withValue(kept, path, valueAt(was, path))
+    for (const path of paths) retained = withValue(retained, path, valueAt(was, path))
   }
   // A file for Swarm can join the network `host`, and leave it again.
   const hasLeftHost = noteOf(was).sent.TaskTemplate?.Networks?.[0]?.Target === 'host'
@@ -20,5 +20,5 @@ export function withIsolationKept(was: ServiceSpec, spec: ServiceSpec, warnings:
   const left = spec.task.container?.securityOptions ?? []
   if (left.length < securityOptions.length && left.every((option) => securityOptions.includes(option)))
     keep('security_opt', 'task.container.securityOptions')
-  return kept
+  return retained
 }

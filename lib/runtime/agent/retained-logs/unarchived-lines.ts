@@ -51,8 +51,8 @@ export async function* linesAfter(
 
 /** A tail that reaches beyond the last kept line, with room for lines that are out of order or written meanwhile. */
 async function tailFor(extents: readonly Extent[], source: LineSource, options: LogOptions, sinceMs: number) {
-  const keptBytes = extents.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
-  if (options.follow || options.tail !== undefined || keptBytes < shortcut.fromBytes) return undefined
+  const retainedBytes = extents.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+  if (options.follow || options.tail !== undefined || retainedBytes < shortcut.fromBytes) return undefined
   for await (const { at } of source({ ...options, tail: shortcut.lines }))
     return at.getTime() < sinceMs + disorderMs ? { tail: 5 * shortcut.lines } : undefined
   return undefined

@@ -1,7 +1,7 @@
 /** Notices a followed log that has stalled. Docker 20.10 may stop sending when it rotates a file, and leave the stream open. */
 import type { Clock } from '../../../base/clock.js'
 import type { UnitLogLine } from '../../../model/tasks/task-io.js'
-import type { LineSource } from './unkept-lines.js'
+import type { LineSource } from './unarchived-lines.js'
 
 /** The driver is asked when a task that has written is quiet, and then ever less often. Shorter times cost more requests. */
 const quietMs = { first: 2_000, max: 30_000 }

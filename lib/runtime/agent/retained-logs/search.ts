@@ -20,7 +20,7 @@ import type { LogRequest, NodeLine } from '../../../protocol/contract/insight/lo
 import { decodeLines, isNotice } from '../../drivers/task-log.js'
 import type { LogArchive } from './archive.js'
 import type { LogCollector } from './collector.js'
-import { type Extent, extentsOf, type LineSource, linesAfter } from './unkept-lines.js'
+import { type Extent, extentsOf, type LineSource, linesAfter } from './unarchived-lines.js'
 
 /** A task that is gone has no source. */
 interface SearchedLog {
@@ -41,7 +41,7 @@ const scanMs = 15_000
 /** An engine reads a tail much faster than a time. The margin covers one millisecond, whose lines `linesAfter` has to count. */
 const tailMargin = 1_000
 
-export async function* searchKept(
+export async function* searchRetainedLogs(
   collector: LogCollector,
   service: string,
   request: LogRequest,

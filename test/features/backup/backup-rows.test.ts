@@ -1,5 +1,5 @@
 import t from 'tap'
-import { keptRows } from '../../../lib/features/backup/kept-rows.js'
+import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
 import type { Row } from '../../../lib/protocol/store/rows.js'
 
 t.test('a value that does not open stops the backup, with its name and the remedy', async (t) => {
@@ -7,7 +7,7 @@ t.test('a value that does not open stops the backup, with its name and the remed
   const secret = { id: 's', name: 'password', labels: {}, sealed, createdAtMs: 0, updatedAtMs: 0, version: 1 }
   const login = { id: 'example.com', username: 'u', sealed, updatedAtMs: 0 }
   const save = (row: Row) => () => [
-    ...keptRows([row], () => {
+    ...rowsToBackUp([row], () => {
       throw new Error('another key')
     }),
   ]

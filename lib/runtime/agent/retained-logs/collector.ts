@@ -15,7 +15,7 @@ import type { Unit } from '../../drivers/driver.js'
 import { recordsOf } from '../../drivers/task-log.js'
 import type { LogArchive } from './archive.js'
 import { newestLine, StallWatch } from './stall-watch.js'
-import { extentsOf, type LineSource, linesAfter } from './unkept-lines.js'
+import { extentsOf, type LineSource, linesAfter } from './unarchived-lines.js'
 
 /** A task that this node still lists. */
 export interface ListedTask {

@@ -63,7 +63,7 @@ export function rejectConflicts({ follow, untilMs, head, tail, access }: LogRequ
 }
 
 /** Yields the present lines sorted by time, then the notices, and with `follow` then the new lines. */
-export async function* keptLogs(
+export async function* retainedLogs(
   deps: LogDeps,
   scope: LogScope,
   request: LogRequest,

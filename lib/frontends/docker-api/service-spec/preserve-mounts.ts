@@ -10,7 +10,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { type Objections, withValue } from './field.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the update may hide data by accident */
-export function withMountsKept(
+export function withMountsPreserved(
   was: ServiceSpec,
   spec: ServiceSpec,
   { isEcho, warn, reject }: Objections & { readonly isEcho: boolean },

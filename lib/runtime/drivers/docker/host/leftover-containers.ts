@@ -17,7 +17,7 @@ type Left = Dockerode.ContainerInfo & { readonly isRetained: boolean }
  * @param dir The peer's directory.
  * @throws {SkeinError} ERR_SKEIN_UNREACHABLE
  */
-export async function removeKept(node: string, socket: string, dir: string): Promise<readonly string[]> {
+export async function removeLeftoverContainers(node: string, socket: string, dir: string): Promise<readonly string[]> {
   const settings = resolveDockerOptions({ socket })
   const engine = new Engine(settings.socket)
   try {
@@ -36,8 +36,8 @@ export async function removeKept(node: string, socket: string, dir: string): Pro
   }
 }
 
-/** The names of the containers that `removeKept` would remove. @throws {SkeinError} ERR_SKEIN_UNREACHABLE */
-export async function listKept(node: string, socket: string, dir: string): Promise<readonly string[]> {
+/** The names of the containers that `removeLeftoverContainers` would remove. @throws {SkeinError} ERR_SKEIN_UNREACHABLE */
+export async function listLeftoverContainers(node: string, socket: string, dir: string): Promise<readonly string[]> {
   const engine = new Engine(resolveDockerOptions({ socket }).socket)
   return removedNames(await containersOf(engine, node, dir).finally(() => engine.close()))
 }

@@ -6,10 +6,10 @@ import type { Service } from '../../../../model/spec/service.js'
 import {
   type ImagePin,
   imageText,
-  type KeptService,
-  keptServicesLevel,
-  keptServicesMax,
-} from '../../../../model/stacks/kept-service.js'
+  type RetainedService,
+  retainedServicesLevel,
+  retainedServicesMax,
+} from '../../../../model/stacks/retained-service.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { modeLabels } from '../../../../model/stacks/stack-mode.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
@@ -18,18 +18,18 @@ import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
 import { releaseBytesIn } from '../release/queries.js'
-import { keptKey } from './rows.js'
+import { retainedServiceKey } from './rows.js'
 
-type Ref = Pick<KeptService, 'stack' | 'namespace' | 'name'>
+type Ref = Pick<RetainedService, 'stack' | 'namespace' | 'name'>
 
 /** The API handler has checked it. */
 const pin = record(anything) as Reader<unknown> as Reader<ImagePin>
 
-export const keptServiceOps = {
+export const retainedServiceOps = {
   /** An entry without a pin forgets the service's prepared image. */
   'keptService.prepare': operation(
     {
-      level: keptServicesLevel,
+      level: retainedServicesLevel,
       fields: { stack: string, namespace: optional(string), images: array(object({ name: string, pin: optional(pin) })) },
     },
     (draft, { stack, namespace, images }) => {
@@ -61,26 +61,26 @@ export function keepRemoved(draft: Draft, service: Service): void {
 
 /** Called when a service is created. */
 export function forgetRemoved(draft: Draft, service: Service): void {
-  const kept = draft.tables.keptService(refOf(service))
-  if (kept?.removed !== undefined) write(draft, { ...kept, removed: undefined })
+  const retained = draft.tables.keptService(refOf(service))
+  if (retained?.removed !== undefined) write(draft, { ...retained, removed: undefined })
 }
 
-export function forgetKept(draft: Draft, all: readonly KeptService[]): void {
-  for (const each of all) draft.write({ kind: 'keptService', key: keptKey(each), record: undefined })
+export function forgetRetainedServices(draft: Draft, all: readonly RetainedService[]): void {
+  for (const each of all) draft.write({ kind: 'keptService', key: retainedServiceKey(each), record: undefined })
 }
 
 function refOf({ spec, namespace }: Service): Ref {
   return { stack: spec.labels?.[stackLabel] ?? '', ...inNamespace(namespace), name: spec.name }
 }
 
-function write(draft: Draft, kept: Omit<KeptService, 'version' | 'sizeBytes'>): void {
-  const was = draft.tables.keptService(kept)
-  const sizeBytes = encode([kept.stack, kept.name, kept.removed ?? null, kept.prepared ?? null]).length
-  const record = (kept.removed ?? kept.prepared) && { ...kept, version: draft.version, sizeBytes }
+function write(draft: Draft, retained: Omit<RetainedService, 'version' | 'sizeBytes'>): void {
+  const was = draft.tables.keptService(retained)
+  const sizeBytes = encode([retained.stack, retained.name, retained.removed ?? null, retained.prepared ?? null]).length
+  const record = (retained.removed ?? retained.prepared) && { ...retained, version: draft.version, sizeBytes }
   if (was === undefined && record === undefined) return
   if (was === undefined) {
-    const newestFirst = [...draft.tables.keptServicesIn(kept.namespace)].sort((a, b) => b.version - a.version)
-    forgetKept(draft, newestFirst.slice(keptServicesMax - 1))
+    const newestFirst = [...draft.tables.retainedServicesIn(retained.namespace)].sort((a, b) => b.version - a.version)
+    forgetRetainedServices(draft, newestFirst.slice(retainedServicesMax - 1))
   }
-  draft.write({ kind: 'keptService', key: keptKey(kept), record })
+  draft.write({ kind: 'keptService', key: retainedServiceKey(retained), record })
 }

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { SkeinError } from '../../../../../lib/base/errors.js'
-import { keptLogs, type LogDeps } from '../../../../../lib/control/manager/api/logs/kept-logs.js'
+import { type LogDeps, retainedLogs } from '../../../../../lib/control/manager/api/logs/retained-logs.js'
 import type { Task } from '../../../../../lib/model/tasks/task.js'
 import type { LogRequest, NodeLine } from '../../../../../lib/protocol/contract/insight/logs.js'
 
@@ -43,7 +43,7 @@ async function read(request: Partial<LogRequest>): Promise<string[]> {
   } as unknown as LogDeps
   const found: string[] = []
   const scope = { service, kept: {}, tasks: () => tasks }
-  for await (const { notice, node, text } of keptLogs(deps, scope, { follow: false, ...request }, undefined)) {
+  for await (const { notice, node, text } of retainedLogs(deps, scope, { follow: false, ...request }, undefined)) {
     found.push(notice === undefined ? text : `${notice} ${node}: ${text}`)
     if (request.follow && text.startsWith('task on')) break
   }

@@ -1,9 +1,9 @@
 import type { Workflow } from '../../../control/client/workflow.js'
-import { imageText } from '../../../model/stacks/kept-service.js'
+import { imageText } from '../../../model/stacks/retained-service.js'
 import type { DeployResult } from '../../../protocol/contract/stacks.js'
 
 /** Each service is rolled back alone. A scheduled job has no rollout that could fail, so it would run the broken image later. */
-export function warnOfKeptImages(flow: Workflow, { stack, services }: DeployResult): void {
+export function warnOfRetainedImages(flow: Workflow, { stack, services }: DeployResult): void {
   // A job without a schedule has had its run.
   const lasting = services.map(({ service }) => service).filter(({ job, spec }) => job === undefined || spec.mode?.schedule)
   for (const { service, state } of services) {

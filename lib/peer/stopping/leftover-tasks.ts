@@ -3,11 +3,11 @@
 import { messageOf } from '../../base/errors.js'
 import { invoke, notify } from '../../base/user-code.js'
 import { driverDirOf } from '../../runtime/drivers/driver-dir.js'
-import { keptProxiesOf } from '../../runtime/ingress/index.js'
+import { persistentProxiesOf } from '../../runtime/ingress/index.js'
 import type { PeerState } from '../wiring/peer-state.js'
 
 /** A driver that recovers no task removes all that it finds of its node. An agent has done so itself. Never rejects. */
-export async function endKeptTasks({ agent, dir, stored, options: { drivers, logger } }: PeerState): Promise<void> {
+export async function stopLeftoverTasks({ agent, dir, stored, options: { drivers, logger } }: PeerState): Promise<void> {
   if (dir === undefined || stored === undefined) return
   try {
     for (const driver of agent === undefined ? drivers : []) {
@@ -20,7 +20,7 @@ export async function endKeptTasks({ agent, dir, stored, options: { drivers, log
       })
       await invoke('recover', () => driver.recover?.([])).finally(() => driver.close?.())
     }
-    await (await keptProxiesOf(dir.path)).end()
+    await (await persistentProxiesOf(dir.path)).end()
   } catch (error) {
     logger.warn({ why: messageOf(error) }, 'could not stop the tasks of this removed node; run skein down')
   }

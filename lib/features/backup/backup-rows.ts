@@ -7,7 +7,7 @@ import { kinds, type Row } from '../../protocol/store/rows.js'
  * @param rows In snapshot order: a service comes before its dependent rows.
  * @param unseal Returns a secret's plaintext. The backup is sealed with its own key.
  */
-export function* keptRows(rows: Iterable<Row>, unseal: Saving['unseal']): Generator<Row> {
+export function* rowsToBackUp(rows: Iterable<Row>, unseal: Saving['unseal']): Generator<Row> {
   const saving = { unseal, needed: new Set<string>() }
   for (const row of rows) {
     const { backup } = kinds[row.kind]

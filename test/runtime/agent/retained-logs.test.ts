@@ -10,11 +10,11 @@ import type { UnitLogLine } from '../../../lib/model/tasks/task-io.js'
 import { BoundedLines, searchLimit } from '../../../lib/protocol/contract/insight/log-search.js'
 import type { LogRequest, NodeLine } from '../../../lib/protocol/contract/insight/logs.js'
 import type { AssignedTask } from '../../../lib/protocol/contract/peers/session.js'
-import { LogArchive } from '../../../lib/runtime/agent/kept-logs/archive.js'
-import { LogCollector } from '../../../lib/runtime/agent/kept-logs/collector.js'
-import { searchKept } from '../../../lib/runtime/agent/kept-logs/search.js'
-import { type SegmentStore, segmentsInMemory, segmentsOnDisk } from '../../../lib/runtime/agent/kept-logs/segments.js'
-import type { LineSource } from '../../../lib/runtime/agent/kept-logs/unkept-lines.js'
+import { LogArchive } from '../../../lib/runtime/agent/retained-logs/archive.js'
+import { LogCollector } from '../../../lib/runtime/agent/retained-logs/collector.js'
+import { searchRetainedLogs } from '../../../lib/runtime/agent/retained-logs/search.js'
+import { type SegmentStore, segmentsInMemory, segmentsOnDisk } from '../../../lib/runtime/agent/retained-logs/segments.js'
+import type { LineSource } from '../../../lib/runtime/agent/retained-logs/unarchived-lines.js'
 import { recordsOf } from '../../../lib/runtime/drivers/task-log.js'
 
 const [web, api] = ['web000000000', 'api000000000']
@@ -60,7 +60,7 @@ function nodeOn(store: SegmentStore, { bytesMax = 100 * mib, nowMs = startMs + 1
   }
   const ask = async (request: Partial<LogRequest> = {}, service = web): Promise<NodeLine[]> => {
     const found: NodeLine[] = []
-    for await (const line of searchKept(collector, service, { follow: false, ...request }, new AbortController().signal))
+    for await (const line of searchRetainedLogs(collector, service, { follow: false, ...request }, new AbortController().signal))
       found.push(line)
     return found.filter(({ mark }) => mark !== 'begin')
   }

@@ -3,9 +3,9 @@
 import type { ServiceSpec } from '../spec/service.js'
 import type { InNamespace } from '../tenants/namespace.js'
 
-export const keptServicesLevel = 8
+export const retainedServicesLevel = 8
 /** A namespace remembers this many services. The oldest are forgotten first. */
-export const keptServicesMax = 1_000
+export const retainedServicesMax = 1_000
 
 /** The exact image that a reference stands for. */
 export interface ImagePin extends Pick<ServiceSpec['task'], 'localImage'> {
@@ -14,7 +14,7 @@ export interface ImagePin extends Pick<ServiceSpec['task'], 'localImage'> {
   readonly builder?: string
 }
 
-export interface KeptService extends InNamespace {
+export interface RetainedService extends InNamespace {
   readonly stack: string
   readonly name: string
   readonly version: number

@@ -1,0 +1,44 @@
+/** What stacks remember of their services between deploys. */
+
+import { string } from '../../../../base/wire/decode.js'
+import { withBuilderByName } from '../../../../model/nodes/restored-node.js'
+import type { RetainedService } from '../../../../model/stacks/retained-service.js'
+import { defaultNamespace } from '../../../../model/tenants/namespace.js'
+import { unchanged, withRaisedVersion } from '../../backup-rule.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { count, maybe, openFields, text } from '../../forms.js'
+import { defineResource, kindOfRow } from '../../resource.js'
+import { type OfStack, prefixOf } from '../release/rows.js'
+import { userSpec } from '../service/forms.js'
+
+export function retainedServiceKey(of: OfStack & { readonly name: string }): string {
+  return `${prefixOf(of)}${of.name}`
+}
+
+export const keptServices = defineResource({
+  kinds: {
+    keptService: kindOfRow({
+      code: 44,
+      key: string,
+      form: openFields<RetainedService>({ stack: text, name: text, version: count, sizeBytes: count, removed: maybe(userSpec) }),
+      backup: {
+        save: unchanged,
+        restore: (retained, restoring) =>
+          withRaisedVersion({ ...retained, removed: retained.removed && withBuilderByName(retained.removed) }, restoring),
+      },
+    }),
+  },
+  open() {
+    const keptService = new SortedTable<RetainedService>()
+    return {
+      tables: { keptService },
+      view: {
+        keptService: (of: OfStack & { readonly name: string }) => keptService.get(retainedServiceKey(of)),
+        retainedServicesOf: (of: OfStack): readonly RetainedService[] => [...keptService.valuesWithPrefix(prefixOf(of))],
+        retainedServicesIn: (namespace = defaultNamespace): Iterable<RetainedService> =>
+          keptService.valuesWithPrefix(`${namespace}/`),
+        retainedServices: (): Iterable<RetainedService> => keptService.values(),
+      },
+    }
+  },
+})
