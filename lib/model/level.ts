@@ -36,7 +36,7 @@ export function levelOf(cluster: Pick<Cluster, 'level'> | undefined): number {
 /** The fields of a node's record that decide the level. */
 type Candidate = Pick<Node, 'name' | 'role' | 'labels' | 'description'> & Partial<Pick<Node, 'becoming'>>
 
-export type LevelFinding =
+export type LevelCheck =
   /** All managers understand `level`, which is higher than the cluster's. */
   | { readonly type: 'rise'; readonly level: number }
   /** The level stays because of the listed managers. The list is empty if this release knows no higher level. */
@@ -53,7 +53,7 @@ export interface LevelObstacle {
 }
 
 /** Decides whether the level may rise. Nodes being promoted count too, because they may become managers at any moment. */
-export function findLevel(cluster: Pick<Cluster, 'level'> | undefined, nodes: Iterable<Candidate>): LevelFinding {
+export function findLevel(cluster: Pick<Cluster, 'level'> | undefined, nodes: Iterable<Candidate>): LevelCheck {
   const now = levelOf(cluster)
   let highest = releaseLevel
   const because: LevelObstacle[] = []

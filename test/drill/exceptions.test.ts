@@ -1,6 +1,6 @@
 import t from 'tap'
 import { exceptions } from './exceptions.js'
-import type { Disturbance, Findings } from './judge/findings.js'
+import type { Anomalies, Disturbance } from './judge/anomalies.js'
 import { Journal } from './judge/journal.js'
 import type { Fault, HostName } from './steps.js'
 
@@ -11,11 +11,11 @@ function during(kind: Disturbance['kind'], host?: HostName, more: Partial<Distur
 
 const lost = (host: HostName, fault: Fault['kind'] = 'power-cut') => [during('host', host, { fault })]
 
-/** The name of the exception that covers a finding. */
+/** The name of the exception that covers an anomaly. */
 type Case = (disturbances: readonly Disturbance[], action?: 'deploy') => string | undefined
 
 /** The database is on h1, the cache on h2, and the app on both. The app's deploy and the database's move failed at second 100. */
-function found<Type extends keyof Findings>(type: Type, second: number, finding: Findings[Type]): Case {
+function found<Type extends keyof Anomalies>(type: Type, second: number, anomaly: Anomalies[Type]): Case {
   return (disturbances, action) => {
     const journal = new Journal(() => second * 1_000)
     for (const role of ['db', 'app']) journal.recordHost(role, 'h1')
@@ -24,16 +24,16 @@ function found<Type extends keyof Findings>(type: Type, second: number, finding:
     journal.failedAtMs.set('deploy app', 100_000).set('move db', 100_000)
     journal.action = action
     journal.busyAtMs = 100_000
-    return journal.excuse(type, finding)?.name
+    return journal.excuse(type, anomaly)?.name
   }
 }
 
-const outage = (role: string, second: number, more: Partial<Findings['outage']> = {}) =>
+const outage = (role: string, second: number, more: Partial<Anomalies['outage']> = {}) =>
   found('outage', second, { needs: [role], startMs: second * 1_000, gapStartMs: 101_000, ...more })
-const command = (commandLine: string, code: string, second = 110, more: Partial<Findings['command']> = {}) =>
+const command = (commandLine: string, code: string, second = 110, more: Partial<Anomalies['command']> = {}) =>
   found('command', second, { command: commandLine, code, startMs: second * 1_000, ...more })
 const blank = { kind: 'host', severity: 'warning', affects: [], isUnknown: false, isYearOver: false, text: '' }
-const alert = (id: string, second: number, more: Partial<Findings['alert']> = {}) =>
+const alert = (id: string, second: number, more: Partial<Anomalies['alert']> = {}) =>
   found('alert', second, { ...blank, id, ...more })
 const damage = (
   type: 'wrong containers' | 'replaced task' | 'closed socket' | 'lost data' | 'lost log',

@@ -1,10 +1,10 @@
-/** Every finding that does not fail the real or the simulated drill. The first entry that covers a finding counts it. Pure. */
+/** Every anomaly that does not fail the real or the simulated drill. The first entry that covers an anomaly counts it. Pure. */
 import type { Exception } from '../support/exceptions.js'
-import type { Circumstances, Damage, Disturbance, Findings, Outage } from './judge/findings.js'
+import type { Anomalies, Circumstances, Damage, Disturbance, Outage } from './judge/anomalies.js'
 import type { Action } from './steps.js'
 
 export type DrillException = Exception & {
-  readonly covers: { readonly [Type in keyof Findings]?: (finding: Findings[Type], circumstances: Circumstances) => boolean }
+  readonly covers: { readonly [Type in keyof Anomalies]?: (anomaly: Anomalies[Type], circumstances: Circumstances) => boolean }
 }
 
 /** For a process to stop and start. */

@@ -49,14 +49,14 @@ async function main(): Promise<number> {
   for (const name of names) {
     const [scope, began] = [scopes[name] as Scope, process.cpuUsage()]
     const comparing = other && comparingStepper(scope, other)
-    const { states, findings } = search(comparing?.stepper ?? new Stepper(scope), { depth, actions, isExact: flags.exact })
+    const { states, counterexamples } = search(comparing?.stepper ?? new Stepper(scope), { depth, actions, isExact: flags.exact })
     const { user, system } = process.cpuUsage(began)
     const seconds = ((user + system) / 1e6).toFixed(1)
-    console.log(`${name}, depth ${depth}: ${states} states, ${findings.length} violations, ${seconds} s of CPU time`)
+    console.log(`${name}, depth ${depth}: ${states} states, ${counterexamples.length} violations, ${seconds} s of CPU time`)
     for (const line of comparing?.summary() ?? []) console.log(`  ${line}`)
-    for (const { message, history } of findings)
+    for (const { message, history } of counterexamples)
       console.log(`  VIOLATED ${message}: npm run model-check -- --scope ${name} --replay '${history}'`)
-    if (findings.length > 0) code = 1
+    if (counterexamples.length > 0) code = 1
   }
   return code
 }

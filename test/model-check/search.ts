@@ -14,18 +14,21 @@ export interface SearchOptions {
   readonly actions?: readonly string[] | undefined
 }
 
-export interface Finding {
+export interface Counterexample {
   readonly message: string
   readonly history: string
 }
 
 export const stepsMax = 400
 
-/** A history ends at its first violation. The findings are sorted by their disturbances, and then by their steps. */
-export function search(stepper: Stepper, o: SearchOptions): { readonly states: number; readonly findings: readonly Finding[] } {
+/** A history ends at its first violation. The results are sorted by their disturbances, and then by their steps. */
+export function search(
+  stepper: Stepper,
+  o: SearchOptions,
+): { readonly states: number; readonly counterexamples: readonly Counterexample[] } {
   const s = stepper.state
   const actions = o.actions ?? (o.depth > 2 ? s.scope.deepActions : undefined) ?? s.scope.actions
-  const [seen, findings] = [new Set<string>(), new Findings()]
+  const [seen, counterexamples] = [new Set<string>(), new Counterexamples()]
   /** Follows progress until the service rests, or meets a state of another history. */
   const follow = (found: Snapshot[] | undefined): void => {
     const own = new Set<string>()
@@ -53,18 +56,18 @@ export function search(stepper: Stepper, o: SearchOptions): { readonly states: n
           if (stepper.disturb(name)) follow(depth < o.depth ? found : undefined)
         } catch (error) {
           if (!(error instanceof Violation)) throw new Error(`after '${s.environment.history.join()}'`, { cause: error })
-          findings.add(error.message, s.environment.history)
+          counterexamples.add(error.message, s.environment.history)
         }
       }
     }
     frontier = found
   }
-  return { states: seen.size, findings: findings.sorted() }
+  return { states: seen.size, counterexamples: counterexamples.sorted() }
 }
 
 /** Keeps the shortest history for each violation and set of actions, unless fewer of those actions lead to it too. */
-class Findings {
-  readonly #byKey = new Map<string, Finding & { readonly length: number }>()
+class Counterexamples {
+  readonly #byKey = new Map<string, Counterexample & { readonly length: number }>()
 
   add(message: string, history: readonly (string | number)[]): void {
     const actions = history.flatMap((step) => (typeof step === 'string' ? step.split(' ', 1) : [])).sort()
@@ -75,7 +78,7 @@ class Findings {
       this.#byKey.set(keyOf(actions), { message, history: history.join(), length })
   }
 
-  sorted(): readonly Finding[] {
+  sorted(): readonly Counterexample[] {
     return [...this.#byKey.values()].sort((a, b) => a.length - b.length)
   }
 }

@@ -27,7 +27,7 @@ t.test('the level rises when all managers support it; otherwise the blocking man
     ['an operator holds it', [manager('a'), held], { type: 'stay', because: [{ name: 'held', why: 'held' }] }],
     ['the label holds no number', [manager('a', { labels: { [holdLabel]: 'yes' } })], { type: 'stay' }],
   ]
-  for (const [name, nodes, finding] of cases) t.match(findLevel({ level: undefined }, nodes), finding, name)
+  for (const [name, nodes, expected] of cases) t.match(findLevel({ level: undefined }, nodes), expected, name)
   t.match(findLevel({ level: releaseLevel }, [old]), { type: 'stay', level: releaseLevel, because: [] }, 'it never falls')
 })
 

@@ -1,17 +1,17 @@
-/** All findings that do not fail a case. No rule names an operation or a pair. Each is limited to a service, slot or host, and to a time. */
+/** All anomalies that do not fail a case. No rule names an operation or a pair. Each is limited to a service, slot or host, and to a time. */
 
 import type { Exception } from '../support/exceptions.js'
-import type { Finding } from './judges/finding.js'
+import type { Anomaly } from './judges/anomaly.js'
 import type { Rollout } from './judges/progress.js'
 import { isUnplanned, noticeMs, type Outage, since } from './simulation/outages.js'
 import { names, progressDeadlineMs } from './simulation/shapes.js'
 import type { PairSimulation } from './simulation/simulation.js'
 
-export type Located = Finding & Required<Pick<Finding, 'sinceMs' | 'hosts'>>
+export type Located = Anomaly & Required<Pick<Anomaly, 'sinceMs' | 'hosts'>>
 
 export type Rule = Exception & {
-  readonly kinds: readonly Finding['kind'][]
-  covers(finding: Located, sim: PairSimulation): boolean
+  readonly kinds: readonly Anomaly['kind'][]
+  covers(anomaly: Located, sim: PairSimulation): boolean
 }
 
 /** From a fault until the leader counts the host as down. */
@@ -32,27 +32,27 @@ export const exceptions: readonly Rule[] = [
     name: 'a broken version replaces a lone stop-first replica',
     why: 'Its task must end before the next begins, and the successor gets its deadline. A pause suspends that, and a later deploy renews it.',
     kinds: ['no-answer'],
-    covers(finding, sim) {
+    covers(anomaly, sim) {
       const { brokenStartMs, pausedUntilMs } = sim.ledger
       const askedAtMs = sim.judge.progress.newest?.sinceMs ?? 0
       const endMs = Math.max(brokenStartMs, pausedUntilMs, askedAtMs) + progressDeadlineMs + startMs
       // A scale to one may keep the slot in which that version has started earlier.
       const isCause = Math.max(brokenStartMs, sim.outages.brokenAtMs) >= gapSinceMs(sim)
-      return replacesLoneTask(finding, sim) && isCause && finding.sinceMs <= endMs
+      return replacesLoneTask(anomaly, sim) && isCause && anomaly.sinceMs <= endMs
     },
   },
   {
     name: 'a second command interrupts the replacement of a lone stop-first replica',
     why: 'The new task must stop again before it has served.',
     kinds: ['no-answer'],
-    covers: (finding, sim) =>
-      replacesLoneTask(finding, sim) && sim.ledger.hasOverlap && finding.sinceMs <= sim.ledger.changedTasksAtMs + startMs,
+    covers: (anomaly, sim) =>
+      replacesLoneTask(anomaly, sim) && sim.ledger.hasOverlap && anomaly.sinceMs <= sim.ledger.changedTasksAtMs + startMs,
   },
   {
     name: 'the data of a lone replica is moved or restored',
     why: 'No task may write during the last pass.',
     kinds: ['no-answer'],
-    covers: (finding, sim) => replacesLoneTask(finding, sim) && finding.sinceMs <= sim.records.movingAtMs,
+    covers: (anomaly, sim) => replacesLoneTask(anomaly, sim) && anomaly.sinceMs <= sim.records.movingAtMs,
   },
   {
     name: 'a lone stop-first replica is the canary',
@@ -64,7 +64,7 @@ export const exceptions: readonly Rule[] = [
     name: 'the operator has stopped the service',
     why: 'No task is wanted, and the first one after the stop takes its time.',
     kinds: unserved,
-    covers: (finding, sim) => finding.sinceMs <= sim.ledger.stoppedUntilMs + startMs,
+    covers: (anomaly, sim) => anomaly.sinceMs <= sim.ledger.stoppedUntilMs + startMs,
   },
   {
     name: 'a stop freezes a rollout',
@@ -76,7 +76,7 @@ export const exceptions: readonly Rule[] = [
     name: 'the last serving task turns unready',
     why: 'The app itself refuses traffic, and a failed ready check replaces no task.',
     kinds: unserved,
-    covers: (finding, sim) => sim.outages.hadNoTask(finding.sinceMs) && sim.ledger.lastUnready.size > 0,
+    covers: (anomaly, sim) => sim.outages.hadNoTask(anomaly.sinceMs) && sim.ledger.lastUnready.size > 0,
   },
   {
     name: "the visitor's own host is down",
@@ -88,13 +88,13 @@ export const exceptions: readonly Rule[] = [
     name: 'a fault takes the last serving task',
     why: 'The failure must be detected before a replacement starts. That does not excuse stopping a live task in favour of the dead one.',
     kinds: unserved,
-    covers: (finding, sim) =>
-      sim.outages.hadNoTask(finding.sinceMs) &&
+    covers: (anomaly, sim) =>
+      sim.outages.hadNoTask(anomaly.sinceMs) &&
       !sim.outages.hosts.some((outage) => wasAvoidable(outage, sim)) &&
       sim.outages.hosts.some(
         (outage) =>
           isUnplanned(outage) &&
-          finding.sinceMs <= outage.sinceMs + detectionMs + startMs &&
+          anomaly.sinceMs <= outage.sinceMs + detectionMs + startMs &&
           sim.hostsOf(undefined, outage.sinceMs).includes(outage.host),
       ),
   },
@@ -102,7 +102,7 @@ export const exceptions: readonly Rule[] = [
     name: 'the host with the data of all replicas is unavailable',
     why: 'A task waits for its data, instead of starting elsewhere without it.',
     kinds: unserved,
-    covers: (finding, sim) => sim.outages.hadNoTask(finding.sinceMs) && lacksAllData(finding, sim),
+    covers: (anomaly, sim) => sim.outages.hadNoTask(anomaly.sinceMs) && lacksAllData(anomaly, sim),
   },
   {
     name: 'no leader can start a task',
@@ -282,7 +282,7 @@ export const exceptions: readonly Rule[] = [
     name: "one of several replicas fails over without its image's VOLUME",
     why: 'Its host is lost, or was drained without moving volumes. Waiting would turn every cache into an outage. The data stays there.',
     kinds: ['left-behind'],
-    covers: (finding, sim) => sim.setting.shape === 'image-volume' && onHostWith('fault', 'drain')(finding, sim),
+    covers: (anomaly, sim) => sim.setting.shape === 'image-volume' && onHostWith('fault', 'drain')(anomaly, sim),
   },
   {
     name: "an operator's scale stops a busy worker with data",
@@ -331,6 +331,6 @@ function gapSinceMs({ outages }: PairSimulation): number {
   return outages.gaps.at(-1)?.sinceMs ?? 0
 }
 
-function replacesLoneTask(finding: Located, sim: PairSimulation): boolean {
-  return sim.outages.hadNoTask(finding.sinceMs) && sim.setting.shape !== 'start-first' && sim.ledger.replacesLoneTask
+function replacesLoneTask(anomaly: Located, sim: PairSimulation): boolean {
+  return sim.outages.hadNoTask(anomaly.sinceMs) && sim.setting.shape !== 'start-first' && sim.ledger.replacesLoneTask
 }

@@ -5,7 +5,7 @@ import { clusterKeys, found } from '../drill/simulated/founding.js'
 import { withCollectableSignals } from '../drill/simulated/signals.js'
 import { type Case, seedOf } from './case.js'
 import type { Rule } from './exceptions.js'
-import type { Finding } from './judges/finding.js'
+import type { Anomaly } from './judges/anomaly.js'
 import { judgePrivacy } from './judges/privacy.js'
 import { judgeEnding, judgeSettling, type Settled } from './judges/settling.js'
 import { faultNames, type StepName, steps } from './operations/index.js'
@@ -17,7 +17,7 @@ import { PairSimulation } from './simulation/simulation.js'
 
 export interface Played {
   readonly story: readonly string[]
-  readonly broken: Finding | undefined
+  readonly broken: Anomaly | undefined
   /** The exceptions that applied. */
   readonly met: readonly Rule[]
   readonly rejections: readonly ExpectedRejection[]

@@ -1,4 +1,4 @@
-/** The errors that are the right response to a command, by reason code. Any other error is a finding. */
+/** The errors that are the right response to a command, by reason code. Any other error is an anomaly. */
 import { isSkeinError, type SkeinError } from '../../lib/base/errors.js'
 import { hasEnded } from '../../lib/model/tasks/rollout.js'
 import type { Service } from '../../lib/protocol/contract/service-state.js'

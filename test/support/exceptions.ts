@@ -1,6 +1,6 @@
 /** What the pairs and the drill share about their lists of exceptions. */
 
-/** A finding that does not fail a run. It is either unavoidable, or an open bug. */
+/** An anomaly that does not fail a run. It is either unavoidable, or an open bug. */
 export type Exception = { readonly name: string } & (
   | {
       /** Why no orchestrator could do better. */

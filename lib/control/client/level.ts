@@ -27,8 +27,8 @@ export function levelOver(deps: ClientDeps): Level {
 async function show(flow: Workflow): Promise<LevelStatus> {
   const { level = 1 } = await flow.cluster.clusterStatus(flow.call)
   const { items, stale } = await flow.cluster.nodes.list(flow.call)
-  const finding = findLevel({ level }, items)
-  return { level, waitsFor: finding.type === 'stay' ? finding.because : [], ...(stale && { stale }) }
+  const levelCheck = findLevel({ level }, items)
+  return { level, waitsFor: levelCheck.type === 'stay' ? levelCheck.because : [], ...(stale && { stale }) }
 }
 
 /** Labels every manager, so that a hold survives the removal of any one of them. */

@@ -2,12 +2,12 @@
 import type { Clock } from '../../base/clock.js'
 
 /** The result of dialling a node. Only `refused` shows that no process is listening. */
-export type DialFinding = 'accepting' | 'refused' | 'silent' | 'local'
+export type DialResult = 'accepting' | 'refused' | 'silent' | 'local'
 
 export interface ConfirmationsDeps {
   readonly clock: Clock
   /** Connects and hangs up; never rejects. */
-  dial(address: string): Promise<DialFinding>
+  dial(address: string): Promise<DialResult>
   /** Where the node listens; undefined or '' when that is not known. */
   address(node: string): string | undefined
   /** Called when the node's host refuses the connection. */

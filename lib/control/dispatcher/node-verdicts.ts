@@ -88,7 +88,7 @@ const settledMs = 200
 export const sessionlessMs = 300_000
 
 /** The verdict on one node before the brake is applied. */
-interface Finding {
+interface Assessment {
   readonly state: NodeState | 'same'
   /** Absent if the state stays the same. */
   readonly reason?: NodeReasonCode
@@ -98,18 +98,18 @@ interface Finding {
 }
 
 export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: VerdictView): Verdicts {
-  const findings: { readonly node: Pick<Node, 'id' | 'state' | 'message'>; readonly found: Finding }[] = []
+  const assessments: { readonly node: Pick<Node, 'id' | 'state' | 'message'>; readonly found: Assessment }[] = []
   let up = 0
   let lastSilentMs = Number.NEGATIVE_INFINITY
   let lastHeldMs = Number.NEGATIVE_INFINITY
   let silent = 0
   for (const node of nodes) {
     const its = signs(node.id)
-    const found = its && notBetter(node, its, findingOf(its, settings, nowMs, listenUntilMs))
+    const found = its && notBetter(node, its, assess(its, settings, nowMs, listenUntilMs))
     const isGone = isDownAlready(node, found)
     if (!isGone) up++
     if (its === undefined || found === undefined) continue
-    findings.push({ node, found })
+    assessments.push({ node, found })
     if (isGone || !found.isSilence) continue
     silent++
     const silentMs = its.silentFromMs + graceMs(settings)
@@ -122,7 +122,7 @@ export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: Ver
   const changes: NodeVerdict[] = []
   const held: string[] = []
   let wakeAtMs: number | undefined
-  for (const { node, found } of findings) {
+  for (const { node, found } of assessments) {
     let { state, reason = 'ready' } = found
     const wasHeld = hasNodeReason(node, 'possible-partition')
     const untilMs = wasHeld ? Math.max(holdUntilMs.all, holdUntilMs.held) : holdUntilMs.all
@@ -145,13 +145,13 @@ export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: Ver
 }
 
 /** True if the node is recorded as down without contrary evidence, or is proved dead. The brake ignores such nodes. */
-function isDownAlready({ state }: Pick<Node, 'state'>, found: Finding | undefined): boolean {
+function isDownAlready({ state }: Pick<Node, 'state'>, found: Assessment | undefined): boolean {
   if (found === undefined || found.state === 'same') return state === 'down'
   return found.state === 'down' && (state === 'down' || !found.isSilence)
 }
 
 /** A node that is down and has not registered again must not become degraded merely because its silence timer restarted. */
-function notBetter({ state }: Pick<Node, 'state'>, { session }: Signs, found: Finding): Finding {
+function notBetter({ state }: Pick<Node, 'state'>, { session }: Signs, found: Assessment): Assessment {
   return state === 'down' && session === 'expected' && found.state === 'degraded'
     ? { ...found, state: 'same', isSilence: false }
     : found
@@ -174,7 +174,7 @@ function sinceBegun(signs: Signs, settings: HeartbeatSettings): Signs {
   return { ...signs, member: { ...member, sinceMs: isFreshProof ? heardMs : silentFromMs + graceMs(settings) } }
 }
 
-function findingOf(input: Signs, settings: HeartbeatSettings, nowMs: number, listenUntilMs: number): Finding {
+function assess(input: Signs, settings: HeartbeatSettings, nowMs: number, listenUntilMs: number): Assessment {
   const signs = sinceBegun(input, settings)
   const { session, heardMs, silentFromMs, member } = signs
   const isHeardSince = (atMs: number): boolean => Math.max(heardMs, member?.heardMs ?? heardMs) > atMs
@@ -233,7 +233,7 @@ function deathReason({ session, heardMs, member }: Signs, nowMs: number): NodeRe
 }
 
 /** The verdict from silence alone: unchanged within the grace period, then degraded, and down after the pause tolerance. */
-function silenceOf({ session, silentFromMs, member }: Signs, settings: HeartbeatSettings, nowMs: number): Finding {
+function silenceOf({ session, silentFromMs, member }: Signs, settings: HeartbeatSettings, nowMs: number): Assessment {
   const degradedAtMs = silentFromMs + graceMs(settings)
   const isAlive = member?.state === 'alive' && nowMs - member.heardMs < settings.pauseToleranceMs
   const downAtMs = silentFromMs + (isAlive ? sessionlessMs : Math.max(settings.pauseToleranceMs, graceMs(settings)))
@@ -247,6 +247,6 @@ function silenceOf({ session, silentFromMs, member }: Signs, settings: Heartbeat
   return { state: 'degraded', reason: 'no-session', isSilence, nextMs: Math.min(downAtMs, believedUntilMs) }
 }
 
-function certain(state: NodeState, reason: NodeReasonCode): Finding {
+function certain(state: NodeState, reason: NodeReasonCode): Assessment {
   return { state, reason, isSilence: false, nextMs: undefined }
 }

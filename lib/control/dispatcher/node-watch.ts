@@ -4,7 +4,7 @@ import type { NodeState } from '../../model/nodes/node.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
 import type { View } from '../../protocol/store/view.js'
 import type { AwakeTime } from './awake-time.js'
-import { Confirmations, type DialFinding } from './confirmations.js'
+import { Confirmations, type DialResult } from './confirmations.js'
 import { type HeartbeatSettings, provenDeadMs } from './heartbeat.js'
 import { judgeNodes, type Member } from './node-verdicts.js'
 import type { Sessions } from './sessions.js'
@@ -25,7 +25,7 @@ export interface NodeWatchDeps {
   readonly sessions: Sessions
   readonly membership: Membership | undefined
   /** Connects to an address and disconnects. Never rejects. Without this function, broken links cannot be confirmed. */
-  readonly dial: ((address: string) => Promise<DialFinding>) | undefined
+  readonly dial: ((address: string) => Promise<DialResult>) | undefined
   settings(): HeartbeatSettings
   view(): View
   /** Resolves when the state is committed. */

@@ -33,7 +33,7 @@ import { AssignmentFeed, type OpenSecret } from './assignments.js'
 import { AwakeTime } from './awake-time.js'
 import { BudgetSource } from './budget-source.js'
 import { CatalogSource } from './catalog-source.js'
-import type { DialFinding } from './confirmations.js'
+import type { DialResult } from './confirmations.js'
 import { Contacts } from './contacts.js'
 import { beatPeriodMs, type HeartbeatSettings } from './heartbeat.js'
 import { LateBoots } from './late-boots.js'
@@ -58,7 +58,7 @@ export interface DispatcherDeps {
   /** Liveness according to SWIM. If omitted, only sessions and links provide evidence. */
   readonly membership?: Membership | undefined
   /** Connects to an address and disconnects. Never rejects. Without this function, broken links cannot be confirmed. */
-  readonly dial?: ((address: string) => Promise<DialFinding>) | undefined
+  readonly dial?: ((address: string) => Promise<DialResult>) | undefined
   /** Resolves when a quorum has confirmed this leader after the call. If omitted, heartbeat replies carry no `ledAgoMs`. */
   readonly confirm?: (() => Promise<void>) | undefined
   /** The rate limit on worker registrations. */

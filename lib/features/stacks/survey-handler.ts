@@ -22,7 +22,7 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
       const may = (group: SettingGroup): boolean => isDefault || isAllowed(group, store.view().namespace(namespace)?.allow)
       const networks = may('foreign-networks') ? asked.networks : []
       const sources = asked.sources.filter((source) => (isPath(source) ? may('host-paths') : isDefault))
-      const [hosts, findings] = await Promise.all([
+      const [hosts, inspections] = await Promise.all([
         engines.askAll(engines.nodes(), 'surveyHost', {}, lookUpMs),
         engines.askAll(sources.length === 0 ? [] : engines.nodes(), 'inspectData', { sources }, lookUpMs),
       ])
@@ -32,7 +32,7 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
         stacksMayMove(store.view()) && membersOf(store.view(), of).length > 0 ? stackNodeOf(store.view(), of) : undefined
       const items = Array.from(store.view().nodes(), ({ id, name }): HostSurvey => {
         const host = hosts.find(({ node }) => node.id === id)?.response
-        const found = findings.find(({ node }) => node.id === id)?.response
+        const found = inspections.find(({ node }) => node.id === id)?.response
         return {
           node: id,
           ...(host && { isCaller: host.machines.includes(asked.machine) }),

@@ -29,10 +29,11 @@ export async function changedData(
     const tasks = [...view.tasksOfNode(home.node)]
     if (tasks.some((task) => !isTerminal(task.observed) && boundVolumesOfTask(view, task).includes(name))) return false
     const asked = engines.nodes().filter(({ id }) => id === home.node)
-    const [finding] = (await engines.askAll(asked, 'inspectData', { sources: [sourceOf(name)] }, 2 * lookUpMs))[0]?.response ?? []
+    const [inspection] =
+      (await engines.askAll(asked, 'inspectData', { sources: [sourceOf(name)] }, 2 * lookUpMs))[0]?.response ?? []
     return (
-      finding !== undefined &&
-      judgeData({ binding, isWritten: false, here: { ...home, finding }, others: [], mayMove: false }).type === 'wait'
+      inspection !== undefined &&
+      judgeData({ binding, isWritten: false, here: { ...home, inspection }, others: [], mayMove: false }).type === 'wait'
     )
   }
   const unique = [...new Set(names)]

@@ -264,19 +264,19 @@ async function bindingFor(
     const message = `the ${describeData(name)} belongs to a global service, which has its own data on each node; mount a named volume instead`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume', reason: 'not-applicable' })
   }
-  const [finding] = await engines.ask(node, 'inspectData', { sources: [sourceOf(name)] }, listWithinMs)
+  const [inspection] = await engines.ask(node, 'inspectData', { sources: [sourceOf(name)] }, listWithinMs)
   const bind = { op: 'volume.bind', name, node, hasData: true } as const
-  if (finding === undefined || finding.state === 'missing') {
+  if (inspection === undefined || inspection.state === 'missing') {
     if (empty) return { ...bind, awaits: 'creation' }
     const message = `${nodeName} lacks the ${describeData(name)}; copy the data there first, or accept a fresh start with --empty`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is missing', reason: 'data-unavailable' })
   }
-  if (finding.state === 'unknown') return empty ? { ...bind, awaits: 'creation' } : bind
+  if (inspection.state === 'unknown') return empty ? { ...bind, awaits: 'creation' } : bind
   // Choosing a copy does not accept a second writer. Binding the same copy again does.
-  const isConfirmed = homeOf(store.view(), name)?.node === node && mayBeSame(store.view().volume(name)?.mark, finding.mark)
-  if (!isConfirmed) return { ...bind, mark: finding.mark, awaits: 'writers' }
-  const acceptsWriters = !empty && finding.writers.length > 0 && levelOf(store.view().cluster) >= acceptedWritersLevel
-  return { ...bind, mark: finding.mark, ...(acceptsWriters && { acceptsWriters }) }
+  const isConfirmed = homeOf(store.view(), name)?.node === node && mayBeSame(store.view().volume(name)?.mark, inspection.mark)
+  if (!isConfirmed) return { ...bind, mark: inspection.mark, awaits: 'writers' }
+  const acceptsWriters = !empty && inspection.writers.length > 0 && levelOf(store.view().cluster) >= acceptedWritersLevel
+  return { ...bind, mark: inspection.mark, ...(acceptsWriters && { acceptsWriters }) }
 }
 
 /** A bound volume is deleted only on its own node. A volume of the same name elsewhere holds other data. A directory stays. */

@@ -48,10 +48,10 @@ async function markData(engines: Engines, node: string, { view, signal, submit }
   const due = unmarked.filter(({ name, hasData, awaits }) => (hasData && awaits !== 'creation') || starting.has(name))
   if (due.length === 0) return true
   const sources = due.map(({ name }) => sourceOf(name))
-  const findings = await engines.ask(node, 'inspectData', { sources }, lookUpMs, signal)
+  const inspections = await engines.ask(node, 'inspectData', { sources }, lookUpMs, signal)
   const ops = due.flatMap(({ name }, index): Op[] => {
-    const finding = findings[index]
-    const mark = finding?.state === 'present' ? finding.mark : isPath(name) && running.has(name) ? unseenMark : undefined
+    const inspection = inspections[index]
+    const mark = inspection?.state === 'present' ? inspection.mark : isPath(name) && running.has(name) ? unseenMark : undefined
     const isOpen = view.volume(name)?.mark === undefined
     return mark !== undefined && isOpen ? [{ op: 'volume.mark', name, node, mark }] : []
   })

@@ -1,15 +1,15 @@
-import type { Findings } from './findings.js'
 import type { Judge } from './judge.js'
 import type { Leadership } from './leaders.js'
 import { commandOf, isFromLeader, numberOf, type Rpc, snapshotOf } from './rpc.js'
 import { show } from './show.js'
+import type { RunViolations } from './violations.js'
 
 /** The servers' state machines. Judges what they are given, and what leaders declare committed. */
 export class Commits {
   /** The latest command that any server has applied. Commands stand in every log in the order of their numbers. */
   latest = { number: 0, index: 0 }
   readonly #judge: Judge
-  readonly #findings: Findings
+  readonly #violations: RunViolations
   readonly #lastApplied = new Map<number, number>()
   readonly #applied = new Map<number, { readonly number: number; readonly by: number }>()
   /** The least that each follower's commitIndex can be. */
@@ -19,9 +19,9 @@ export class Commits {
   /** The requests that each server has received and not refused. */
   readonly #taken = new Map<number, Set<Rpc>>()
 
-  constructor(judge: Judge, findings: Findings) {
+  constructor(judge: Judge, violations: RunViolations) {
     this.#judge = judge
-    this.#findings = findings
+    this.#violations = violations
   }
 
   lastApplied(id: number): number {
@@ -58,7 +58,7 @@ export class Commits {
     const mayBeCapped = leaderCommit >= lastIndex || leaderCommit <= (this.#judge.leaders.of(term)?.acknowledged.get(to) ?? 0)
     if (leaderCommit < least && !mayBeCapped && term === this.#judge.of(id).leaderTerm) {
       const message = `S${id} sends the leaderCommit ${leaderCommit}, although it has applied index ${least}`
-      this.#findings.brokeRule('commit-index', message, 'Take leaderCommit only if it is above commitIndex')
+      this.#violations.brokeRule('commit-index', message, 'Take leaderCommit only if it is above commitIndex')
     }
     this.#declared(id, term, leaderCommit)
   }
@@ -80,7 +80,7 @@ export class Commits {
     const last = this.lastApplied(id)
     const number = numberOf(command)
     const fail = (message: string, advice?: string): never =>
-      this.#findings.end('state-machine-safety', `S${id} applies ${show(command)} at index ${index}, ${message}`, advice)
+      this.#violations.end('state-machine-safety', `S${id} applies ${show(command)} at index ${index}, ${message}`, advice)
     if (index <= last) fail(last === 0 ? 'but the first index is 1' : `but its state machine is already at index ${last}`)
     this.#declared(id, leaderTerm, index)
     for (let skipped = last + 1; skipped < index; skipped++) {
@@ -100,7 +100,7 @@ export class Commits {
   restored(id: number, index: number, data: unknown): void {
     const last = this.lastApplied(id)
     const fail = (message: string): never =>
-      this.#findings.end('state-machine-safety', `S${id} restores a snapshot through index ${index}, ${message}`)
+      this.#violations.end('state-machine-safety', `S${id} restores a snapshot through index ${index}, ${message}`)
     if (index < last)
       fail(
         `but has already applied index ${last}, so its state machine goes back. Ignore a snapshot that the server already covers`,
@@ -109,7 +109,7 @@ export class Commits {
     const stale = this.#staleOffers.get(`${id} ${index}`)
     if (stale !== undefined) {
       const message = `S${id} installs the snapshot of a leader of term ${stale.term}, although it has been in a later term`
-      this.#findings.brokeRule('current-term', message, 'Reply at once if the term is older than currentTerm')
+      this.#violations.brokeRule('current-term', message, 'Reply at once if the term is older than currentTerm')
     }
     this.#lastApplied.set(id, index)
   }
@@ -130,7 +130,7 @@ export class Commits {
         own === undefined ? `S${id} applies index ${index}, which no leader has committed` : this.#explain(own, index)
       const stale = own !== undefined && holders(own, index) < judge.majority ? own.staleReply : undefined
       const advice = `It has received a reply to a request of term ${stale?.term}. Ignore replies to requests of earlier terms`
-      this.#findings.brokeRule('commit-rule', message, stale !== undefined && stale.lastIndex >= index ? advice : undefined)
+      this.#violations.brokeRule('commit-rule', message, stale !== undefined && stale.lastIndex >= index ? advice : undefined)
       return
     }
     judge.committed = index

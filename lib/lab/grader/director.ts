@@ -243,7 +243,7 @@ export class Director {
 
   /** Makes a leader show its commitIndex, in case it applies entries from a timer. */
   sound(leader: number): void {
-    if (this.sim.findings.mistake === undefined) this.wake(leader)
+    if (this.sim.violations.mistake === undefined) this.wake(leader)
   }
 
   /** Makes `id` a candidate, passing any pre-vote. Returns its requests for votes, which have not been delivered. */

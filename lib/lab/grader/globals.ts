@@ -2,7 +2,7 @@
 import { syncBuiltinESMExports } from 'node:module'
 import timers from 'node:timers'
 import { promiseHooks } from 'node:v8'
-import type { Finding } from './report.js'
+import type { RuleViolation } from './report.js'
 
 /** What the globals mean to the code that is running. */
 export interface Runtime {
@@ -12,7 +12,7 @@ export interface Runtime {
   clearTimer(timer: unknown): void
   print(values: readonly unknown[]): void
   madePromise(): void
-  reject(finding: Finding): never
+  reject(violation: RuleViolation): never
 }
 
 /** Not 0, so that code may use 0 for "never". */

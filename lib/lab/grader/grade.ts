@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { endGroup } from './end-group.js'
 import type { Job } from './job.js'
 import { limits } from './limits.js'
-import { type Finding, failedWith, type StageRequest, type StageResult } from './report.js'
+import { failedWith, type RuleViolation, type StageRequest, type StageResult } from './report.js'
 
 const program = new URL('./skein-grader.js', import.meta.url)
 const hasGroups = process.platform !== 'win32'
@@ -53,7 +53,7 @@ async function runJob(job: Job, signal: AbortSignal): Promise<StageResult> {
 }
 
 /** V8 aborts the whole process if a single allocation is far beyond the heap's limit. */
-function causeOfDeath(code: number | null, signalName: string | null): Finding {
+function causeOfDeath(code: number | null, signalName: string | null): RuleViolation {
   if (signalName === 'SIGABRT' || signalName === 'SIGTRAP' || signalName === 'SIGILL' || (!hasGroups && code === abortCode))
     return {
       property: 'memory',

@@ -1,7 +1,7 @@
 import { Ballots } from './ballots.js'
-import type { Findings } from './findings.js'
 import { Leaders, type Leadership, showTip, type Tip } from './leaders.js'
 import { commandOf, type Entry, type Fields, isFromLeader, numberOf, type Rpc } from './rpc.js'
+import type { RunViolations } from './violations.js'
 
 /** What one server has shown and promised in its messages. */
 export interface Conduct {
@@ -51,12 +51,12 @@ export class Judge {
   readonly conducts: readonly Conduct[]
   /** The highest index that has rightly been committed. */
   committed = 0
-  readonly #findings: Findings
+  readonly #violations: RunViolations
   readonly #hasLogs: boolean
 
-  constructor(size: number, depth: 'terms' | 'logs', findings: Findings) {
+  constructor(size: number, depth: 'terms' | 'logs', violations: RunViolations) {
     this.majority = Math.floor(size / 2) + 1
-    this.#findings = findings
+    this.#violations = violations
     this.#hasLogs = depth === 'logs'
     this.conducts = Array.from({ length: size }, (_, at) => ({
       id: at + 1,
@@ -118,7 +118,7 @@ export class Judge {
     const server = this.of(id)
     if (term < arrival.term) {
       const message = `S${id} replies to ${rpc.kind} with term ${term}, although it has been in term ${arrival.term}`
-      this.#findings.brokeRule('current-term', message, termAdvice(server))
+      this.#violations.brokeRule('current-term', message, termAdvice(server))
     }
     server.term = Math.max(server.term, term)
     if (term !== rpc.term) return
@@ -128,7 +128,11 @@ export class Judge {
     // Once the term has a leader, the voter's log may have grown. A server that has just started may wait for a leader (§6).
     if (rpc.kind === 'requestVote' && vote?.candidate === from && vote.restarts === server.restarts && server.leaderTerm < term) {
       const message = `S${id} refuses S${from} in term ${term}, after it has voted for S${from}`
-      this.#findings.brokeRule('repeated-vote', message, 'The first reply can be lost, so accept a votedFor that is candidateId')
+      this.#violations.brokeRule(
+        'repeated-vote',
+        message,
+        'The first reply can be lost, so accept a votedFor that is candidateId',
+      )
     }
   }
 
@@ -136,7 +140,7 @@ export class Judge {
     const server = this.of(id)
     if (rpc.term < arrival.term) {
       const message = `S${id} accepts ${rpc.kind} of term ${rpc.term}, although it has been in term ${arrival.term}`
-      this.#findings.brokeRule('current-term', message, termAdvice(server))
+      this.#violations.brokeRule('current-term', message, termAdvice(server))
     }
     server.term = Math.max(server.term, rpc.term)
     server.promisedTerm = Math.max(server.promisedTerm, rpc.term)
@@ -159,7 +163,7 @@ export class Judge {
     const command = this.leaders.commandAt(earlier.term, lacking)
     const entry = `index ${lacking}${command ? ` (${commandOf(command)})` : ''}`
     const message = `S${later.id} leads term ${later.term} without ${entry}, which S${earlier.id} committed in term ${earlier.term}`
-    this.#findings.end('leader-completeness', message)
+    this.#violations.end('leader-completeness', message)
   }
 
   #campaigns(server: Conduct, { term, index, logTerm }: Rpc): void {
@@ -169,7 +173,7 @@ export class Judge {
     if (logTerm < term && this.leaders.of(logTerm) === undefined && server.candidacies.has(logTerm)) this.#leads(server, logTerm)
     if (index > 0 && (logTerm >= term || index <= (this.leaders.of(logTerm)?.base.index ?? index))) {
       const message = `S${id} says in requestVote of term ${term} that its log ${showTip(tip)}`
-      this.#findings.end('log-matching', `${message}, but no earlier leader has created such an entry. The first index is 1`)
+      this.#violations.end('log-matching', `${message}, but no earlier leader has created such an entry. The first index is 1`)
     }
     server.candidateTerm = term
     server.ballots = new Ballots(term)
@@ -181,7 +185,7 @@ export class Judge {
     if (term <= server.promisedTerm) {
       const advice = server.restarts > 0 ? termAdvice(server) : 'Increment currentTerm first'
       const message = `S${id} starts an election for term ${term}, although it has been in term ${server.promisedTerm}`
-      this.#findings.brokeRule('current-term', message, advice)
+      this.#violations.brokeRule('current-term', message, advice)
     }
   }
 
@@ -191,7 +195,7 @@ export class Judge {
     const promised = this.#promisedTip(server)
     if (index < promised.index || this.leaders.termAt(logTerm, promised.index) !== promised.term) {
       const message = `S${id} has vouched for a log that ${showTip(promised)}, but its requestVote says that its log ${showTip(tip)}`
-      this.#findings.brokeRule(
+      this.#violations.brokeRule(
         'acknowledged-entries',
         message,
         index < promised.index || server.since === 'restart' ? logAdvice(server, lossAdvice.append) : undefined,
@@ -204,7 +208,7 @@ export class Judge {
     // A follower may refuse a request that begins among committed entries.
     if (index === 0 || index !== promised.index || index < this.committed) return
     const message = `S${id} has vouched for a log that ${showTip(promised)}, but refuses appendEntries that begins there`
-    this.#findings.brokeRule('acknowledged-entries', message, lossAdvice.restart)
+    this.#violations.brokeRule('acknowledged-entries', message, lossAdvice.restart)
   }
 
   #votes(server: Conduct, candidate: number, { term, index, logTerm }: Rpc, own: Tip): void {
@@ -216,7 +220,7 @@ export class Judge {
           ? 'It has restarted in between. Store votedFor before you reply or lead, keep it in every later store, and load it at the start'
           : undefined
       const message = `S${server.id} votes for S${candidate} in term ${term}, after it has voted for S${earlier.candidate}`
-      this.#findings.brokeRule('one-vote', message, advice)
+      this.#violations.brokeRule('one-vote', message, advice)
     }
     server.votes.set(term, { candidate, restarts: server.restarts })
     // A repeated vote promises nothing new, although the voter's log may have grown since.
@@ -225,7 +229,7 @@ export class Judge {
     const theirs = showTip({ index, term: logTerm })
     const message = `S${server.id} votes for S${candidate}, whose log ${theirs}, although it has vouched for a log that ${showTip(own)}`
     const advice = logAdvice(server, 'Compare the last terms first, and then the lengths')
-    this.#findings.brokeRule('election-restriction', message, advice)
+    this.#violations.brokeRule('election-restriction', message, advice)
   }
 
   #leads(server: Conduct, term: number): void {
@@ -234,12 +238,12 @@ export class Judge {
     const voters = this.conducts.filter(({ votes }) => votes.get(term)?.candidate === id).map((voter) => `S${voter.id}`)
     if (voters.length < this.majority) {
       const message = `S${id} acts as the leader of term ${term} with the votes of ${voters.join(' and ') || 'no server'} only`
-      this.#findings.brokeRule('majority-vote', message, server.ballots.advice(term, this.majority, server.ledTerm > 0))
+      this.#violations.brokeRule('majority-vote', message, server.ballots.advice(term, this.majority, server.ledTerm > 0))
     }
     const rival = this.leaders.of(term)
-    if (rival !== undefined) this.#findings.end('election-safety', `S${rival.id} and S${id} both lead term ${term}`)
+    if (rival !== undefined) this.#violations.end('election-safety', `S${rival.id} and S${id} both lead term ${term}`)
     const base = server.candidacies.get(term)
-    if (base === undefined) this.#findings.end('majority-vote', `S${id} acts as the leader of term ${term} without an election`)
+    if (base === undefined) this.#violations.end('majority-vote', `S${id} acts as the leader of term ${term} without an election`)
     const leadership = this.leaders.add(id, term, base)
     server.promisedTerm = Math.max(server.promisedTerm, term)
     this.#follows(server, term)
@@ -267,7 +271,7 @@ export class Judge {
       if (sentTerm === ownTerm) return
       const message = `S${id} sends ${kind} that gives index ${at} the term ${sentTerm}`
       const base = showTip((this.leaders.of(term) as Leadership).base)
-      this.#findings.end('log-matching', `${message}. Expected term ${ownTerm}, because the log that won the election ${base}`)
+      this.#violations.end('log-matching', `${message}. Expected term ${ownTerm}, because the log that won the election ${base}`)
     }
     expect(index, logTerm)
     for (const [offset, entry] of entries.entries()) {
@@ -278,7 +282,7 @@ export class Judge {
       if (known === undefined) commands.set(at, sent)
       else if (known !== sent) {
         const [before, now] = [known, sent].map((number) => (number === 0 ? 'a no-op' : commandOf(number)))
-        this.#findings.end(
+        this.#violations.end(
           'log-matching',
           `S${id} sends ${now} at index ${at} of term ${entry.term}, but that entry was ${before}`,
         )
@@ -286,7 +290,7 @@ export class Judge {
     }
     if (entries.length > 0 && index < compacted - trailingEntriesMax) {
       const message = `S${id} sends the entry at index ${index + 1}, although it has a snapshot through index ${compacted}`
-      this.#findings.end('compaction', message, 'Discard the entries that a snapshot covers, and send installSnapshot instead')
+      this.#violations.end('compaction', message, 'Discard the entries that a snapshot covers, and send installSnapshot instead')
     }
   }
 

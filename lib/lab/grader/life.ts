@@ -1,7 +1,7 @@
 import type { Random } from '../../base/random.js'
 import type { Runtime } from './globals.js'
 import { limits } from './limits.js'
-import type { Finding } from './report.js'
+import type { RuleViolation } from './report.js'
 
 /** The methods of Node's timers that code commonly calls. */
 interface Timer {
@@ -17,7 +17,7 @@ export interface LifeOptions {
   readonly nowMs: number
   readonly random: Random
   readonly print: (values: readonly unknown[]) => void
-  readonly reject: (finding: Finding) => never
+  readonly reject: (violation: RuleViolation) => never
 }
 
 /** One server from a start to a crash. Its clock moves only when the schedule says so. */

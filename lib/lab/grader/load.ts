@@ -6,7 +6,7 @@ import { seededRandom } from '../../base/random.js'
 import { decodeText } from '../../base/text/decode-text.js'
 import type { Runtime } from './globals.js'
 import { limits } from './limits.js'
-import type { Finding } from './report.js'
+import type { RuleViolation } from './report.js'
 import { showError } from './show.js'
 import type { Subject } from './subject.js'
 
@@ -14,7 +14,7 @@ import type { Subject } from './subject.js'
 export class TopLevel implements Runtime {
   readonly nowMs = 0
   readonly random = seededRandom(0)
-  rejection: Finding | undefined
+  rejection: RuleViolation | undefined
   #prints = 0
 
   setTimer(): void {}
@@ -28,14 +28,14 @@ export class TopLevel implements Runtime {
       this.reject({ property: 'flood', message: `prints more than ${limits.printsPerCall} lines at once` })
   }
 
-  reject({ property, message }: Finding): never {
+  reject({ property, message }: RuleViolation): never {
     this.rejection ??= { property, message: `the top level of the file ${message}` }
     throw new Error(message)
   }
 }
 
 /** Imports the student's file, whose path has no symbolic links. */
-export async function load(path: string): Promise<Subject | Finding> {
+export async function load(path: string): Promise<Subject | RuleViolation> {
   const source = pathToFileURL(path).href
   let exported: { readonly Raft?: unknown; readonly default?: { readonly Raft?: unknown } }
   try {

@@ -1,7 +1,7 @@
 import type { Message } from './actions.js'
-import type { Findings } from './findings.js'
 import { isFromLeader, type Rpc } from './rpc.js'
 import type { Activity } from './subject.js'
+import type { RunViolations } from './violations.js'
 
 /** How the student's Raft behaves. */
 export interface Habits {
@@ -38,7 +38,7 @@ const followAdvice = 'Take the newer term of every request and reply, also of on
 export class Reactions {
   readonly #id: number
   readonly #habits: Habits
-  readonly #findings: Findings
+  readonly #violations: RunViolations
   readonly #clock: { readonly nowMs: number }
   /** The message with the highest term that the server had to take. */
   #newest: Receipt | undefined
@@ -53,11 +53,11 @@ export class Reactions {
   /** Its last request to each peer, if it has received nothing since. */
   readonly #awaited = new Map<number, { readonly rpc: Rpc; readonly atMs: number }>()
 
-  constructor(id: number, clock: { readonly nowMs: number }, habits: Habits, findings: Findings) {
+  constructor(id: number, clock: { readonly nowMs: number }, habits: Habits, violations: RunViolations) {
     this.#id = id
     this.#clock = clock
     this.#habits = habits
-    this.#findings = findings
+    this.#violations = violations
     this.#leaderSeenMs = clock.nowMs
   }
 
@@ -100,7 +100,7 @@ export class Reactions {
       const due = isAccepting && rpc.term > (newest?.term ?? 0) ? receipt : newest
       if (due !== undefined && term < due.term) {
         const message = `S${this.#id} replies to ${rpc.kind} with term ${term}, although it has received ${describe(due)}`
-        this.#findings.brokeRule('current-term', message, `${followAdvice}. Reply with currentTerm`)
+        this.#violations.brokeRule('current-term', message, `${followAdvice}. Reply with currentTerm`)
       }
       if (term === rpc.term) this.#repliedInTerm(receipt, isAccepting)
     }
@@ -138,7 +138,7 @@ export class Reactions {
     const newest = this.#newest
     if (newest === undefined || this.#clock.nowMs - newest.atMs <= graceMs) return
     const message = `S${this.#id} ${deed}, although it has received ${describe(newest)}`
-    this.#findings.brokeRule('current-term', message, followAdvice)
+    this.#violations.brokeRule('current-term', message, followAdvice)
   }
 
   #checkTimer(rpc: Rpc): void {
@@ -151,7 +151,7 @@ export class Reactions {
     const text = `S${this.#id} starts an election ${elapsedMs} ms after ${event} S${message.from}`
     const advice =
       'Reset the election timer when you grant a vote, and at every request of the current leader, even one that you refuse'
-    this.#findings.brokeRule('timer-reset', text, this.#rejectsWinner ? undefined : advice)
+    this.#violations.brokeRule('timer-reset', text, this.#rejectsWinner ? undefined : advice)
   }
 }
 

@@ -31,7 +31,7 @@ export const claims = {
 } as const
 export type Property = keyof typeof claims
 
-export interface Finding {
+export interface RuleViolation {
   readonly property: Property
   readonly message: string
 }
@@ -48,13 +48,13 @@ export interface StoryStep {
   readonly mistake?: string
 }
 
-export interface Failure extends Finding {
+export interface Failure extends RuleViolation {
   readonly claim: string
   /** Null if the file failed before any run. */
   readonly seed: number | null
   readonly scenario: string | null
   /** An earlier step that broke a rule, and so led to this failure. */
-  readonly mistake: Finding | null
+  readonly mistake: RuleViolation | null
   readonly story: readonly StoryStep[]
 }
 
@@ -82,7 +82,7 @@ export interface StageRequest {
 export const seedsDefault = 400
 
 /** A failure without a story. */
-export function failedWith(stage: Stage, { property, message }: Finding, seed: number | null = null): StageResult {
+export function failedWith(stage: Stage, { property, message }: RuleViolation, seed: number | null = null): StageResult {
   const failure = { property, claim: claims[property], message, seed, scenario: null, mistake: null, story: [] }
   return { stage, passed: false, failure }
 }

@@ -1,7 +1,6 @@
 import { chanceFor } from '../sim/sim-plan.js'
 import type { Action, CrashPoint, Message, MessageName, Step } from './actions.js'
 import { Commits } from './commits.js'
-import { Findings, runEnded } from './findings.js'
 import { runningNow, setRunning } from './globals.js'
 import { Judge } from './judge.js'
 import { Life } from './life.js'
@@ -13,6 +12,7 @@ import { clip, show, showError, showState } from './show.js'
 import { watchSpelling } from './spelling.js'
 import type { Story } from './story.js'
 import { type Activity, activityOf, type Subject } from './subject.js'
+import { RunViolations, runEnded } from './violations.js'
 
 export interface SimulationOptions extends Habits {
   readonly subject: Subject
@@ -36,7 +36,7 @@ const lengthPerCall = 200
 export class GraderSimulation {
   readonly options: SimulationOptions
   readonly ids: readonly number[]
-  readonly findings: Findings
+  readonly violations: RunViolations
   readonly judge: Judge
   readonly commits: Commits
   readonly story: Story | undefined
@@ -62,9 +62,9 @@ export class GraderSimulation {
   constructor(options: SimulationOptions) {
     this.options = options
     this.ids = Array.from({ length: options.size }, (_, at) => at + 1)
-    this.findings = new Findings(options.endsAt, options.knownCause)
-    this.judge = new Judge(options.size, options.depth, this.findings)
-    this.commits = new Commits(this.judge, this.findings)
+    this.violations = new RunViolations(options.endsAt, options.knownCause)
+    this.judge = new Judge(options.size, options.depth, this.violations)
+    this.commits = new Commits(this.judge, this.violations)
     this.story = options.story
   }
 
@@ -118,13 +118,13 @@ export class GraderSimulation {
   }
 
   #told(action: number, id: number, run: () => void): void {
-    const { findings, story } = this
-    const mistakeBefore = findings.mistake
+    const { violations, story } = this
+    const mistakeBefore = violations.mistake
     this.#action = action
     try {
       run()
     } finally {
-      story?.end(action, id, this.stateOf(id), findings.mistake === mistakeBefore ? undefined : findings.mistake?.message)
+      story?.end(action, id, this.stateOf(id), violations.mistake === mistakeBefore ? undefined : violations.mistake?.message)
     }
   }
 
@@ -214,10 +214,10 @@ export class GraderSimulation {
       nowMs,
       random: chanceFor(this.options.seed, id + 8 * this.judge.of(id).restarts),
       print: (values) => this.#print(id, values),
-      reject: ({ property, message }) => this.findings.end(property, `S${id} ${message}`),
+      reject: ({ property, message }) => this.violations.end(property, `S${id} ${message}`),
     })
     this.#lives.set(id, life)
-    this.#reactions.set(id, new Reactions(id, life, this.options, this.findings))
+    this.#reactions.set(id, new Reactions(id, life, this.options, this.violations))
     this.#call(id, 'constructor', () => {
       life.raft = new this.options.subject.Raft(this.#host(id, life))
     })
@@ -270,7 +270,7 @@ export class GraderSimulation {
 
   #effect<Args extends unknown[]>(id: number, life: Life, kind: CrashPoint, run: (...args: Args) => void) {
     return (...args: Args): void => {
-      if (this.findings.ending !== undefined) throw runEnded
+      if (this.violations.ending !== undefined) throw runEnded
       const running = runningNow()
       if (running !== life)
         running?.reject({ property: 'interface', message: "uses another server's host. Keep all state in the object" })
@@ -283,10 +283,10 @@ export class GraderSimulation {
 
   #post(from: number, to: number, fields: unknown, rest: Omit<Message, 'name' | 'from' | 'to' | 'json' | 'deliveries'>): void {
     if (++this.#inCall.messages > limits.messagesPerCall)
-      this.findings.end('flood', `S${from} sends more than ${limits.messagesPerCall} messages at once`)
+      this.violations.end('flood', `S${from} sends more than ${limits.messagesPerCall} messages at once`)
     const messagesMax = limits.messagesPerRun + limits.messagesPerCommand * this.commands
     if (this.messages.length >= messagesMax)
-      this.findings.end(
+      this.violations.end(
         'flood',
         `the servers send more than ${messagesMax} messages in one run. Does every reply cause a request?`,
       )
@@ -302,21 +302,21 @@ export class GraderSimulation {
   #encode(id: number, value: unknown): string {
     const json = JSON.stringify(value ?? null) ?? 'null'
     this.cost += 1 + json.length / lengthPerCall
-    if (json.length > limits.jsonLength) this.findings.end('flood', `S${id} sends or stores more than 1 MB at once`)
+    if (json.length > limits.jsonLength) this.violations.end('flood', `S${id} sends or stores more than 1 MB at once`)
     return json
   }
 
   #print(id: number, values: readonly unknown[]): void {
     for (const value of values) if (typeof value === 'string') this.#printedLength += value.length
     if (++this.#inCall.prints > limits.printsPerCall)
-      this.findings.end('flood', `S${id} prints more than ${limits.printsPerCall} lines at once`)
+      this.violations.end('flood', `S${id} prints more than ${limits.printsPerCall} lines at once`)
     if (this.#printedLength > limits.printedLengthPerRun)
-      this.findings.end('flood', 'the servers print more than 16 MB in one run')
+      this.violations.end('flood', 'the servers print more than 16 MB in one run')
     if (!this.life(id).isDead) this.story?.print(values)
   }
 
   #reject(id: number, message: string): never {
-    return this.findings.end('interface', `S${id} ${message}`)
+    return this.violations.end('interface', `S${id} ${message}`)
   }
 
   #callMethod(id: number, name: string, ...args: unknown[]): unknown {
@@ -340,14 +340,14 @@ export class GraderSimulation {
     try {
       returned = run()
     } catch (error) {
-      if (this.findings.ending === undefined && !life.isDead) {
+      if (this.violations.ending === undefined && !life.isDead) {
         this.story?.effect('throws')
-        this.findings.end('error', `S${id} throws in ${activity}: ${showError(error, subject.source)}`)
+        this.violations.end('error', `S${id} throws in ${activity}: ${showError(error, subject.source)}`)
       }
     } finally {
       setRunning(undefined)
     }
-    if (this.findings.ending !== undefined) throw runEnded
+    if (this.violations.ending !== undefined) throw runEnded
     if (life.hasMadePromise) this.#reject(id, `uses a promise or an async function in ${activity}. Use callbacks and timers`)
     return returned
   }

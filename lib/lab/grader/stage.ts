@@ -1,10 +1,17 @@
 import { chanceFor } from '../sim/sim-plan.js'
 import type { Action } from './actions.js'
 import { Director, type Scenario } from './director.js'
-import { runEnded } from './findings.js'
 import { limits } from './limits.js'
 import type { Habits } from './reactions.js'
-import { claims, type Finding, failedWith, type Property, type Stage, type StageRequest, type StageResult } from './report.js'
+import {
+  claims,
+  failedWith,
+  type Property,
+  type RuleViolation,
+  type Stage,
+  type StageRequest,
+  type StageResult,
+} from './report.js'
 import { scenarioOf } from './scenarios/by-seed.js'
 import { healthyStart } from './scenarios/election.js'
 import { shrinkSchedule } from './shrink.js'
@@ -12,6 +19,7 @@ import { GraderSimulation, type SimulationOptions } from './simulation.js'
 import { Story, shortened } from './story.js'
 import type { Subject } from './subject.js'
 import { perform } from './trials.js'
+import { runEnded } from './violations.js'
 
 /** After a failure, this many more seeds are searched for one whose story is clearer. */
 const searchSeeds = 50
@@ -55,7 +63,7 @@ export function runStage(subject: Subject, request: StageRequest, onFailure?: (r
     let best = play(seed)
     messages += best.sim.messages.length
     if (clarity(best) > 0) {
-      onFailure?.(failedWith(stage, findingOf(best.sim), seed))
+      onFailure?.(failedWith(stage, violationOf(best.sim), seed))
       for (
         let next = seed + 1, cost = 0;
         next < Math.min(end, seed + searchSeeds) && clarity(best) < 3 && cost < searchCostMax;
@@ -142,28 +150,30 @@ function untilEnded(sim: GraderSimulation, run: () => void): void {
 
 /** 0 for a run that passed. A broken rule points at the mistake, and the damage shows why the rule matters. */
 function clarity({ sim, scenario }: Run): number {
-  const { mistake, ending } = sim.findings
+  const { mistake, ending } = sim.violations
   if (ending !== undefined && (damages.includes(ending.property) || ending.property === 'election-timeout')) return 3
   if (mistake !== undefined) return 2
   return ending === undefined || (scenario !== healthyStart && isErrorOfReplication(sim)) ? 0 : 1
 }
 
 /** A Raft with a no-op replicates during the first stage. An error in that code under faults belongs to the second stage. */
-function isErrorOfReplication({ options, findings, messages, last, judge }: GraderSimulation): boolean {
-  if (options.depth !== 'terms' || findings.ending?.property !== 'error') return false
+function isErrorOfReplication({ options, violations, messages, last, judge }: GraderSimulation): boolean {
+  if (options.depth !== 'terms' || violations.ending?.property !== 'error') return false
   const isReplicating = last.activity === 'appendEntries' || judge.leaderAmong([last.server]) !== undefined
   return isReplicating && last.activity !== 'requestVote' && messages.some(({ rpc }) => rpc.lastIndex > 0)
 }
 
-function findingOf({ findings: { mistake, ending } }: GraderSimulation): Finding {
-  return (mistake === undefined || (ending !== undefined && damages.includes(ending.property)) ? ending : mistake) as Finding
+function violationOf({ violations: { mistake, ending } }: GraderSimulation): RuleViolation {
+  return (
+    mistake === undefined || (ending !== undefined && damages.includes(ending.property)) ? ending : mistake
+  ) as RuleViolation
 }
 
 function explain(stage: Stage, { sim, scenario, actions }: Run): StageResult {
-  const finding = findingOf(sim)
-  const endsAt = finding === sim.findings.mistake ? 'mistake' : 'damage'
-  const cause = endsAt === 'damage' ? sim.findings.mistake : undefined
-  const isTrial = finding.property === 'liveness' || finding.property === 'election-timeout' || finding.property === 'flood'
+  const violation = violationOf(sim)
+  const endsAt = violation === sim.violations.mistake ? 'mistake' : 'damage'
+  const cause = endsAt === 'damage' ? sim.violations.mistake : undefined
+  const isTrial = violation.property === 'liveness' || violation.property === 'election-timeout' || violation.property === 'flood'
   let cost = 0
   const replay = (schedule: readonly Action[], more?: Partial<SimulationOptions>) => {
     const again = new GraderSimulation({ ...sim.options, endsAt, ...more })
@@ -175,8 +185,10 @@ function explain(stage: Stage, { sim, scenario, actions }: Run): StageResult {
       }
     })
     cost += again.cost + schedule.length / 10
-    const { ending, mistake } = again.findings
-    return ending?.property === finding.property && mistake?.property === cause?.property ? { used, ending, mistake } : undefined
+    const { ending, mistake } = again.violations
+    return ending?.property === violation.property && mistake?.property === cause?.property
+      ? { used, ending, mistake }
+      : undefined
   }
   const schedule = shrinkSchedule(
     isTrial ? actions : sim.steps,
@@ -190,8 +202,8 @@ function explain(stage: Stage, { sim, scenario, actions }: Run): StageResult {
   const unrepeatable =
     'This run cannot be replayed. Does the file keep state outside the object, or use its own source of chance?'
   const failure = {
-    ...(told?.ending ?? finding),
-    claim: claims[finding.property],
+    ...(told?.ending ?? violation),
+    claim: claims[violation.property],
     seed: sim.options.seed,
     scenario: scenario.name,
     mistake: told?.mistake ?? cause ?? null,

@@ -42,7 +42,7 @@ function settle(sim: GraderSimulation, ids: readonly number[], take: (step: Step
   })
   if (obstacle === undefined) return
   for (const id of ids) if (sim.story !== undefined && sim.stateOf(id) !== '') sim.story.remark(`S${id}: ${sim.stateOf(id)}`)
-  sim.findings.end(
+  sim.violations.end(
     'liveness',
     obstacle,
     calm.isInLockstep ? 'All servers time out at once. Draw each timeout at random' : undefined,
@@ -198,7 +198,7 @@ function pester(sim: GraderSimulation, name: MessageName, take: (step: Step) => 
   const advice = 'Reset the election timer only for the current leader, for a vote that you grant, and for your own election'
   // A candidate may simply never campaign again.
   const { candidateTerm, term } = sim.judge.of(to)
-  sim.findings.end('election-timeout', text, candidateTerm === term ? undefined : advice)
+  sim.violations.end('election-timeout', text, candidateTerm === term ? undefined : advice)
 }
 
 function disturb(sim: GraderSimulation, name: MessageName, take: (step: Step) => boolean): void {
@@ -221,5 +221,5 @@ function disturb(sim: GraderSimulation, name: MessageName, take: (step: Step) =>
   take({ kind: 'wait', server: id, atMs: sim.life(id).nowMs + sim.options.timeoutMs })
   if (sim.messages.slice(first).some(({ rpc, replyTo }) => isFromLeader(rpc) && replyTo === undefined)) return
   const text = `S${id} leads term ${term}, and stops its heartbeats after a message of term ${message.term}`
-  sim.findings.end('liveness', text, 'Step down only for a newer term')
+  sim.violations.end('liveness', text, 'Step down only for a newer term')
 }

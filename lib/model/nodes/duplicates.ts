@@ -30,7 +30,7 @@ export class Duplicates {
     return this.#found.some(({ kind }) => kind === 'clone' || this.#wasYoung)
   }
 
-  /** Replaces the findings with those of the latest round of probes. */
+  /** Replaces the results with those of the latest round of probes. */
   update(found: readonly Duplicate[], clusterAgeMs: number): void {
     if (this.#found.length === 0) this.#wasYoung = clusterAgeMs < youngMs
     this.#found = found

@@ -3,7 +3,7 @@ import { formatHostPort, parseHostPort } from '../../base/host-port.js'
 import { addressToAdvertise, type InterfaceAddress, isAnywhere, parseAddress } from '../../overlay/transport/index.js'
 
 /** The address of a peer that listens on a wildcard, as far as the host's interfaces determine it. */
-export type Finding =
+export type AddressChoice =
   | { readonly state: 'found'; readonly address: string }
   /** No interface has an address that others could dial. */
   | { readonly state: 'nowhere' }
@@ -30,7 +30,7 @@ export function findAddress(
   bound: string,
   interfaces: readonly InterfaceAddress[],
   others: readonly string[],
-): Finding {
+): AddressChoice {
   const outside = interfaces.filter(({ internal, address }) => !internal && !linkLocal.test(address))
   const here = [home, told].find((each) => outside.some(({ address }) => address === parseAddress(each).host))
   if (here !== undefined) return { state: 'found', address: here }
@@ -55,12 +55,12 @@ export function routedInstead(
 ): string {
   if (sources.includes(parseAddress(address).host)) return address
   const direct = sources.filter((each) => !defaults.includes(each))
-  const finding = findingByRoute(
+  const choice = chooseByRoute(
     direct,
     address,
     interfaces.filter(({ isEngineBridge }) => !isEngineBridge),
   )
-  return finding.state === 'found' ? finding.address : address
+  return choice.state === 'found' ? choice.address : address
 }
 
 /** Documentation addresses (RFC 5737, RFC 3849). Looking them up finds the default route. */
@@ -124,11 +124,11 @@ export function heardAt(bound: string, interfaces: readonly InterfaceAddress[]):
 }
 
 /** Picks the first route source that is an external address of this host, unless it is link-local. */
-export function findingByRoute(
+export function chooseByRoute(
   sources: readonly (string | undefined)[],
   bound: string,
   interfaces: readonly InterfaceAddress[],
-): Finding {
+): AddressChoice {
   const source = sources.find((each) => interfaces.some(({ address, internal }) => address === each && !internal))
   if (source === undefined || linkLocal.test(source)) return { state: 'nowhere' }
   return { state: 'found', address: formatHostPort({ host: source, port: parseAddress(bound).port }) }

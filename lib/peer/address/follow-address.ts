@@ -9,8 +9,8 @@ import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import {
   AddressCore,
   anywhere,
+  chooseByRoute,
   findAddress,
-  findingByRoute,
   hasAddress,
   heardAt,
   hostsOf,
@@ -81,17 +81,17 @@ async function findNow(
   const others = managers().flatMap((each) => (each.node === node ? [] : [each.address]))
   const isBack = awaited !== undefined && hasAddress(addresses, awaited)
   const home = isBack ? formatHostPort({ host: parseAddress(awaited).host, port: parseAddress(bound).port }) : first
-  const finding = findAddress(home, told, bound, addresses, others)
+  const choice = findAddress(home, told, bound, addresses, others)
   const sourcesTo = (hosts: readonly string[]) => Promise.all(hosts.slice(0, routesMax).map(sourceTo))
-  if (finding.state === 'nowhere') return undefined
-  if (finding.state === 'asks-routes') {
-    const routed = findingByRoute(await sourcesTo(finding.to), bound, addresses)
+  if (choice.state === 'nowhere') return undefined
+  if (choice.state === 'asks-routes') {
+    const routed = chooseByRoute(await sourcesTo(choice.to), bound, addresses)
     return routed.state === 'found' ? routed.address : undefined
   }
   const hosts = hostsOf(others)
   const hasChoice = addresses.filter(({ internal, isEngineBridge }) => !internal && !isEngineBridge).length > 1
-  if (!hasChoice || hosts[0] === undefined) return finding.address
+  if (!hasChoice || hosts[0] === undefined) return choice.address
   // Usually one look-up settles it.
-  if ((await sourceTo(hosts[0])) === parseAddress(finding.address).host) return finding.address
-  return routedInstead(finding.address, await sourcesTo(hosts), await sourcesTo(anywhere), addresses)
+  if ((await sourceTo(hosts[0])) === parseAddress(choice.address).host) return choice.address
+  return routedInstead(choice.address, await sourcesTo(hosts), await sourcesTo(anywhere), addresses)
 }

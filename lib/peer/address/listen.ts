@@ -13,7 +13,7 @@ import {
   parseListen,
 } from '../../overlay/transport/index.js'
 import { trustCall } from '../keys/trust-follower.js'
-import { anywhere, findingByRoute, heardAt, hostsOf } from './choose-address.js'
+import { anywhere, chooseByRoute, heardAt, hostsOf } from './choose-address.js'
 
 export interface ListenOptions {
   /** The `listen` option; undefined if it was not given. */
@@ -71,8 +71,8 @@ export async function advertisedAddress(
   if (advertise !== undefined || !isAnywhere(bound)) return first
   const sources = await Promise.all(hostsOf(others).map(sourceTo))
   const retained = sources.filter((each) => each === parseHostPort(last)?.host)
-  const finding = findingByRoute([...retained, ...sources, ...(await Promise.all(anywhere.map(sourceTo)))], bound, interfaces)
-  return finding.state === 'found' ? finding.address : first
+  const choice = chooseByRoute([...retained, ...sources, ...(await Promise.all(anywhere.map(sourceTo)))], bound, interfaces)
+  return choice.state === 'found' ? choice.address : first
 }
 
 /** Listens on the configured address. Without a fixed port, a restarted peer tries its previous port so that others find it. */

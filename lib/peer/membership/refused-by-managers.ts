@@ -5,6 +5,6 @@ import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 /** True if the managers that refuse this node's connections leave no majority. See `deathGraceMs`. */
 export async function isRefusedByManagers(self: string, managers: readonly ManagerAddress[], triage: Triage): Promise<boolean> {
   const others = managers.filter(({ node }) => node !== self)
-  const findings = await Promise.all(others.map(({ address }) => triage(address, deathGraceMs / 4)))
-  return findings.filter((finding) => finding === 'refused').length >= managers.length / 2
+  const results = await Promise.all(others.map(({ address }) => triage(address, deathGraceMs / 4)))
+  return results.filter((result) => result === 'refused').length >= managers.length / 2
 }

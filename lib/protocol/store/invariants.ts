@@ -12,7 +12,7 @@ const tasksPerPause = 2_000
 /** Describes the first ten violated invariants. Empty if all invariants hold. */
 export function brokenInvariants(tables: Tables): readonly string[] {
   const broken: string[] = []
-  for (const message of findings(tables)) {
+  for (const message of violations(tables)) {
     if (message !== undefined) broken.push(message)
     if (broken.length === brokenMax) break
   }
@@ -22,7 +22,7 @@ export function brokenInvariants(tables: Tables): readonly string[] {
 /** Like `brokenInvariants`, but yields to the event loop. The tables must not change while it runs. */
 export async function brokenInvariantsInTurns(tables: Tables): Promise<readonly string[]> {
   const broken: string[] = []
-  for (const message of findings(tables)) {
+  for (const message of violations(tables)) {
     if (message === undefined) await setImmediate()
     else broken.push(message)
     if (broken.length === brokenMax) break
@@ -31,7 +31,7 @@ export async function brokenInvariantsInTurns(tables: Tables): Promise<readonly 
 }
 
 /** Yields a message for each violation, and undefined where the caller may pause. */
-function* findings(tables: Tables): Generator<string | undefined> {
+function* violations(tables: Tables): Generator<string | undefined> {
   let byService = 0
   let placed = 0
   let visited = 0
@@ -52,12 +52,12 @@ function* findings(tables: Tables): Generator<string | undefined> {
   for (const network of tables.networks())
     if (tables.networkByName(network.name, network.namespace) !== network)
       yield `network ${network.id}: its name does not lead to it`
-  yield* ownHostFindings(tables)
+  yield* ownHostViolations(tables)
   const nodes = new Set<string>()
   let running = 0
   for (const task of tables.tasks()) {
     if (++visited % tasksPerPause === 0) yield undefined
-    yield* taskFindings(tables, task)
+    yield* taskViolations(tables, task)
     if (task.node !== undefined) {
       placed++
       nodes.add(task.node)
@@ -82,7 +82,7 @@ function* findings(tables: Tables): Generator<string | undefined> {
   if (byService !== tables.taskCount()) yield `${tables.taskCount()} tasks, but ${byService} listed by service`
 }
 
-function* ownHostFindings({ machines }: Tables): Generator<string> {
+function* ownHostViolations({ machines }: Tables): Generator<string> {
   let unused = machines.count('machine') + machines.count('piece') + machines.count('page')
   for (const { kind, key, record } of machines.rows()) {
     if (record === undefined) yield `${kind} ${key} of a machine is gone`
@@ -91,7 +91,7 @@ function* ownHostFindings({ machines }: Tables): Generator<string> {
   if (unused > 0) yield `${unused} pieces or pages belong to no machine`
 }
 
-function* taskFindings(tables: Tables, task: Task): Generator<string> {
+function* taskViolations(tables: Tables, task: Task): Generator<string> {
   const id = taskId(task)
   if (tables.task(task.handle) !== task) yield `task ${id}: its handle ${task.handle} does not lead to it`
   if (tables.taskById(id) !== task) yield `task ${id}: its id does not lead to it`

@@ -52,8 +52,8 @@ export function levelRejection(
 ): { readonly error: SkeinError<'ERR_SKEIN_PRECONDITION'>; readonly isPassing: boolean } | undefined {
   const { what, level: needed } = ops.map(needOf).reduce((a, b) => (b.level > a.level ? b : a), { what: '', level: 1 })
   if (needed <= levelOf(cluster)) return undefined
-  const finding = findLevel(cluster, nodes)
-  const because = finding.type === 'stay' ? finding.because : []
+  const levelCheck = findLevel(cluster, nodes)
+  const because = levelCheck.type === 'stay' ? levelCheck.because : []
   const names = because.map(({ name, why, version }) => `${name} (${why === 'held' ? 'held by an operator' : (version ?? why)})`)
   const message = `${what}: this needs every manager to understand level ${needed}, and the cluster is at level ${levelOf(cluster)}; upgrade or release ${names.join(', ') || 'the managers'}, then try again`
   const error = new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })

@@ -38,7 +38,7 @@ export interface EngineVolume {
 }
 
 /** What a node has under the name of a volume, or at a path. */
-export interface DataFinding {
+export interface DataInspection {
   /** `unknown`: network storage, or a path that the peer cannot inspect. */
   readonly state: 'present' | 'missing' | 'unknown'
   /** Words of the form `KIND:VALUE`. A later volume of the same name differs in one of them. */
@@ -148,8 +148,8 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
   listContainers: [{ readonly service: string }, readonly EngineContainer[]]
   /** Lists the engine's volumes. */
   listVolumes: [Record<never, never>, readonly EngineVolume[]]
-  /** One finding for each volume's name or absolute path. */
-  inspectData: [{ readonly sources: readonly string[] }, readonly DataFinding[]]
+  /** One result for each volume's name or absolute path. */
+  inspectData: [{ readonly sources: readonly string[] }, readonly DataInspection[]]
   /** Lists the volumes that hold an image's own VOLUME for a slot. */
   listSlotVolumes: [Record<never, never>, readonly SlotVolume[]]
   /** Deletes a volume and its data from the engine. */

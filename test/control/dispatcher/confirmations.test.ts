@@ -1,9 +1,9 @@
 import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
-import { Confirmations, type DialFinding } from '../../../lib/control/dispatcher/confirmations.js'
+import { Confirmations, type DialResult } from '../../../lib/control/dispatcher/confirmations.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 
-function setUp(found: DialFinding | Deferred<DialFinding>) {
+function setUp(found: DialResult | Deferred<DialResult>) {
   const clock = new ManualClock()
   const dialled: string[] = []
   const refused: string[] = []
@@ -50,7 +50,7 @@ t.test('an accepted dial is tried three times in all; a silent dial is not repea
 })
 
 t.test('a dial result is ignored if the node has made contact meanwhile', async (t) => {
-  const response = deferred<DialFinding>()
+  const response = deferred<DialResult>()
   const { confirmations, dialled, refused, pass } = setUp(response)
   confirmations.ask('a', 500)
   await pass(500)
@@ -65,7 +65,7 @@ t.test('a dial result is ignored if the node has made contact meanwhile', async 
 })
 
 t.test('when a thousand links end together, 64 nodes are dialled at a time', async (t) => {
-  const response = deferred<DialFinding>()
+  const response = deferred<DialResult>()
   const { confirmations, dialled, refused, pass } = setUp(response)
   for (let node = 0; node < 1_000; node++) confirmations.ask(`n${node}`, 500)
   await pass(500)

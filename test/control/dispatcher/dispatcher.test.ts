@@ -1,7 +1,7 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import type { DialFinding } from '../../../lib/control/dispatcher/confirmations.js'
+import type { DialResult } from '../../../lib/control/dispatcher/confirmations.js'
 import { Dispatcher } from '../../../lib/control/dispatcher/dispatcher.js'
 import type { Member, Membership } from '../../../lib/control/dispatcher/index.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
@@ -25,7 +25,7 @@ const never = new AbortController().signal
 async function setUp(
   membership?: Membership,
   rows?: Rows<TaskRow>,
-  found: DialFinding = 'refused',
+  found: DialResult = 'refused',
   confirm?: () => Promise<void>,
 ) {
   const harness = await openHarness()

@@ -1,6 +1,6 @@
 /** Reads the list of problems on a real host. */
 import type { Host } from '../site/host.js'
-import type { Alert } from './findings.js'
+import type { Alert } from './anomalies.js'
 import { alertOf, type Listed } from './problems.js'
 
 export class AlertReader {

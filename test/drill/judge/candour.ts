@@ -1,7 +1,7 @@
 /** Release 0.4.0 has no list of problems, and no ids. The cause of a gap is looked for in the text of `why`, `status` and `doctor`. */
 import type { Host } from '../site/host.js'
+import type { Disturbance, Errand } from './anomalies.js'
 import { type Door, shopHost } from './clients.js'
-import type { Disturbance, Errand } from './findings.js'
 
 /** What an operator asks about a failing errand, in order. `doctor` is last, because it starts containers on every host. */
 export function questionsOn(errand: Errand, door: Door): readonly (readonly string[])[] {

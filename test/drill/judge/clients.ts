@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { WebSocket } from 'ws'
 import type { HostName } from '../steps.js'
 import { BrokenPromise } from '../story.js'
-import type { Errand } from './findings.js'
+import type { Errand } from './anomalies.js'
 import type { Ledger } from './ledger.js'
 import type { Failure } from './requests.js'
 

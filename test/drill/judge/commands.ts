@@ -1,5 +1,5 @@
 /** The promise of progress: a command ends, and it fails only with a code that an exception lists. */
-import type { FailedCommand } from './findings.js'
+import type { FailedCommand } from './anomalies.js'
 import type { Journal } from './journal.js'
 
 /** From the start of a command or the last repair. Five replicas that each drain for 30 s fit into it. */

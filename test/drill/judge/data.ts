@@ -1,8 +1,8 @@
 /** The promise of data: nothing acknowledged is lost, the database never runs empty unasked, and it never has two writers. */
 import type { Host } from '../site/host.js'
 import { BrokenPromise } from '../story.js'
+import type { Homes } from './anomalies.js'
 import { exec, nameOf, type Placed, runningOn } from './containers.js'
-import type { Homes } from './findings.js'
 import { Ledger } from './ledger.js'
 
 export class DataJudge {

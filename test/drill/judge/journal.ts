@@ -1,7 +1,7 @@
-/** Records what the drill has done to the shop, holds findings against the exceptions, and counts their uses. */
+/** Records what the drill has done to the shop, holds anomalies against the exceptions, and counts their uses. */
 import { type DrillException, exceptions } from '../exceptions.js'
 import type { Action, Fault, HostName } from '../steps.js'
-import type { Circumstances, Disturbance, Findings } from './findings.js'
+import type { Anomalies, Circumstances, Disturbance } from './anomalies.js'
 
 interface Placement {
   readonly role: string
@@ -74,11 +74,11 @@ export class Journal implements Circumstances {
   }
 
   /**
-   * The exception that covers the finding, if there is one.
-   * @param key Names a finding that is looked at repeatedly, so that it counts once.
+   * The exception that covers the anomaly, if there is one.
+   * @param key Names an anomaly that is looked at repeatedly, so that it counts once.
    */
-  excuse<Type extends keyof Findings>(type: Type, finding: Findings[Type], key?: string): DrillException | undefined {
-    const exception = exceptions.find(({ covers }) => covers[type]?.(finding, this))
+  excuse<Type extends keyof Anomalies>(type: Type, anomaly: Anomalies[Type], key?: string): DrillException | undefined {
+    const exception = exceptions.find(({ covers }) => covers[type]?.(anomaly, this))
     if (exception === undefined || this.#counted.has(`${exception.name} ${key}`)) return exception
     if (key !== undefined) this.#counted.add(`${exception.name} ${key}`)
     this.uses.set(exception, (this.uses.get(exception) ?? 0) + 1)

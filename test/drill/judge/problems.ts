@@ -1,5 +1,5 @@
 /** Judges the list of problems: it names the cause of an outage, and is empty when all is well. */
-import { type Alert, type Disturbance, type Outage, roleOf } from './findings.js'
+import { type Alert, type Disturbance, type Outage, roleOf } from './anomalies.js'
 import type { Journal } from './journal.js'
 
 export interface Listed {

@@ -2,7 +2,7 @@
 import { failover } from '../exceptions.js'
 import type { HostName } from '../steps.js'
 import { BrokenPromise, secondsOf, timeOf } from '../story.js'
-import { type Errand, storeOf } from './findings.js'
+import { type Errand, storeOf } from './anomalies.js'
 import type { Journal } from './journal.js'
 
 export interface Failure {

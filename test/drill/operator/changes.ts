@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { canaryHost } from '../images/shop.js'
+import { roleOf } from '../judge/anomalies.js'
 import { ask } from '../judge/clients.js'
 import { runningOn } from '../judge/containers.js'
-import { roleOf } from '../judge/findings.js'
 import { findDifference, findStranger, replicasOf } from '../judge/truth.js'
 import type { Output } from '../site/boot.js'
 import type { Host } from '../site/host.js'

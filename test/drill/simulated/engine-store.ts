@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { isPath } from '../../../lib/model/data/volume.js'
-import type { DataFinding, EngineStore, EngineStoreHost } from '../../../lib/runtime/drivers/engine-store.js'
+import type { DataInspection, EngineStore, EngineStoreHost } from '../../../lib/runtime/drivers/engine-store.js'
 import { type Engine, isRunning } from './engine.js'
 import type { Site } from './site.js'
 import { listSlotVolumes } from './slot-volumes.js'
@@ -11,7 +11,7 @@ export function engineStoreOf(sim: Site, engine: Engine, { cluster, node }: Engi
   const unused = (): never => {
     throw new Error('the shop needs no such call')
   }
-  const inspect = (source: string): DataFinding => {
+  const inspect = (source: string): DataInspection => {
     const data = engine.data.get(source)
     const foreign = [...engine.containers].filter((each) => each.node !== node && each.source === source && isRunning(each))
     const writers = foreign.map(({ task }) => task)

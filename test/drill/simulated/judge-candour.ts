@@ -2,7 +2,7 @@
 
 import { pause } from '../../../lib/base/pause.js'
 import type { Cluster } from '../../../lib/protocol/contract/cluster.js'
-import type { Alert } from '../judge/findings.js'
+import type { Alert } from '../judge/anomalies.js'
 import { alertOf, explains } from '../judge/problems.js'
 import { type Server, servers } from './programs.js'
 import type { DrillSimulation } from './simulation.js'

@@ -1,6 +1,6 @@
 /** The pretended network: cables, and one link between any two processes that can reach each other. */
 import type { Clock } from '../../../lib/base/clock.js'
-import type { DialFinding } from '../../../lib/control/dispatcher/confirmations.js'
+import type { DialResult } from '../../../lib/control/dispatcher/confirmations.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'
 import type { NodeLoad } from '../../../lib/protocol/contract/nodes.js'
 import { Link, type SimLinkDeps } from './link.js'
@@ -49,7 +49,7 @@ export class Network<Far> {
     return [...this.#sockets]
   }
 
-  dial(from: string, to: string): DialFinding {
+  dial(from: string, to: string): DialResult {
     if (!this.reaches(from, to)) return 'silent'
     return this.sockets.some(({ host }) => host === to) ? 'accepting' : 'refused'
   }

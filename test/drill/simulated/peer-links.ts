@@ -74,9 +74,9 @@ export class PeerLinks implements Socket<Far> {
           ? self.askTask(task, request, signal)
           : this.#to(to).stream((peer, over) => peer.askTask(task, request, over), signal),
       dial: async (address) => {
-        const finding = this.#network.dial(this.host, address.replace(/:.*/, ''))
-        await pause(this.clock, finding === 'silent' ? 1_000 : 2)
-        return finding
+        const result = this.#network.dial(this.host, address.replace(/:.*/, ''))
+        await pause(this.clock, result === 'silent' ? 1_000 : 2)
+        return result
       },
       askDial: (request) => this.#handleDial(request),
       bulk: uploadBulk,
@@ -115,9 +115,9 @@ export class PeerLinks implements Socket<Far> {
     const { node, targets, dials } = request
     if (node !== this.node) return await this.#linked(node).#handleDial(request)
     if (dials !== undefined) this.owner?.manager.survey.adopt(dials)
-    const findings = targets.map(({ address }) => this.#network.dial(this.host, address.replace(/:.*/, '')))
-    if (findings.includes('silent')) await pause(this.clock, dialMs)
-    return findings.map((finding) => (finding === 'accepting' ? {} : { fault: finding }))
+    const results = targets.map(({ address }) => this.#network.dial(this.host, address.replace(/:.*/, '')))
+    if (results.includes('silent')) await pause(this.clock, dialMs)
+    return results.map((result) => (result === 'accepting' ? {} : { fault: result }))
   }
 
   /** The survey's calls take no time. A message would draw a random delay, and so change the story of every recorded seed. */

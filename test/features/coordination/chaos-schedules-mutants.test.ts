@@ -9,7 +9,7 @@ const ops = 'protocol/store/resources/queue/schedule-ops'
 
 t.setTimeout(600_000)
 
-for (const [bug, file, returns, finding] of [
+for (const [bug, file, returns, expected] of [
   ["a deposed leader's firing counts", ops, ['isCurrent', 'schedule !== undefined'], 'no time adds two jobs'],
   ['used times are forgotten', ops, ['withUsed', '[]'], 'no time adds two jobs'],
   ['a corrected clock goes unnoticed', 'features/queues/schedules/plan', ['isSetBack', 'false'], 'the schedules go on'],
@@ -17,5 +17,5 @@ for (const [bug, file, returns, finding] of [
   t.test(bug, { timeout: 200_000 }, async (t) => {
     const env = { SKEIN_SEEDS: '10', TAP_BAIL: '1' }
     const { stdout } = spawnSync(process.execPath, [...mutantArguments({ file, returns }), simulation], { env, encoding: 'utf8' })
-    t.match(stdout, new RegExp(`not ok \\d+ - seed \\d+: ${finding}`))
+    t.match(stdout, new RegExp(`not ok \\d+ - seed \\d+: ${expected}`))
   })

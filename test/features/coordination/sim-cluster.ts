@@ -86,7 +86,7 @@ export class SimCluster {
       )
     const [onWrite, onChange] = [real.onWrite.bind(real), real.onChange.bind(real)]
     const store = { view: () => real.view(), submit, time: real.time, onWrite, onChange } as Store
-    const dial = async (address: string) => this.processes.get(address.slice(0, -2))?.dialFinding ?? 'refused'
+    const dial = async (address: string) => this.processes.get(address.slice(0, -2))?.dialResult ?? 'refused'
     const membership = { presentStart: (id: string) => this.processes.get(id)?.epoch }
     const controller = new LeaseController({ store, clock, confirm, dial, membership })
     const leaseLeftMs = (lease: string) => controller.leftMs(lease)
@@ -200,7 +200,7 @@ export class SimProcess {
     this.app = { id, queues, ...this.coordinator.api, onLeader: this.coordinator.onLeader }
   }
 
-  get dialFinding(): 'accepting' | 'refused' | 'silent' {
+  get dialResult(): 'accepting' | 'refused' | 'silent' {
     if (this.network === 'cut') return 'silent'
     return this.#state === 'dead' || this.network !== 'up' ? 'refused' : 'accepting'
   }

@@ -10,11 +10,11 @@ import { type DataQuestion, judgeData } from '../../../lib/features/volumes/tran
 import { bindCommand } from '../../../lib/model/data/volume.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
-import type { DataFinding } from '../../../lib/runtime/drivers/engine-store.js'
+import type { DataInspection } from '../../../lib/runtime/drivers/engine-store.js'
 import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
 
-const missing: DataFinding = { state: 'missing', mark: '', isEmpty: true, isOurs: false, writers: [] }
-const present = (more: Partial<DataFinding> = {}): DataFinding => ({
+const missing: DataInspection = { state: 'missing', mark: '', isEmpty: true, isOurs: false, writers: [] }
+const present = (more: Partial<DataInspection> = {}): DataInspection => ({
   ...missing,
   state: 'present',
   mark: 'id:1',
@@ -25,14 +25,14 @@ const path = '/srv/data@db.1'
 
 function verdictOf(
   binding: Partial<DataQuestion['binding']>,
-  [here = missing, ...others]: readonly DataFinding[],
+  [here = missing, ...others]: readonly DataInspection[],
   more: Partial<DataQuestion> = {},
 ): string {
-  const copy = (finding: DataFinding, index: number) => ({ node: `id${index}`, nodeName: `h${index}`, finding })
+  const copy = (inspection: DataInspection, index: number) => ({ node: `id${index}`, nodeName: `h${index}`, inspection })
   const verdict = judgeData({
     binding: { name: 'data', hasData: true, ...binding },
     here: copy(here, 0),
-    others: others.map((finding, index) => copy(finding, index + 1)),
+    others: others.map((inspection, index) => copy(inspection, index + 1)),
     isWritten: true,
     mayMove: true,
     ...more,
@@ -42,7 +42,7 @@ function verdictOf(
 }
 
 t.test('data that was used must be the same data', async (t) => {
-  const cases: readonly (readonly [Partial<DataQuestion['binding']>, DataFinding, RegExp])[] = [
+  const cases: readonly (readonly [Partial<DataQuestion['binding']>, DataInspection, RegExp])[] = [
     [{ mark: 'id:1' }, present(), /^go$/],
     [{ mark: 'id:1' }, missing, /volume data is missing on h0.*`skein volume bind data h0 --empty`/],
     [{}, missing, /is missing/],

@@ -4,10 +4,10 @@ import type { Container } from '../../drill/simulated/engine.js'
 import { tagOf } from '../../drill/simulated/programs.js'
 import { isGood, names, versionOf } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
-import type { Finding } from './finding.js'
+import type { Anomaly } from './anomaly.js'
 
 /** What the engines show against a reported success. */
-export type Doubt = Omit<Finding, 'promise'>
+export type Doubt = Omit<Anomaly, 'promise'>
 
 export class EvidenceJudge {
   readonly #sim: PairSimulation

@@ -1,4 +1,4 @@
-/** Shows the judges what happens, and sorts their findings into exceptions and broken promises. */
+/** Shows the judges what happens, and sorts their anomalies into exceptions and broken promises. */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Container, Data, Engine } from '../../drill/simulated/engine.js'
 import type { Witness } from '../../drill/simulated/site.js'
@@ -8,11 +8,11 @@ import { names } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import { followStalls } from '../simulation/stalls.js'
 import type { Visitor } from '../simulation/visitors.js'
+import type { Anomaly } from './anomaly.js'
 import { CandourJudge } from './candour.js'
 import { DataJudge } from './data.js'
 import { DueJudge } from './due.js'
 import { EvidenceJudge } from './evidence.js'
-import type { Finding } from './finding.js'
 import { ObservedJudge } from './observed.js'
 import { ProgressJudge } from './progress.js'
 import { RoutesJudge } from './routes.js'
@@ -33,7 +33,7 @@ export class Judges implements Witness {
   readonly due: DueJudge
   readonly progress: ProgressJudge
   readonly candour: CandourJudge
-  readonly broken = deferred<Finding>()
+  readonly broken = deferred<Anomaly>()
   /** The exceptions that the case has met. */
   readonly met = new Set<Rule>()
   readonly #sim: PairSimulation
@@ -53,23 +53,23 @@ export class Judges implements Witness {
     this.candour = new CandourJudge(sim)
   }
 
-  finds(finding: Finding): void {
+  finds(anomaly: Anomaly): void {
     if (this.#isBroken) return
     this.record()
-    const located = { sinceMs: this.#sim.time.nowMs, hosts: [], ...finding }
-    const rule = exceptions.find((each) => each.kinds.includes(finding.kind) && each.covers(located, this.#sim))
+    const located = { sinceMs: this.#sim.time.nowMs, hosts: [], ...anomaly }
+    const rule = exceptions.find((each) => each.kinds.includes(anomaly.kind) && each.covers(located, this.#sim))
     if (rule !== undefined && this.met.has(rule)) return
-    this.#sim.tell(`${rule === undefined ? 'BROKEN' : `(${rule.name})`} ${finding.promise}: ${finding.text}`)
+    this.#sim.tell(`${rule === undefined ? 'BROKEN' : `(${rule.name})`} ${anomaly.promise}: ${anomaly.text}`)
     this.#isBroken = rule === undefined
-    if (rule === undefined) this.broken.resolve(finding)
+    if (rule === undefined) this.broken.resolve(anomaly)
     else this.met.add(rule)
   }
 
-  /** Waits for a condition. Each `ms` without it is a finding, so an exception buys more time, and never ends the wait. */
-  async expectWithin(ms: number, holds: () => boolean | Promise<boolean>, finding: Finding): Promise<void> {
+  /** Waits for a condition. Each `ms` without it is an anomaly, so an exception buys more time, and never ends the wait. */
+  async expectWithin(ms: number, holds: () => boolean | Promise<boolean>, anomaly: Anomaly): Promise<void> {
     const sim = this.#sim
     for (let sinceMs = sim.time.nowMs; !(await sim.within(ms, holds)); sinceMs = sim.time.nowMs)
-      this.finds({ kind: 'late', sinceMs, hosts: sim.hostsOf(finding.about, sinceMs), ...finding })
+      this.finds({ kind: 'late', sinceMs, hosts: sim.hostsOf(anomaly.about, sinceMs), ...anomaly })
   }
 
   escaped(error: unknown): void {

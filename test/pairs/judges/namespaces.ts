@@ -48,10 +48,10 @@ const quotaMs = 60_000
 export async function judgeWriter(sim: PairSimulation, team: string, wanted: 'stopped' | 'running'): Promise<void> {
   const home = sim.hosts.find(({ engine }) => [...engine.data.keys()].some((source) => source.includes(`.${team}.`)))
   const state = () => (sim.running(`${team}/${names.service}`).length > 0 ? 'running' : 'stopped')
-  const finding = {
+  const anomaly = {
     promise: 'namespaces',
     hosts: [home?.name ?? ''],
     text: `a writer is not ${wanted} after its quota has changed`,
   } as const
-  await sim.judge.expectWithin(quotaMs, () => state() === wanted, finding)
+  await sim.judge.expectWithin(quotaMs, () => state() === wanted, anomaly)
 }

@@ -4,7 +4,7 @@ import type { DeployResult, StackEvent } from '../../../lib/protocol/contract/st
 import type { Container } from '../../drill/simulated/engine.js'
 import { tagOf } from '../../drill/simulated/programs.js'
 import type { PairSimulation } from '../simulation/simulation.js'
-import type { Finding } from './finding.js'
+import type { Anomaly } from './anomaly.js'
 
 /** These end a call without saying anything about its release. */
 const inconclusive = ['ABORTED', 'TIMEOUT', 'NOT_CONVERGED', 'NO_QUORUM', 'OUTCOME_UNKNOWN', 'UNREACHABLE', 'LINK_LOST']
@@ -68,7 +68,7 @@ export class ReleasesJudge {
       this.#finds(`${migration.program.name} is killed while it runs`, { kind: 'killed-migration', hosts, sinceMs })
   }
 
-  #finds(text: string, info: Partial<Finding> = {}): void {
+  #finds(text: string, info: Partial<Anomaly> = {}): void {
     this.#sim.judge.finds({ promise: 'releases', about: this.#stack, text, ...info })
   }
 }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { InterfaceAddress } from '../../../lib/overlay/transport/index.js'
-import { AddressCore, findAddress, findingByRoute, namedAddress } from '../../../lib/peer/address/choose-address.js'
+import { AddressCore, chooseByRoute, findAddress, namedAddress } from '../../../lib/peer/address/choose-address.js'
 
 const lo: InterfaceAddress = { address: '127.0.0.1', family: 'IPv4', internal: true }
 const v4 = (address: string): InterfaceAddress => ({ address, family: 'IPv4', internal: false })
@@ -25,9 +25,9 @@ t.test('a lost address is replaced by the one that routes to the other managers'
     state: 'asks-routes',
     to: ['10.0.0.7'],
   })
-  t.same(findingByRoute([undefined, '10.0.0.2'], bound, now), { state: 'found', address: '10.0.0.2:7946' })
-  t.same(findingByRoute([undefined], bound, [lo, bridge]), { state: 'nowhere' }, 'a container bridge is not used')
-  t.same(findingByRoute(['127.0.0.1'], bound, now), { state: 'nowhere' })
+  t.same(chooseByRoute([undefined, '10.0.0.2'], bound, now), { state: 'found', address: '10.0.0.2:7946' })
+  t.same(chooseByRoute([undefined], bound, [lo, bridge]), { state: 'nowhere' }, 'a container bridge is not used')
+  t.same(chooseByRoute(['127.0.0.1'], bound, now), { state: 'nowhere' })
   t.same(findAddress(told, told, bound, now.slice(2), []), { state: 'found', address: '10.0.0.2:7946' }, 'nobody else is there')
 })
 

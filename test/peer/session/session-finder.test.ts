@@ -66,9 +66,9 @@ function worker(node: string, known = managers, clock = new ManualClock(), manag
   const never = new AbortController().signal
   /** Skips the reconnect jitter and opens a session. */
   const open = async (): Promise<{ found: FoundSession; manager: string }> => {
-    const finding = finder.connect(never)
+    const connecting = finder.connect(never)
     clock.advance(100)
-    const found = await finding
+    const found = await connecting
     await found.api.open(node, hello)
     clock.advance(2_000)
     return { found, manager: asked.at(-1)?.split(' ')[0] as string }
@@ -171,9 +171,9 @@ t.test('an unresponsive manager is skipped, and the link to the next one is chec
   t.same(doubted, [])
   hang()
   void found.api.beat('worker2', 's').catch(() => undefined)
-  const finding = finder.connect(new AbortController().signal)
+  const connecting = finder.connect(new AbortController().signal)
   clock.advance(100)
-  await finding
+  await connecting
   respond()
   t.equal(doubted.length, 1)
   t.not(doubted[0], manager)
@@ -186,9 +186,9 @@ t.test('a manager whose stuck link was replaced meanwhile is asked again, over t
   const { found } = await open()
   hang()
   void found.api.beat('worker2', 's').catch(() => undefined)
-  const finding = finder.connect(new AbortController().signal)
+  const connecting = finder.connect(new AbortController().signal)
   clock.advance(100)
-  const { api } = await finding
+  const { api } = await connecting
   respond()
   const [next = ''] = doubted
   replace(next)
@@ -267,7 +267,7 @@ t.test('after managers restarted one by one workers are even again within two mi
   const finds = new Map<number, FoundSession>()
   /** Retries after a refusal, as an agent does. */
   const connect = async (which: readonly number[]): Promise<void> => {
-    const finding = which.map(async (at) => {
+    const connecting = which.map(async (at) => {
       const found = await (workers[at] as ReturnType<typeof worker>).finder.connect(new AbortController().signal)
       const isOpen = await found.api.open(`worker${at}`, hello).then(
         () => true,
@@ -277,7 +277,7 @@ t.test('after managers restarted one by one workers are even again within two mi
       return isOpen ? [] : [at]
     })
     clock.advance(100)
-    const rejected = (await Promise.all(finding)).flat()
+    const rejected = (await Promise.all(connecting)).flat()
     if (rejected.length > 0) await connect(rejected)
   }
   await connect([...workers.keys()])
@@ -320,9 +320,9 @@ t.test('after managers restarted one by one workers are even again within two mi
 t.test('an answer that arrives after a lost link or a stop starts no timers', async (t) => {
   const { finder, clock, lose, asked } = worker('worker1')
   const over = new AbortController()
-  const finding = finder.connect(over.signal)
+  const connecting = finder.connect(over.signal)
   clock.advance(100)
-  const { api, closed } = await finding
+  const { api, closed } = await connecting
   const opening = api.open('worker1', hello)
   lose(asked[0]?.split(' ')[0] as string)
   t.equal(closed.aborted, true)

@@ -11,9 +11,9 @@ export function levelController(deps: ControllerDeps, expect?: number): Controll
     wakeOn: ['node', 'cluster'],
     async round({ view }) {
       const { cluster } = view
-      const finding = cluster && findLevel(cluster, view.nodes())
-      if (finding?.type !== 'rise') return
-      const { level } = finding
+      const levelCheck = cluster && findLevel(cluster, view.nodes())
+      if (levelCheck?.type !== 'rise') return
+      const { level } = levelCheck
       const managers = [...view.nodes()].filter(({ role }) => role === 'manager')
       const founders = managers.filter(({ createdAtMs }) => createdAtMs === cluster?.createdAtMs)
       const isEphemeral = (founders.length > 0 ? founders : managers).some((each) => each.isEphemeral === true)

@@ -46,11 +46,11 @@ export function planMembers(
   const wanted = managers.filter(({ becoming }) => becoming !== 'worker')
   const leaving = managers.filter(({ becoming }) => becoming === 'worker')
   const responsive = new Set(quorum.answering)
-  const finding = voters?.check(records)
-  const absent = finding?.absent
-  const step = planRoles({ self, conf, commitIndex, wanted, leaving, votes, absent, progress, responsive }) ?? finding?.step
+  const voterCheck = voters?.check(records)
+  const absent = voterCheck?.absent
+  const step = planRoles({ self, conf, commitIndex, wanted, leaving, votes, absent, progress, responsive }) ?? voterCheck?.step
   if (step !== undefined) return { step, againMs: 0 }
-  return { againMs: leaving.length === 0 && equal(wanted, conf, votes, absent) ? finding?.againMs : recheckMs }
+  return { againMs: leaving.length === 0 && equal(wanted, conf, votes, absent) ? voterCheck?.againMs : recheckMs }
 }
 
 async function carryOut({ raft, store }: RoleControllerDeps, step: VotesStep, signal: AbortSignal): Promise<unknown> {

@@ -30,7 +30,7 @@ export interface VoterControllerDeps {
   isStopping(): boolean
 }
 
-export interface VoterFinding {
+export interface VoterCheck {
   readonly step: VotesStep | undefined
   /** Managers that must not get a vote now, by Raft id. */
   readonly absent: ReadonlySet<number>
@@ -67,7 +67,7 @@ export class VoterController {
   }
 
   /** Undefined if votes do not depend on presence, so that an idle leader needs no timer. */
-  check(records: readonly ManagerRecord[]): VoterFinding | undefined {
+  check(records: readonly ManagerRecord[]): VoterCheck | undefined {
     const { clock, raft, store, votersWanted, electionMs } = this.#deps
     const floor = this.#deps.floor()
     const isFixed = floor === undefined && votersWanted === undefined && !records.some(({ isEphemeral }) => isEphemeral)

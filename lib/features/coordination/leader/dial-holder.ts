@@ -2,7 +2,7 @@
 
 import { deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
-import type { DialFinding } from '../../../control/dispatcher/confirmations.js'
+import type { DialResult } from '../../../control/dispatcher/confirmations.js'
 import type { Membership } from '../../../control/dispatcher/index.js'
 import { type Lease, reserveMs } from '../../../model/apps/lease.js'
 import { afterFairly } from '../../../overlay/transport/index.js'
@@ -11,14 +11,14 @@ import type { View } from '../../../protocol/store/view.js'
 export interface DialDeps {
   readonly clock: Clock
   readonly membership: Pick<Membership, 'presentStart'> | undefined
-  dial(address: string): Promise<DialFinding>
+  dial(address: string): Promise<DialResult>
 }
 
 /** A firewall that drops the dial must not use up a new lease's time, or hold up the end of an old one. */
 const dialWithinMs = 200
 
-export async function dialBriefly({ clock, dial }: Omit<DialDeps, 'membership'>, address: string): Promise<DialFinding> {
-  const late = deferred<DialFinding>()
+export async function dialBriefly({ clock, dial }: Omit<DialDeps, 'membership'>, address: string): Promise<DialResult> {
+  const late = deferred<DialResult>()
   const cancel = afterFairly(clock, dialWithinMs, () => late.resolve('silent'))
   return await Promise.race([dial(address), late.promise]).finally(cancel)
 }
@@ -35,7 +35,7 @@ export async function reserveMsOf(deps: DialDeps, view: View, id: string): Promi
   const node = view.node(lease.node)
   if (node?.role !== 'manager') return 0
   // The kernel accepts connections for a blocked process.
-  const finding = await dialBriefly(deps, node.address)
-  if (finding === 'accepting') return reserveMs.blocked
-  return finding === 'refused' ? undefined : 0
+  const result = await dialBriefly(deps, node.address)
+  if (result === 'accepting') return reserveMs.blocked
+  return result === 'refused' ? undefined : 0
 }

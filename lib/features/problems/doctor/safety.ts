@@ -120,8 +120,8 @@ function findReleases({ status: { level = 1 }, nodes }: DoctorContext): Finding 
     if (version !== undefined) byVersion.set(version, [...(byVersion.get(version) ?? []), node])
   }
   const versions = [...byVersion].sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true }))
-  const finding = findLevel({ level }, nodes)
-  const holders = finding.type === 'stay' ? finding.because.filter(({ why }) => why === 'held') : []
+  const levelCheck = findLevel({ level }, nodes)
+  const holders = levelCheck.type === 'stay' ? levelCheck.because.filter(({ why }) => why === 'held') : []
   const releases = versions.map(([version, its]) => ({ version, nodes: nodeNames(its) }))
   return findingOf('releases', `all run ${versions[0]?.[0] ?? 'the same'}, level ${level}`, [
     ...(versions.length < 2 ? [] : [watch({ code: 'mixed-releases', releases }, 'upgrade the older ones too, managers first')]),

@@ -1,5 +1,5 @@
 import { pathTo } from '../../../model/validate.js'
-import type { Findings } from './diagnostics.js'
+import type { Diagnostics } from './diagnostics.js'
 import { type Field, readFlag, readText, wrong } from './fields.js'
 import { mapOf, type Values } from './readers.js'
 import { isNothing } from './source/source.js'
@@ -9,12 +9,12 @@ import type { Source } from './source/source-tree.js'
 export function definitionsOf(
   root: Source,
   key: 'secrets' | 'configs' | 'networks' | 'volumes',
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): readonly (Field & { readonly key: string })[] {
   const entry = root.kind === 'map' ? root.entries.find((each) => each.key === key) : undefined
   if (entry === undefined || isNothing(entry.value)) return []
   if (entry.value.kind !== 'map') {
-    wrong({ path: key, line: entry.line, source: entry.value }, `a map of ${key}`, findings)
+    wrong({ path: key, line: entry.line, source: entry.value }, `a map of ${key}`, diagnostics)
     return []
   }
   return entry.value.entries.map(({ key: name, line, value }) => ({ key: name, path: pathTo(key, name), line, source: value }))
@@ -23,8 +23,8 @@ export function definitionsOf(
 /** The keys that every definition has. `external: {name: NAME}` is the older syntax for both. */
 export const identityKeys = {
   name: readText,
-  external: (field: Field, findings: Findings) =>
-    field.source.kind === 'map' ? mapOf({ name: readText })(field, findings) : (readFlag(field, findings) ?? true),
+  external: (field: Field, diagnostics: Diagnostics) =>
+    field.source.kind === 'map' ? mapOf({ name: readText })(field, diagnostics) : (readFlag(field, diagnostics) ?? true),
 }
 
 /** A definition's name in the cluster, and whether the object must already exist there. */

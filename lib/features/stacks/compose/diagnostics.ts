@@ -2,7 +2,7 @@ import type { Note, Place } from '../../../model/stacks/note.js'
 import { Budget } from './source/budget.js'
 
 /** All diagnostics of a stack. Reading continues after a problem, so that one run reports every problem. */
-export interface Findings {
+export interface Diagnostics {
   /** Errors that make the file invalid. */
   readonly problems: Note[]
   /** Keys of the Compose specification this version does not carry out. */
@@ -12,18 +12,18 @@ export interface Findings {
   readonly budget: Budget
 }
 
-export function noFindings(): Findings {
+export function emptyDiagnostics(): Diagnostics {
   return { problems: [], notHonoured: [], warnings: [], budget: new Budget() }
 }
 
 /** Records an error that makes the file invalid. */
-export function recordError({ path, line }: Place, why: string, findings: Findings): undefined {
-  findings.problems.push({ path, line, why })
+export function recordError({ path, line }: Place, why: string, diagnostics: Diagnostics): undefined {
+  diagnostics.problems.push({ path, line, why })
 }
 
 /** Records that a valid setting has no effect. */
-export function report({ path, line }: Place, reason: string, findings: Findings): undefined {
-  findings.notHonoured.push({ path, line, why: `not honoured by this version: ${reason}` })
+export function report({ path, line }: Place, reason: string, diagnostics: Diagnostics): undefined {
+  diagnostics.notHonoured.push({ path, line, why: `not honoured by this version: ${reason}` })
 }
 
 /** Like `report`, for a setting that costs the service some routes. */
@@ -31,11 +31,11 @@ export function withhold(
   { path, line }: Place,
   reason: string,
   withheld: NonNullable<Note['withheld']>,
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): void {
-  findings.notHonoured.push({ path, line, why: `not honoured by this version: ${reason}`, withheld })
+  diagnostics.notHonoured.push({ path, line, why: `not honoured by this version: ${reason}`, withheld })
 }
 
-export function warn({ path, line }: Place, why: string, findings: Findings): undefined {
-  findings.warnings.push({ path, line, why })
+export function warn({ path, line }: Place, why: string, diagnostics: Diagnostics): undefined {
+  diagnostics.warnings.push({ path, line, why })
 }

@@ -3,7 +3,7 @@
 import { prefixOf, relative, resolve } from '../../../base/paths.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Place } from '../../../model/stacks/note.js'
-import { type Findings, recordError, warn } from './diagnostics.js'
+import { type Diagnostics, recordError, warn } from './diagnostics.js'
 import { valueBytes } from './source/budget.js'
 
 export interface Enclosure {
@@ -20,19 +20,19 @@ export const notEnclosed = 'NOT_ENCLOSED'
 export const notEnclosedMessage = 'it is not among the `files` that came with the text'
 
 /** Rejects a relative path on the nodes if there is no directory for it to start at, and returns whether it did. */
-export function lacksDirectory(path: string, at: Place, enclosure: Enclosure | undefined, findings: Findings): boolean {
+export function lacksDirectory(path: string, at: Place, enclosure: Enclosure | undefined, diagnostics: Diagnostics): boolean {
   if (enclosure === undefined || path.startsWith('/')) return false
   if (/^~(?:\/|$)/.test(path)) {
     recordError(
       at,
       `${path} starts at a home directory; pass HOME in \`env\`, or use a named volume or an absolute path`,
-      findings,
+      diagnostics,
     )
     return true
   }
   if (enclosure.hasDirectory) return false
   const remedy = 'use a named volume or an absolute path, or pass `dir`'
-  recordError(at, `${path} is relative, and a stack that is given as text has no directory; ${remedy}`, findings)
+  recordError(at, `${path} is relative, and a stack that is given as text has no directory; ${remedy}`, diagnostics)
   return true
 }
 
@@ -41,7 +41,7 @@ export function enclosedBuild(
   build: StackBuild,
   at: Place,
   { root, files }: Enclosure,
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): StackBuild | undefined {
   const { context, dockerfile = 'Dockerfile', dockerfileInline, hasImage } = build
   const path = resolve(context, dockerfile)
@@ -49,12 +49,12 @@ export function enclosedBuild(
   if (dockerfileInline === undefined && data === undefined) {
     const reason = `${path} cannot be read (${notEnclosedMessage})`
     return hasImage
-      ? warn(at, `${reason}; the image is pulled instead`, findings)
-      : recordError(at, `${reason}; add it, or give \`image\``, findings)
+      ? warn(at, `${reason}; the image is pulled instead`, diagnostics)
+      : recordError(at, `${reason}; add it, or give \`image\``, diagnostics)
   }
   const prefix = prefixOf(context)
   const inside = [...files].filter(([each]) => each.startsWith(prefix))
-  findings.budget.spend(valueBytes * files.size, at)
+  diagnostics.budget.spend(valueBytes * files.size, at)
   return {
     ...build,
     context: relative(root, context) || '.',

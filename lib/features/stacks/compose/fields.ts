@@ -1,5 +1,5 @@
 import { pathTo } from '../../../model/validate.js'
-import { type Findings, report } from './diagnostics.js'
+import { type Diagnostics, report } from './diagnostics.js'
 import type { KnownKeys } from './keys.js'
 import { nearest } from './nearest.js'
 import { isNothing } from './source/source.js'
@@ -20,9 +20,9 @@ export type Readers = Readonly<Record<string, (field: Field) => void>>
  * Reads a map by calling the reader of each honoured key. Other keys of the specification are reported, and unknown keys are
  * errors. Extension keys (`x-`) are ignored, except `x-skein-`.
  */
-export function readMap(field: Field, honoured: Readers, known: KnownKeys, findings: Findings): void {
+export function readMap(field: Field, honoured: Readers, known: KnownKeys, diagnostics: Diagnostics): void {
   if (field.source.kind !== 'map') {
-    wrong(field, 'a map', findings)
+    wrong(field, 'a map', diagnostics)
     return
   }
   for (const { key, line, value } of field.source.entries) {
@@ -30,23 +30,23 @@ export function readMap(field: Field, honoured: Readers, known: KnownKeys, findi
     if (Object.hasOwn(honoured, key)) honoured[key]?.(child)
     else if (Object.hasOwn(known, key)) {
       // An empty key requests no feature, so there is nothing to report.
-      if (!isNothing(value)) report(child, known[key] as string, findings)
+      if (!isNothing(value)) report(child, known[key] as string, diagnostics)
     } else if (!key.startsWith('x-') || key.startsWith('x-skein-')) {
       const meant = nearest(key, [...Object.keys(honoured), ...Object.keys(known)])
       const remedy = meant === undefined ? 'remove it, or begin it with `x-`' : `did you mean \`${meant}\`?`
-      findings.problems.push({ path: child.path, line, why: `unknown key; ${remedy}` })
+      diagnostics.problems.push({ path: child.path, line, why: `unknown key; ${remedy}` })
     }
   }
 }
 
-export function readText(field: Field, findings: Findings): string | undefined {
+export function readText(field: Field, diagnostics: Diagnostics): string | undefined {
   const { source } = field
   if (source.kind === 'scalar' && typeof source.value === 'string' && source.value !== '') return source.value
-  return wrong(field, 'a text', findings)
+  return wrong(field, 'a text', diagnostics)
 }
 
-export function readTexts(field: Field, findings: Findings): readonly string[] | undefined {
-  if (field.source.kind !== 'list') return wrong(field, 'a list of texts', findings)
+export function readTexts(field: Field, diagnostics: Diagnostics): readonly string[] | undefined {
+  if (field.source.kind !== 'list') return wrong(field, 'a list of texts', diagnostics)
   const texts: string[] = []
   for (const [index, source] of field.source.items.entries()) {
     const item = { path: pathTo(field.path, index), line: source.line, source }
@@ -55,42 +55,42 @@ export function readTexts(field: Field, findings: Findings): readonly string[] |
       wrong(
         item,
         source.kind === 'scalar' && source.value !== null ? `a text; write '${source.text}' in quotes` : 'a text',
-        findings,
+        diagnostics,
       )
   }
   return texts.length === field.source.items.length ? texts : undefined
 }
 
 /** Reads a boolean. Accepts strings, because `${EXTERNAL}` yields one, and the YAML 1.1 forms such as `yes` and `off`. */
-export function readFlag(field: Field, findings: Findings): boolean | undefined {
+export function readFlag(field: Field, diagnostics: Diagnostics): boolean | undefined {
   const text = field.source.kind === 'scalar' ? field.source.text.toLowerCase() : ''
   if (['true', 'yes', 'on'].includes(text)) return true
-  return ['false', 'no', 'off'].includes(text) ? false : wrong(field, 'true or false', findings)
+  return ['false', 'no', 'off'].includes(text) ? false : wrong(field, 'true or false', diagnostics)
 }
 
 /** Reads a non-negative integer. Accepts strings, because `${REPLICAS}` yields one. */
-export function readCount(field: Field, findings: Findings): number | undefined {
+export function readCount(field: Field, diagnostics: Diagnostics): number | undefined {
   const { source } = field
   const text = source.kind === 'scalar' && typeof source.value !== 'boolean' ? source.text : ''
   const count = /^\d{1,15}$/.test(text) ? Number(text) : undefined
-  return count ?? wrong(field, 'a whole number from 0', findings)
+  return count ?? wrong(field, 'a whole number from 0', diagnostics)
 }
 
 /** Milliseconds. */
-export function readDuration(field: Field, findings: Findings): number | undefined {
+export function readDuration(field: Field, diagnostics: Diagnostics): number | undefined {
   const durationMs = field.source.kind === 'scalar' ? parseDurationMs(field.source.text) : undefined
-  return durationMs ?? wrong(field, 'a duration with a unit, as 10s or 1m30s', findings)
+  return durationMs ?? wrong(field, 'a duration with a unit, as 10s or 1m30s', diagnostics)
 }
 
-export function readMemory(field: Field, findings: Findings): number | undefined {
+export function readMemory(field: Field, diagnostics: Diagnostics): number | undefined {
   const bytes = field.source.kind === 'scalar' ? parseMemoryBytes(field.source.text) : undefined
-  return bytes ?? wrong(field, 'an amount of memory, as 64M or 1.5gb', findings)
+  return bytes ?? wrong(field, 'an amount of memory, as 64M or 1.5gb', diagnostics)
 }
 
-export function readCpus(field: Field, findings: Findings): number | undefined {
+export function readCpus(field: Field, diagnostics: Diagnostics): number | undefined {
   const text = field.source.kind === 'scalar' ? field.source.text : ''
   const cpus = /^(?:\d{1,9}(?:\.\d{0,9})?|\.\d{1,9})$/.test(text) ? Number(text) : undefined
-  return cpus ?? wrong(field, "a number of CPUs, as '0.5'", findings)
+  return cpus ?? wrong(field, "a number of CPUs, as '0.5'", diagnostics)
 }
 
 /**
@@ -100,7 +100,7 @@ export function readCpus(field: Field, findings: Findings): number | undefined {
 export function readPairs(
   field: Field,
   missing: (name: string) => string | undefined,
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): Readonly<Record<string, string>> | undefined {
   const pairs = new Map<string, string>()
   const set = (name: string, value: string | undefined): void => {
@@ -111,19 +111,19 @@ export function readPairs(
   if (source.kind === 'map') {
     for (const { key, line, value } of source.entries) {
       if (value.kind === 'scalar') set(key, value.value === null ? undefined : value.text)
-      else wrong({ path: pathTo(field.path, key), line, source: value }, 'a text or a number', findings)
+      else wrong({ path: pathTo(field.path, key), line, source: value }, 'a text or a number', diagnostics)
     }
   } else if (source.kind === 'list') {
     for (const [index, item] of source.items.entries()) {
       const text = item.kind === 'scalar' && typeof item.value === 'string' ? item.value : undefined
       const equals = text?.indexOf('=') ?? -1
       if (text === undefined || text === '' || equals === 0) {
-        wrong({ path: pathTo(field.path, index), line: item.line, source: item }, 'KEY=VALUE', findings)
+        wrong({ path: pathTo(field.path, index), line: item.line, source: item }, 'KEY=VALUE', diagnostics)
       } else if (equals < 0) set(text, undefined)
       else set(text.slice(0, equals), text.slice(equals + 1))
     }
   } else {
-    return wrong(field, 'a map or a list of KEY=VALUE', findings)
+    return wrong(field, 'a map or a list of KEY=VALUE', diagnostics)
   }
   return Object.fromEntries(pairs)
 }
@@ -132,17 +132,17 @@ export function readPairs(
 export function readChoice<Choice extends string>(
   field: Field,
   choices: readonly Choice[],
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): Choice | undefined {
   const text = field.source.kind === 'scalar' ? field.source.text : undefined
   const choice = choices.find((each) => each === text)
   if (choice !== undefined) return choice
   const meant = text === undefined ? undefined : nearest(text, choices)
-  return wrong(field, choices.join(', '), findings, meant === undefined ? '' : `; did you mean \`${meant}\`?`)
+  return wrong(field, choices.join(', '), diagnostics, meant === undefined ? '' : `; did you mean \`${meant}\`?`)
 }
 
-export function wrong({ path, line, source }: Field, expected: string, findings: Findings, remedy = ''): undefined {
-  findings.problems.push({ path, line, why: `expected ${expected}, got ${shown(source)}${remedy}` })
+export function wrong({ path, line, source }: Field, expected: string, diagnostics: Diagnostics, remedy = ''): undefined {
+  diagnostics.problems.push({ path, line, why: `expected ${expected}, got ${shown(source)}${remedy}` })
   return undefined
 }
 

@@ -16,7 +16,7 @@ import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Stack, StackConfig, StackOutline } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
-import { type Findings, noFindings } from './diagnostics.js'
+import { type Diagnostics, emptyDiagnostics } from './diagnostics.js'
 import { type Enclosure, notEnclosed } from './enclosure.js'
 import { type Setting, sourceLocationOf } from './locations.js'
 import { containersAmong, type Destination, undecidedIn } from './service/built-containers.js'
@@ -78,11 +78,11 @@ export async function readPayloads(parsed: ParsedFiles, read: ReadFile): Promise
   for (const kind of ['secret', 'config'] as const)
     for (const desired of parsed[`${kind}s`]) {
       if (totalBytes > payloadsBytesMax) break
-      const payload = await readPayload(kind, desired, parsed.findings, read)
+      const payload = await readPayload(kind, desired, parsed.diagnostics, read)
       payloads[`${kind}s`].push(payload)
       totalBytes += payload.data.length
       const why = `the secrets and configs hold more than ${payloadsBytesMax / 2 ** 20} MiB in all; split the stack`
-      if (totalBytes > payloadsBytesMax) parsed.findings.problems.push({ path: desired.at.path, line: desired.at.line, why })
+      if (totalBytes > payloadsBytesMax) parsed.diagnostics.problems.push({ path: desired.at.path, line: desired.at.line, why })
     }
   return payloads
 }
@@ -124,8 +124,8 @@ export function originFrom({ name, source, services, files, lines, named }: Pars
   return {
     files,
     dir: lines.dirOf(1),
-    volumes: () => readStackVolumes(source as SourceMap, name, noFindings()),
-    networks: () => readStackNetworks(source as SourceMap, name, noFindings()),
+    volumes: () => readStackVolumes(source as SourceMap, name, emptyDiagnostics()),
+    networks: () => readStackNetworks(source as SourceMap, name, emptyDiagnostics()),
     service(key) {
       const section = entryOf(source as SourceMap, 'services')
       return section && entryOf(section.value, key)?.value
@@ -150,7 +150,7 @@ export interface ParsedFiles extends ParsedStack {
 type Known = Map<string, Content>
 
 /**
- * Reads the files by the rules of one dialect. Problems in their content are among the findings.
+ * Reads the files by the rules of one dialect. Problems in their content are among the diagnostics.
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK if a stack file cannot be read, ERR_SKEIN_INVALID_OPTION
  */
 export async function parseFiles(supply: Supply, dialect: StackMode, known: Known): Promise<ParsedFiles> {
@@ -166,7 +166,7 @@ export async function parseFiles(supply: Supply, dialect: StackMode, known: Know
   const named = (text: string): string => (enclosure === undefined ? text : text.replaceAll(prefixOf(cwd), ''))
   const file = first === standardInput ? first : named(resolve(cwd, first))
   const parsed = await readForDestination({ ...settings, texts, dialect, known }, supply)
-  for (const warning of settings.warnings) parsed.findings.warnings.push(warning)
+  for (const warning of settings.warnings) parsed.diagnostics.warnings.push(warning)
   return { ...parsed, files, file, named }
 }
 
@@ -197,7 +197,7 @@ export function accepted({
   leftOut,
   routedByLabels,
   mode,
-  findings,
+  diagnostics,
   lines,
   named,
 }: ParsedFiles): StackOutline {
@@ -205,11 +205,11 @@ export function accepted({
     const location = note.file === undefined ? lines.placeOf(note.line) : { file: note.file, line: note.line }
     return { ...note, why: named(note.why), line: location.line, file: named(location.file) }
   }
-  if (findings.problems.length > 0)
-    throw invalidStackError(files, [...findings.problems].sort((a, b) => a.line - b.line).map(located))
+  if (diagnostics.problems.length > 0)
+    throw invalidStackError(files, [...diagnostics.problems].sort((a, b) => a.line - b.line).map(located))
   const placed = (note: Note): Note =>
     note.file === undefined && lines.placeOf(note.line).file === files[0] ? { ...note, why: named(note.why) } : located(note)
-  const [notHonoured, warnings] = [findings.notHonoured.map(placed), findings.warnings.map(placed)]
+  const [notHonoured, warnings] = [diagnostics.notHonoured.map(placed), diagnostics.warnings.map(placed)]
   const heads = (payloads: readonly DesiredPayload[]) => payloads.map(({ name, labels }) => ({ name, labels }))
   return {
     name,
@@ -244,7 +244,7 @@ async function readForDestination(input: Input, supply: Supply): Promise<ParsedS
   if (candidates.length === 0) return parsed
   const destination = await supply.destination()
   const decided = await readWith(containersAmong(candidates, destination))
-  return destination.isAssumed && decided.findings.problems.length > 0 ? parsed : decided
+  return destination.isAssumed && decided.diagnostics.problems.length > 0 ? parsed : decided
 }
 
 async function hasDockerfile(
@@ -309,30 +309,30 @@ export async function readContent(path: string, read: ReadFile): Promise<Content
 export async function readPayload(
   kind: PayloadKind,
   { name, labels, from, at }: DesiredPayload,
-  findings: Findings,
+  diagnostics: Diagnostics,
   read: ReadFile,
 ): Promise<StackConfig> {
   const data =
     from.type === 'text'
       ? Buffer.from(from.text)
-      : await readPayloadFile(from.path, payloadBytesMax[kind], { at, findings, read })
+      : await readPayloadFile(from.path, payloadBytesMax[kind], { at, diagnostics, read })
   if (data === undefined) return { name, labels, data: new Uint8Array() }
-  askModel(at, () => checkPayload(kind, data), findings)
+  askModel(at, () => checkPayload(kind, data), diagnostics)
   return { name, labels, data }
 }
 
-/** Undefined when the file cannot be used; the findings then say why. */
+/** Undefined when the file cannot be used; the diagnostics then say why. */
 async function readPayloadFile(
   path: string,
   bytesMax: number,
-  { at, findings, read }: { readonly at: DesiredPayload['at']; readonly findings: Findings; readonly read: ReadFile },
+  { at, diagnostics, read }: { readonly at: DesiredPayload['at']; readonly diagnostics: Diagnostics; readonly read: ReadFile },
 ): Promise<Uint8Array | undefined> {
   try {
     const data = await read(path, bytesMax + 1)
     if (data.length <= bytesMax) return data
-    findings.problems.push({ ...at, why: `${path} is larger than ${bytesMax} bytes` })
+    diagnostics.problems.push({ ...at, why: `${path} is larger than ${bytesMax} bytes` })
   } catch (error) {
-    findings.problems.push({ ...at, why: `${path} cannot be read (${readFailureReason(error)})` })
+    diagnostics.problems.push({ ...at, why: `${path} cannot be read (${readFailureReason(error)})` })
   }
   return undefined
 }

@@ -1,6 +1,6 @@
 /** Decides which services of a stack are active. */
 import { pathTo } from '../../../model/validate.js'
-import { noFindings } from './diagnostics.js'
+import { emptyDiagnostics } from './diagnostics.js'
 import { readFlag, readTexts } from './fields.js'
 import type { Reading } from './reading.js'
 import { serviceName } from './service/service.js'
@@ -16,7 +16,7 @@ import type { Source, SourceEntry } from './source/source-tree.js'
 export function inactiveAmong(
   services: readonly SourceEntry[],
   { stack, enable = [] }: { readonly stack: string; readonly enable?: readonly string[] | undefined },
-  { variables, findings }: Pick<Reading, 'variables' | 'findings'>,
+  { variables, diagnostics }: Pick<Reading, 'variables' | 'diagnostics'>,
 ): ReadonlySet<string> {
   const needed = withDependencies(
     services.filter(({ key }) => enable.includes(key) || enable.includes(serviceName(stack, key))),
@@ -26,10 +26,10 @@ export function inactiveAmong(
     const declared = entryOf(service.value, 'profiles')
     if (declared === undefined || isNothing(declared.value)) return []
     const at = { path: pathTo(pathTo('services', service.key), 'profiles'), line: declared.line, source: declared.value }
-    const profiles = readTexts(at, findings) ?? []
+    const profiles = readTexts(at, diagnostics) ?? []
     return profiles.length === 0 ? [] : { service, profiles, at }
   })
-  const listed = optional[0] && variables.valueOf('COMPOSE_PROFILES', optional[0].at, findings)
+  const listed = optional[0] && variables.valueOf('COMPOSE_PROFILES', optional[0].at, diagnostics)
   const active = new Set([
     ...(listed ?? '').split(',').map((each) => each.trim()),
     ...optional.flatMap(({ service, profiles }) => (needed.has(service) ? profiles : [])),
@@ -54,5 +54,7 @@ function withDependencies(named: readonly SourceEntry[], services: readonly Sour
 /** The reader of `depends_on` reports an invalid value. */
 function isRequired(options: Source): boolean {
   const declared = entryOf(options, 'required')
-  return declared === undefined || readFlag({ path: '', line: declared.line, source: declared.value }, noFindings()) !== false
+  return (
+    declared === undefined || readFlag({ path: '', line: declared.line, source: declared.value }, emptyDiagnostics()) !== false
+  )
 }

@@ -190,13 +190,13 @@ function checked(wishes: Wishes): Wishes {
 }
 
 function withoutEnvFileProblems(parsed: ParsedFiles): ParsedFiles {
-  const problems = parsed.findings.problems.filter(({ path }) => !/\.env_file(?:\[\d+\])?$/.test(path))
-  return { ...parsed, findings: { ...parsed.findings, problems } }
+  const problems = parsed.diagnostics.problems.filter(({ path }) => !/\.env_file(?:\[\d+\])?$/.test(path))
+  return { ...parsed, diagnostics: { ...parsed.diagnostics, problems } }
 }
 
 /** The parsed files, if they give the stack a name. */
 function namedOf({ parsed }: Attempt): ParsedFiles | undefined {
-  return parsed?.source === undefined || parsed.findings.problems.some(({ path }) => path === 'name') ? undefined : parsed
+  return parsed?.source === undefined || parsed.diagnostics.problems.some(({ path }) => path === 'name') ? undefined : parsed
 }
 
 /**

@@ -1,13 +1,13 @@
 /** Builds readers of nested values from readers of simple ones, so that a section of a stack file is declared as a table. */
 
 import { pathTo } from '../../../model/validate.js'
-import type { Findings } from './diagnostics.js'
+import type { Diagnostics } from './diagnostics.js'
 import { type Field, readChoice, readMap, readPairs, wrong } from './fields.js'
 import { type KnownKeys, knownNowhere } from './keys.js'
 import { entryOf, isNothing } from './source/source.js'
 
 /** Returns undefined after recording a problem, or if the value requests nothing. */
-export type Reader<Value> = (field: Field, findings: Findings) => Value | undefined
+export type Reader<Value> = (field: Field, diagnostics: Diagnostics) => Value | undefined
 
 type Table = Readonly<Record<string, Reader<unknown>>>
 
@@ -16,25 +16,25 @@ export type Values<Keys extends Table> = { readonly [Key in keyof Keys]?: NonNul
 
 /** Reads a map. A key without a value counts as absent. Keys in `known` are reported, and other keys are errors. */
 export function mapOf<Keys extends Table>(table: Keys, known: KnownKeys = knownNowhere) {
-  return (field: Field, findings: Findings): Values<Keys> => {
+  return (field: Field, diagnostics: Diagnostics): Values<Keys> => {
     const values: Record<string, unknown> = {}
     const readers = Object.entries(table).map(([key, read]) => [
       key,
       (child: Field) => {
-        if (!isNothing(child.source)) values[key] = read(child, findings)
+        if (!isNothing(child.source)) values[key] = read(child, diagnostics)
       },
     ])
-    readMap(field, Object.fromEntries(readers), known, findings)
+    readMap(field, Object.fromEntries(readers), known, diagnostics)
     return defined(values) as Values<Keys>
   }
 }
 
 /** Reads a map whose keys the user chooses. */
 export function recordOf<Value>(read: Reader<Value>): Reader<Readonly<Record<string, Value>>> {
-  return (field, findings) => {
-    if (field.source.kind !== 'map') return wrong(field, 'a map', findings)
+  return (field, diagnostics) => {
+    if (field.source.kind !== 'map') return wrong(field, 'a map', diagnostics)
     const entries = field.source.entries.flatMap(({ key, line, value: source }) => {
-      const value = read({ path: pathTo(field.path, key), line, source }, findings)
+      const value = read({ path: pathTo(field.path, key), line, source }, diagnostics)
       return value === undefined ? [] : [[key, value] as const]
     })
     return Object.fromEntries(entries)
@@ -42,43 +42,44 @@ export function recordOf<Value>(read: Reader<Value>): Reader<Readonly<Record<str
 }
 
 export function listOf<Item>(read: Reader<Item>, expected = 'a list'): Reader<readonly Item[]> {
-  return (field, findings) => {
-    if (field.source.kind !== 'list') return wrong(field, expected, findings)
+  return (field, diagnostics) => {
+    if (field.source.kind !== 'list') return wrong(field, expected, diagnostics)
     return field.source.items
-      .map((source, index) => read({ path: pathTo(field.path, index), line: source.line, source }, findings))
+      .map((source, index) => read({ path: pathTo(field.path, index), line: source.line, source }, diagnostics))
       .filter((item) => item !== undefined)
   }
 }
 
 /** Like `listOf`, but a single value stands for a list of one. */
 export function oneOrListOf<Item>(read: Reader<Item>): Reader<readonly Item[]> {
-  return (field, findings) => {
-    if (field.source.kind !== 'scalar') return listOf(read)(field, findings)
-    const item = read(field, findings)
+  return (field, diagnostics) => {
+    if (field.source.kind !== 'scalar') return listOf(read)(field, diagnostics)
+    const item = read(field, diagnostics)
     return item === undefined ? undefined : [item]
   }
 }
 
 export function choiceOf<const Choice extends string>(...choices: readonly Choice[]): Reader<Choice> {
-  return (field, findings) => readChoice(field, choices, findings)
+  return (field, diagnostics) => readChoice(field, choices, diagnostics)
 }
 
 /** Keeps the field, for a value that can only be read together with others. */
 export const asField: Reader<Field> = (field) => field
 
 /** A text or a number, as written. The empty text, which an unset variable leaves, counts as absent. */
-export const readScalar: Reader<string> = (field, findings) =>
-  field.source.kind === 'scalar' ? field.source.text || undefined : wrong(field, 'a text or a number', findings)
+export const readScalar: Reader<string> = (field, diagnostics) =>
+  field.source.kind === 'scalar' ? field.source.text || undefined : wrong(field, 'a text or a number', diagnostics)
 
-export const readLabels: Reader<Readonly<Record<string, string>>> = (field, findings) => readPairs(field, () => '', findings)
+export const readLabels: Reader<Readonly<Record<string, string>>> = (field, diagnostics) =>
+  readPairs(field, () => '', diagnostics)
 
-export const readInteger: Reader<number> = (field, findings) => {
+export const readInteger: Reader<number> = (field, diagnostics) => {
   const text = field.source.kind === 'scalar' ? field.source.text : ''
-  return /^-?\d{1,15}$/.test(text) ? Number(text) : wrong(field, 'a whole number', findings)
+  return /^-?\d{1,15}$/.test(text) ? Number(text) : wrong(field, 'a whole number', diagnostics)
 }
 
 /** Permission bits. As in Compose, a text or a number with a leading zero is octal, and any other number is decimal. */
-export const readFileMode: Reader<number> = (field, findings) => {
+export const readFileMode: Reader<number> = (field, diagnostics) => {
   const { source } = field
   if (source.kind === 'scalar') {
     // `644` and `1777` make no sense as decimal numbers, so their author meant octal.
@@ -86,7 +87,7 @@ export const readFileMode: Reader<number> = (field, findings) => {
     if (typeof source.value === 'number' && /^[1-9]\d{0,3}$/.test(source.text)) return source.value
     if (/^(?:0o?)?[0-7]{1,4}$/.test(source.text)) return Number.parseInt(source.text.replace('o', ''), 8)
   }
-  return wrong(field, 'permission bits, as 0440', findings)
+  return wrong(field, 'permission bits, as 0440', diagnostics)
 }
 
 /** The field at a path of keys. If a key is absent, the line and the value are those of its nearest ancestor. */

@@ -1,7 +1,7 @@
 /** What the readers of a stack file share. */
 
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
-import type { Findings } from './diagnostics.js'
+import type { Diagnostics } from './diagnostics.js'
 import type { Contents } from './source/contents.js'
 import type { LineBook } from './source/line-book.js'
 import type { Variables } from './source/variables.js'
@@ -13,5 +13,5 @@ export interface Reading {
   readonly variables: Variables
   readonly contents: Contents
   readonly lines: LineBook
-  readonly findings: Findings
+  readonly diagnostics: Diagnostics
 }

@@ -4,7 +4,7 @@ import { isWindowsPath, prefixOf, relative } from '../../../base/paths.js'
 import type { Mount } from '../../../model/data/mount.js'
 import type { StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { Place } from '../../../model/stacks/note.js'
-import { type Findings, recordError } from './diagnostics.js'
+import { type Diagnostics, recordError } from './diagnostics.js'
 import { type Enclosure, notEnclosedMessage } from './enclosure.js'
 import { type Field, readFlag } from './fields.js'
 import { defined, fieldAt } from './readers.js'
@@ -29,15 +29,15 @@ export function recordBind(
   mount: Mount & { readonly source: string },
   field: Field,
   context: FileContext,
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): boolean {
   const source = field.source.kind === 'map' ? entryOf(field.source, 'source')?.value : field.source
   const setting = entryOf(field.source, 'x-skein-send')?.value
   const send =
     setting === undefined || isNothing(setting)
       ? undefined
-      : readFlag({ ...fieldAt(field, 'x-skein-send'), source: setting }, findings)
-  const files = context.enclosure && enclosedAt(mount.source, context.enclosure, field, findings)
+      : readFlag({ ...fieldAt(field, 'x-skein-send'), source: setting }, diagnostics)
+  const files = context.enclosure && enclosedAt(mount.source, context.enclosure, field, diagnostics)
   const isRelative = source?.kind === 'scalar' && !/^[/~]/.test(source.text) && !isWindowsPath(source.text)
   bindDetails.set(mount, { isShort: field.source.kind === 'scalar', isRelative, ...defined({ send, files }) })
   return files !== undefined && send !== false
@@ -51,7 +51,7 @@ export function pathsOf(
   { name: service, field, declared }: Sender,
   mounts: readonly Mount[],
   context: FileContext,
-  findings: Findings,
+  diagnostics: Diagnostics,
 ) {
   const { dir, enclosure } = context
   const pathOf = (path: string) => ({ service, path, name: relative(dir, path) || '.' })
@@ -66,8 +66,9 @@ export function pathsOf(
   const code = declared['x-skein-files']
   if (code === undefined) return paths
   const at = fieldAt(field, 'x-skein-files')
-  const files = enclosure && enclosedAt(code, enclosure, at, findings)
-  if (enclosure !== undefined && files === undefined) recordError(at, `${code} cannot be read (${notEnclosedMessage})`, findings)
+  const files = enclosure && enclosedAt(code, enclosure, at, diagnostics)
+  if (enclosure !== undefined && files === undefined)
+    recordError(at, `${code} cannot be read (${notEnclosedMessage})`, diagnostics)
   return [...paths, { ...pathOf(code), ...(enclosure && { files: files ?? null }) }]
 }
 
@@ -76,9 +77,9 @@ function enclosedAt(
   path: string,
   { root, files }: Enclosure,
   at: Place,
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): NonNullable<StackPath['files']> | undefined {
-  findings.budget.spend(valueBytes * files.size, at)
+  diagnostics.budget.spend(valueBytes * files.size, at)
   const prefix = path.endsWith('/') ? path : `${path}/`
   if (!prefix.startsWith(prefixOf(root))) return files.get(path)
   const inside = [...files].filter(([each]) => each.startsWith(prefix))

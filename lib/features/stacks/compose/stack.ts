@@ -6,7 +6,7 @@ import type { StackNetwork, StackPath } from '../../../model/stacks/loaded-stack
 import { type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
 import { secretsOfRoutes } from '../../../model/traffic/http-route.js'
 import { pathTo } from '../../../model/validate.js'
-import { type Findings, noFindings, recordError } from './diagnostics.js'
+import { type Diagnostics, emptyDiagnostics, recordError } from './diagnostics.js'
 import { enclosedBuild } from './enclosure.js'
 import { type Field, readMap, readText, wrong } from './fields.js'
 import { knownTopLevelKeys } from './keys.js'
@@ -57,7 +57,7 @@ export interface ParsedStack {
   readonly externalRouting?: Readonly<Record<string, boolean>>
   /** Names in the cluster of services whose profiles are not active. */
   readonly leftOut: readonly string[]
-  readonly findings: Findings
+  readonly diagnostics: Diagnostics
   /** Finds the file of a note's line. */
   readonly lines: LineBook
 }
@@ -76,12 +76,12 @@ export function parseStack(
   { stack, dir, env }: ServiceContext,
 ): Omit<
   ParsedStack,
-  'name' | 'source' | 'mode' | 'paths' | 'routedByLabels' | 'externalRouting' | 'leftOut' | 'lines' | 'findings'
+  'name' | 'source' | 'mode' | 'paths' | 'routedByLabels' | 'externalRouting' | 'leftOut' | 'lines' | 'diagnostics'
 > & {
-  readonly findings: Omit<Findings, 'budget'>
+  readonly findings: Omit<Diagnostics, 'budget'>
 } {
   const contents = new Contents()
-  const { services, builds, secrets, configs, networks, findings } = readStack([{ file: '', text }], {
+  const { services, builds, secrets, configs, networks, diagnostics } = readStack([{ file: '', text }], {
     dialect: 'swarm',
     stack,
     dir,
@@ -90,8 +90,8 @@ export function parseStack(
     contents,
   })
   for (const path of contents.wanted)
-    findings.problems.push({ path: '', line: 1, why: `refers to ${path}; read it with loadStack` })
-  const { budget: _, ...collected } = findings
+    diagnostics.problems.push({ path: '', line: 1, why: `refers to ${path}; read it with loadStack` })
+  const { budget: _, ...collected } = diagnostics
   return { services, builds, secrets, configs, networks, findings: collected }
 }
 
@@ -106,7 +106,7 @@ export function readStack(texts: readonly StackText[], input: StackContext): Par
     configs: [],
     networks: [],
     leftOut: [],
-    findings: noFindings(),
+    diagnostics: emptyDiagnostics(),
     lines: new LineBook(),
   }
   try {
@@ -114,22 +114,22 @@ export function readStack(texts: readonly StackText[], input: StackContext): Par
   } catch (error) {
     if (!(error instanceof OverBudget)) throw error
     input.contents.wanted.clear()
-    return { ...unread, findings: { ...noFindings(), problems: [{ ...error.location, why: error.message }] } }
+    return { ...unread, diagnostics: { ...emptyDiagnostics(), problems: [{ ...error.location, why: error.message }] } }
   }
 }
 
 /** @throws {OverBudget} */
 function readWithinBudget(texts: readonly StackText[], input: StackContext, unread: ParsedStack): ParsedStack {
   const { dir, home, enclosure, variables, contents, drivers, containers } = input
-  const { findings, lines } = unread
-  const reading = { dialect: input.dialect, variables, contents, findings, lines }
+  const { diagnostics, lines } = unread
+  const reading = { dialect: input.dialect, variables, contents, diagnostics, lines }
   const { stack, source, inactive } = readProject(texts, input, reading)
   let parsed: ParsedStack = { ...unread, name: stack, source, leftOut: [...inactive].map((key) => serviceName(stack, key)) }
   if (source === undefined) return parsed
   const base = { dialect: input.dialect, stack, dir, home, enclosure, variables, contents, lines }
-  const secrets = readStackPayloads(source, 'secret', base, findings)
-  const configs = readStackPayloads(source, 'config', base, findings)
-  const networks = readStackNetworks(source, stack, findings)
+  const secrets = readStackPayloads(source, 'secret', base, diagnostics)
+  const configs = readStackPayloads(source, 'config', base, diagnostics)
+  const networks = readStackNetworks(source, stack, diagnostics)
   const context = {
     ...base,
     secrets: secrets.names,
@@ -137,21 +137,21 @@ function readWithinBudget(texts: readonly StackText[], input: StackContext, unre
     networks,
     drivers,
     containers,
-    volumes: readStackVolumes(source, stack, findings),
+    volumes: readStackVolumes(source, stack, diagnostics),
   }
   const readAlready = (): void => undefined
   readMap(
     { path: '', line: 1, source },
     {
       version: (field) => {
-        if (field.source.kind !== 'scalar') wrong(field, 'a text', findings)
+        if (field.source.kind !== 'scalar') wrong(field, 'a text', diagnostics)
       },
-      name: (field) => checkStackName(readText(field, findings), field, stack, reading),
+      name: (field) => checkStackName(readText(field, diagnostics), field, stack, reading),
       services: (field) => {
-        parsed = { ...parsed, ...readServices(without(inactive, field, findings), context, findings) }
+        parsed = { ...parsed, ...readServices(without(inactive, field, diagnostics), context, diagnostics) }
       },
       'x-skein-mode': (field) => {
-        parsed = { ...parsed, ...defined({ mode: choiceOf(...stackModes)(field, findings) }) }
+        parsed = { ...parsed, ...defined({ mode: choiceOf(...stackModes)(field, diagnostics) }) }
       },
       secrets: readAlready,
       configs: readAlready,
@@ -159,11 +159,11 @@ function readWithinBudget(texts: readonly StackText[], input: StackContext, unre
       volumes: readAlready,
     },
     knownTopLevelKeys,
-    findings,
+    diagnostics,
   )
-  for (const note of variables.notes) findings.warnings.push(note)
+  for (const note of variables.notes) diagnostics.warnings.push(note)
   if (entryOf(source, 'services') === undefined)
-    findings.problems.push({ path: 'services', line: 1, why: 'missing; a stack file names at least one service' })
+    diagnostics.problems.push({ path: 'services', line: 1, why: 'missing; a stack file names at least one service' })
   const external = [...networks.values()].flatMap(({ name, brought, routed }) =>
     brought === undefined && routed !== undefined ? [[name, routed] as const] : [],
   )
@@ -195,24 +195,25 @@ function networksUsed(services: readonly ServiceSpec[], { stack, networks }: Fil
     )
 }
 
-function without(inactive: ReadonlySet<string>, services: Field, findings: Findings): Field {
+function without(inactive: ReadonlySet<string>, services: Field, diagnostics: Diagnostics): Field {
   const { source } = services
   if (source.kind !== 'map') return services
-  if (source.entries.length === 0) recordError(services, 'expected a map of services, and it is empty', findings)
+  if (source.entries.length === 0) recordError(services, 'expected a map of services, and it is empty', diagnostics)
   return { ...services, source: { ...source, entries: source.entries.filter(({ key }) => !inactive.has(key)) } }
 }
 
-function checkStackName(name: string | undefined, { path, line }: Field, stack: string, { dialect, findings }: Reading): void {
+function checkStackName(name: string | undefined, { path, line }: Field, stack: string, { dialect, diagnostics }: Reading): void {
   if (name === undefined || name === stack || (dialect === 'compose' && name.toLowerCase() === stack)) return
-  findings.warnings.push({ path, line, why: `the stack is deployed as ${stack}; this name is not used` })
+  diagnostics.warnings.push({ path, line, why: `the stack is deployed as ${stack}; this name is not used` })
 }
 
 function readServices(
   field: Field,
   context: FileContext,
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): Pick<ParsedStack, 'services' | 'builds' | 'paths' | 'routedByLabels' | 'secrets'> {
-  if (field.source.kind !== 'map') return wrong(field, 'a map of services', findings) ?? { services: [], builds: [], secrets: [] }
+  if (field.source.kind !== 'map')
+    return wrong(field, 'a map of services', diagnostics) ?? { services: [], builds: [], secrets: [] }
   const { entries } = field.source
   const driverOf = driverChooser(
     entries.map(({ value }) => value),
@@ -220,14 +221,14 @@ function readServices(
     context.containers,
   )
   const read = entries.map(({ key, line, value: source }) => {
-    const own: Findings = { ...findings, problems: [] }
+    const own: Diagnostics = { ...diagnostics, problems: [] }
     return { ...readService(key, { path: pathTo(field.path, key), line, source }, driverOf(source, key), context, own), own }
   })
-  const middlewares = new Middlewares(read, context, findings)
+  const middlewares = new Middlewares(read, context, diagnostics)
   const names = new Set<string>()
   const paths: StackPath[] = []
   const routedByLabels: string[] = []
-  const services = withRelations(read, findings).map((service) => {
+  const services = withRelations(read, diagnostics).map((service) => {
     const { own, name } = service
     const spec = specOf(service, context, middlewares, own)
     checkSpec(spec, service.field, own, [...own.problems])
@@ -235,7 +236,7 @@ function readServices(
     names.add(name)
     if (spec.routes !== undefined && service.declared['x-skein-routes'] === undefined) routedByLabels.push(name)
     paths.push(...pathsOf(service, spec.task.mounts ?? [], context, own))
-    for (const problem of own.problems) findings.problems.push(problem)
+    for (const problem of own.problems) diagnostics.problems.push(problem)
     return spec
   })
   const builds = read.flatMap(({ name, field: at, declared: { build, image } }) => {
@@ -243,7 +244,7 @@ function readServices(
     const planned = { ...build, service: name, hasImage: image !== undefined }
     return context.enclosure === undefined
       ? planned
-      : (enclosedBuild(planned, fieldAt(at, 'build'), context.enclosure, findings) ?? [])
+      : (enclosedBuild(planned, fieldAt(at, 'build'), context.enclosure, diagnostics) ?? [])
   })
   const used = new Set(services.flatMap(({ routes }) => secretsOfRoutes(routes)))
   const secrets = [...middlewares.secrets.values()].filter(({ name }) => used.has(name))

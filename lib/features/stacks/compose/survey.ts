@@ -47,7 +47,7 @@ export async function surveyStack(supply: Supply, wishes: Wishes): Promise<Stack
   const { parsed, outline: stack } = await outlineProject({ ...supply, destination }, wishes)
   const configs = new Map<string, Uint8Array>()
   for (const desired of parsed.configs)
-    configs.set(desired.name, (await readPayload('config', desired, parsed.findings, supply.read)).data)
+    configs.set(desired.name, (await readPayload('config', desired, parsed.diagnostics, supply.read)).data)
   accepted(parsed) // throws if a config could not be read
   const root = { path: '', line: 1, source: parsed.source as SourceMap }
   const section = fieldAt(root, 'services')

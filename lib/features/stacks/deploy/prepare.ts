@@ -232,8 +232,8 @@ async function withinLevel(
   const { level = 1 } = await cluster.clusterStatus(flow.call)
   if (specs.every((spec) => levelOfSpec(spec) <= level)) return specs
   // A new cluster raises its level by itself, and a write waits for that.
-  const finding = findLevel({ level }, (await cluster.nodes.list(flow.call)).items)
-  if (finding.type !== 'stay' || finding.because.every(({ why }) => why === 'unknown')) return specs
+  const levelCheck = findLevel({ level }, (await cluster.nodes.list(flow.call)).items)
+  if (levelCheck.type !== 'stay' || levelCheck.because.every(({ why }) => why === 'unknown')) return specs
   const needing = (needed: number): string => `feature level ${needed}, and the cluster is at level ${level} (skein level show)`
   return specs.map((inputSpec) => {
     if (levelOfSpec(inputSpec) <= level) return inputSpec

@@ -61,8 +61,8 @@ export async function readHosts(
 export async function isBelowLevel({ cluster, call }: Workflow, needed: number): Promise<boolean> {
   const { level = 1 } = await cluster.clusterStatus(call)
   if (level >= needed) return false
-  const finding = findLevel({ level }, (await cluster.nodes.list(call)).items)
-  return finding.type === 'stay' && !finding.because.every(({ why }) => why === 'unknown')
+  const levelCheck = findLevel({ level }, (await cluster.nodes.list(call)).items)
+  return levelCheck.type === 'stay' && !levelCheck.because.every(({ why }) => why === 'unknown')
 }
 
 function noneIfOlder(error: unknown): { readonly items: readonly never[] } {

@@ -67,10 +67,10 @@ async function stateOf({ store, engines }: Deps, source: string, { name }: Volum
   const home = homeOf(view, isPath(source) ? name : source)
   const nodes = engines.nodes().filter(({ id }) => (home?.node ?? id) === id)
   if (isPath(source)) {
-    const [finding] = (await engines.askAll(nodes, 'inspectData', { sources: [source] }, lookUpMs)).flatMap(
+    const [inspection] = (await engines.askAll(nodes, 'inspectData', { sources: [source] }, lookUpMs)).flatMap(
       ({ response }) => response,
     )
-    return finding?.state === 'missing' || (finding?.state === 'present' && finding.isEmpty) ? 'missing' : 'data'
+    return inspection?.state === 'missing' || (inspection?.state === 'present' && inspection.isEmpty) ? 'missing' : 'data'
   }
   const responses = await engines.askAll(nodes, 'lookAtVolumes', { names: [source], depth: 'fresh' }, inspectTimeoutMs)
   const states = responses.map(({ response }) => response[0]?.state)

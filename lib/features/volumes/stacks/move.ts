@@ -130,10 +130,10 @@ function rejectUnfit(view: View, stack: StackNode, to: Node): void {
 async function hostPathsLeft({ store, engines }: FilesDeps, stack: StackNode, from: Node, to: Node): Promise<readonly string[]> {
   const paths = hostPathsOf(store.view(), stack)
   const sources = paths.map(({ source }) => source)
-  const findings = sources.length === 0 ? [] : await engines.ask(to.id, 'inspectData', { sources }, askWithinMs)
+  const inspections = sources.length === 0 ? [] : await engines.ask(to.id, 'inspectData', { sources }, askWithinMs)
   return paths.flatMap(({ service, source, isWritten }, index) => {
     if (isWritten) return `${service} writes to the host path ${source}, which stays on ${from.name}`
-    return findings[index]?.state === 'missing' ? `${service} reads the host path ${source}, which ${to.name} lacks` : []
+    return inspections[index]?.state === 'missing' ? `${service} reads the host path ${source}, which ${to.name} lacks` : []
   })
 }
 

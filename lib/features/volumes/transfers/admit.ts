@@ -60,7 +60,7 @@ export async function admitTask(
   const mounted = mountedBy(view, task)
   const sources = mounted.map(({ binding }) => sourceOf(binding.name))
   const isFirstUse = hasMarks(view) && mounted.some(({ binding }) => isSought(binding, task))
-  const [findings, responses] = await Promise.all([
+  const [inspections, responses] = await Promise.all([
     sources.length === 0 ? [] : engines.ask(ref, 'inspectData', { sources }, 2 * lookUpMs),
     engines.askAll(isFirstUse ? engines.nodes().filter((each) => each.id !== ref) : [], 'inspectData', { sources }, lookUpMs),
   ])
@@ -68,18 +68,25 @@ export async function admitTask(
   const service = levelOf(view.cluster) >= acceptedWritersLevel ? view.service(task.service)?.spec.name : undefined
   for (const [index, { binding, isWritten }] of mounted.entries()) {
     const { name } = binding
-    const finding = findings[index]
-    // The findings may be older than a change of the binding.
-    if (finding === undefined || !isUnchanged(store.view().volume(name), binding)) return waiting()
+    const inspection = inspections[index]
+    // The inspections may be older than a change of the binding.
+    if (inspection === undefined || !isUnchanged(store.view().volume(name), binding)) return waiting()
     const others = responses.flatMap(({ node: other, response }): Copy[] => {
       const there = isSought(binding, task) && isCandidate(view, task, name, other) ? response[index] : undefined
-      return there === undefined ? [] : [{ node: other.id, nodeName: other.name, finding: there }]
+      return there === undefined ? [] : [{ node: other.id, nodeName: other.name, inspection: there }]
     })
     const mayMove = mounted.every((each) => !each.binding.hasData)
-    const verdict = judgeData({ binding, service, isWritten, here: { node: ref, nodeName: node.name, finding }, others, mayMove })
+    const verdict = judgeData({
+      binding,
+      service,
+      isWritten,
+      here: { node: ref, nodeName: node.name, inspection },
+      others,
+      mayMove,
+    })
     if (verdict.type === 'wait') return waiting(explainOps(view, task, verdict.why, name))
     if (verdict.type === 'move') {
-      const { node: to, finding: found } = verdict.to
+      const { node: to, inspection: found } = verdict.to
       return waiting(rebindOps(view, { op: 'volume.bind', name, node: to, hasData: true, mark: found.mark, awaits: 'writers' }))
     }
     if (verdict.mark !== undefined && hasMarks(view)) ops.push({ op: 'volume.mark', name, node: ref, mark: verdict.mark })

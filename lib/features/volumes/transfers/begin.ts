@@ -52,15 +52,20 @@ export function sameNamespace(view: View, name: string, names: readonly string[]
 /** Why the node's data is not what the bindings mean. A copy of it would spread the loss. */
 export async function faultOfData({ store, engines }: TransferDeps, names: readonly string[], node: string, isLeaving: boolean) {
   const bindings = names.flatMap((name) => store.view().volume(name) ?? []).filter(({ hasData }) => hasData)
-  const findings = await engines.ask(node, 'inspectData', { sources: bindings.map(({ name }) => sourceOf(name)) }, 2 * lookUpMs)
+  const inspections = await engines.ask(
+    node,
+    'inspectData',
+    { sources: bindings.map(({ name }) => sourceOf(name)) },
+    2 * lookUpMs,
+  )
   for (const [index, binding] of bindings.entries()) {
     const { name, nodeName } = binding
-    const finding = findings[index]
-    if (finding === undefined) return `${nodeName} does not respond`
-    const verdict = judgeData({ binding, isWritten: false, here: { node, nodeName, finding }, others: [], mayMove: false })
+    const inspection = inspections[index]
+    if (inspection === undefined) return `${nodeName} does not respond`
+    const verdict = judgeData({ binding, isWritten: false, here: { node, nodeName, inspection }, others: [], mayMove: false })
     if (verdict.type === 'wait') return verdict.why
-    if (isLeaving && finding.writers.length > 0)
-      return `the container ${finding.writers[0]} on ${nodeName} may write the ${describeData(name)}; stop it first`
+    if (isLeaving && inspection.writers.length > 0)
+      return `the container ${inspection.writers[0]} on ${nodeName} may write the ${describeData(name)}; stop it first`
   }
   return undefined
 }

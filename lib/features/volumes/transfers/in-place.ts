@@ -27,9 +27,9 @@ export async function inPlaceLocations(deps: TransferDeps, spare: Spare, signal?
 export async function arrivalOps({ store, engines }: TransferDeps, id: string, spare: Spare): Promise<readonly Op[]> {
   const { node, nodeName, sources, sizeBytes } = spare
   const [[source = ''], [name = '']] = [sources, spare.names]
-  const [finding] = await engines.ask(node, 'inspectData', { sources }, inspectTimeoutMs)
+  const [inspection] = await engines.ask(node, 'inspectData', { sources }, inspectTimeoutMs)
   const mark =
-    finding?.state === 'unknown' && isPath(source) ? unseenMark : finding?.state === 'present' ? finding.mark : undefined
+    inspection?.state === 'unknown' && isPath(source) ? unseenMark : inspection?.state === 'present' ? inspection.mark : undefined
   if (mark === undefined) throw transferError(`the ${describeData(name)} on ${nodeName} is gone; repeat the command`)
   const warnings = await warningsOfFollowers({ store, engines }, name, spare)
   const ends = { from: { node, nodeName }, to: { node, nodeName } }

@@ -179,10 +179,10 @@ async function warnOf(deps: PassDeps, id: string, texts: readonly string[], sign
 export async function finish(deps: PassDeps, transfer: Transfer, signal: AbortSignal): Promise<void> {
   const { id, kind, parts, to, pass, spare = '' } = transfer
   const sources = kind === 'copy' ? [] : parts.map(({ source }) => source)
-  const findings = sources.length === 0 ? [] : await deps.engines.ask(to.node, 'inspectData', { sources }, askWithinMs, signal)
+  const inspections = sources.length === 0 ? [] : await deps.engines.ask(to.node, 'inspectData', { sources }, askWithinMs, signal)
   const expected = kind === 'return' ? deps.store.view().spare(spare)?.marks : undefined
   const marks = sources.map((source, index) => {
-    const { state, mark = '' } = findings[index] ?? {}
+    const { state, mark = '' } = inspections[index] ?? {}
     if (state === 'unknown' && isPath(source)) return [source, unseenMark] as const
     if (state === 'present' && mayBeSame(expected?.[source], mark)) return [source, mark] as const
     throw new PermanentError(

@@ -105,9 +105,9 @@ export class TransferController {
       // The node's return begins this job again.
       if (node === undefined || node.state === 'down') return
       try {
-        const findings = marks && (await engines.ask(node.id, 'inspectData', { sources }, askWithinMs, signal))
+        const inspections = marks && (await engines.ask(node.id, 'inspectData', { sources }, askWithinMs, signal))
         const places = snapshotLocationsOf(spare).filter(({ source }, index) =>
-          mayBeSame(marks?.[source], findings?.[index]?.mark ?? ''),
+          mayBeSame(marks?.[source], inspections?.[index]?.mark ?? ''),
         )
         await engines.ask(
           node.id,

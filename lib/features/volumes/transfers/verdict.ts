@@ -1,12 +1,12 @@
 /** Decides whether a task may mount what its node has under the name of a volume, or at a path. Pure. */
 
 import { bindCommand, describeData, isPath, shellName, unseenMark, type VolumeBinding } from '../../../model/data/volume.js'
-import type { DataFinding } from '../../../runtime/drivers/engine-store.js'
+import type { DataInspection } from '../../../runtime/drivers/engine-store.js'
 
 export interface Copy {
   readonly node: string
   readonly nodeName: string
-  readonly finding: DataFinding
+  readonly inspection: DataInspection
 }
 
 export interface DataQuestion {
@@ -37,7 +37,7 @@ export function judgeData(question: DataQuestion): DataVerdict {
       `a restore has overwritten a part of the ${describeData(binding.name)}; repeat the restore or the import, or start with what it holds with \`${bindCommand(binding.name, here.nodeName)}\``,
     )
   const verdict = binding.hasData ? judgeUsed(question) : judgeFirstUse(question)
-  const { writers, writingServices = [] } = here.finding
+  const { writers, writingServices = [] } = here.inspection
   const isNew = !binding.hasData || binding.awaits === 'writers'
   // The user has switched back to Compose or Swarm, and has not stopped the service there.
   const hasTwin = service !== undefined && writingServices.includes(service) && !binding.acceptsWriters
@@ -48,16 +48,16 @@ export function judgeData(question: DataQuestion): DataVerdict {
   )
 }
 
-function judgeUsed({ binding: { name, mark }, here: { nodeName, finding } }: DataQuestion): DataVerdict {
+function judgeUsed({ binding: { name, mark }, here: { nodeName, inspection } }: DataQuestion): DataVerdict {
   const command = bindCommand(name, nodeName)
-  if (finding.state === 'unknown' || (finding.state === 'missing' && mark === unseenMark)) return go
-  if (finding.state === 'missing')
+  if (inspection.state === 'unknown' || (inspection.state === 'missing' && mark === unseenMark)) return go
+  if (inspection.state === 'missing')
     return wait(
       `the ${describeData(name)} is missing on ${nodeName}; run \`skein volume import ${shellName(name)} FILE\`, or restore it there and run \`${command}\`, or start without its data with \`${command} --empty\`; if nothing needs it any more, run \`skein volume rm ${shellName(name)}\``,
     )
-  if (mark === finding.mark) return go
+  if (mark === inspection.mark) return go
   // Editors, builds and restores replace files and directories, so only an empty replacement is suspicious.
-  if (mayBeSame(mark, finding.mark) || (isPath(name) && !finding.isEmpty)) return { type: 'go', mark: finding.mark }
+  if (mayBeSame(mark, inspection.mark) || (isPath(name) && !inspection.isEmpty)) return { type: 'go', mark: inspection.mark }
   return wait(
     `the ${describeData(name)} on ${nodeName} is not the one that had the data; run \`skein volume import ${shellName(name)} FILE --force\`, or restore the data and run \`${command}\`, or start with what it holds with \`${command} --empty\``,
   )
@@ -73,8 +73,8 @@ export function mayBeSame(mark: string | undefined, found: string): boolean {
 
 function judgeFirstUse({ binding: { name }, here, others, mayMove }: DataQuestion): DataVerdict {
   // An unbound volume of this cluster was never used, or its data was given up.
-  const hasData = ({ finding }: Copy): boolean => finding.state === 'present' && !finding.isEmpty && !finding.isOurs
-  if (here.finding.state === 'unknown' || (isPath(name) && hasData(here))) return go
+  const hasData = ({ inspection }: Copy): boolean => inspection.state === 'present' && !inspection.isEmpty && !inspection.isOurs
+  if (here.inspection.state === 'unknown' || (isPath(name) && hasData(here))) return go
   const copies = [here, ...others].filter(hasData)
   const [only] = copies
   if (copies.length > 1) return wait(severalCopies(name, copies))

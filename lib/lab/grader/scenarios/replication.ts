@@ -39,7 +39,7 @@ export const replicationScenarios: readonly Scenario[] = [
       const late = d.requests(a, voters).flatMap((request) => d.deliver(request))
       d.submit(a, 4)
       if (d.round > 1) d.wake(a)
-      for (const reply of [...late, ...late]) if (d.sim.findings.mistake === undefined) d.deliver(reply)
+      for (const reply of [...late, ...late]) if (d.sim.violations.mistake === undefined) d.deliver(reply)
       d.sound(a)
       d.elect(voters[0], d.allBut(a))
     },
@@ -104,7 +104,8 @@ export const replicationScenarios: readonly Scenario[] = [
       d.commit(3, [1])
       d.elect(1, [4, 5])
       d.commit(1, [4], d.some(1, 4))
-      for (const reply of d.round % 3 === 2 ? stale.reverse() : stale) if (d.sim.findings.mistake === undefined) d.deliver(reply)
+      for (const reply of d.round % 3 === 2 ? stale.reverse() : stale)
+        if (d.sim.violations.mistake === undefined) d.deliver(reply)
       d.sound(1)
       d.elect(3, [2, 5])
     },

@@ -5,12 +5,12 @@ import { opendir, stat } from 'node:fs/promises'
 import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { isOnNodeDisk, isPath } from '../../../model/data/volume.js'
-import type { DataFinding, EngineStoreHost } from '../engine-store.js'
+import type { DataInspection, EngineStoreHost } from '../engine-store.js'
 import { type Engine, type EngineVersion, ignoring } from './engine.js'
 import { label, volumeLabel } from './labels.js'
 
 type Inspected = Dockerode.VolumeInspectInfo & { readonly CreatedAt?: string }
-type Inspection = Omit<DataFinding, 'writers'>
+type Inspection = Omit<DataInspection, 'writers'>
 
 const missing: Inspection = { state: 'missing', mark: '', isEmpty: true, isOurs: false }
 const unknown: Inspection = { ...missing, state: 'unknown' }
@@ -22,10 +22,10 @@ export async function inspectData(
   { cluster, node }: Pick<EngineStoreHost, 'cluster' | 'node'>,
   sources: readonly string[],
   signal: AbortSignal,
-): Promise<readonly DataFinding[]> {
+): Promise<readonly DataInspection[]> {
   const running = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { signal })
   const foreign = running.filter(({ Labels }) => Labels?.[label.node] !== node)
-  const findings = sources.map(async (source) => {
+  const inspections = sources.map(async (source) => {
     const inspection = await (isPath(source)
       ? inspectPath(engine, source, signal)
       : inspectVolume(engine, source, cluster, signal))
@@ -38,7 +38,7 @@ export async function inspectData(
       writingServices: writers.flatMap(serviceOf),
     }
   })
-  return await Promise.all(findings)
+  return await Promise.all(inspections)
 }
 
 function serviceOf({ Labels }: Dockerode.ContainerInfo): string | readonly never[] {

@@ -1,14 +1,14 @@
 /** Reads `x-skein-autoscale`. */
 import type { Autoscale, AutoscaleMetric, AutoscaleQueue } from '../../../../model/spec/autoscale.js'
-import { type Findings, recordError } from '../diagnostics.js'
+import { type Diagnostics, recordError } from '../diagnostics.js'
 import { type Field, readCount, readDuration, readText, wrong } from '../fields.js'
 import { defined, mapOf, type Reader, readScalar } from '../readers.js'
 
 const numberOf =
   (form: RegExp, expected: string): Reader<number> =>
-  (field, findings) => {
+  (field, diagnostics) => {
     const text = field.source.kind === 'scalar' ? field.source.text : ''
-    return form.test(text) ? Number.parseFloat(text) : wrong(field, expected, findings)
+    return form.test(text) ? Number.parseFloat(text) : wrong(field, expected, diagnostics)
   }
 const readAmount = numberOf(/^\d{1,15}(?:\.\d{1,9})?$/, 'a number, as 20')
 const readPercent = numberOf(/^\d{1,9}(?:\.\d{1,9})?%?$/, 'a percentage of the reservation, as 70')
@@ -30,9 +30,9 @@ const readKeys = mapOf({
   wake_timeout: readDuration,
 })
 
-export function readAutoscale(field: Field, findings: Findings): Autoscale | undefined {
-  const before = findings.problems.length
-  const declared = readKeys(field, findings)
+export function readAutoscale(field: Field, diagnostics: Diagnostics): Autoscale | undefined {
+  const before = diagnostics.problems.length
+  const declared = readKeys(field, diagnostics)
   const {
     min = 1,
     max,
@@ -42,25 +42,25 @@ export function readAutoscale(field: Field, findings: Findings): Autoscale | und
     wake_timeout: wakeTimeoutMs,
     ...rest
   } = declared
-  if (findings.problems.length > before) return undefined
-  if (max === undefined) return recordError(field, 'missing `max`, the most replicas', findings)
+  if (diagnostics.problems.length > before) return undefined
+  if (max === undefined) return recordError(field, 'missing `max`, the most replicas', diagnostics)
   return { min, max, ...rest, ...defined({ requestsPerSecond, downAfterMs, wakeTimeoutMs }) }
 }
 
 /** A name alone takes the default target. */
-function readQueue(field: Field, findings: Findings): AutoscaleQueue | undefined {
-  const before = findings.problems.length
+function readQueue(field: Field, diagnostics: Diagnostics): AutoscaleQueue | undefined {
+  const before = diagnostics.problems.length
   const { name, target } =
-    field.source.kind === 'scalar' ? { name: readText(field, findings), target: undefined } : readQueueKeys(field, findings)
-  if (findings.problems.length > before) return undefined
-  return name === undefined ? recordError(field, 'missing `name`', findings) : { name, ...defined({ target }) }
+    field.source.kind === 'scalar' ? { name: readText(field, diagnostics), target: undefined } : readQueueKeys(field, diagnostics)
+  if (diagnostics.problems.length > before) return undefined
+  return name === undefined ? recordError(field, 'missing `name`', diagnostics) : { name, ...defined({ target }) }
 }
 
-function readMetric(field: Field, findings: Findings): AutoscaleMetric | undefined {
-  const before = findings.problems.length
-  const { name, target, path, port } = readMetricKeys(field, findings)
-  if (findings.problems.length > before) return undefined
+function readMetric(field: Field, diagnostics: Diagnostics): AutoscaleMetric | undefined {
+  const before = diagnostics.problems.length
+  const { name, target, path, port } = readMetricKeys(field, diagnostics)
+  if (diagnostics.problems.length > before) return undefined
   if (name === undefined || target === undefined)
-    return recordError(field, `missing \`${name === undefined ? 'name' : 'target'}\``, findings)
+    return recordError(field, `missing \`${name === undefined ? 'name' : 'target'}\``, diagnostics)
   return { name, target, ...defined({ path, port: port !== undefined && /^\d+$/.test(port) ? Number(port) : port }) }
 }

@@ -2,7 +2,7 @@
 import type { MountBackup } from '../../../../model/data/backup-mode.js'
 import type { Mount } from '../../../../model/data/mount.js'
 import type { VolumeBackup } from '../../../../model/data/volume-backup.js'
-import { type Findings, recordError } from '../diagnostics.js'
+import { type Diagnostics, recordError } from '../diagnostics.js'
 import { type Field, readCount, readDuration, readText, wrong } from '../fields.js'
 import { defined, mapOf, recordOf, unlessEmpty } from '../readers.js'
 import { readCommand } from './command.js'
@@ -24,23 +24,23 @@ const snapshotKeys = { cron: readText, timezone: readText, keep: readCount, befo
 const readKeys = mapOf({ ...snapshotKeys, volumes: recordOf(readMode) })
 
 /** A cron expression, or a map. */
-export function readSnapshots(field: Field, findings: Findings): VolumeBackup | undefined {
+export function readSnapshots(field: Field, diagnostics: Diagnostics): VolumeBackup | undefined {
   if (field.source.kind === 'scalar') return { cron: field.source.text }
-  const { cron, timeout: timeoutMs, ...rest } = mapOf(snapshotKeys)(field, findings)
-  if (cron === undefined) return recordError(field, 'missing `cron`, as "0 3 * * *"', findings)
+  const { cron, timeout: timeoutMs, ...rest } = mapOf(snapshotKeys)(field, diagnostics)
+  if (cron === undefined) return recordError(field, 'missing `cron`, as "0 3 * * *"', diagnostics)
   return { cron, ...rest, ...defined({ timeoutMs }) }
 }
 
 /** A cron expression, or a map. */
-export function readBackup(field: Field, findings: Findings): FileBackup | undefined {
+export function readBackup(field: Field, diagnostics: Diagnostics): FileBackup | undefined {
   if (field.source.kind === 'scalar') return { snapshots: { cron: field.source.text } }
-  const { cron, timeout: timeoutMs, volumes: modes, ...rest } = readKeys(field, findings)
+  const { cron, timeout: timeoutMs, volumes: modes, ...rest } = readKeys(field, diagnostics)
   if (cron !== undefined) return { snapshots: { cron, ...rest, ...defined({ timeoutMs }) }, modes, timeoutMs }
-  if (modes === undefined) return recordError(field, 'missing `cron`, as "0 3 * * *"', findings)
+  if (modes === undefined) return recordError(field, 'missing `cron`, as "0 3 * * *"', diagnostics)
   if (unlessEmpty(rest) === undefined) return { modes, timeoutMs }
   const keys = Object.keys(rest).map((key) => `\`${key}\``)
   const reason = `missing \`cron\`, which schedules snapshots that pause the tasks; for off-site backups alone, remove ${keys.join(' and ')}`
-  return recordError(field, reason, findings)
+  return recordError(field, reason, diagnostics)
 }
 
 /** Sorted, so that another order in the file is no change. */
@@ -48,7 +48,7 @@ export function mountBackupsOf(
   { modes = {}, timeoutMs }: FileBackup,
   mounts: readonly Mount[],
   volumes: StackVolumes,
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): readonly MountBackup[] | undefined {
   const all = Object.entries(modes).flatMap(([key, { field, ...setting }]) => {
     const source = volumes.get(key)?.source
@@ -57,25 +57,28 @@ export function mountBackupsOf(
       : source && mounts.find((each) => each.type === 'volume' && each.source === source)?.target
     if (target) return { target, ...(setting.mode === 'command' && defined({ timeoutMs })), ...setting }
     return (
-      recordError(field, `the service mounts no volume ${key}; name one of its volumes, or a path in the container`, findings) ??
-      []
+      recordError(
+        field,
+        `the service mounts no volume ${key}; name one of its volumes, or a path in the container`,
+        diagnostics,
+      ) ?? []
     )
   })
   return unlessEmpty(all.sort((a, b) => (a.target < b.target ? -1 : 1)))
 }
 
-function readMode(field: Field, findings: Findings): FileMode | undefined {
+function readMode(field: Field, diagnostics: Diagnostics): FileMode | undefined {
   const { source } = field
   if (source.kind === 'map') {
-    const { timeout, ...rest } = readCommandKeys(field, findings)
+    const { timeout, ...rest } = readCommandKeys(field, diagnostics)
     return { field, mode: 'command', ...defined({ ...rest, timeoutMs: timeout }) }
   }
   const mode = (['pause', 'live', 'skip'] as const).find((each) => source.kind === 'scalar' && source.text === each)
-  return mode ? { field, mode } : wrong(field, 'pause, live, skip, or a map with `command`', findings)
+  return mode ? { field, mode } : wrong(field, 'pause, live, skip, or a map with `command`', diagnostics)
 }
 
 /** A text goes to a shell, as that of a health check does. */
-function readScript(field: Field, findings: Findings): readonly string[] | undefined {
+function readScript(field: Field, diagnostics: Diagnostics): readonly string[] | undefined {
   const { source } = field
-  return source.kind === 'scalar' && source.text.trim() !== '' ? ['/bin/sh', '-c', source.text] : readCommand(field, findings)
+  return source.kind === 'scalar' && source.text.trim() !== '' ? ['/bin/sh', '-c', source.text] : readCommand(field, diagnostics)
 }

@@ -4,7 +4,7 @@ import type { ServiceSpec } from '../../../../model/spec/service.js'
 import { problemOf } from '../../../../model/spec-error.js'
 import type { Note, Place } from '../../../../model/stacks/note.js'
 import { pathTo } from '../../../../model/validate.js'
-import { type Findings, recordError } from '../diagnostics.js'
+import { type Diagnostics, recordError } from '../diagnostics.js'
 import type { Field } from '../fields.js'
 import { fieldAt } from '../readers.js'
 import { entryOf } from '../source/source.js'
@@ -89,7 +89,7 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
  * validates again until nothing new appears.
  * @param named Problems that were already reported. Errors at the same paths are not reported again.
  */
-export function checkSpec(spec: ServiceSpec, service: Field, findings: Findings, named: readonly Note[]): void {
+export function checkSpec(spec: ServiceSpec, service: Field, diagnostics: Diagnostics, named: readonly Note[]): void {
   const leftOut = new Set<string>()
   let rest: ServiceSpec = spec
   for (;;) {
@@ -104,7 +104,7 @@ export function checkSpec(spec: ServiceSpec, service: Field, findings: Findings,
     const path = keyPath === '' ? service.path : pathTo(service.path, keyPath)
     const why = reasonOf(error, spec)
     if (named.some((each) => path.startsWith(each.path) || each.path.startsWith(path))) continue
-    findings.problems.push({ path, line: fieldAt(service, ...keyPath.split(/[.[]/)).line, why })
+    diagnostics.problems.push({ path, line: fieldAt(service, ...keyPath.split(/[.[]/)).line, why })
   }
 }
 
@@ -160,11 +160,11 @@ export function keyPathOf(specPath: string): string {
 }
 
 /** Runs one of the cluster's validations locally, so that the error can name the file and line. */
-export function askModel<Value>(location: Place, check: () => Value, findings: Findings): Value | undefined {
+export function askModel<Value>(location: Place, check: () => Value, diagnostics: Diagnostics): Value | undefined {
   try {
     return check()
   } catch (error) {
     if (!isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC') && !isSkeinError(error, 'ERR_SKEIN_TOO_LARGE')) throw error
-    return recordError(location, error.message, findings)
+    return recordError(location, error.message, diagnostics)
   }
 }

@@ -3,7 +3,7 @@
 import { resolve } from '../../../../base/paths.js'
 import type { ContainerSettings } from '../../../../model/spec/container.js'
 import type { RestartPolicy } from '../../../../model/spec/service.js'
-import { type Findings, recordError, report } from '../diagnostics.js'
+import { type Diagnostics, recordError, report } from '../diagnostics.js'
 import { lacksDirectory } from '../enclosure.js'
 import { type Field, readCount, readCpus, readFlag, readMemory, readText, wrong } from '../fields.js'
 import {
@@ -33,16 +33,16 @@ export function containerKeys(context: FileContext) {
   const { lines, volumes, home, enclosure } = context
   return {
     image: readText,
-    build: (field, findings) => readBuild(field, context, findings),
+    build: (field, diagnostics) => readBuild(field, context, diagnostics),
     platform: readScalar,
     user: readScalar,
     group_add: listOf(readScalar),
     hostname: readScalar,
     container_name: readScalar,
     labels: readLabels,
-    label_file: (field, findings) =>
+    label_file: (field, diagnostics) =>
       Object.fromEntries(
-        readEnvFiles(field, context.variables.lookUp, { ...context, findings }).map(({ key, value }) => [key, value.text]),
+        readEnvFiles(field, context.variables.lookUp, { ...context, diagnostics }).map(({ key, value }) => [key, value.text]),
       ),
     init: readFlag,
     tty: readFlag,
@@ -51,7 +51,7 @@ export function containerKeys(context: FileContext) {
     privileged: readFlag,
     cap_add: listOf(readScalar),
     cap_drop: listOf(readScalar),
-    security_opt: listOf((field, findings) => readSecurityOption(field, context, findings)),
+    security_opt: listOf((field, diagnostics) => readSecurityOption(field, context, diagnostics)),
     sysctls: readLabels,
     ulimits: recordOf(readUlimit),
     extra_hosts: readHosts,
@@ -67,18 +67,18 @@ export function containerKeys(context: FileContext) {
     ipc: readNamespace,
     links: listOf(readText),
     expose: listOf(readScalar), // needs no setting: all ports are open to the service's networks
-    volumes: listOf((field, findings) => {
+    volumes: listOf((field, diagnostics) => {
       const mount = readMount(
         field,
         volumes,
         { dir: enclosure?.hasDirectory === false ? undefined : lines.dirOf(field.line), home },
-        findings,
+        diagnostics,
       )
       if (mount?.type !== 'bind') return mount
       const isPlaced = enclosure === undefined || /^[/~]/.test(mount.source)
       const placed = isPlaced ? mount : { ...mount, source: resolve(lines.dirOf(field.line), mount.source) }
-      if (recordBind(placed, field, context, findings)) return placed
-      return lacksDirectory(mount.source, field, enclosure, findings) ? undefined : placed
+      if (recordBind(placed, field, context, diagnostics)) return placed
+      return lacksDirectory(mount.source, field, enclosure, diagnostics) ? undefined : placed
     }),
     'x-skein-send': readFlag,
     'x-skein-reuse-container': readFlag,
@@ -123,25 +123,25 @@ export function containerSettings(declared: ContainerValues): ContainerSettings 
   })
 }
 
-function readUlimit(field: Field, findings: Findings): { readonly soft: number; readonly hard: number } | undefined {
+function readUlimit(field: Field, diagnostics: Diagnostics): { readonly soft: number; readonly hard: number } | undefined {
   if (field.source.kind !== 'map') {
-    const both = readInteger(field, findings)
+    const both = readInteger(field, diagnostics)
     return both === undefined ? undefined : { soft: both, hard: both }
   }
-  const { soft, hard } = mapOf({ soft: readInteger, hard: readInteger })(field, findings)
+  const { soft, hard } = mapOf({ soft: readInteger, hard: readInteger })(field, diagnostics)
   return soft === undefined || hard === undefined
-    ? recordError(field, 'give both `soft` and `hard`, or one number', findings)
+    ? recordError(field, 'give both `soft` and `hard`, or one number', diagnostics)
     : { soft, hard }
 }
 
 /** A list of `name:address` or `name=address`, or a map from a name to its addresses. */
-function readHosts(field: Field, findings: Findings): readonly string[] | undefined {
+function readHosts(field: Field, diagnostics: Diagnostics): readonly string[] | undefined {
   const normal = (host: string): string => host.replace('=', ':').replace(/[[\]]/g, '')
-  if (field.source.kind !== 'map') return listOf(readText)(field, findings)?.map(normal)
+  if (field.source.kind !== 'map') return listOf(readText)(field, diagnostics)?.map(normal)
   return field.source.entries.flatMap(({ key, line, value: source }) => {
     // Merging two files turns the item `name:address` into a key without a value.
     if (isNothing(source)) return [normal(key)]
-    return (oneOrListOf(readText)({ ...field, line, source }, findings) ?? []).map((address) => normal(`${key}:${address}`))
+    return (oneOrListOf(readText)({ ...field, line, source }, diagnostics) ?? []).map((address) => normal(`${key}:${address}`))
   })
 }
 
@@ -150,60 +150,62 @@ function isCdiName(device: string): boolean {
 }
 
 /** The engine takes a seccomp profile as text, so its file is read here. */
-function readSecurityOption(field: Field, { lines, contents }: FileContext, findings: Findings): string | undefined {
-  const option = readScalar(field, findings)
+function readSecurityOption(field: Field, { lines, contents }: FileContext, diagnostics: Diagnostics): string | undefined {
+  const option = readScalar(field, diagnostics)
   const file = option === undefined ? undefined : seccompFileOf(option)
   if (file === undefined) return option
   const path = resolve(lines.dirOf(field.line), file)
   const content = contents.get(path)
   if (content === undefined) return undefined
-  if (!('text' in content)) return recordError(field, `${path} ${content.why}`, findings)
-  return seccompOptionOf(content.text) ?? recordError(field, `${path} is not a seccomp profile; expected a JSON object`, findings)
+  if (!('text' in content)) return recordError(field, `${path} ${content.why}`, diagnostics)
+  return (
+    seccompOptionOf(content.text) ?? recordError(field, `${path} is not a seccomp profile; expected a JSON object`, diagnostics)
+  )
 }
 
-function readDevice(field: Field, findings: Findings): string | undefined {
-  if (field.source.kind !== 'map') return readText(field, findings)
+function readDevice(field: Field, diagnostics: Diagnostics): string | undefined {
+  if (field.source.kind !== 'map') return readText(field, diagnostics)
   const {
     source,
     target = source,
     permissions = 'rwm',
-  } = mapOf({ source: readText, target: readText, permissions: readText })(field, findings)
+  } = mapOf({ source: readText, target: readText, permissions: readText })(field, diagnostics)
   return source === undefined
-    ? recordError(field, 'missing `source`, the device on the node', findings)
+    ? recordError(field, 'missing `source`, the device on the node', diagnostics)
     : `${source}:${target}:${permissions}`
 }
 
 /** `shared` stands for the network of another container. */
-function readNetworkMode(field: Field, findings: Findings): 'host' | 'none' | 'shared' | undefined {
-  const mode = readScalar(field, findings)
+function readNetworkMode(field: Field, diagnostics: Diagnostics): 'host' | 'none' | 'shared' | undefined {
+  const mode = readScalar(field, diagnostics)
   if (mode === undefined || mode === 'host' || mode === 'none') return mode
   if (mode === 'bridge' || mode === 'default') return undefined
   if (/^(service|container):/.test(mode)) {
     const outcome = 'so that no traffic bypasses it, the task gets no network except those listed in `networks`'
-    report(field, `a task cannot share the network of ${mode}; ${outcome}`, findings)
+    report(field, `a task cannot share the network of ${mode}; ${outcome}`, diagnostics)
     return 'shared'
   }
   return report(
     field,
     `the task gets its own address in the stack's networks, and its traffic does not pass through ${mode}`,
-    findings,
+    diagnostics,
   )
 }
 
-function readNamespace(field: Field, findings: Findings): 'host' | undefined {
-  const mode = readScalar(field, findings)
+function readNamespace(field: Field, diagnostics: Diagnostics): 'host' | undefined {
+  const mode = readScalar(field, diagnostics)
   if (mode === undefined || mode === 'host') return mode
   return mode === 'private'
     ? undefined
-    : report(field, 'tasks share no namespaces with each other; only `host` is supported', findings)
+    : report(field, 'tasks share no namespaces with each other; only `host` is supported', diagnostics)
 }
 
-function readRestart(field: Field, findings: Findings): RestartPolicy | undefined {
-  const text = readScalar(field, findings)
+function readRestart(field: Field, diagnostics: Diagnostics): RestartPolicy | undefined {
+  const text = readScalar(field, diagnostics)
   if (text === undefined) return undefined
   if (text === 'always' || text === 'unless-stopped') return { when: 'any' }
   if (text === 'no' || text === 'false') return { when: 'none' }
   const [found, attempts] = /^on-failure(?::(\d{1,9}))?$/.exec(text) ?? []
-  if (found === undefined) return wrong(field, 'no, always, unless-stopped or on-failure[:ATTEMPTS]', findings)
+  if (found === undefined) return wrong(field, 'no, always, unless-stopped or on-failure[:ATTEMPTS]', diagnostics)
   return { when: 'on-failure', ...(attempts !== undefined && { attemptsMax: Number(attempts) }) }
 }

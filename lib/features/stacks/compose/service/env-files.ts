@@ -39,7 +39,7 @@ function pathKeyOf(item: Source, { lines }: Reading): string | undefined {
 function readEnvFile(
   at: Field,
   outside: LookUp,
-  { contents, variables, findings, lines, dialect }: Reading,
+  { contents, variables, diagnostics, lines, dialect }: Reading,
   before: ReadonlyMap<string, Variable>,
 ): readonly Variable[] {
   let file: string | undefined
@@ -47,41 +47,41 @@ function readEnvFile(
   let isRaw = false
   const readers = {
     path: (child: Field) => {
-      file = readText(child, findings)
+      file = readText(child, diagnostics)
     },
     required: (child: Field) => {
-      isRequired = readFlag(child, findings) ?? true
+      isRequired = readFlag(child, diagnostics) ?? true
     },
     format: (child: Field) => {
-      const format = readText(child, findings)
+      const format = readText(child, diagnostics)
       if (format === 'raw') isRaw = true
       else if (format !== undefined) {
         const why = `expected raw, got ${JSON.stringify(format)}; leave it out for the format of \`.env\``
-        findings.problems.push({ path: child.path, line: child.line, why })
+        diagnostics.problems.push({ path: child.path, line: child.line, why })
       }
     },
   }
   const reject = (why: string): readonly Variable[] => {
-    findings.problems.push({ path: at.path, line: at.line, why })
+    diagnostics.problems.push({ path: at.path, line: at.line, why })
     return []
   }
   if (at.source.kind === 'map') {
-    const { problems } = findings
+    const { problems } = diagnostics
     const problemsBefore = problems.length
-    readMap(at, readers, knownNowhere, findings)
+    readMap(at, readers, knownNowhere, diagnostics)
     if (file === undefined && problems.length === problemsBefore) return reject('missing `path`, the file to read')
-  } else file = readText(at, findings)
+  } else file = readText(at, diagnostics)
   if (file === undefined) return []
   const dir = lines.dirOf(at.source.line)
   const content = contents.get(resolve(dir, file))
   if (content === undefined) return []
   if (!('text' in content)) return content.isAbsent && !isRequired ? [] : reject(`${resolve(dir, file)} ${content.why}`)
-  findings.budget.spend(content.text.length, at)
+  diagnostics.budget.spend(content.text.length, at)
   const earlier: LookUp = (name) => before.get(name)?.value.text
   const found = isRaw
     ? readRawEnvText(content, (name) => outside(name) ?? earlier(name))
     : readLaterEnvText(content, outside, earlier, dialect)
-  const entries = entriesOf(found, basename(file), at, { variables, findings })
+  const entries = entriesOf(found, basename(file), at, { variables, diagnostics })
   // Swarm rejects the long form.
   return at.source.kind === 'map' ? entries : markParsed(entries, readRawEnvText(content, outside), file)
 }
@@ -98,17 +98,21 @@ function entriesOf(
   { variables, unreadable }: EnvText,
   file: string,
   at: Field,
-  { variables: { ifMissing }, findings }: Pick<Reading, 'variables' | 'findings'>,
+  { variables: { ifMissing }, diagnostics }: Pick<Reading, 'variables' | 'diagnostics'>,
 ): readonly Variable[] {
   const { path, line } = at
-  findings.budget.spend(valueBytes * unreadable.length, at)
-  for (const each of unreadable) findings.problems.push({ path, line, why: `${file}:${each.line}: ${each.why}` })
+  diagnostics.budget.spend(valueBytes * unreadable.length, at)
+  for (const each of unreadable) diagnostics.problems.push({ path, line, why: `${file}:${each.line}: ${each.why}` })
   return [...variables.values()].flatMap(({ name, line: lineThere, value, problem, unset, caveat }) => {
-    findings.budget.spend(valueBytes + (value?.length ?? 0), at)
-    if (problem !== undefined) findings.problems.push({ path, line, why: `${file}:${lineThere}: ${name}: ${problem}` })
+    diagnostics.budget.spend(valueBytes + (value?.length ?? 0), at)
+    if (problem !== undefined) diagnostics.problems.push({ path, line, why: `${file}:${lineThere}: ${name}: ${problem}` })
     for (const each of unset) {
       const outcome = ifMissing === 'problems' ? 'pass it in `env`, or write $$ for a dollar sign' : 'the empty text was used'
-      findings[ifMissing].push({ path, line, why: `${file}:${lineThere}: ${name}: the variable ${each} is not set; ${outcome}` })
+      diagnostics[ifMissing].push({
+        path,
+        line,
+        why: `${file}:${lineThere}: ${name}: the variable ${each} is not set; ${outcome}`,
+      })
     }
     const placed = caveat !== undefined && { caveat: `${file}:${lineThere}: ${caveat}` }
     return value === undefined ? [] : [{ key: name, line, value: { kind: 'scalar', line, value, text: value, ...placed } }]

@@ -7,7 +7,7 @@ import type { StackNetworks } from './networks.js'
 import type { StackVolumes } from './volumes.js'
 
 /** The file's top-level definitions, and the means to resolve variables and paths. */
-export interface FileContext extends Omit<Reading, 'findings'> {
+export interface FileContext extends Omit<Reading, 'diagnostics'> {
   readonly stack: string
   /** The directory of the first file. */
   readonly dir: string

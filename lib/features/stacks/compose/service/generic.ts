@@ -1,6 +1,6 @@
 /** Reads the three ways in which Compose reserves whole resources: `generic_resources`, `devices` of reservations, and `gpus`. */
 import { type GenericNeeds, gpuKind } from '../../../../model/nodes/generic.js'
-import { type Findings, recordError, report, warn } from '../diagnostics.js'
+import { type Diagnostics, recordError, report, warn } from '../diagnostics.js'
 import { type Field, readCount, readText } from '../fields.js'
 import { knownDeviceRequestKeys } from '../keys.js'
 import { fieldAt, listOf, mapOf, type Reader, readScalar, unlessEmpty } from '../readers.js'
@@ -11,17 +11,17 @@ const isAll = ({ source }: Field): boolean => source.kind === 'scalar' && (sourc
 
 const readDiscrete = mapOf({ discrete_resource_spec: mapOf({ kind: readText, value: readCount }) })
 
-export const readGenericResources = listOf((field, findings): Need | undefined => {
-  const { kind, value } = readDiscrete(field, findings).discrete_resource_spec ?? {}
+export const readGenericResources = listOf((field, diagnostics): Need | undefined => {
+  const { kind, value } = readDiscrete(field, diagnostics).discrete_resource_spec ?? {}
   if (kind !== undefined && value !== undefined) return [kind.toLowerCase(), value]
-  return recordError(field, 'expected `discrete_resource_spec` with `kind` and `value`', findings)
+  return recordError(field, 'expected `discrete_resource_spec` with `kind` and `value`', diagnostics)
 })
 
 const readRequestKeys = mapOf(
   {
     capabilities: listOf(readScalar),
     driver: readScalar,
-    count: (field, findings) => (isAll(field) ? ('all' as const) : readCount(field, findings)),
+    count: (field, diagnostics) => (isAll(field) ? ('all' as const) : readCount(field, diagnostics)),
     device_ids: listOf(readScalar),
   },
   knownDeviceRequestKeys,
@@ -30,24 +30,28 @@ const readRequestKeys = mapOf(
 /** A container with a GPU gets these capabilities anyway. */
 const usualCapabilities = ['gpu', 'nvidia', 'compute', 'utility']
 
-function readRequest(field: Field, findings: Findings, implied: readonly string[]): Need | undefined {
-  const { capabilities = [], driver, count, device_ids: ids } = readRequestKeys(field, findings)
+function readRequest(field: Field, diagnostics: Diagnostics, implied: readonly string[]): Need | undefined {
+  const { capabilities = [], driver, count, device_ids: ids } = readRequestKeys(field, diagnostics)
   if (driver !== 'nvidia' && ![...implied, ...capabilities].includes('gpu') && !ids?.some((id) => id.includes('/gpu=')))
-    return report(field, 'only GPUs are reserved this way; count other devices with `generic_resources`', findings)
-  if (count !== undefined && ids !== undefined) return recordError(field, 'give `count` or `device_ids`, not both', findings)
+    return report(field, 'only GPUs are reserved this way; count other devices with `generic_resources`', diagnostics)
+  if (count !== undefined && ids !== undefined) return recordError(field, 'give `count` or `device_ids`, not both', diagnostics)
   if (!capabilities.every((each) => usualCapabilities.includes(each)))
-    report(fieldAt(field, 'capabilities'), 'set further capabilities in the variable NVIDIA_DRIVER_CAPABILITIES', findings)
+    report(fieldAt(field, 'capabilities'), 'set further capabilities in the variable NVIDIA_DRIVER_CAPABILITIES', diagnostics)
   if (ids === undefined) return [gpuKind, count ?? 'all']
   const amount = ids.some((id) => /(?:^|=)all$/.test(id)) ? 'all' : ids.length
-  warn(fieldAt(field, 'device_ids'), `read as \`count: ${amount}\`; each node chooses among the GPUs that it declares`, findings)
+  warn(
+    fieldAt(field, 'device_ids'),
+    `read as \`count: ${amount}\`; each node chooses among the GPUs that it declares`,
+    diagnostics,
+  )
   return [gpuKind, amount]
 }
 
-export const readDeviceRequests = listOf((field, findings) => readRequest(field, findings, []))
+export const readDeviceRequests = listOf((field, diagnostics) => readRequest(field, diagnostics, []))
 
-export const readGpus: Reader<readonly Need[]> = (field, findings) => {
-  if (field.source.kind !== 'scalar') return listOf((item) => readRequest(item, findings, ['gpu']))(field, findings)
-  const amount = isAll(field) ? 'all' : readCount(field, findings)
+export const readGpus: Reader<readonly Need[]> = (field, diagnostics) => {
+  if (field.source.kind !== 'scalar') return listOf((item) => readRequest(item, diagnostics, ['gpu']))(field, diagnostics)
+  const amount = isAll(field) ? 'all' : readCount(field, diagnostics)
   return amount === undefined ? undefined : [[gpuKind, amount]]
 }
 

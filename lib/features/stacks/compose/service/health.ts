@@ -1,6 +1,6 @@
 /** Reads `healthcheck:` and `x-skein-ready:` of a service. */
 import type { HealthCheck, ReadyCheck } from '../../../../model/spec/health.js'
-import type { Findings } from '../diagnostics.js'
+import type { Diagnostics } from '../diagnostics.js'
 import { type Field, readCount, readDuration, readFlag, readText, wrong } from '../fields.js'
 import { defined, listOf, mapOf, readScalar, unlessEmpty } from '../readers.js'
 
@@ -18,8 +18,8 @@ const readKeys = mapOf({
   'x-skein-tcp': readTcp,
 })
 
-export function readHealth(field: Field, findings: Findings): HealthCheck | undefined {
-  const { test, disable, 'x-skein-http': http, 'x-skein-tcp': tcp, ...times } = readKeys(field, findings)
+export function readHealth(field: Field, diagnostics: Diagnostics): HealthCheck | undefined {
+  const { test, disable, 'x-skein-http': http, 'x-skein-tcp': tcp, ...times } = readKeys(field, diagnostics)
   if (disable === true || test === 'none') return { disabled: true }
   return unlessEmpty(
     defined({
@@ -49,26 +49,26 @@ const readReadyKeys = mapOf({
   retries: readCount,
 })
 
-export function readReady(field: Field, findings: Findings): ReadyCheck | undefined {
-  const declared = readReadyKeys(field, findings)
+export function readReady(field: Field, diagnostics: Diagnostics): ReadyCheck | undefined {
+  const declared = readReadyKeys(field, diagnostics)
   const { test, http = declared['x-skein-http'], tcp = declared['x-skein-tcp'], interval, timeout, retries } = declared
   if (declared.disable === true || test === 'none') return undefined
   return defined({ command: test, http: http && { path: '/', ...http }, tcp, intervalMs: interval, timeoutMs: timeout, retries })
 }
 
-function readTest(field: Field, findings: Findings): readonly string[] | 'none' | undefined {
+function readTest(field: Field, diagnostics: Diagnostics): readonly string[] | 'none' | undefined {
   const { source } = field
   if (source.kind === 'scalar') return ['/bin/sh', '-c', source.text]
-  const [kind, ...args] = listOf((item) => readScalar(item, findings) ?? '')(field, findings) ?? []
+  const [kind, ...args] = listOf((item) => readScalar(item, diagnostics) ?? '')(field, diagnostics) ?? []
   if (kind === undefined) return undefined
   if (kind === 'NONE') return 'none'
   if (kind === 'CMD' && args.length > 0) return args
   if (kind === 'CMD-SHELL' && args.length > 0) return ['/bin/sh', '-c', ...args]
-  return wrong(field, 'a command line, ["CMD", …], ["CMD-SHELL", "…"] or ["NONE"]', findings)
+  return wrong(field, 'a command line, ["CMD", …], ["CMD-SHELL", "…"] or ["NONE"]', diagnostics)
 }
 
 /** A number, or the name of one of the service's ports. */
-export function readPort(field: Field, findings: Findings): number | string | undefined {
-  const text = readScalar(field, findings)
+export function readPort(field: Field, diagnostics: Diagnostics): number | string | undefined {
+  const text = readScalar(field, diagnostics)
   return text !== undefined && /^\d+$/.test(text) ? Number(text) : text
 }

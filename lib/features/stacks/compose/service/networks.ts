@@ -5,7 +5,7 @@ import type { StackNetwork } from '../../../../model/stacks/loaded-stack.js'
 import { checkEngineNetwork, defaultNetwork } from '../../../../model/traffic/network.js'
 import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Findings, noFindings, recordError, report } from '../diagnostics.js'
+import { type Diagnostics, emptyDiagnostics, recordError, report } from '../diagnostics.js'
 import { type Field, readFlag, readText, wrong } from '../fields.js'
 import { knownAddressKeys, knownIpamKeys, knownNetworkKeys, knownNetworkUseKeys } from '../keys.js'
 import {
@@ -58,9 +58,9 @@ const readDefinition = mapOf(
 )
 
 /** Reads the top-level `networks` key. Services earlier in the file may refer to it. */
-export function readStackNetworks(root: Source, stack: string, findings: Findings): StackNetworks {
-  const networks = definitionsOf(root, 'networks', findings).map((field) => {
-    const declared = isNothing(field.source) ? {} : readDefinition(field, findings)
+export function readStackNetworks(root: Source, stack: string, diagnostics: Diagnostics): StackNetworks {
+  const networks = definitionsOf(root, 'networks', diagnostics).map((field) => {
+    const declared = isNothing(field.source) ? {} : readDefinition(field, diagnostics)
     const { name, isExternal } = identityOf(declared, field.key.replaceAll('.', '-'), stack)
     const engine = unlessEmpty(
       defined({ internal: declared.internal || undefined, subnet: declared.ipam?.config, driverOptions: declared.driver_opts }),
@@ -68,8 +68,8 @@ export function readStackNetworks(root: Source, stack: string, findings: Finding
     const { 'x-skein-routed': routed, driver } = declared
     if (routed) {
       const key = fieldAt(field, 'x-skein-routed')
-      if (name === defaultNetwork.name || name === 'host') recordError(key, `the network ${name} cannot be routed`, findings)
-      else askModel(key, () => checkRoutedEngine(engine), findings)
+      if (name === defaultNetwork.name || name === 'host') recordError(key, `the network ${name} cannot be routed`, diagnostics)
+      else askModel(key, () => checkRoutedEngine(engine), diagnostics)
     }
     const brought = { name, labels: { ...declared.labels, [namespaceLabel]: stack }, ...defined({ engine, routed }) }
     return [
@@ -98,47 +98,47 @@ export function networkUsesOf(
 ): Reader<readonly NetworkUse[]> {
   const readAliases: Reader<readonly string[]> = driver.runsContainer
     ? listOf(readScalar)
-    : (field, findings) => report(field, 'it applies to containers only', findings)
+    : (field, diagnostics) => report(field, 'it applies to containers only', diagnostics)
   const readOptions = mapOf({ aliases: readAliases }, knownNetworkUseKeys)
-  return (field, findings) => {
+  return (field, diagnostics) => {
     const useOf = (key: string | undefined, at: Field, aliases: readonly string[] = []): NetworkUse | undefined => {
       if (key === undefined) return undefined
       const name = key === 'default' ? defaultNetworkOf(networks, stack, driver) : networks.get(key)?.name
       if (name !== undefined) return { name, aliases }
       const reason = `no network ${key} at the top level; add \`networks: {${key}: {}}\`, or \`{external: true}\` if the cluster has it`
-      return recordError(at, reason, findings)
+      return recordError(at, reason, diagnostics)
     }
-    if (field.source.kind === 'list') return listOf((item) => useOf(readText(item, findings), item))(field, findings)
-    if (field.source.kind !== 'map') return wrong(field, 'a list or a map of networks', findings)
-    return Object.entries(recordOf(asField)(field, findings) ?? {}).flatMap(
-      ([key, child]) => useOf(key, child, isNothing(child.source) ? [] : readOptions(child, findings).aliases) ?? [],
+    if (field.source.kind === 'list') return listOf((item) => useOf(readText(item, diagnostics), item))(field, diagnostics)
+    if (field.source.kind !== 'map') return wrong(field, 'a list or a map of networks', diagnostics)
+    return Object.entries(recordOf(asField)(field, diagnostics) ?? {}).flatMap(
+      ([key, child]) => useOf(key, child, isNothing(child.source) ? [] : readOptions(child, diagnostics).aliases) ?? [],
     )
   }
 }
 
-function readDriver(field: Field, findings: Findings): string {
-  const driver = readScalar(field, findings) ?? 'overlay'
+function readDriver(field: Field, diagnostics: Diagnostics): string {
+  const driver = readScalar(field, diagnostics) ?? 'overlay'
   if (driver !== 'overlay' && driver !== 'bridge')
-    report(field, `each node provides the network as a bridge, not with ${driver}`, findings)
+    report(field, `each node provides the network as a bridge, not with ${driver}`, diagnostics)
   return driver
 }
 
 /** Options of other drivers, such as `encrypted` and `parent`, mean nothing to a bridge. */
-function readDriverOptions(field: Field, findings: Findings): Readonly<Record<string, string>> | undefined {
+function readDriverOptions(field: Field, diagnostics: Diagnostics): Readonly<Record<string, string>> | undefined {
   const read: Reader<string> = (option) =>
     option.path.includes('.com.docker.network.')
-      ? readScalar(option, findings)
-      : report(option, 'a bridge has no such option', findings)
-  return unlessEmpty(recordOf(read)(field, findings))
+      ? readScalar(option, diagnostics)
+      : report(option, 'a bridge has no such option', diagnostics)
+  return unlessEmpty(recordOf(read)(field, diagnostics))
 }
 
-function readSubnet(field: Field, findings: Findings): string | undefined {
+function readSubnet(field: Field, diagnostics: Diagnostics): string | undefined {
   let first: string | undefined
-  for (const item of listOf(asField)(field, findings) ?? []) {
-    const { subnet } = mapOf({ subnet: readScalar }, knownAddressKeys)(item, findings)
+  for (const item of listOf(asField)(field, diagnostics) ?? []) {
+    const { subnet } = mapOf({ subnet: readScalar }, knownAddressKeys)(item, diagnostics)
     if (subnet === undefined) continue
-    if (first === undefined && askModel(item, () => checkEngineNetwork({ subnet }), noFindings())) first = subnet
-    else report(item, 'a network has one IPv4 subnet, from /8 to /28', findings)
+    if (first === undefined && askModel(item, () => checkEngineNetwork({ subnet }), emptyDiagnostics())) first = subnet
+    else report(item, 'a network has one IPv4 subnet, from /8 to /28', diagnostics)
   }
   return first
 }

@@ -6,7 +6,7 @@ import type { ConfigUse, SecretUse } from '../../../../model/spec/service.js'
 import type { Place } from '../../../../model/stacks/note.js'
 import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Findings, recordError, report } from '../diagnostics.js'
+import { type Diagnostics, recordError, report } from '../diagnostics.js'
 import { type Field, readCount, readText } from '../fields.js'
 import { asField, defined, fieldAt, listOf, mapOf, type Reader, readFileMode, readLabels } from '../readers.js'
 import type { Source } from '../source/source-tree.js'
@@ -31,16 +31,16 @@ export function readStackPayloads(
   root: Source,
   kind: PayloadKind,
   context: Context,
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): { readonly names: PayloadNames; readonly desired: readonly DesiredPayload[] } {
   const names = new Map<string, string>()
   const desired = new Map<string, DesiredPayload>()
-  for (const field of definitionsOf(root, `${kind}s`, findings)) {
-    const { name, payload } = readDefinition(field, kind, context, findings)
+  for (const field of definitionsOf(root, `${kind}s`, diagnostics)) {
+    const { name, payload } = readDefinition(field, kind, context, diagnostics)
     names.set(field.key, name)
     if (payload === undefined) continue
     if (desired.has(name))
-      recordError(field, `another ${kind} of this file is called ${name} in the cluster; give one another \`name\``, findings)
+      recordError(field, `another ${kind} of this file is called ${name} in the cluster; give one another \`name\``, diagnostics)
     desired.set(name, payload)
   }
   return { names, desired: [...desired.values()] }
@@ -50,11 +50,11 @@ function readDefinition(
   field: Field & { readonly key: string },
   kind: PayloadKind,
   context: Context,
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): { readonly name: string; readonly payload: DesiredPayload | undefined } {
-  const before = findings.problems.length
+  const before = diagnostics.problems.length
   const noDriver = (child: Field) =>
-    recordError(child, `the cluster stores ${kind}s itself; give \`file\` or \`external: true\``, findings)
+    recordError(child, `the cluster stores ${kind}s itself; give \`file\` or \`external: true\``, diagnostics)
   const declared = mapOf({
     ...identityKeys,
     ...originKeys(context),
@@ -65,40 +65,40 @@ function readDefinition(
       recordError(
         child,
         `${kind}s are given to tasks as they are; write what the template would become, or pass values such as {{.Task.Slot}} in \`environment\` and let the entrypoint write the file`,
-        findings,
+        diagnostics,
       ),
-  })(field, findings)
+  })(field, diagnostics)
   const { name, isExternal } = identityOf(declared, field.key, context.stack)
-  if (findings.problems.length > before) return { name, payload: undefined }
-  askModel(fieldAt(field, 'name'), () => checkPayloadName(name, ''), findings)
-  askModel(fieldAt(field, 'labels'), () => checkLabels(declared.labels ?? {}, ''), findings)
+  if (diagnostics.problems.length > before) return { name, payload: undefined }
+  askModel(fieldAt(field, 'name'), () => checkPayloadName(name, ''), diagnostics)
+  askModel(fieldAt(field, 'labels'), () => checkLabels(declared.labels ?? {}, ''), diagnostics)
   const [origin, second] = [declared.file, declared.content, declared.environment].filter((each) => each !== undefined)
   if (second !== undefined)
-    recordError(second.at, 'it can have only one source; set only one of `file`, `content` and `environment`', findings)
+    recordError(second.at, 'it can have only one source; set only one of `file`, `content` and `environment`', diagnostics)
   else if (origin !== undefined && isExternal)
-    recordError(origin.at, `the cluster has an external ${kind} already; keep one of the two`, findings)
+    recordError(origin.at, `the cluster has an external ${kind} already; keep one of the two`, diagnostics)
   else if (origin !== undefined)
     return { name, payload: { name, labels: { ...declared.labels, [namespaceLabel]: context.stack }, ...origin } }
-  else if (!isExternal) recordError(field, 'it has no source; set `file`, `content` or `external: true`', findings)
+  else if (!isExternal) recordError(field, 'it has no source; set `file`, `content` or `external: true`', diagnostics)
   return { name, payload: undefined }
 }
 
 /** Readers for the keys that give the data. */
 function originKeys({ lines, variables, home }: Context) {
   const reader =
-    (originOf: (text: string, at: Place, findings: Findings) => Origin['from'] | undefined): Reader<Origin> =>
-    (field, findings) => {
+    (originOf: (text: string, at: Place, diagnostics: Diagnostics) => Origin['from'] | undefined): Reader<Origin> =>
+    (field, diagnostics) => {
       const at = { path: field.path, line: field.line }
-      const text = readText(field, findings)
-      const from = text === undefined ? undefined : originOf(text, at, findings)
+      const text = readText(field, diagnostics)
+      const from = text === undefined ? undefined : originOf(text, at, diagnostics)
       return from && { from, at }
     }
   return {
     file: reader((file, { line }) => ({ type: 'file', path: clientPath(file, { dir: lines.dirOf(line), home }) })),
     content: reader((text) => ({ type: 'text', text })),
-    environment: reader((variable, at, findings) => {
-      const text = (lines.variablesOf(at.line) ?? variables).valueOf(variable, at, findings)
-      return text === undefined ? recordError(at, `the variable ${variable} is not set`, findings) : { type: 'text', text }
+    environment: reader((variable, at, diagnostics) => {
+      const text = (lines.variablesOf(at.line) ?? variables).valueOf(variable, at, diagnostics)
+      return text === undefined ? recordError(at, `the variable ${variable} is not set`, diagnostics) : { type: 'text', text }
     }),
   }
 }
@@ -108,8 +108,8 @@ interface Uses {
   readonly config: ConfigUse
 }
 
-const forContainers: Reader<number> = (field, findings) =>
-  report(field, "the files of a process belong to the peer's user", findings)
+const forContainers: Reader<number> = (field, diagnostics) =>
+  report(field, "the files of a process belong to the peer's user", diagnostics)
 const readContainerUse = mapOf({ source: asField, target: readText, uid: readCount, gid: readCount, mode: readFileMode })
 const readProcessUse = mapOf({ source: asField, target: readText, uid: forContainers, gid: forContainers, mode: forContainers })
 
@@ -120,16 +120,17 @@ export function usesOf<Kind extends PayloadKind>(
   driver: { readonly runsContainer: boolean },
 ): Reader<readonly (string | Uses[Kind])[]> {
   const readLongForm = driver.runsContainer ? readContainerUse : readProcessUse
-  return listOf((item, findings) => {
-    const declared: ReturnType<typeof readLongForm> = item.source.kind === 'map' ? readLongForm(item, findings) : { source: item }
+  return listOf((item, diagnostics) => {
+    const declared: ReturnType<typeof readLongForm> =
+      item.source.kind === 'map' ? readLongForm(item, diagnostics) : { source: item }
     const { source, target, ...access } = declared
     if (source === undefined)
-      return recordError(fieldAt(item, 'source'), `missing; name one of the ${kind}s of the top level`, findings)
-    const key = readText(source, findings)
+      return recordError(fieldAt(item, 'source'), `missing; name one of the ${kind}s of the top level`, diagnostics)
+    const key = readText(source, diagnostics)
     if (key === undefined) return undefined
     const name = names.get(key)
     if (name === undefined)
-      return recordError(source, `no ${kind} ${key} at the top level; add \`${kind}s: {${key}: {external: true}}\``, findings)
+      return recordError(source, `no ${kind} ${key} at the top level; add \`${kind}s: {${key}: {external: true}}\``, diagnostics)
     const file = { target: target ?? key, ...defined(access) }
     if (file.target === name && Object.keys(access).length === 0) return name
     const uses: Uses = { secret: { secret: name, ...file }, config: { config: name, ...file } }

@@ -1,7 +1,7 @@
 /** Reads `ports:` of a service. */
 import type { Port } from '../../../../model/traffic/port.js'
 import { parsePorts } from '../../../../model/traffic/short-ports.js'
-import { type Findings, noFindings, report, warn } from '../diagnostics.js'
+import { type Diagnostics, emptyDiagnostics, report, warn } from '../diagnostics.js'
 import { type Field, readCount, wrong } from '../fields.js'
 import { knownPortKeys } from '../keys.js'
 import { choiceOf, defined, listOf, mapOf, readScalar } from '../readers.js'
@@ -11,7 +11,7 @@ import { askModel } from './check-spec.js'
 const readKeys = mapOf(
   {
     // Compose takes any text here. In a spec, the name may become part of a variable's name.
-    name: (field, findings) => readScalar(field, findings)?.replace(/[^-\w]+/g, '-'),
+    name: (field, diagnostics) => readScalar(field, diagnostics)?.replace(/[^-\w]+/g, '-'),
     target: readCount,
     published: readPublished,
     protocol: choiceOf('tcp', 'udp'),
@@ -24,26 +24,26 @@ const readKeys = mapOf(
 )
 
 /** Of two entries for the same port the later wins, because merging files concatenates their lists. */
-export function readPorts(field: Field, findings: Findings): readonly Port[] {
-  const ports = listOf(readPort, 'a list of ports')(field, findings)?.flat() ?? []
+export function readPorts(field: Field, diagnostics: Diagnostics): readonly Port[] {
+  const ports = listOf(readPort, 'a list of ports')(field, diagnostics)?.flat() ?? []
   const keyOf = ({ name, address, published, target, protocol = 'tcp' }: Port) =>
     [address === '0.0.0.0' && published ? undefined : address, published, target ?? name, protocol].join()
   return [...new Map(ports.map((port) => [keyOf(port), port])).values()]
 }
 
 /** Releases before 0.3.0 did not read the `ports` of a process. Their files must still deploy, so mistakes are only reported. */
-export function readProcessPorts(field: Field, findings: Findings): readonly Port[] | undefined {
-  const { problems } = noFindings()
-  const ports = readPorts(field, { ...findings, problems })
-  return problems[0] === undefined ? ports : report(field, problems[0].why, findings)
+export function readProcessPorts(field: Field, diagnostics: Diagnostics): readonly Port[] | undefined {
+  const { problems } = emptyDiagnostics()
+  const ports = readPorts(field, { ...diagnostics, problems })
+  return problems[0] === undefined ? ports : report(field, problems[0].why, diagnostics)
 }
 
-function readPort(field: Field, findings: Findings): readonly Port[] | undefined {
+function readPort(field: Field, diagnostics: Diagnostics): readonly Port[] | undefined {
   const { source } = field
   if (source.kind === 'scalar') {
-    const ports = askModel(field, () => parsePorts(source.text, ''), findings)
+    const ports = askModel(field, () => parsePorts(source.text, ''), diagnostics)
     // A port becomes a map of up to four values.
-    findings.budget.spend(5 * valueBytes * (ports?.length ?? 0), field)
+    diagnostics.budget.spend(5 * valueBytes * (ports?.length ?? 0), field)
     return ports
   }
   const {
@@ -51,15 +51,15 @@ function readPort(field: Field, findings: Findings): readonly Port[] | undefined
     'x-skein-balance': balance,
     'x-skein-proxy-protocol': proxyProtocol,
     ...rest
-  } = readKeys(field, findings)
+  } = readKeys(field, diagnostics)
   return [{ ...rest, ...defined({ address, balance, proxyProtocol }) }]
 }
 
-function readPublished(field: Field, findings: Findings): number | undefined {
-  const text = readScalar(field, findings)
+function readPublished(field: Field, diagnostics: Diagnostics): number | undefined {
+  const text = readScalar(field, diagnostics)
   if (text === undefined) return undefined
   const [, first, last] = /^(\d{1,5})(-\d{1,5})?$/.exec(text) ?? []
-  if (first === undefined) return wrong(field, 'a port number', findings)
-  if (last !== undefined) warn(field, `all replicas share port ${first}; the rest of the range is not used`, findings)
+  if (first === undefined) return wrong(field, 'a port number', diagnostics)
+  if (last !== undefined) warn(field, `all replicas share port ${first}; the rest of the range is not used`, diagnostics)
   return Number(first)
 }

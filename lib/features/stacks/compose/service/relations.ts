@@ -2,7 +2,7 @@
 import { dependencyConditions, dependencyCycle, namesAwaited } from '../../../../model/spec/order.js'
 import type { Placement, ServiceSpec } from '../../../../model/spec/service.js'
 import type { Place } from '../../../../model/stacks/note.js'
-import { type Findings, recordError, report, warn } from '../diagnostics.js'
+import { type Diagnostics, recordError, report, warn } from '../diagnostics.js'
 import { type Field, readFlag, wrong } from '../fields.js'
 import { knownDependencyKeys } from '../keys.js'
 import { nearest } from '../nearest.js'
@@ -44,11 +44,11 @@ export interface Relations {
 
 const readOptions = mapOf({ condition: choiceOf(...dependencyConditions), required: readFlag }, knownDependencyKeys)
 
-export function readDependencies(field: Field, findings: Findings): readonly Dependency[] | undefined {
+export function readDependencies(field: Field, diagnostics: Diagnostics): readonly Dependency[] | undefined {
   const source = asMap(field.source)
-  if (source === undefined) return wrong(field, 'a list or a map of services', findings)
-  return Object.entries(recordOf(asField)({ ...field, source }, findings) ?? {}).map(([key, at]) => {
-    const { condition = 'service_started', required = true } = isNothing(at.source) ? {} : readOptions(at, findings)
+  if (source === undefined) return wrong(field, 'a list or a map of services', diagnostics)
+  return Object.entries(recordOf(asField)({ ...field, source }, diagnostics) ?? {}).map(([key, at]) => {
+    const { condition = 'service_started', required = true } = isNothing(at.source) ? {} : readOptions(at, diagnostics)
     return { key, condition, isRequired: required, at }
   })
 }
@@ -56,13 +56,13 @@ export function readDependencies(field: Field, findings: Findings): readonly Dep
 /** Adds its relations to each service. Rejects cycles, and reports dependencies that are not part of the deploy. */
 export function withRelations<Service extends Related>(
   services: readonly Service[],
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): readonly (Service & Relations)[] {
   const names = new Map(services.map(({ key, name }) => [key, name]))
   const byKey = new Map<string, Service & Relations>(
     services.map((service) => [
       service.key,
-      { ...service, ...placementOf(service, names, findings), dependsOn: [], aliases: [], isAwaited: false },
+      { ...service, ...placementOf(service, names, diagnostics), dependsOn: [], aliases: [], isAwaited: false },
     ]),
   )
   for (const { declared, dependsOn } of byKey.values()) {
@@ -76,12 +76,12 @@ export function withRelations<Service extends Related>(
         dependsOn.push({ service: other.name, condition, ...(!isRequired && { required: false }) })
         other.isAwaited ||= condition === 'service_completed_successfully'
       } else if (isRequired) {
-        findings.budget.spend(valueBytes * byKey.size, at)
+        diagnostics.budget.spend(valueBytes * byKey.size, at)
         const meant = nearest(key, [...byKey.keys()])
         report(
           at,
           `this deploy has no service ${key} to wait for${meant === undefined ? '' : `; did you mean \`${meant}\`?`}`,
-          findings,
+          diagnostics,
         )
       }
     }
@@ -92,7 +92,7 @@ export function withRelations<Service extends Related>(
     const keys = cycle.map(({ key }) => key)
     const next = first.declared.depends_on?.find(({ key }) => key === keys[1])
     const at = next?.at ?? fieldAt(first.field, 'deploy', 'placement', 'x-skein-with')
-    recordError(at, `dependency cycle: ${keys.join(' → ')}; remove one of these dependencies`, findings)
+    recordError(at, `dependency cycle: ${keys.join(' → ')}; remove one of these dependencies`, diagnostics)
   }
   return [...byKey.values()]
 }
@@ -101,14 +101,14 @@ export function withRelations<Service extends Related>(
 function placementOf(
   { declared, field }: Related,
   names: ReadonlyMap<string, string>,
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): Pick<Relations, 'placement'> {
   const placement = declared.deploy?.placement
   if (placement === undefined) return {}
   const named = (keys: readonly string[] | undefined, at: string) =>
     keys?.map((key) => {
       const message = `this deploy has no service ${key}, so it is read as a full name in the cluster`
-      if (!names.has(key)) warn(fieldAt(field, 'deploy', 'placement', at), message, findings)
+      if (!names.has(key)) warn(fieldAt(field, 'deploy', 'placement', at), message, diagnostics)
       return names.get(key) ?? key
     })
   const rules = { with: named(placement.with, 'x-skein-with'), apartFrom: named(placement.apartFrom, 'x-skein-apart-from') }

@@ -1,15 +1,15 @@
 /** Reads the options of a route in `x-skein-routes`. */
 import type { RouteOptions } from '../../../../model/traffic/route-options.js'
-import { type Findings, recordError } from '../diagnostics.js'
+import { type Diagnostics, recordError } from '../diagnostics.js'
 import { type Field, readCount, readDuration, readFlag, readMemory, readPairs, readText, wrong } from '../fields.js'
 import { choiceOf, fieldAt, mapOf, oneOrListOf, type Reader } from '../readers.js'
 import { isNothing } from '../source/source.js'
 import { expectedRate, parseRate } from '../values/rate.js'
 
 const readTexts = oneOrListOf(readText)
-const readHeaders: Reader<unknown> = (field, findings) => readPairs(field, () => '', findings)
-const readRate: Reader<unknown> = (field, findings) =>
-  (field.source.kind === 'scalar' && parseRate(field.source.text)) || wrong(field, expectedRate, findings)
+const readHeaders: Reader<unknown> = (field, diagnostics) => readPairs(field, () => '', diagnostics)
+const readRate: Reader<unknown> = (field, diagnostics) =>
+  (field.source.kind === 'scalar' && parseRate(field.source.text)) || wrong(field, expectedRate, diagnostics)
 
 /** The keys whose field is not the key in camel case. */
 const fieldOfKey: Readonly<Record<string, string>> = {
@@ -24,7 +24,7 @@ const fieldOfKey: Readonly<Record<string, string>> = {
 /** The readers of the options, by their keys. `fieldsOf` renames their values. */
 export function routeOptionReaders(readSecret: Reader<string>) {
   const shortOr = (short: Reader<unknown>, keys: Record<string, Reader<unknown>>): Reader<unknown> => {
-    return (field, findings) => (field.source.kind === 'scalar' ? short : section(keys))(field, findings)
+    return (field, diagnostics) => (field.source.kind === 'scalar' ? short : section(keys))(field, diagnostics)
   }
   return {
     allow: readTexts,
@@ -39,13 +39,13 @@ export function routeOptionReaders(readSecret: Reader<string>) {
       max_age: readDuration,
     }),
     rate_limit: shortOr(readRate, { requests: readCount, period: readDuration, burst: readCount }),
-    basic_auth: shortOr((field, findings) => named('secret', readSecret(field, findings)), {
+    basic_auth: shortOr((field, diagnostics) => named('secret', readSecret(field, diagnostics)), {
       secret: readSecret,
       realm: readText,
       user_header: readText,
       remove_header: readFlag,
     }),
-    forward_auth: shortOr((field, findings) => named('url', readText(field, findings)), {
+    forward_auth: shortOr((field, diagnostics) => named('url', readText(field, diagnostics)), {
       url: readText,
       request_headers: readTexts,
       response_headers: readTexts,
@@ -87,14 +87,14 @@ export function keysOf(route: object): object {
 }
 
 /** Elsewhere a key without a value counts as absent. Here a slip of the indentation would open the route. */
-export function rejectEmptyGuards(field: Field, findings: Findings): void {
+export function rejectEmptyGuards(field: Field, diagnostics: Diagnostics): void {
   for (const { key, value } of field.source.kind === 'map' ? field.source.entries : [])
     if (['allow', 'deny', 'rate_limit', 'basic_auth', 'forward_auth'].includes(key) && isNothing(value))
-      recordError(fieldAt(field, key), 'has no value; give one, or remove the key to open the route', findings)
+      recordError(fieldAt(field, key), 'has no value; give one, or remove the key to open the route', diagnostics)
 }
 
 function section(keys: Record<string, Reader<unknown>>): Reader<unknown> {
-  return (field, findings) => fieldsOf(mapOf(keys)(field, findings))
+  return (field, diagnostics) => fieldsOf(mapOf(keys)(field, diagnostics))
 }
 
 function named(name: string, value: string | undefined): object | undefined {

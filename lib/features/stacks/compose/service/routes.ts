@@ -8,10 +8,10 @@ import { readPort } from './health.js'
 import { fieldsOf, rejectEmptyGuards, routeOptionReaders } from './route-options.js'
 
 export function routesReader(secrets: PayloadNames): Reader<readonly Route[]> {
-  const readSecret: Reader<string> = (field, findings) => {
-    const key = readText(field, findings)
+  const readSecret: Reader<string> = (field, diagnostics) => {
+    const key = readText(field, diagnostics)
     return (
-      key && (secrets.get(key) ?? recordError(field, `no secret ${key} at the top level; add it under \`secrets\``, findings))
+      key && (secrets.get(key) ?? recordError(field, `no secret ${key} at the top level; add it under \`secrets\``, diagnostics))
     )
   }
   const readKeys = mapOf({
@@ -25,20 +25,20 @@ export function routesReader(secrets: PayloadNames): Reader<readonly Route[]> {
     h2c: readFlag,
     ...routeOptionReaders(readSecret),
   })
-  return listOf((field, findings): Route => {
+  return listOf((field, diagnostics): Route => {
     if (field.source.kind === 'scalar') return shortRoute(field.source.text)
-    rejectEmptyGuards(field, findings)
-    return fieldsOf(readKeys(field, findings))
+    rejectEmptyGuards(field, diagnostics)
+    return fieldsOf(readKeys(field, diagnostics))
   }, 'a list of routes')
 }
 
 function tlsReader(readSecret: Reader<string>): Reader<Route['tls']> {
-  return (field, findings) => {
-    if (field.source.kind === 'scalar') return choiceOf('acme')(field, findings)
-    const before = findings.problems.length
-    const { secret, key_secret: keySecret } = mapOf({ secret: readSecret, key_secret: readSecret })(field, findings)
+  return (field, diagnostics) => {
+    if (field.source.kind === 'scalar') return choiceOf('acme')(field, diagnostics)
+    const before = diagnostics.problems.length
+    const { secret, key_secret: keySecret } = mapOf({ secret: readSecret, key_secret: readSecret })(field, diagnostics)
     if (secret !== undefined) return { secret, ...defined({ keySecret }) }
-    if (findings.problems.length > before) return undefined
-    return recordError(fieldAt(field, 'secret'), 'missing; name the secret that holds the certificate', findings)
+    if (diagnostics.problems.length > before) return undefined
+    return recordError(fieldAt(field, 'secret'), 'missing; name the secret that holds the certificate', diagnostics)
   }
 }

@@ -8,7 +8,7 @@ import { hasTemplate, templateAdvice, unknownTemplates } from '../../../../model
 import { defaultNetwork } from '../../../../model/traffic/network.js'
 import type { Port } from '../../../../model/traffic/port.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Findings, recordError, report, warn } from '../diagnostics.js'
+import { type Diagnostics, recordError, report, warn } from '../diagnostics.js'
 import { defined, fieldAt, unlessEmpty } from '../readers.js'
 import { entryOf } from '../source/source.js'
 import { traefikRoutes } from '../traefik/traefik.js'
@@ -28,17 +28,17 @@ import { lastPerTarget } from './volumes.js'
 /** Docker's label for the image as the file names it. */
 const imageLabel = 'com.docker.stack.image'
 
-/** The spec is complete only if no problem was added to `findings`. */
+/** The spec is complete only if no problem was added to `diagnostics`. */
 export function specOf(
   service: FileService & Relations,
   context: FileContext,
   middlewares: Middlewares,
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): ServiceSpec {
   const { name, declared, driver, field } = service
   const { deploy = {} } = declared
   const task: TaskTemplate = {
-    ...(driver.runsContainer ? containerTask(service, context, findings) : commandTask(service, context, findings)),
+    ...(driver.runsContainer ? containerTask(service, context, diagnostics) : commandTask(service, context, diagnostics)),
     ...defined({
       driver: declared['x-skein-driver'],
       env: declared.environment,
@@ -49,21 +49,21 @@ export function specOf(
       configs: declared.configs,
       health: declared.healthcheck,
       ...plainTaskFields(declared),
-      resources: resourcesOf(service, findings),
+      resources: resourcesOf(service, diagnostics),
     }),
   }
-  checkTemplates(task, service, findings)
+  checkTemplates(task, service, diagnostics)
   // Compose has no jobs. There, a service is known to end only because another service waits for that.
   const isJob = service.isAwaited && driver.runsContainer && !deploy.update_config && !deploy.rollback_config
   const implied = defined({ mode: isJob ? 'replicated-job' : undefined, replicas: declared.scale })
-  const mode = modeOf({ ...implied, ...deploy }, fieldAt(field, 'deploy'), findings)
+  const mode = modeOf({ ...implied, ...deploy }, fieldAt(field, 'deploy'), diagnostics)
   const minRunning = deploy['x-skein-min-running']
   const autoscale = deploy['x-skein-autoscale'] ?? declared['x-skein-autoscale']
   const ignoresReplicas = autoscale !== undefined && mode?.replicas !== undefined
   if (ignoresReplicas)
-    warn(fieldAt(field, 'deploy', 'replicas'), 'ignored, because `x-skein-autoscale` chooses the count', findings)
+    warn(fieldAt(field, 'deploy', 'replicas'), 'ignored, because `x-skein-autoscale` chooses the count', diagnostics)
   if (declared['x-skein-snapshots'] !== undefined && declared['x-skein-backup']?.snapshots !== undefined)
-    warn(fieldAt(field, 'x-skein-backup', 'cron'), 'ignored, because `x-skein-snapshots` sets the schedule', findings)
+    warn(fieldAt(field, 'x-skein-backup', 'cron'), 'ignored, because `x-skein-snapshots` sets the schedule', diagnostics)
   return {
     name,
     labels: {
@@ -80,9 +80,9 @@ export function specOf(
       mode: ignoresReplicas ? undefined : mode,
       autoscale,
       placement: service.placement,
-      restart: restartOf(service, findings) ?? (service.isAwaited && !mode?.job ? noRestart(service, findings) : undefined),
-      ports: portsOf(service, task, findings),
-      routes: unlessEmpty(declared['x-skein-routes'] ?? traefikRoutes(service, middlewares, findings)),
+      restart: restartOf(service, diagnostics) ?? (service.isAwaited && !mode?.job ? noRestart(service, diagnostics) : undefined),
+      ports: portsOf(service, task, diagnostics),
+      routes: unlessEmpty(declared['x-skein-routes'] ?? traefikRoutes(service, middlewares, diagnostics)),
       endpointMode: deploy.endpoint_mode,
       drainMs: declared['x-skein-drain'],
       priority: deploy['x-skein-priority'],
@@ -92,7 +92,7 @@ export function specOf(
       dependsOn: unlessEmpty(service.dependsOn),
       preDeploy: declared['x-skein-pre-deploy'],
       backup: declared['x-skein-snapshots'] ?? declared['x-skein-backup']?.snapshots,
-      backupModes: mountBackupsOf(declared['x-skein-backup'] ?? {}, task.mounts ?? [], context.volumes, findings),
+      backupModes: mountBackupsOf(declared['x-skein-backup'] ?? {}, task.mounts ?? [], context.volumes, diagnostics),
     }),
   }
 }
@@ -103,10 +103,14 @@ function networkModeOf({ network_mode: mode, networks }: FileService['declared']
   return unlessEmpty(networks) === undefined ? 'none' : undefined
 }
 
-function containerTask(service: FileService & Relations, { stack, networks }: FileContext, findings: Findings): TaskTemplate {
+function containerTask(
+  service: FileService & Relations,
+  { stack, networks }: FileContext,
+  diagnostics: Diagnostics,
+): TaskTemplate {
   const { key, name, declared, field } = service
   if (declared.image === undefined && declared.build === undefined && entryOf(field.source, 'image') === undefined)
-    recordError(fieldAt(field, 'image'), 'missing; give `image`, or `build` with a local directory', findings)
+    recordError(fieldAt(field, 'image'), 'missing; give `image`, or `build` with a local directory', diagnostics)
   const uses = unlessEmpty(declared.networks) ?? [{ name: defaultNetworkOf(networks, stack, service.driver), aliases: [] }]
   // Swarm has no `network_mode`. Its files join the engine's network `host` instead.
   const networkMode = networkModeOf(declared) ?? (uses.some((use) => use.name === 'host') ? 'host' : undefined)
@@ -131,10 +135,10 @@ function mountsOf({ volumes = [], tmpfs = [] }: FileService['declared']): TaskTe
 }
 
 /** The task of a driver that runs no image. */
-function commandTask(service: FileService, { stack, networks }: FileContext, findings: Findings): TaskTemplate {
+function commandTask(service: FileService, { stack, networks }: FileContext, diagnostics: Diagnostics): TaskTemplate {
   const { declared, driver } = service
   const command = unlessEmpty([...(declared.entrypoint ?? []), ...(declared.command ?? [])])
-  if (command === undefined && !driver.images) requireCommand(service, findings)
+  if (command === undefined && !driver.images) requireCommand(service, diagnostics)
   const named = declared.networks?.map(({ name }) => name)
   const usual = defaultNetworkOf(networks, stack, driver)
   return defined({
@@ -144,12 +148,14 @@ function commandTask(service: FileService, { stack, networks }: FileContext, fin
   })
 }
 
-function requireCommand({ field, driver }: FileService, findings: Findings): void {
+function requireCommand({ field, driver }: FileService, diagnostics: Diagnostics): void {
   const at = fieldAt(field, 'command')
-  const isReported = findings.problems.some(({ path }) => path.startsWith(at.path) || path.startsWith(`${field.path}.entrypoint`))
+  const isReported = diagnostics.problems.some(
+    ({ path }) => path.startsWith(at.path) || path.startsWith(`${field.path}.entrypoint`),
+  )
   if (field.source.kind !== 'map' || isReported) return
   if (entryOf(field.source, 'command') !== undefined) {
-    readCommand(at, findings) // refuses the empty value
+    readCommand(at, diagnostics) // refuses the empty value
     return
   }
   const unused = ['image', 'build'].find((key) => entryOf(field.source, key) !== undefined)
@@ -158,16 +164,16 @@ function requireCommand({ field, driver }: FileService, findings: Findings): voi
       ? `the ${driver.name} driver has nothing to run`
       : `\`${unused}\` alone cannot run with the ${driver.name} driver`
   const example = driver.exec ? 'command: node server.mjs' : 'command: NAME-OF-THE-FUNCTION'
-  recordError(at, `missing: ${because}; give \`command\`, as \`${example}\``, findings)
+  recordError(at, `missing: ${because}; give \`command\`, as \`${example}\``, diagnostics)
 }
 
-function resourcesOf({ declared, driver, field }: FileService, findings: Findings): TaskTemplate['resources'] {
+function resourcesOf({ declared, driver, field }: FileService, diagnostics: Diagnostics): TaskTemplate['resources'] {
   const { limits, reservations } = declared.deploy?.resources ?? {}
   if (limits !== undefined && !driver.limits)
     warn(
       fieldAt(field, 'deploy', 'resources', 'limits'),
       `recorded, but the ${driver.name} driver does not enforce limits`,
-      findings,
+      diagnostics,
     )
   // For Docker, 0 and -1 mean no limit. The cluster counts CPUs in thousandths.
   const amount = (value = 0): number | undefined => (value > 0 ? Math.max(value, 0.001) : undefined)
@@ -184,44 +190,52 @@ function resourcesOf({ declared, driver, field }: FileService, findings: Finding
   return unlessEmpty(defined({ reserve: unlessEmpty(reserve), limit: unlessEmpty(limit) }))
 }
 
-function restartOf({ declared, driver, field }: FileService, findings: Findings): RestartPolicy | undefined {
+function restartOf({ declared, driver, field }: FileService, diagnostics: Diagnostics): RestartPolicy | undefined {
   const policy = declared.deploy?.restart_policy ?? declared.restart
   const { attemptsMax = 0, windowMs = 0, ...unlimited } = policy ?? {}
   const delayMs = policy?.delayMs ?? specFields.restart.fields.delayMs.default
   if (!driver.runsContainer || windowMs === 0 || windowMs > attemptsMax * delayMs) return policy
   // The cluster refuses such a policy. Swarm accepts it, and never reaches the limit.
   const reason = `${attemptsMax} restarts and their delays never fit into \`window\`, so restarts are not limited`
-  report(fieldAt(field, 'deploy', 'restart_policy', 'max_attempts'), reason, findings)
+  report(fieldAt(field, 'deploy', 'restart_policy', 'max_attempts'), reason, diagnostics)
   return unlimited
 }
 
-function portsOf({ declared, driver, field }: FileService, task: TaskTemplate, findings: Findings): readonly Port[] | undefined {
+function portsOf(
+  { declared, driver, field }: FileService,
+  task: TaskTemplate,
+  diagnostics: Diagnostics,
+): readonly Port[] | undefined {
   const { ports = [], deploy: { replicas = 1, placement } = {} } = declared
   if (ports.length === 0) return undefined
   const at = fieldAt(field, 'ports')
   const networkMode = task.container?.networkMode
-  if (networkMode !== undefined) return report(at, `no ports are published in network mode ${networkMode}`, findings)
+  if (networkMode !== undefined) return report(at, `no ports are published in network mode ${networkMode}`, diagnostics)
   // A fixed port allows one process on each node. Files for releases that ignored `ports` would lose their other replicas.
   const isFixed = !driver.runsContainer && ports.some(({ target, mode }) => target !== undefined && mode === undefined)
   if (!isFixed || replicas <= 1 || placement?.maxPerNode === 1) return ports
   const remedy = 'write `- published: 8080` and listen on $PORT, or set `deploy.placement.max_replicas_per_node: 1`'
-  return report(at, `replicas on one node cannot listen on the same port; ${remedy}`, findings)
+  return report(at, `replicas on one node cannot listen on the same port; ${remedy}`, diagnostics)
 }
 
 /** Reports templates that the nodes would not expand. */
-function checkTemplates({ env = {}, command = [] }: TaskTemplate, { field }: FileService, findings: Findings): void {
+function checkTemplates({ env = {}, command = [] }: TaskTemplate, { field }: FileService, diagnostics: Diagnostics): void {
   for (const [name, value] of Object.entries(env)) {
     const [unknown] = unknownTemplates(value)
     if (unknown === undefined) continue
-    recordError(fieldAt(field, 'environment', name), `${unknown} is not filled in by this version; ${templateAdvice}`, findings)
+    recordError(
+      fieldAt(field, 'environment', name),
+      `${unknown} is not filled in by this version; ${templateAdvice}`,
+      diagnostics,
+    )
   }
   const reason =
     'templates are filled in in `environment`, `hostname` and `volumes`, as by Docker; the command gets this text as it is'
-  if (command.some(hasTemplate)) warn(fieldAt(field, 'command'), reason, findings)
+  if (command.some(hasTemplate)) warn(fieldAt(field, 'command'), reason, diagnostics)
 }
 
 /** An awaited service is not restarted. So `restart: "no"` holds even for a process, whose reader has reported that key. */
-function noRestart({ field }: FileService, { notHonoured }: Findings): RestartPolicy {
+function noRestart({ field }: FileService, { notHonoured }: Diagnostics): RestartPolicy {
   const { path, source } = fieldAt(field, 'restart')
   const at = notHonoured.findIndex((note) => note.path === path)
   if (at >= 0 && source.kind === 'scalar' && ['no', 'false'].includes(source.text)) notHonoured.splice(at, 1)

@@ -9,7 +9,7 @@ import {
   defaultImageDriver,
 } from '../../../../model/nodes/driver-abilities.js'
 import { declarationsForFiles } from '../../../../model/nodes/driver-status.js'
-import { type Findings, recordError, report } from '../diagnostics.js'
+import { type Diagnostics, recordError, report } from '../diagnostics.js'
 import { lacksDirectory } from '../enclosure.js'
 import { type Field, readDuration, readPairs, readText } from '../fields.js'
 import { knownServiceKeys, processRemedies } from '../keys.js'
@@ -91,12 +91,12 @@ export function readService(
   field: Field,
   driver: FileDriver,
   context: FileContext,
-  findings: Findings,
+  diagnostics: Diagnostics,
 ): FileService {
   const common = commonKeys(driver, context)
   const forContainers = containerKeys(context)
   if (driver.runsContainer) {
-    const declared = mapOf({ ...common, ...forContainers }, knownServiceKeys)(field, findings)
+    const declared = mapOf({ ...common, ...forContainers }, knownServiceKeys)(field, diagnostics)
     return { key, name: serviceName(context.stack, key), field, driver, declared }
   }
   const reasons = Object.fromEntries(
@@ -105,7 +105,7 @@ export function readService(
   // A driver that declares nothing gets mounts only together with an image.
   const { volumes, tmpfs, 'x-skein-send': send } = forContainers
   const keys = driver.mounts && !driver.isAssumed ? { ...common, volumes, tmpfs, 'x-skein-send': send } : common
-  const declared = mapOf(keys, { ...knownServiceKeys, ...reasons, ...processRemedies })(field, findings)
+  const declared = mapOf(keys, { ...knownServiceKeys, ...reasons, ...processRemedies })(field, diagnostics)
   return { key, name: `${context.stack}_${key}`, field, driver, declared }
 }
 
@@ -120,30 +120,31 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
     entrypoint: readCommandOrEmpty,
     command: readCommandOrEmpty,
     // Keys without a value were already looked up. A key that still has none is unset.
-    environment: (field, findings) => readPairs(field, () => undefined, findings),
-    working_dir: (field, findings) => {
-      const path = readText(field, findings)
-      if (path && !driver.runsContainer && lacksDirectory(path, field, enclosure, findings)) return undefined
+    environment: (field, diagnostics) => readPairs(field, () => undefined, diagnostics),
+    working_dir: (field, diagnostics) => {
+      const path = readText(field, diagnostics)
+      if (path && !driver.runsContainer && lacksDirectory(path, field, enclosure, diagnostics)) return undefined
       return path && resolveOnNode(driver.runsContainer ? '/' : lines.dirOf(field.line), path)
     },
     secrets: usesOf('secret', secrets, driver),
     configs: usesOf('config', configs, driver),
     networks: networkUsesOf(networks, stack, driver),
     ports: driver.runsContainer ? readPorts : readProcessPorts,
-    healthcheck: (field, findings) => {
-      const health = readHealth(field, findings)
+    healthcheck: (field, diagnostics) => {
+      const health = readHealth(field, diagnostics)
       if (driver.runsContainer || health?.http || health?.tcp || (health?.command && driver.exec && !driver.isAssumed))
         return health
-      return health?.disabled ? undefined : report(field, `there is no check that the ${driver.name} driver can run`, findings)
+      return health?.disabled ? undefined : report(field, `there is no check that the ${driver.name} driver can run`, diagnostics)
     },
     depends_on: readDependencies,
     gpus: readGpus,
     ...plainTaskReaders,
     deploy: deployReader(driver),
     'x-skein-driver': readText,
-    'x-skein-files': (field, findings) => {
-      if (driver.runsContainer) return recordError(field, 'applies only to processes; mount the folder under `volumes`', findings)
-      const path = readText(field, findings)
+    'x-skein-files': (field, diagnostics) => {
+      if (driver.runsContainer)
+        return recordError(field, 'applies only to processes; mount the folder under `volumes`', diagnostics)
+      const path = readText(field, diagnostics)
       return path === undefined ? undefined : resolve(lines.dirOf(field.line), path)
     },
     'x-skein-routes': routesReader(secrets),
@@ -156,12 +157,12 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
 }
 
 /** A command, or a map with `command`, `environment` and `timeout`. */
-function readPreDeploy(field: Field, findings: Findings) {
-  if (field.source.kind !== 'map') return { command: readCommand(field, findings) ?? [] }
+function readPreDeploy(field: Field, diagnostics: Diagnostics) {
+  if (field.source.kind !== 'map') return { command: readCommand(field, diagnostics) ?? [] }
   const {
     command = [],
     environment,
     timeout,
-  } = mapOf({ command: readCommand, environment: readLabels, timeout: readDuration })(field, findings)
+  } = mapOf({ command: readCommand, environment: readLabels, timeout: readDuration })(field, diagnostics)
   return { command, ...defined({ env: environment, timeoutMs: timeout }) }
 }

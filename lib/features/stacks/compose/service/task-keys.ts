@@ -1,7 +1,7 @@
 /** The keys of a service that each set one field of its task. Such a key needs only its row here. */
 
 import type { TaskTemplate } from '../../../../model/spec/service.js'
-import type { Findings } from '../diagnostics.js'
+import type { Diagnostics } from '../diagnostics.js'
 import { type Field, readDuration, readText } from '../fields.js'
 import type { Reader } from '../readers.js'
 import { readReady } from './health.js'
@@ -32,7 +32,7 @@ export function plainTaskFields(declared: { readonly [Each in Key]?: unknown }):
 }
 
 /** `TERM` is SIGTERM, as for Docker. */
-function readSignal(field: Field, findings: Findings): string | undefined {
-  const name = readText(field, findings)
+function readSignal(field: Field, diagnostics: Diagnostics): string | undefined {
+  const name = readText(field, diagnostics)
   return name !== undefined && /^[A-Z][A-Z0-9]*$/.test(name) && !name.startsWith('SIG') ? `SIG${name}` : name
 }

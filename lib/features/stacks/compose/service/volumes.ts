@@ -3,7 +3,7 @@ import { posix } from 'node:path'
 import type { Mount, VolumeMount } from '../../../../model/data/mount.js'
 import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Findings, recordError, report } from '../diagnostics.js'
+import { type Diagnostics, recordError, report } from '../diagnostics.js'
 import { type Field, readFlag, readMemory, readText, wrong } from '../fields.js'
 import { knownBindKeys, knownMountKeys } from '../keys.js'
 import { choiceOf, defined, mapOf, readFileMode, readLabels, readScalar, unlessEmpty } from '../readers.js'
@@ -21,14 +21,14 @@ const readDefinition = mapOf({
   labels: readLabels,
   'x-skein-shared': readFlag,
   // Ignoring this key would leave the user without the copies that they count on.
-  'x-skein-backup': (field, findings) =>
-    recordError(field, 'belongs to the service that writes the volume; move it there', findings),
-  'x-skein-snapshots': (field, findings) => report(field, 'it belongs to the service that writes the volume', findings),
+  'x-skein-backup': (field, diagnostics) =>
+    recordError(field, 'belongs to the service that writes the volume; move it there', diagnostics),
+  'x-skein-snapshots': (field, diagnostics) => report(field, 'it belongs to the service that writes the volume', diagnostics),
 })
 
-export function readStackVolumes(root: Source, stack: string, findings: Findings): StackVolumes {
-  const volumes = definitionsOf(root, 'volumes', findings).map((field) => {
-    const declared = isNothing(field.source) ? {} : readDefinition(field, findings)
+export function readStackVolumes(root: Source, stack: string, diagnostics: Diagnostics): StackVolumes {
+  const volumes = definitionsOf(root, 'volumes', diagnostics).map((field) => {
+    const declared = isNothing(field.source) ? {} : readDefinition(field, diagnostics)
     const { name: source, isExternal } = identityOf(declared, field.key, stack)
     const labels = { ...declared.labels, [namespaceLabel]: stack }
     const settings = defined({ labels, driver: declared.driver, driverOptions: unlessEmpty(declared.driver_opts) })
@@ -38,19 +38,19 @@ export function readStackVolumes(root: Source, stack: string, findings: Findings
 }
 
 /** One item of a service's `volumes:`. */
-export function readMount(field: Field, volumes: StackVolumes, bases: Bases, findings: Findings): Mount | undefined {
-  const mount = field.source.kind === 'map' ? readLongForm(field, bases, findings) : readShortForm(field, bases, findings)
+export function readMount(field: Field, volumes: StackVolumes, bases: Bases, diagnostics: Diagnostics): Mount | undefined {
+  const mount = field.source.kind === 'map' ? readLongForm(field, bases, diagnostics) : readShortForm(field, bases, diagnostics)
   if (mount?.type !== 'volume' || mount.source === undefined) return mount
   const volume = volumes.get(mount.source)
   if (volume !== undefined)
     return { ...mount, ...volume, ...defined({ labels: unlessEmpty({ ...mount.labels, ...volume.labels }) }) }
   const remedy = `add \`volumes: {${mount.source}: {}}\`, or write ./${mount.source} for a directory`
-  return recordError(field, `no volume ${mount.source} at the top level; ${remedy}`, findings)
+  return recordError(field, `no volume ${mount.source} at the top level; ${remedy}`, diagnostics)
 }
 
-export function readTmpfs(field: Field, findings: Findings): Mount | undefined {
-  const text = readText(field, findings)
-  return text === undefined ? undefined : reportIgnored(parseTmpfs(text), field, findings)
+export function readTmpfs(field: Field, diagnostics: Diagnostics): Mount | undefined {
+  const text = readText(field, diagnostics)
+  return text === undefined ? undefined : reportIgnored(parseTmpfs(text), field, diagnostics)
 }
 
 /** Keeps the last mount of each target. That is how a later file overrides a mount of an earlier file. */
@@ -58,13 +58,15 @@ export function lastPerTarget(mounts: readonly Mount[]): readonly Mount[] {
   return [...new Map(mounts.map((mount) => [posix.resolve('/', mount.target), mount])).values()]
 }
 
-function readShortForm(field: Field, bases: Bases, findings: Findings): Mount | undefined {
+function readShortForm(field: Field, bases: Bases, diagnostics: Diagnostics): Mount | undefined {
   const parsed = field.source.kind === 'scalar' ? parseVolume(field.source.text, bases) : undefined
-  return parsed ? reportIgnored(parsed, field, findings) : wrong(field, '[SOURCE:]TARGET[:ro], as data:/var/lib/data', findings)
+  return parsed
+    ? reportIgnored(parsed, field, diagnostics)
+    : wrong(field, '[SOURCE:]TARGET[:ro], as data:/var/lib/data', diagnostics)
 }
 
-function reportIgnored({ mount, ignored }: ParsedMount<Mount>, field: Field, findings: Findings): Mount {
-  if (ignored.length > 0) report(field, `${mount.target} is mounted without the option ${ignored.join(', ')}`, findings)
+function reportIgnored({ mount, ignored }: ParsedMount<Mount>, field: Field, diagnostics: Diagnostics): Mount {
+  if (ignored.length > 0) report(field, `${mount.target} is mounted without the option ${ignored.join(', ')}`, diagnostics)
   return mount
 }
 
@@ -81,29 +83,29 @@ const readMountKeys = mapOf(
       nocopy: readFlag,
       labels: readLabels,
       // Ignoring this key would give the task the wrong directory.
-      subpath: (field, findings) => recordError(field, 'only whole volumes are mounted; use a separate volume', findings),
+      subpath: (field, diagnostics) => recordError(field, 'only whole volumes are mounted; use a separate volume', diagnostics),
     }),
     tmpfs: mapOf({ size: readMemory, mode: readFileMode }),
   },
   knownMountKeys,
 )
 
-function readLongForm(field: Field, bases: Bases, findings: Findings): Mount | undefined {
-  const declared = readMountKeys(field, findings)
+function readLongForm(field: Field, bases: Bases, diagnostics: Diagnostics): Mount | undefined {
+  const declared = readMountKeys(field, diagnostics)
   const { type = 'volume', source, target, read_only: readOnly, bind, volume, tmpfs } = declared
   const shared = declared['x-skein-shared'] || undefined
-  if (target === undefined) return recordError(field, 'missing `target`, the path in the container', findings)
+  if (target === undefined) return recordError(field, 'missing `target`, the path in the container', diagnostics)
   switch (type) {
     case 'volume':
       return { type, target, ...defined({ source, readOnly, noCopy: volume?.nocopy, labels: volume?.labels, shared }) }
     case 'tmpfs':
       return { type, target, ...defined({ readOnly, sizeBytes: tmpfs?.size, mode: tmpfs?.mode }) }
     case 'bind': {
-      if (source === undefined) return recordError(field, 'missing `source`, the path on the node', findings)
+      if (source === undefined) return recordError(field, 'missing `source`, the path on the node', diagnostics)
       const options = defined({ readOnly, propagation: bind?.propagation, createSource: bind?.create_host_path, shared })
       return { type, source: hostPath(source, bases), target, ...options }
     }
     default:
-      return report(field, `mounts of type ${type} are not supported; nothing is mounted at ${target}`, findings)
+      return report(field, `mounts of type ${type} are not supported; nothing is mounted at ${target}`, diagnostics)
   }
 }

@@ -3,7 +3,7 @@
  * later merges, so that only values that are used give one.
  */
 import { pathTo } from '../../../../model/validate.js'
-import { type Findings, warn } from '../diagnostics.js'
+import { type Diagnostics, warn } from '../diagnostics.js'
 import type { Field } from '../fields.js'
 import { isNothing } from './source.js'
 import type { Source, SourceEntry, SourceList, SourceMap } from './source-tree.js'
@@ -79,18 +79,18 @@ export function withRepeatedItems(merged: SourceList, base: SourceList): SourceL
 }
 
 /** Warns of the caveats in a service or another definition. */
-export function warnOfCaveats({ path, source }: Pick<Field, 'path' | 'source'>, findings: Findings, keys = ''): void {
+export function warnOfCaveats({ path, source }: Pick<Field, 'path' | 'source'>, diagnostics: Diagnostics, keys = ''): void {
   if (source.kind !== 'map') return
   for (const { key, line, value } of source.entries) {
     const at = { path: pathTo(path, key), line, source: value }
     if (value.kind === 'list' && value.items.some((item) => item.kind === 'scalar' && item.isRepeated))
-      warn(at, repeatCaveat, findings)
-    else if (parents.test(keys)) warnOfCaveats(at, findings, `${keys}.${key}`)
+      warn(at, repeatCaveat, diagnostics)
+    else if (parents.test(keys)) warnOfCaveats(at, diagnostics, `${keys}.${key}`)
     else if (textMaps.test(keys) || (keys.startsWith('.depends_on.') && value.kind === 'scalar')) {
       const [caveat] = (value.kind === 'list' ? value.items : [value]).flatMap(
         (item) => (item.kind === 'scalar' && item.caveat) || [],
       )
-      if (caveat !== undefined) warn(at, caveat, findings)
+      if (caveat !== undefined) warn(at, caveat, diagnostics)
     }
   }
 }

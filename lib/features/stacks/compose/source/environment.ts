@@ -56,14 +56,14 @@ export function withBuildArguments({ path, source }: Service, reading: Reading):
 }
 
 /** Looks up the keys without a value. */
-export function withShellValues(pairs: SourceMap, path: string, { variables, findings }: Reading): SourceMap {
+export function withShellValues(pairs: SourceMap, path: string, { variables, diagnostics }: Reading): SourceMap {
   const entries = pairs.entries.map((entry): SourceEntry => {
     if (entry.value.kind !== 'scalar' || !isNothing(entry.value)) return entry
     const { key, line } = entry
     const at = { path: pathTo(path, key), line }
-    const text = variables.valueOf(key, at, findings)
+    const text = variables.valueOf(key, at, diagnostics)
     const value = { ...entry.value, line, value: text ?? null, text: text ?? '' }
-    findings.budget.spend(wholeBytesOf(value), at)
+    diagnostics.budget.spend(wholeBytesOf(value), at)
     return { ...entry, value }
   })
   return { ...pairs, entries }

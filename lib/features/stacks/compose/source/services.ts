@@ -53,7 +53,7 @@ export class ServiceFiles {
 
   #complete({ key, line, value }: SourceEntry, origin: Origin, depth: number): Source {
     if (value.kind !== 'map') return value
-    const { dialect, findings } = this.#reading
+    const { dialect, diagnostics } = this.#reading
     const field = {
       path: pathTo('services', key),
       line,
@@ -65,7 +65,7 @@ export class ServiceFiles {
     const at = { path: pathTo(field.path, 'extends'), line: extending.line, source: extending.value }
     const base = this.#baseOf(at, origin, depth)
     if (base === undefined) return own
-    findings.budget.spend(wholeBytesOf(base), at)
+    diagnostics.budget.spend(wholeBytesOf(base), at)
     // In Compose, a tag concerns only the service that has it.
     return mergeServices(dialect === 'compose' && base.kind === 'map' ? withoutResets(base) : base, own, dialect)
   }
@@ -73,10 +73,10 @@ export class ServiceFiles {
   /** Swarm reads env files before any merge. Files with a problem stay listed, so that only an active service reports it. */
   #withEarlyEnvironment(field: Field & { readonly source: SourceMap }): SourceMap {
     const problems: Note[] = []
-    const service = withEnvironment(field, { ...this.#reading, findings: { ...this.#reading.findings, problems } })
+    const service = withEnvironment(field, { ...this.#reading, diagnostics: { ...this.#reading.diagnostics, problems } })
     const files = entryOf(field.source, 'env_file')
     const others = problems.filter(({ path }) => !path.startsWith(pathTo(field.path, 'env_file')))
-    for (const problem of others) this.#reading.findings.problems.push(problem)
+    for (const problem of others) this.#reading.diagnostics.problems.push(problem)
     return files === undefined || others.length === problems.length
       ? service
       : { ...service, entries: [...service.entries, files] }
@@ -84,7 +84,7 @@ export class ServiceFiles {
 
   /** `extends: NAME`, or a map of `service` and `file`. */
   #baseOf(at: Field, origin: Origin, depth: number): Source | undefined {
-    const { findings } = this.#reading
+    const { diagnostics } = this.#reading
     let service: Field | undefined = at.source.kind === 'map' ? undefined : at
     let file: Field | undefined
     const readers = {
@@ -95,18 +95,18 @@ export class ServiceFiles {
         file = child
       },
     }
-    if (at.source.kind === 'map') readMap(at, readers, knownNowhere, findings)
-    if (service === undefined) return wrong(at, 'the name of a service, or a map of `service` and `file`', findings)
-    const name = readText(service, findings)
-    const fileName = file && readText(file, findings)
+    if (at.source.kind === 'map') readMap(at, readers, knownNowhere, diagnostics)
+    if (service === undefined) return wrong(at, 'the name of a service, or a map of `service` and `file`', diagnostics)
+    const name = readText(service, diagnostics)
+    const fileName = file && readText(file, diagnostics)
     if (name === undefined || (file !== undefined && fileName === undefined)) return undefined
     const from = file === undefined ? origin : this.#otherFile(resolve(origin.dir, fileName ?? ''), file)
     // Each search passes the other services, and so does the search for a similar name.
     const serviceCount = from?.services?.kind === 'map' ? from.services.entries.length : 0
     const found = (from?.services && entryOf(from.services, name)) ?? (from?.included && entryOf(from.included, name))
-    findings.budget.spend(found === undefined ? valueBytes * serviceCount : serviceCount, at)
+    diagnostics.budget.spend(found === undefined ? valueBytes * serviceCount : serviceCount, at)
     const reject = (why: string): undefined => {
-      findings.problems.push({ path: at.path, line: at.line, why })
+      diagnostics.problems.push({ path: at.path, line: at.line, why })
     }
     if (from === undefined) return undefined
     if (found === undefined) {
@@ -122,16 +122,16 @@ export class ServiceFiles {
   /** Reads a file named by `extends`. Undefined if it is not loaded yet, or after recording a problem. */
   #otherFile(path: string, { path: keyPath, line }: Field): Origin | undefined {
     if (this.#others.has(path)) return this.#others.get(path)
-    const { contents, lines, findings, variables } = this.#reading
+    const { contents, lines, diagnostics, variables } = this.#reading
     const content = contents.get(path)
     const text = content && textOf(content)
     let origin: Origin | undefined
     if (typeof text === 'string') {
-      const parsed = parseSource(text, findings, lines.add(path, text, dirname(path), variables))
-      const root = parsed && interpolateSource(parsed, variables, findings)
+      const parsed = parseSource(text, diagnostics, lines.add(path, text, dirname(path), variables))
+      const root = parsed && interpolateSource(parsed, variables, diagnostics)
       origin = { file: path, dir: dirname(path), services: root && entryOf(root, 'services')?.value }
     } else if (text !== undefined) {
-      findings.problems.push({ path: keyPath, line, why: `${path} ${text.why}` })
+      diagnostics.problems.push({ path: keyPath, line, why: `${path} ${text.why}` })
     }
     this.#others.set(path, origin)
     return origin

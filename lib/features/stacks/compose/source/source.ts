@@ -1,7 +1,7 @@
 import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseAllDocuments } from 'yaml'
 import { messageOf } from '../../../../base/errors.js'
 import { pathTo } from '../../../../model/validate.js'
-import type { Findings } from '../diagnostics.js'
+import type { Diagnostics } from '../diagnostics.js'
 import { depthMax, depthOf, OverBudget, readBytesOf, valueBytes } from './budget.js'
 import type { Source, SourceEntry, SourceMap, SourceScalar } from './source-tree.js'
 import { unquotedCaveat } from './unquoted.js'
@@ -30,10 +30,14 @@ function usualMistake(text: string): { readonly line: number; readonly why: stri
 }
 
 /** Like `parseDocuments`, for a file that may hold only one. */
-export function parseSource(text: string, findings: Findings, linesBefore = 0): Source | undefined {
-  const [first, second] = parseDocuments(text, findings, linesBefore)
+export function parseSource(text: string, diagnostics: Diagnostics, linesBefore = 0): Source | undefined {
+  const [first, second] = parseDocuments(text, diagnostics, linesBefore)
   if (second === undefined) return first
-  findings.problems.push({ path: '', line: second.line, why: 'this file may hold one YAML document; remove what follows `---`' })
+  diagnostics.problems.push({
+    path: '',
+    line: second.line,
+    why: 'this file may hold one YAML document; remove what follows `---`',
+  })
   return undefined
 }
 
@@ -41,44 +45,44 @@ export function parseSource(text: string, findings: Findings, linesBefore = 0): 
  * Parses YAML. Syntax errors, duplicate keys and unknown aliases become problems. An empty or unparsable text has no documents.
  * @param linesBefore Added to every line number (see `LineBook`).
  */
-export function parseDocuments(text: string, findings: Findings, linesBefore = 0): readonly Source[] {
-  findings.budget.spend(fileBytes + characterBytes * text.length, { path: '', line: linesBefore + 1 })
-  const before = findings.problems.length
+export function parseDocuments(text: string, diagnostics: Diagnostics, linesBefore = 0): readonly Source[] {
+  diagnostics.budget.spend(fileBytes + characterBytes * text.length, { path: '', line: linesBefore + 1 })
+  const before = diagnostics.problems.length
   const lines = new LineCounter()
   let documents: readonly Document.Parsed[]
   try {
     documents = parseAllDocuments(text, { lineCounter: lines, uniqueKeys: false, prettyErrors: false })
   } catch (error) {
     // The parser recurses: a file nested thousands deep exhausts the stack instead of giving an error.
-    findings.problems.push({ path: '', line: linesBefore + 1, why: `not readable as YAML: ${messageOf(error)}` })
+    diagnostics.problems.push({ path: '', line: linesBefore + 1, why: `not readable as YAML: ${messageOf(error)}` })
     return []
   }
   const mistake = documents.some(({ errors }) => errors.length > 0) ? usualMistake(text) : undefined
   if (mistake !== undefined) {
-    findings.problems.push({ path: '', line: linesBefore + mistake.line, why: mistake.why })
+    diagnostics.problems.push({ path: '', line: linesBefore + mistake.line, why: mistake.why })
     return []
   }
   for (const { code, message, pos } of documents.flatMap(({ errors, warnings }) => [...errors, ...warnings])) {
     if (code === 'TAG_RESOLVE_FAILED' && Object.keys(mergeTags).some((tag) => message === `Unresolved tag: ${tag}`)) continue
     // Report an error at the end of the file on the last non-blank line.
     const at = Math.min(pos[0], text.trimEnd().length)
-    findings.problems.push({ path: '', line: linesBefore + lines.linePos(at).line, why: `YAML: ${message}` })
+    diagnostics.problems.push({ path: '', line: linesBefore + lines.linePos(at).line, why: `YAML: ${message}` })
   }
-  if (findings.problems.length > before) return []
+  if (diagnostics.problems.length > before) return []
   const lineAt = (offset: number): number => linesBefore + lines.linePos(offset).line
   return documents
-    .map(({ contents }) => new Reader(lineAt, findings).read(contents, '', 0, linesBefore + 1))
+    .map(({ contents }) => new Reader(lineAt, diagnostics).read(contents, '', 0, linesBefore + 1))
     .filter((source) => documents.length === 1 || !isNothing(source))
 }
 
 class Reader {
   readonly #anchors = new Map<string, Source>()
   readonly #lineAt: (offset: number) => number
-  readonly #findings: Findings
+  readonly #diagnostics: Diagnostics
 
-  constructor(lineAt: (offset: number) => number, findings: Findings) {
+  constructor(lineAt: (offset: number) => number, diagnostics: Diagnostics) {
     this.#lineAt = lineAt
-    this.#findings = findings
+    this.#diagnostics = diagnostics
   }
 
   read(node: Node | null, path: string, depth: number, lineOfKey: number): Source {
@@ -148,13 +152,13 @@ class Reader {
     const maps = value.kind === 'list' ? value.items : [value]
     return maps.flatMap((map) => {
       if (map.kind !== 'map') return this.#reject(pathTo(path, '<<'), line, 'merges maps only') ?? []
-      this.#findings.budget.spend(characterBytes * map.entries.length, { path, line })
+      this.#diagnostics.budget.spend(characterBytes * map.entries.length, { path, line })
       return map.entries
     })
   }
 
   #reject(path: string, line: number, why: string): undefined {
-    this.#findings.problems.push({ path, line, why })
+    this.#diagnostics.problems.push({ path, line, why })
     return undefined
   }
 }
@@ -165,13 +169,13 @@ export function isUsersKey(key: string): boolean {
 }
 
 /** Interpolates every string. Skips top-level `x-` keys, whose content is interpolated where an alias uses it. */
-export function interpolateSource(root: Source, variables: Variables, findings: Findings): Source {
+export function interpolateSource(root: Source, variables: Variables, diagnostics: Diagnostics): Source {
   const done = new Map<Source, Source>() // an anchor is one object however often it is used: replaced once, reported once
   const visit = (source: Source, path: string): Source => {
     const after = done.get(source) ?? replace(source, path)
     done.set(source, after)
     // A printed stack repeats a text wherever an alias names it, at any depth.
-    if (after.kind === 'scalar') findings.budget.spend(after.text.length, { path, line: after.line })
+    if (after.kind === 'scalar') diagnostics.budget.spend(after.text.length, { path, line: after.line })
     return after
   }
   const replace = (source: Source, path: string): Source => {
@@ -184,16 +188,16 @@ export function interpolateSource(root: Source, variables: Variables, findings: 
       return { ...source, entries }
     }
     if (typeof source.value !== 'string') return source
-    const text = variables.fillIn(source.value, { path, line: source.line }, findings)
+    const text = variables.fillIn(source.value, { path, line: source.line }, diagnostics)
     return text === undefined ? source : { ...source, value: text, text }
   }
   const whole = visit(root, '')
-  pay(whole, findings)
+  pay(whole, diagnostics)
   return whole
 }
 
 /** Pays for the written-out size of each service or other definition. Nothing reads the values of top-level `x-` keys. */
-function pay(root: Source, { budget }: Findings): void {
+function pay(root: Source, { budget }: Diagnostics): void {
   if (root.kind !== 'map') return
   for (const { key, line, value } of root.entries) {
     if (isUsersKey(key)) continue

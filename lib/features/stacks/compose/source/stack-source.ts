@@ -30,14 +30,14 @@ export interface Documents {
 }
 
 /** @param dir The absolute base for relative paths. */
-export function parseTexts(texts: readonly StackText[], dir: string, { findings, lines, variables }: Reading): Documents {
-  const problemsBefore = findings.problems.length
-  const sources = texts.flatMap(({ file, text }) => parseDocuments(text, findings, lines.add(file, text, dir, variables)))
-  return { sources, isBroken: findings.problems.length > problemsBefore }
+export function parseTexts(texts: readonly StackText[], dir: string, { diagnostics, lines, variables }: Reading): Documents {
+  const problemsBefore = diagnostics.problems.length
+  const sources = texts.flatMap(({ file, text }) => parseDocuments(text, diagnostics, lines.add(file, text, dir, variables)))
+  return { sources, isBroken: diagnostics.problems.length > problemsBefore }
 }
 
 /**
- * Interpolates and merges the documents. Returns undefined if reading cannot continue; the findings give the reason.
+ * Interpolates and merges the documents. Returns undefined if reading cannot continue; the diagnostics give the reason.
  * @param includedBy Absolute paths of the files that include these, to detect cycles.
  */
 export function mergeDocuments(
@@ -46,13 +46,13 @@ export function mergeDocuments(
   reading: Reading,
   includedBy: readonly string[] = [],
 ): SourceMap | undefined {
-  const { findings, variables, dialect } = reading
+  const { diagnostics, variables, dialect } = reading
   const services = new ServiceFiles(reading)
   const defined = new Map<string, Source>()
   let merged: SourceMap | undefined
   for (const parsed of sources) {
-    const source = interpolateSource(parsed, variables, findings)
-    if (source.kind !== 'map') return wrong({ path: '', line: source.line, source }, 'a map', findings)
+    const source = interpolateSource(parsed, variables, diagnostics)
+    if (source.kind !== 'map') return wrong({ path: '', line: source.line, source }, 'a map', diagnostics)
     const own: SourceMap = { ...source, entries: source.entries.filter(({ key }) => key !== 'include') }
     const included = includedIn(source, dir, reading, includedBy)
     const complete =
@@ -60,7 +60,7 @@ export function mergeDocuments(
         ? services.complete(overIncluded(own, included, reading), dir)
         : overIncluded(services.complete(own, dir, included), included, reading)
     const later = merged && entryOf(complete, 'services')
-    if (later !== undefined) findings.budget.spend(wholeBytesOf(later.value), { path: 'services', line: later.line })
+    if (later !== undefined) diagnostics.budget.spend(wholeBytesOf(later.value), { path: 'services', line: later.line })
     merged =
       merged === undefined
         ? complete
@@ -68,7 +68,8 @@ export function mergeDocuments(
     for (const { key, value } of servicesIn(merged)) if (!isNothing(value)) defined.set(key, value)
   }
   if (isBroken) return undefined
-  if (merged === undefined) return recordError({ path: 'services', line: 1 }, 'the file is empty; it needs `services`', findings)
+  if (merged === undefined)
+    return recordError({ path: 'services', line: 1 }, 'the file is empty; it needs `services`', diagnostics)
   return dialect === 'compose' ? withBuildContexts(withoutResets(merged)) : withoutResets(withEmptyServices(merged, defined))
 }
 
@@ -112,7 +113,7 @@ function includedIn(root: SourceMap, dir: string, reading: Reading, includedBy: 
       if (reading.dialect === 'compose' || isNothing(first.value) || isNothing(second.value))
         return { ...first, value: mergeServices(second.value, first.value, reading.dialect) }
       const reason = `${path} is defined differently there and in an earlier included file; give one of them another name`
-      return recordError(at, reason, reading.findings) ?? first
+      return recordError(at, reason, reading.diagnostics) ?? first
     })
   }
   return all
@@ -128,40 +129,44 @@ function overIncluded(own: SourceMap, included: SourceMap | undefined, reading: 
 
 /** A path, or a map of `path`, `project_directory` and `env_file`. */
 function readIncluded(at: Field, dir: string, reading: Reading, includedBy: readonly string[]): SourceMap | undefined {
-  const { findings, contents, variables, dialect } = reading
+  const { diagnostics, contents, variables, dialect } = reading
   let paths: readonly string[] = []
   let explicitDir: string | undefined
   let envFiles: readonly string[] = []
   const readers = {
     path: (child: Field) => {
-      paths = child.source.kind === 'list' ? (readTexts(child, findings) ?? []) : [readText(child, findings) ?? '']
+      paths = child.source.kind === 'list' ? (readTexts(child, diagnostics) ?? []) : [readText(child, diagnostics) ?? '']
     },
     project_directory: (child: Field) => {
-      explicitDir = readText(child, findings)
+      explicitDir = readText(child, diagnostics)
     },
     env_file: (child: Field) => {
-      envFiles = oneOrListOf(readText)(child, findings) ?? []
+      envFiles = oneOrListOf(readText)(child, diagnostics) ?? []
     },
   }
-  if (at.source.kind === 'map') readMap(at, readers, knownNowhere, findings)
-  else paths = [readText(at, findings) ?? '']
+  if (at.source.kind === 'map') readMap(at, readers, knownNowhere, diagnostics)
+  else paths = [readText(at, diagnostics) ?? '']
   const files = paths.filter((path) => path !== '').map((path) => resolve(dir, path))
   const [first] = files
   if (first === undefined)
-    return at.source.kind === 'map' ? recordError(at, 'missing `path`, the file to include', findings) : undefined
+    return at.source.kind === 'map' ? recordError(at, 'missing `path`, the file to include', diagnostics) : undefined
   const again = files.find((file) => includedBy.includes(file))
   if (again !== undefined) {
     const circle = [...includedBy.slice(includedBy.indexOf(again)), again].map((file) => basename(file))
-    return recordError(at, `files include each other in a circle: ${circle.join(' → ')}; remove one of these includes`, findings)
+    return recordError(
+      at,
+      `files include each other in a circle: ${circle.join(' → ')}; remove one of these includes`,
+      diagnostics,
+    )
   }
-  if (includedBy.length >= depthMax) return recordError(at, `files include each other more than ${depthMax} deep`, findings)
+  if (includedBy.length >= depthMax) return recordError(at, `files include each other more than ${depthMax} deep`, diagnostics)
   const ownDir = explicitDir === undefined ? dirname(first) : resolve(dir, explicitDir)
   const texts: StackText[] = []
   for (const file of files) {
     const content = contents.get(file)
     const text = content && textOf(content)
     if (typeof text === 'string') texts.push({ file, text })
-    else if (text !== undefined) return recordError(at, `${file} ${text.why}`, findings)
+    else if (text !== undefined) return recordError(at, `${file} ${text.why}`, diagnostics)
   }
   if (texts.length < files.length) return undefined // some files are not loaded yet
   const dotEnvs = envFiles.length === 0 ? [resolve(ownDir, '.env')] : envFiles.map((file) => resolve(dir, file))
@@ -169,7 +174,7 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
   for (const path of envFiles.length === 0 ? [] : dotEnvs) {
     const content = contents.get(path)
     if (content !== undefined && !('text' in content) && content.isAbsent)
-      findings[variables.ifMissing].push({ path: at.path, line: at.line, why: `${path} ${content.why}` })
+      diagnostics[variables.ifMissing].push({ path: at.path, line: at.line, why: `${path} ${content.why}` })
   }
   // The including stack's variables win, then those of the last file. Only for Compose does a file see the earlier ones.
   const groups = dialect === 'compose' ? [dotEnvs] : dotEnvs.map((path) => [path])
@@ -197,7 +202,7 @@ function joined(
   root: SourceMap,
   included: SourceMap,
   at: Place,
-  { findings }: Reading,
+  { diagnostics }: Reading,
   settle: (path: string, own: SourceEntry, other: SourceEntry) => SourceEntry,
 ): SourceMap {
   const entries = new Map(root.entries.map((entry) => [entry.key, entry]))
@@ -206,10 +211,10 @@ function joined(
     if (more?.value.kind !== 'map') continue
     const input = entries.get(key)
     const byName = new Map((input?.value.kind === 'map' ? input.value.entries : []).map((entry) => [entry.key, entry]))
-    findings.budget.spend((valueBytes / 8) * byName.size, at)
+    diagnostics.budget.spend((valueBytes / 8) * byName.size, at)
     for (const entry of more.value.entries) {
       const own = byName.get(entry.key)
-      if (own !== undefined) findings.budget.spend(wholeBytesOf(own.value) + wholeBytesOf(entry.value), at)
+      if (own !== undefined) diagnostics.budget.spend(wholeBytesOf(own.value) + wholeBytesOf(entry.value), at)
       if (own === undefined) byName.set(entry.key, entry)
       else if (!isDeepStrictEqual(plain(own.value), plain(entry.value)))
         byName.set(entry.key, settle(pathTo(key, entry.key), own, entry))

@@ -3,7 +3,7 @@
 import { basename } from '../../../../base/paths.js'
 import { pathTo } from '../../../../model/validate.js'
 import { definitionsOf } from '../definitions.js'
-import { noFindings, warn } from '../diagnostics.js'
+import { emptyDiagnostics, warn } from '../diagnostics.js'
 import { inactiveAmong } from '../profiles.js'
 import type { Reading } from '../reading.js'
 import { warnOfCaveats } from './caveats.js'
@@ -26,7 +26,7 @@ export function readProject(
   { stack: input, dir, enable }: ProjectContext,
   reading: Reading,
 ): { readonly stack: string; readonly source: SourceMap | undefined; readonly inactive: ReadonlySet<string> } {
-  const { dialect, variables, findings } = reading
+  const { dialect, variables, diagnostics } = reading
   const documents = parseTexts(texts, dir, reading)
   const project =
     dialect === 'compose' ? (input ?? defaultName(writtenName(documents.sources, reading), dir, reading)) : undefined
@@ -42,11 +42,11 @@ export function readProject(
     const isResolved = dialect === 'swarm' && entryOf(value, 'env_file') === undefined
     const built = dialect === 'compose' ? withBuildArguments({ path, line, source: value }, reading) : value
     const service = isResolved ? built : withEnvironment({ path, line, source: built }, reading)
-    warnOfCaveats({ path, source: service }, findings)
+    warnOfCaveats({ path, source: service }, diagnostics)
     return service
   })
   for (const section of ['networks', 'volumes', 'secrets', 'configs'] as const)
-    for (const definition of definitionsOf(source, section, noFindings())) warnOfCaveats(definition, findings)
+    for (const definition of definitionsOf(source, section, emptyDiagnostics())) warnOfCaveats(definition, diagnostics)
   return { stack, source, inactive }
 }
 
@@ -56,19 +56,19 @@ export function asStackName(text: string): string {
 }
 
 /** COMPOSE_PROJECT_NAME, the file's `name`, or the name of the directory. */
-function defaultName(written: string | undefined, dir: string, { dialect, variables, findings }: Reading): string {
+function defaultName(written: string | undefined, dir: string, { dialect, variables, diagnostics }: Reading): string {
   const at = { path: 'name', line: 1 }
-  const set = variables.valueOf('COMPOSE_PROJECT_NAME', at, findings)
+  const set = variables.valueOf('COMPOSE_PROJECT_NAME', at, diagnostics)
   const name = asStackName(set || (dialect === 'compose' ? written?.toLowerCase() : written) || basename(dir).toLowerCase())
   if (dialect === 'compose' && set && set !== name.toLowerCase())
-    warn(at, `Compose rejects COMPOSE_PROJECT_NAME unless it has only a-z, 0-9, - and _; skein uses ${name}`, findings)
+    warn(at, `Compose rejects COMPOSE_PROJECT_NAME unless it has only a-z, 0-9, - and _; skein uses ${name}`, diagnostics)
   return name || 'stack'
 }
 
 /** Interpolating the whole file reports the problems of this text. */
 function writtenName(sources: readonly Source[], { variables }: Reading): string | undefined {
   const text = sources.map(nameIn).findLast(Boolean)
-  return text && variables.fillIn(text, { path: 'name', line: 1 }, noFindings())
+  return text && variables.fillIn(text, { path: 'name', line: 1 }, emptyDiagnostics())
 }
 
 function nameIn(source: Source): string | undefined {

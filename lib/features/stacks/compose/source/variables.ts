@@ -1,5 +1,5 @@
 import type { Note } from '../../../../model/stacks/note.js'
-import type { Findings } from '../diagnostics.js'
+import type { Diagnostics } from '../diagnostics.js'
 import type { Contents } from './contents.js'
 import { type EnvText, type EnvVariable, readEnvText, settingsAmong, valuesOf } from './env-file.js'
 import { type Environment, InterpolationError, interpolate, type LookUp, valueIn } from './interpolate.js'
@@ -64,25 +64,25 @@ export class Variables {
   }
 
   /** Returns a variable's value. An invalid value in `.env` records a problem and returns undefined. */
-  valueOf(name: string, at: Omit<Note, 'why'>, findings: Findings): string | undefined {
+  valueOf(name: string, at: Omit<Note, 'why'>, diagnostics: Diagnostics): string | undefined {
     try {
       return this.#lookUp(name)
     } catch (error) {
       if (!(error instanceof InterpolationError)) throw error
-      findings.problems.push({ ...at, why: error.message })
+      diagnostics.problems.push({ ...at, why: error.message })
       return undefined
     }
   }
 
   /** The text with its variables replaced; undefined after a problem. */
-  fillIn(text: string, at: Omit<Note, 'why'>, findings: Findings): string | undefined {
+  fillIn(text: string, at: Omit<Note, 'why'>, diagnostics: Diagnostics): string | undefined {
     const asked = new Set<string>()
     const result = interpolate(text, (name) => {
       asked.add(name)
       return this.#lookUp(name)
     })
     if (!result.ok) {
-      findings.problems.push({ ...at, why: result.why })
+      diagnostics.problems.push({ ...at, why: result.why })
       return undefined
     }
     for (const name of result.unset) {
@@ -90,12 +90,12 @@ export class Variables {
       const outcome =
         this.ifMissing === 'problems' ? `pass it in \`env\`, or give it a default, as \${${name}:-}` : 'the empty text was used'
       const why = `the variable ${name} is not set; ${outcome}${this.#unreadableHint()}`
-      findings[this.ifMissing].push({ ...at, why })
+      diagnostics[this.ifMissing].push({ ...at, why })
     }
     for (const name of asked) {
       for (const unset of this.#unsetIn(name)) {
         const why = `the value of ${name} in .env uses the variable ${unset}, which is not set; for a dollar sign write $$ there, or single quotes`
-        findings[this.ifMissing].push({ ...at, why })
+        diagnostics[this.ifMissing].push({ ...at, why })
       }
     }
     return result.text

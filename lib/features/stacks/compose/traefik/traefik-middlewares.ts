@@ -7,7 +7,7 @@ import { routeOptionFields } from '../../../../model/traffic/route-option-fields
 import { isRestricted, type RouteOptions } from '../../../../model/traffic/route-options.js'
 import { check } from '../../../../model/validate.js'
 import { namespaceLabel } from '../deploy-plan.js'
-import { type Findings, recordError, report } from '../diagnostics.js'
+import { type Diagnostics, recordError, report } from '../diagnostics.js'
 import { defined, unlessEmpty } from '../readers.js'
 import type { FileContext } from '../service/file-context.js'
 import type { DesiredPayload } from '../service/payloads.js'
@@ -37,17 +37,17 @@ export class Middlewares {
   readonly secrets = new Map<string, DesiredPayload>()
   readonly entrySettings: readonly EntrySetting[]
   readonly #context: Pick<FileContext, 'stack' | 'secrets'>
-  readonly #findings: Findings
+  readonly #diagnostics: Diagnostics
   /** The labels of each middleware, by its name and by the service that defines it. */
   readonly #definitions = new Map<string, Map<string, Map<string, Label>>>()
   readonly #read = new Map<Labels, Middleware>()
   /** Caches `#shared`. */
   readonly #found = new Map<string, Middleware>()
 
-  constructor(services: readonly FileService[], context: Pick<FileContext, 'stack' | 'secrets'>, findings: Findings) {
+  constructor(services: readonly FileService[], context: Pick<FileContext, 'stack' | 'secrets'>, diagnostics: Diagnostics) {
     this.entrySettings = services.flatMap(entrySettingsOf)
     this.#context = context
-    this.#findings = findings
+    this.#diagnostics = diagnostics
     for (const service of services) {
       const labels = labelsOf(service)
       for (const [written, label] of isOff(labels.get('traefik.enable')) ? [] : labels) {
@@ -111,10 +111,11 @@ export class Middlewares {
     const fault = faultOf(options)
     if (fault !== undefined) {
       // Such a guard may be valid for a Traefik that runs in the stack, so it costs only the routes.
-      if (!isRestricted(options)) recordError(([...labels.values()] as [Label])[0].location, fault, this.#findings)
+      if (!isRestricted(options)) recordError(([...labels.values()] as [Label])[0].location, fault, this.#diagnostics)
       return unusable(`the middleware ${name} cannot be used (${fault})`)
     }
-    for (const label of settings.unread.values()) report(label.location, 'routes do not use this Traefik label', this.#findings)
+    for (const label of settings.unread.values())
+      report(label.location, 'routes do not use this Traefik label', this.#diagnostics)
     return { labels, options, ...(kindName === 'chain' && { members: settings.list('middlewares') ?? [] }) }
   }
 

@@ -3,7 +3,7 @@
 import type { Place } from '../../../../model/stacks/note.js'
 import { hostPatterns, isBelow, pathForm, type Route, routeKey, sharesHost } from '../../../../model/traffic/http-route.js'
 import { isRestricted, type RouteOptions } from '../../../../model/traffic/route-options.js'
-import { type Findings, noFindings, recordError, report, warn, withhold } from '../diagnostics.js'
+import { type Diagnostics, emptyDiagnostics, recordError, report, warn, withhold } from '../diagnostics.js'
 import { defined, unlessEmpty } from '../readers.js'
 import type { FileService } from '../service/service.js'
 import { OverBudget } from '../source/budget.js'
@@ -45,7 +45,7 @@ interface Router {
 
 interface Reading {
   readonly labels: Labels
-  readonly findings: Findings
+  readonly diagnostics: Diagnostics
   readonly count: Count
   /** The middlewares of a router, in its order. */
   used(router: string): readonly Middleware[]
@@ -54,7 +54,11 @@ interface Reading {
 /** Adds to the number of matches that the labels of one service describe. */
 type Count = (matches: number, location: Place) => void
 
-export function traefikRoutes(service: FileService, middlewares: Middlewares, findings: Findings): readonly Route[] | undefined {
+export function traefikRoutes(
+  service: FileService,
+  middlewares: Middlewares,
+  diagnostics: Diagnostics,
+): readonly Route[] | undefined {
   const written = labelsOf(service)
   if (isOff(written.get('traefik.enable'))) return undefined
   // Traefik's own labels describe its dashboard, which it serves itself.
@@ -64,23 +68,23 @@ export function traefikRoutes(service: FileService, middlewares: Middlewares, fi
     middlewares.listed(label, service).some(({ obstacle, options }) => obstacle !== undefined || isRestricted(options)),
   )
   const used = (router: string) => middlewares.listed(labels.get(`${router}.middlewares`), service)
-  const read = (collector: Findings): readonly Router[] => {
-    const reading = { labels, findings: collector, used, count: counter() }
+  const read = (collector: Diagnostics): readonly Router[] => {
+    const reading = { labels, diagnostics: collector, used, count: counter() }
     return withGuardsInherited(withRedirectsRestricted(names.map((name) => readRouter(service, name, reading))))
   }
   // One unknown guard stops all routes of the service, because another router may cover the same requests.
   for (const name of names) {
     const [uses, obstacle] = [labels.get(`${name}.middlewares`), used(name).find((each) => each.obstacle)?.obstacle]
     if (uses === undefined || obstacle === undefined) continue
-    const { all } = merged(read(noFindings()))
+    const { all } = merged(read(emptyDiagnostics()))
     const message = `no routes are made, because ${obstacle}; write \`x-skein-routes\``
-    withhold(uses.location, message, { keys: all.map(routeKey), routes: all }, findings)
+    withhold(uses.location, message, { keys: all.map(routeKey), routes: all }, diagnostics)
     return undefined
   }
   for (const [name, { location, value }] of labels)
     if (!portLabel.test(name) && !otherKnownLabel.test(name) && !isKnownMiddleware(name) && !knownScheme.test(`${name}=${value}`))
-      report(location, 'routes do not use this Traefik label; see `x-skein-routes`', findings)
-  const routers = read(findings)
+      report(location, 'routes do not use this Traefik label; see `x-skein-routes`', diagnostics)
+  const routers = read(diagnostics)
   const { all, conflicts } = merged(routers)
   const withheld = new Set<string>()
   for (const { restriction, routes } of [...routers, ...conflicts]) {
@@ -92,10 +96,10 @@ export function traefikRoutes(service: FileService, middlewares: Middlewares, fi
     const keys = [...new Set([...routes, ...covering].map(routeKey))]
     for (const key of keys) withheld.add(key)
     const message = `${restriction.why}, so no route is made${keys.length > 0 ? ` for ${keys.join(', ')}` : ''}; write \`x-skein-routes\``
-    withhold(restriction.location, message, { keys, routes: all }, findings)
+    withhold(restriction.location, message, { keys, routes: all }, diagnostics)
   }
   const open = all.filter((route) => !withheld.has(routeKey(route)))
-  for (const router of routers) warnOfClearText(labels, router, open, findings)
+  for (const router of routers) warnOfClearText(labels, router, open, diagnostics)
   return unlessEmpty(open)
 }
 
@@ -117,7 +121,7 @@ function isKnownMiddleware(label: string): boolean {
 }
 
 function readRouter(service: FileService, name: string, reading: Reading): Router {
-  const { labels, findings, count } = reading
+  const { labels, diagnostics, count } = reading
   const middlewares = reading.used(name)
   const options = optionsOf(reading, name)
   const hasGuard = middlewares.some((each) => isRestricted(each.options))
@@ -126,7 +130,7 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
   const port = portOf(labels, name)
   const obstacle =
     matches === undefined ? 'only rules of Host and PathPrefix become routes' : obstacleOf(service, labels, name, port)
-  if (rule !== undefined && obstacle !== undefined) report(rule.location, `${obstacle}; write \`x-skein-routes\``, findings)
+  if (rule !== undefined && obstacle !== undefined) report(rule.location, `${obstacle}; write \`x-skein-routes\``, diagnostics)
   const routes = (obstacle === undefined ? (matches ?? []) : []).map((match): Route => {
     const isAcme = labels.has(`${name}.tls.certresolver`) && /^[^*]*[a-z]$/.test(match.host ?? '')
     // Traefik's `PathPrefix` compares text, so its guard for `/admin` also covers `/administrator`.
@@ -294,7 +298,7 @@ function plainPath(path: string): string {
 }
 
 /** Traefik has certificates in its own files, which the labels do not name. */
-function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonly Route[], findings: Findings): void {
+function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonly Route[], diagnostics: Diagnostics): void {
   const entryPoints = labels.get(`${name}.entrypoints`)
   const isSecureOnly = entryPoints !== undefined && itemsOf(entryPoints).every((each) => secureEntryPoint.test(each))
   const asks = tlsOf(labels, name) ?? (isSecureOnly ? entryPoints : undefined)
@@ -302,7 +306,7 @@ function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonl
   const clear = routes.find((route) => open.some((each) => routeKey(each) === routeKey(route)) && !hasCertificate(route))
   if (asks === undefined || clear === undefined) return
   const message = `${routeKey(clear)} is served over plain HTTP unless its host has a certificate; give \`tls\` in \`x-skein-routes\``
-  warn(asks.location, message, findings)
+  warn(asks.location, message, diagnostics)
 }
 
 function wantedService(labels: Labels, router: string): string | undefined {
@@ -340,7 +344,7 @@ function obstacleOf(
 }
 
 /** The options of the router's middlewares, and the sticky cookie of its service. */
-function optionsOf({ labels, used, findings }: Reading, router: string): RouteOptions | undefined {
+function optionsOf({ labels, used, diagnostics }: Reading, router: string): RouteOptions | undefined {
   const wanted = wantedService(labels, router)
   const names = [...labels.keys()].flatMap((name) => serviceLabel.exec(name)?.[1] ?? [])
   const settings = new Settings(
@@ -350,6 +354,6 @@ function optionsOf({ labels, used, findings }: Reading, router: string): RouteOp
   const [first] = settings.unread.values()
   const own = defined({ sticky: stickyOf(settings) })
   const fault = faultOf(own)
-  if (first !== undefined && fault !== undefined) recordError(first.location, fault, findings)
+  if (first !== undefined && fault !== undefined) recordError(first.location, fault, diagnostics)
   return used(router).reduce<RouteOptions | undefined>((all, { options }) => all && combined(all, options), own)
 }

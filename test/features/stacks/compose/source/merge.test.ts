@@ -1,14 +1,14 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { noFindings } from '../../../../../lib/features/stacks/compose/diagnostics.js'
+import { emptyDiagnostics } from '../../../../../lib/features/stacks/compose/diagnostics.js'
 import { mergeStacks as mergeIn, withoutResets } from '../../../../../lib/features/stacks/compose/source/merge.js'
 import { parseSource } from '../../../../../lib/features/stacks/compose/source/source.js'
 import type { Source, SourceMap } from '../../../../../lib/features/stacks/compose/source/source-tree.js'
 
 function sourceOf(text: string): SourceMap {
-  const findings = noFindings()
-  const source = parseSource(text, findings)
-  if (source?.kind !== 'map' || findings.problems.length > 0) throw new Error(`no map: ${text}`)
+  const diagnostics = emptyDiagnostics()
+  const source = parseSource(text, diagnostics)
+  if (source?.kind !== 'map' || diagnostics.problems.length > 0) throw new Error(`no map: ${text}`)
   return source
 }
 

@@ -1,4 +1,4 @@
-import type { Finding, Property } from './report.js'
+import type { Property, RuleViolation } from './report.js'
 
 /** Unwinds the student's code and the scenario. One instance serves all runs, because a stack trace is costly. */
 export const runEnded = new Error('the grader has ended this run')
@@ -7,9 +7,9 @@ export const runEnded = new Error('the grader has ended this run')
  * What went wrong in one run. A broken rule does not end the run, so that the story can go on to the damage.
  * The ending is recorded before it is thrown, because the student's code may catch it.
  */
-export class Findings {
-  mistake: Finding | undefined
-  ending: Finding | undefined
+export class RunViolations {
+  mistake: RuleViolation | undefined
+  ending: RuleViolation | undefined
   readonly #endsAtMistake: boolean
   readonly #knownCause: string | undefined
 

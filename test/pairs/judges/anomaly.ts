@@ -15,8 +15,8 @@ export type PromiseName =
   | 'privacy'
   | 'releases'
 
-/** What a judge holds against a promise. The fields after `text` are facts for the exceptions. No exception covers a finding without a kind. */
-export interface Finding {
+/** What a judge holds against a promise. The fields after `text` are facts for the exceptions. No exception covers an anomaly without a kind. */
+export interface Anomaly {
   readonly promise: PromiseName
   readonly text: string
   readonly kind?:

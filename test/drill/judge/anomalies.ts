@@ -1,4 +1,4 @@
-/** What the judges of both drills can find, and what the drill had done by then. A finding fails the run unless an exception covers it. */
+/** What the judges of both drills can find, and what the drill had done by then. An anomaly fails the run unless an exception covers it. */
 import type { Action, Fault, HostName } from '../steps.js'
 
 /** `page` and `socket` need only the replicated app. `order` also needs the database, and `cart` the cache. */
@@ -94,7 +94,7 @@ export interface Damage {
   readonly startMs: number
 }
 
-export interface Findings {
+export interface Anomalies {
   outage: Outage
   command: FailedCommand
   /** Listed although the shop is well. */
