@@ -148,7 +148,10 @@ async function judge(testCase: Case, scene: Scene): Promise<void> {
   await site.sleep(2_000)
   const tables = site.hosts.map(({ peer }) => {
     const view = peer?.manager.store.view()
-    return JSON.stringify([...(view?.volumes() ?? []), ...(view?.automaticVolumes() ?? []), ...(view?.spares() ?? [])], sorted)
+    return JSON.stringify(
+      [...(view?.volumes() ?? []), ...(view?.automaticVolumes() ?? []), ...(view?.dataCopies() ?? [])],
+      sorted,
+    )
   })
   assert.equal(new Set(tables).size, 1, 'invariant 8')
 }

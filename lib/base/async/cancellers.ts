@@ -2,17 +2,17 @@
 import { anySignal } from './any-signal.js'
 
 /** Calls beyond this many at once create their own controllers. */
-const sparesMax = 256
+const poolMax = 256
 
 export class Cancellers {
-  readonly #spares: AbortController[] = []
+  readonly #pool: AbortController[] = []
 
   /**
    * Lends a signal that aborts with `parent` or by `abort`. The borrower must remove its listeners before `release`.
    * After `release`, `abort` does nothing.
    */
   lend(parent: AbortSignal | undefined): { readonly signal: AbortSignal; abort(): void; release(): void } {
-    const controller = this.#spares.pop() ?? new AbortController()
+    const controller = this.#pool.pop() ?? new AbortController()
     let isLent = true
     return {
       // Many calls may share the parent. A listener for each call would make Node warn of a leak.
@@ -23,7 +23,7 @@ export class Cancellers {
       release: () => {
         // A signal remembers every signal that was derived from it.
         const isClean = parent === undefined && !controller.signal.aborted
-        if (isLent && isClean && this.#spares.length < sparesMax) this.#spares.push(controller)
+        if (isLent && isClean && this.#pool.length < poolMax) this.#pool.push(controller)
         isLent = false
       },
     }

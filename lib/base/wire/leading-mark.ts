@@ -15,12 +15,12 @@ export function losesLeadingMark(text: string): boolean {
 /** As `encode`, for an app's data. A text that would lose its mark gets a second one, so every release decodes it whole. */
 export function encodeKeepingMarks(value: unknown): Uint8Array {
   const bytes = encode(value)
-  return Buffer.prototype.includes.call(bytes, markBytes) ? encode(withSpareMarks(value)) : bytes
+  return Buffer.prototype.includes.call(bytes, markBytes) ? encode(withExtraMarks(value)) : bytes
 }
 
-function withSpareMarks(value: unknown): unknown {
+function withExtraMarks(value: unknown): unknown {
   if (typeof value === 'string') return losesLeadingMark(value) ? mark + value : value
-  if (Array.isArray(value)) return value.map(withSpareMarks)
+  if (Array.isArray(value)) return value.map(withExtraMarks)
   if (Object.prototype.toString.call(value) !== '[object Object]') return value
-  return Object.fromEntries(Object.entries(value as object).map((entry) => entry.map(withSpareMarks)))
+  return Object.fromEntries(Object.entries(value as object).map((entry) => entry.map(withExtraMarks)))
 }

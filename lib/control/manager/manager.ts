@@ -114,7 +114,7 @@ export class Manager<Offers extends Hooks = Hooks> {
       responsive: () => this.voters([...this.#reachable()]),
     })
     this.#deps = this.#newDeps()
-    this.vote = new OwnVote({ ...this.#deps, floor: () => this.#floor(), hasSpares: options.votersWanted !== undefined })
+    this.vote = new OwnVote({ ...this.#deps, floor: () => this.#floor(), hasStandbys: options.votersWanted !== undefined })
     this.#features = featuresOf(this.#deps)
     this.offers = this.#features.offers
     this.control = new ControlServer(this.#deps, this.#features.handlers)

@@ -161,7 +161,7 @@ function loseData(tables: Tables, { volumes, withoutData }: BackupRunInfo): void
     const leftBy = tables.volume(name)?.leftBy
     return { ...lostBinding(name, nodeName), ...(leftBy && { leftBy }) }
   }
-  for (const { id } of [...tables.spares()]) tables.write({ kind: 'spare', key: id, record: undefined })
+  for (const { id } of [...tables.dataCopies()]) tables.write({ kind: 'spare', key: id, record: undefined })
   // The backup has named these as left out. A machine that still has one gives it to its slot again.
   for (const { name } of [...tables.automaticVolumes()]) tables.write({ kind: 'volume', key: name, record: undefined })
   for (const { name, node, nodeName, hasData, awaits } of [...tables.volumes()]) {

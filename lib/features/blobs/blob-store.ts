@@ -18,7 +18,7 @@ type Request<Type> = Extract<BlobStoreRequest, { readonly type: Type }>
 /** Unsynced bytes delay every other sync on the same disk, and so Raft's log. Syncing more often slows a transfer down. */
 const syncEveryBytes = 16 * 1024 * 1024
 /** Blobs leave this much of a disk to Raft's log and the tasks, or a twentieth of a small disk. */
-const spareBytes = 256 * 1024 * 1024
+const headroomBytes = 256 * 1024 * 1024
 
 /** The directory in which a node holds encrypted blobs. The node has no keys, and the leader decides what stays. */
 export class BlobStore {
@@ -219,7 +219,7 @@ function sizeOf(path: string): Promise<number> {
 
 async function checkFreeSpace(dir: string, sizeBytes: number): Promise<void> {
   const { bavail, blocks, bsize } = await statfs(dir)
-  const [freeBytes, reservedBytes] = [bavail * bsize, Math.min(spareBytes, (blocks * bsize) / 20)]
+  const [freeBytes, reservedBytes] = [bavail * bsize, Math.min(headroomBytes, (blocks * bsize) / 20)]
   // Some file systems report no size.
   if (blocks === 0 || freeBytes - sizeBytes >= reservedBytes) return
   const message = `its disk is full: ${memory(freeBytes)} are free, and ${memory(sizeBytes + reservedBytes)} are needed`

@@ -34,7 +34,7 @@ export function purgeHandlers(
         .filter((each) => !left.includes(each))
         .map((each) => (isDown(each.node) ? `${each.name} on ${each.nodeName} which is down` : each.name)),
       'volumes whose data stays, because their driver cannot delete it': left.map((each) => `${each.name} on ${each.nodeName}`),
-      'retired volumes': [...view().spares()].flatMap((each) =>
+      'retired volumes': [...view().dataCopies()].flatMap((each) =>
         each.retired && each.namespace === name && !each.isDropped ? each.id : [],
       ),
       'data on nodes that are away': volumeHolders(view(), name, store.time.now()).flatMap((node) =>

@@ -8,7 +8,7 @@ import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import type { Node } from '../../model/nodes/node.js'
 import { defaultNetwork } from '../../model/traffic/network.js'
 import type { Op } from '../../protocol/store/command.js'
-import { isInUse, nodeOfSpare } from '../../protocol/store/resources/transfer/queries.js'
+import { isInUse, nodeOfCopy } from '../../protocol/store/resources/transfer/queries.js'
 import { namespaceOfData } from '../../protocol/store/resources/volume/queries.js'
 import type { RowKind } from '../../protocol/store/rows.js'
 import type { View } from '../../protocol/store/view.js'
@@ -61,7 +61,7 @@ const fates: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = {
   secret: (view, namespace) => first(view.secretsIn(namespace), 20).map(({ id }) => ({ op: 'secret.remove', id })),
   config: (view, namespace) => first(view.configsIn(namespace), 20).map(({ id }) => ({ op: 'config.remove', id })),
   spare: (view, namespace) =>
-    first([...view.spares()].filter((each) => each.namespace === namespace && !each.isDropped && !isInUse(view, each))).map(
+    first([...view.dataCopies()].filter((each) => each.namespace === namespace && !each.isDropped && !isInUse(view, each))).map(
       ({ id, kind }) => ({ op: 'spare.drop', id, kind }),
     ),
   task: (view, namespace) => (first(view.servicesOfTasksIn(namespace), 1).length > 0 ? 'wait' : []),
@@ -70,7 +70,7 @@ const fates: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = {
       [...view.networksIn(namespace)].filter(({ name }) => name !== defaultNetwork.name),
       20,
     ).map(({ id }) => ({ op: 'network.remove', id })),
-  // The step for spares then deletes these. The controller has the nodes delete all other volumes.
+  // The step for data copies then deletes these. The controller has the nodes delete all other volumes.
   volume: (view, namespace) =>
     first([...view.automaticVolumes()].filter(({ name }) => namespaceOfData(view, name) === namespace)).map((binding) =>
       retireOp(view, binding, { expires: true }),
@@ -137,8 +137,8 @@ export function isDataAbandoned(view: View, id: string, nowMs: number): boolean 
  */
 export function awaitedNodes(view: View, namespace: string, nowMs: number): readonly Node[] {
   const isOwn = (name: string): boolean => namespaceOfData(view, name) === namespace
-  const deleting = [...view.spares()]
-    .flatMap((spare) => (spare.isDropped && spare.names.some(isOwn) && nodeOfSpare(view, spare)) || [])
+  const deleting = [...view.dataCopies()]
+    .flatMap((copy) => (copy.isDropped && copy.names.some(isOwn) && nodeOfCopy(view, copy)) || [])
     .filter(({ state }) => state === 'ready')
   const away = volumeHolders(view, namespace, nowMs).filter(({ state }) => state !== 'ready')
   return [...new Set([...deleting, ...away])].filter(({ id }) => !isDataAbandoned(view, id, nowMs))

@@ -101,15 +101,15 @@ function ofNode(context: ProblemContext, node: Node): Found | undefined {
 function ofStall({ view, load, quorum, voterIds = [], isSilent }: ProblemContext, node: Node) {
   const votes = ({ raftId = 0 }: Node): boolean => voterIds.includes(raftId)
   const stalled = [...view.nodes()].filter((each) => votes(each) && !isSilent(each) && isStalled(load(each.id)))
-  const spare = quorum.reachable - stalled.length - (Math.floor(quorum.voters / 2) + 1)
-  const isCritical = votes(node) && spare <= 0
+  const margin = quorum.reachable - stalled.length - (Math.floor(quorum.voters / 2) + 1)
+  const isCritical = votes(node) && margin <= 0
   return {
     severity: isCritical ? 'critical' : 'warning',
-    outage: votes(node) && spare < 0,
+    outage: votes(node) && margin < 0,
     title: `The disk of ${node.name} takes no writes`,
     detail: joined(
       `a write has waited for ${span(load(node.id)?.writeAgeMs ?? 0)}; no task can start there, and running ones may hang`,
-      isCritical && (spare < 0 ? 'nothing in the cluster can be changed' : 'the loss of one more manager stops all changes'),
+      isCritical && (margin < 0 ? 'nothing in the cluster can be changed' : 'the loss of one more manager stops all changes'),
     ),
     remedy: stallRemedy,
     isLive: true,

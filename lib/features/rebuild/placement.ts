@@ -235,7 +235,9 @@ function ownNamesOf({ names, archives }: Group): readonly string[] {
 /** What shared a node stays together, and what did not stays apart. That keeps affinities and spreads as they were. */
 function byPreference(view: View, { names, oldNode }: Group) {
   const ranks = ({ node, oldNodes, planned }: Site): readonly number[] => [
-    Number(![...view.spares()].some((each) => each.node === node.id && !each.isDropped && names.includes(each.names[0] ?? ''))),
+    Number(
+      ![...view.dataCopies()].some((each) => each.node === node.id && !each.isDropped && names.includes(each.names[0] ?? '')),
+    ),
     Number(node.name !== oldNode),
     Number(!oldNodes.has(oldNode)),
     oldNodes.size,

@@ -98,7 +98,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
         const overtaking = context.deploy && overtakingOfRemoval(view(), { ...context.deploy, ...inNamespace(context.namespace) })
         if (overtaking) throw overtaking
         // What a move has kept may be all that is left of a lost volume.
-        const sources = [...view().spares()].filter(
+        const sources = [...view().dataCopies()].filter(
           ({ kind, names }) => isReached && kind === 'source' && names.every((each) => each === name),
         )
         if (isReached) await deleteData(deps, submit, volume, context)

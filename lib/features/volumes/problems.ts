@@ -12,7 +12,7 @@ import { transferReasonOf } from '../../model/legacy-text/transfer.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { describeTransferReason, isPlannedWait } from '../../model/reasons/transfer.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
-import { activeTransferOf, copiesOf, newestGoodCopyOf, nodeOfSpare } from '../../protocol/store/resources/transfer/queries.js'
+import { activeTransferOf, copiesOf, newestGoodCopyOf, nodeOfCopy } from '../../protocol/store/resources/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../protocol/store/resources/volume/queries.js'
 import { endOfFiller, endOfQuota, endOfUnmeasured, findDisks, findEarlierData, findUnmeasured } from './disks/problems.js'
 import { endOfMissedData, findMissedData } from './slots/problems.js'
@@ -152,10 +152,10 @@ function endOfCopies(context: ProblemContext, subject: string, sinceMs: number):
 
 /** Finds data whose copies are all out of reach. */
 function* findVolumes({ view }: ProblemContext): Generator<Found> {
-  const copied = new Set([...view.spares()].flatMap(({ kind, names }) => (kind === 'copy' ? names : [])))
+  const copied = new Set([...view.dataCopies()].flatMap(({ kind, names }) => (kind === 'copy' ? names : [])))
   for (const name of copied) {
     const [home, copies] = [homeOf(view, name), copiesOf(view, name)]
-    const holders = copies.map((copy) => nodeOfSpare(view, copy))
+    const holders = copies.map((copy) => nodeOfCopy(view, copy))
     if (home === undefined || copies.length === 0 || holders.some((node) => node !== undefined && node.state !== 'down')) continue
     const scope = namespaceOfData(view, name)
     yield {

@@ -96,8 +96,8 @@ function quorumObstacles(removal: Removal, { voters, reachable }: Status['quorum
   const absentLeavers = leaving.filter(({ node, info }) => !isUp(node) || !info?.unit?.isActive)
   const away = staying.filter(({ state }) => state === 'down').map(({ name }) => name)
   const missing = Math.max(away.length, voters - reachable - absentLeavers.length)
-  const spares = removal.staying.filter((node) => node.raft === 'learner' && isUp(node))
-  const left = staying.length + spares.length + successorsOf(removal).length
+  const standbys = removal.staying.filter((node) => node.raft === 'learner' && isUp(node))
+  const left = staying.length + standbys.length + successorsOf(removal).length
   if (left - missing > left / 2) return []
   const remedy =
     away.length > 0

@@ -1,6 +1,6 @@
 /** The decisions of `server upgrade`: its order, its gate, its hold, and the tasks that it restarts. Pure. */
 import { holdLabel } from '../../model/level.js'
-import { type Dial, judgePairs, spareVoters } from '../../model/nodes/dials.js'
+import { type Dial, failureTolerance, judgePairs } from '../../model/nodes/dials.js'
 import { type Load, overloadRemedy } from '../../model/nodes/overload.js'
 import { isStalled } from '../../model/nodes/stalled-disk.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
@@ -48,7 +48,7 @@ export function gateObstacles({ next, nodes, status: { quorum, stale }, findings
   const pairs = Object.values(judgePairs(staying, dials)).flat()
   const cut = pairs.map((pair) => pair.map(nameOf).join(' and ')).join(', ')
   const remedy = overloadRemedy(nodes.filter(({ id }) => pairs.flat().includes(id))) ?? "open the peers' port there"
-  if (spareVoters(quorum.voters, staying, pairs) < 0)
+  if (failureTolerance(quorum.voters, staying, pairs) < 0)
     found.push(cut === '' ? 'too few other managers are ready' : `no connection succeeds between ${cut}; ${remedy}`)
   for (const { id, name } of nodes.filter(({ role }) => role === 'worker')) {
     const own = dials.filter(({ from }) => from === id)

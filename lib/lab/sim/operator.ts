@@ -20,7 +20,7 @@ export function nextRepair(
   config: ConfState,
   applied: number,
   nodes: readonly Serviced[],
-  addSpare: () => RaftId | undefined,
+  addStandby: () => RaftId | undefined,
 ): ConfChange | undefined {
   const isMember = new Set(membersOf(config))
   const lost = nodes.find(({ id, isRetired }) => isRetired && isMember.has(id))
@@ -33,6 +33,6 @@ export function nextRepair(
     if (!learner.isUp || learner.applied + LAG_MAX < applied) return undefined
     return { transition: 'auto', changes: [{ type: 'v', nodeId: learner.id }, removal] }
   }
-  const spare = addSpare()
-  return spare === undefined ? undefined : { transition: 'auto', changes: [{ type: 'l', nodeId: spare }] }
+  const standby = addStandby()
+  return standby === undefined ? undefined : { transition: 'auto', changes: [{ type: 'l', nodeId: standby }] }
 }

@@ -69,7 +69,7 @@ const QUIET_TIMEOUTS = 5
 const noConfig: ConfState = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 type NodeEvent = 'tick' | 'synced' | 'applied' | 'flush' | 'wake' | 'impatient' | 'lease-read' | 'turn' | 'restart'
 /** Extra nodes allowed beyond NODES_MAX, to replace nodes that lost their logs. */
-const SPARES_MAX = 6
+const STANDBYS_MAX = 6
 
 /** A group and its simulated environment; `simulate` and `simulateFailover` run it. */
 export class RaftSim implements SimContext, SimGroup {
@@ -205,8 +205,8 @@ export class RaftSim implements SimContext, SimGroup {
     return this.nodes.length < NODES_MAX ? this.#start() : undefined
   }
 
-  addSpare(): SimNode | undefined {
-    return this.nodes.length < NODES_MAX + SPARES_MAX ? this.#start() : undefined
+  addStandby(): SimNode | undefined {
+    return this.nodes.length < NODES_MAX + STANDBYS_MAX ? this.#start() : undefined
   }
 
   #start(): SimNode {
@@ -303,7 +303,7 @@ export class RaftSim implements SimContext, SimGroup {
   #restart(node: SimNode): void {
     if (node.isRetired) return
     if (node.isUp) node.crash()
-    const isSpared = this.#isCalm || this.nodes.length >= NODES_MAX + SPARES_MAX
+    const isSpared = this.#isCalm || this.nodes.length >= NODES_MAX + STANDBYS_MAX
     const damage = isSpared ? undefined : node.disk.damage()
     if (damage !== undefined && canLose(node, this.checks.configs, this.nodes)) {
       this.trace?.(`      ${node.id} finds its log damaged: ${JSON.stringify(damage)}`)

@@ -21,7 +21,7 @@ export interface SimGroup {
   /** Starts a node that is not yet a member. Undefined at the node limit. */
   addNode(): SimNode | undefined
   /** Like `addNode`, with a higher limit, for replacing a retired node. */
-  addSpare(): SimNode | undefined
+  addStandby(): SimNode | undefined
   after(delay: number, event: SimEvent): void
 }
 
@@ -193,7 +193,7 @@ export class Workload {
     const { nodes } = this.#group
     const members = membersOf(leader.config)
     if (!nodes.some(({ id, isRetired }) => isRetired && members.includes(id))) return false
-    const change = nextRepair(leader.config, leader.applied, nodes, () => this.#spare(leader.config))
+    const change = nextRepair(leader.config, leader.applied, nodes, () => this.#standby(leader.config))
     if (change !== undefined) leader.act((core) => core.proposeConfChange(change))
     return true
   }
@@ -241,8 +241,8 @@ export class Workload {
     return (pick(this.#random, this.#unknown(config)) ?? this.#group.addNode())?.id
   }
 
-  #spare(config: ConfState): RaftId | undefined {
-    return (this.#unknown(config)[0] ?? this.#group.addSpare())?.id
+  #standby(config: ConfState): RaftId | undefined {
+    return (this.#unknown(config)[0] ?? this.#group.addStandby())?.id
   }
 
   #unknown(config: ConfState): readonly SimNode[] {

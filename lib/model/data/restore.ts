@@ -11,7 +11,7 @@ export const warnedMs = 10_000
 
 const suffixes = { fetch: '-new', save: '-undo', write: '', revert: '-back' } as const
 
-/** The nodes know each leg under an id of its own. `fetch` and `save` write the spare copies with these ids. */
+/** The nodes know each leg under an id of its own. `fetch` and `save` write the data copies with these ids. */
 export function legIdOf(id: string, leg: RestoreLeg = 'write'): string {
   return id + suffixes[leg]
 }

@@ -36,7 +36,7 @@ export interface AutomaticBinding {
   readonly hadDatabase?: true
 }
 
-/** What a spare has that was a slot's volume. It expires unless its slot may still return to it. */
+/** What a data copy has that was a slot's volume. It expires unless its slot may still return to it. */
 export interface Retirement {
   /** The id of the service. */
   readonly service: string

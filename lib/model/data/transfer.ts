@@ -1,4 +1,4 @@
-/** Moves, copies and restores of bound data, and the spare copies that they leave on nodes. */
+/** Moves, copies and restores of bound data, and the data copies that they leave on nodes. */
 
 import type { InNamespace } from '../tenants/namespace.js'
 import type { Retirement } from './slot-volume.js'
@@ -59,7 +59,7 @@ export interface TransferPlan {
   readonly parts: readonly TransferPart[]
   readonly from: NodeRef
   readonly to: NodeRef
-  /** The spare copy that a restore reads, or to which a move returns. */
+  /** The data copy that a restore reads, or to which a move returns. */
   readonly spare?: string
   /** For a copy: the id of the task in which its service's `before` runs. */
   readonly task?: string
@@ -104,7 +104,7 @@ export interface Transfer extends TransferPlan, InNamespace, SnapshotCosts {
   readonly leg?: RestoreLeg
   /** How the restore ends after its `revert`. */
   readonly outcome?: { readonly phase: 'failed' | 'cancelled'; readonly reason: string }
-  /** Of a copy: it displaces no other, and its spare copy is pinned. From level 8, as is the next field. */
+  /** Of a copy: it displaces no other, and its data copy is pinned. From level 8, as is the next field. */
   readonly isPinned?: boolean
   /** Of a manual copy that is done: the ids of the copies that retention has deleted for it. */
   readonly displaced?: readonly string[]
@@ -120,12 +120,12 @@ export interface Transfer extends TransferPlan, InNamespace, SnapshotCosts {
  *   operator discards it. With `retired`, a slot's own volume that has lost its task.
  * - `partial`: what a transfer has written before it failed.
  */
-export type SpareKind = 'copy' | 'upload' | 'source' | 'replaced' | 'partial'
+export type DataCopyKind = 'copy' | 'upload' | 'source' | 'replaced' | 'partial'
 
-export interface Spare extends NodeRef, InNamespace, SnapshotCosts {
+export interface DataCopy extends NodeRef, InNamespace, SnapshotCosts {
   /** The id of the transfer that made it. */
   readonly id: string
-  readonly kind: SpareKind
+  readonly kind: DataCopyKind
   readonly names: readonly string[]
   readonly sources: readonly string[]
   readonly sizeBytes: number
@@ -170,7 +170,7 @@ export function isHolding({ kind, phase }: Transfer): boolean {
 }
 
 /** True if the data lies in a volume of its own, and not under its usual name. */
-export function liesApart({ kind, isInPlace }: Pick<Spare, 'kind' | 'isInPlace'>): boolean {
+export function liesApart({ kind, isInPlace }: Pick<DataCopy, 'kind' | 'isInPlace'>): boolean {
   return kind === 'copy' || (kind === 'upload' && !isInPlace)
 }
 
@@ -189,11 +189,11 @@ export function outermostOf(names: readonly string[]): readonly string[] {
   return sources.filter((source) => !sources.some((other) => other !== source && isWithin(source, other)))
 }
 
-export function sharesName(a: Pick<Spare, 'names'>, b: Pick<Spare, 'names'>): boolean {
+export function sharesName(a: Pick<DataCopy, 'names'>, b: Pick<DataCopy, 'names'>): boolean {
   return a.names.some((name) => b.names.includes(name))
 }
 
-export function coversNames(outer: Pick<Spare, 'names'>, inner: Pick<Spare, 'names'>): boolean {
+export function coversNames(outer: Pick<DataCopy, 'names'>, inner: Pick<DataCopy, 'names'>): boolean {
   return inner.names.every((name) => outer.names.includes(name))
 }
 

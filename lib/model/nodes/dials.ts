@@ -45,7 +45,7 @@ export function judgePairs(nodes: readonly string[], dials: readonly Dial[]): Re
  * An election is certain only among a majority that all reach each other, because any of them may have the longest log. The
  * largest such groups have a member in common while they are a majority, so the worst loss shrinks them all.
  */
-export function spareVoters(voters: number, responsive: readonly string[], cut: readonly Pair[]): number {
+export function failureTolerance(voters: number, responsive: readonly string[], cut: readonly Pair[]): number {
   return largestGroup(responsive, cut) - (Math.floor(voters / 2) + 1)
 }
 

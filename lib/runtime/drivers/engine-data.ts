@@ -4,7 +4,7 @@ import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import type { Scoped } from '../../model/tenants/scope.js'
 import type { RootLook } from '../files/mirror/commands.js'
 
-/** A volume or a path. In a volume that holds a spare copy, `part` numbers the volumes and paths that were copied. */
+/** A volume or a path. In a volume that holds a data copy, `part` numbers the volumes and paths that were copied. */
 export interface DataPlace {
   /** The volume's name in the engine, or an absolute path on the node. */
   readonly source: string
@@ -82,7 +82,7 @@ export interface DataSurvey {
 
 /** The transfer or snapshot that a call belongs to, and the data that it covers. */
 interface Work {
-  /** The id of a transfer or of a spare copy. */
+  /** The id of a transfer or of a data copy. */
   readonly id: string
   /** The volumes and paths on this node. */
   readonly places: readonly DataPlace[]
@@ -126,7 +126,7 @@ export interface DataCalls {
   offerUpload: [Work & { readonly bytesMax?: number | undefined }, DataOffer]
   /** Ends the passes and offers of this id. */
   endData: [{ readonly id: string }, null]
-  /** Deletes a spare copy, if the leader confirms it. With `onlyOwn`, a volume must have been created under this id. */
+  /** Deletes a data copy, if the leader confirms it. With `onlyOwn`, a volume must have been created under this id. */
   discardData: [Work & { readonly onlyOwn: boolean }, null]
 }
 

@@ -3,7 +3,7 @@ import t from 'tap'
 import { checkDiallable, checkOthersLinked } from '../../../lib/control/manager/dials/guards.js'
 import { Survey, type SurveyDeps } from '../../../lib/control/manager/dials/survey.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { type Pair, spareVoters } from '../../../lib/model/nodes/dials.js'
+import { failureTolerance, type Pair } from '../../../lib/model/nodes/dials.js'
 import type { Node } from '../../../lib/model/nodes/node.js'
 import type { DialRequest } from '../../../lib/protocol/contract/peers/dials.js'
 import type { View } from '../../../lib/protocol/store/view.js'
@@ -20,7 +20,7 @@ t.test('"may lose" agrees with trying every loss, in every network of up to five
         (its) => 2 * its.length > voters.length && !cut.some((pair) => pair.every((id) => its.includes(id))),
       )
       const fatal = groups.filter((lost) => quorums.every((its) => its.some((id) => lost.includes(id))))
-      return Math.max(-1, spareVoters(voters.length, voters, cut)) !== Math.min(...fatal.map(({ length }) => length)) - 1
+      return Math.max(-1, failureTolerance(voters.length, voters, cut)) !== Math.min(...fatal.map(({ length }) => length)) - 1
     })
     t.same(wrong, [])
   }

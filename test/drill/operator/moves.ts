@@ -63,7 +63,7 @@ export async function restoreCopy(
   return followUp
 }
 
-/** Waits for the transfers, and deletes the spare copies. A directory that has moved would be in the way of a move back. */
+/** Waits for the transfers, and deletes the data copies. A directory that has moved would be in the way of a move back. */
 function tidyUp(operator: Operator): Promise<void> {
   type Listed = { items: { id: string; kind: string; phase?: string; reason?: string }[] }
   return operator.waitUntil('no transfer and no spare copy is left', async () => {

@@ -36,7 +36,7 @@ export async function restoreCopy(operator: Operator): Promise<void> {
   await operator.disturbing(['db'], () => operator.insist(() => terminal.run(`volume restore ${names.db} --force --to ${home}`)))
 }
 
-/** Waits for the transfers, and deletes the spare copies. */
+/** Waits for the transfers, and deletes the data copies. */
 async function tidyUp(operator: Operator): Promise<void> {
   const { sim, terminal } = operator
   const isOpen = ({ phase }: VolumeTransfer): boolean => !['done', 'failed', 'cancelled'].includes(phase)

@@ -26,6 +26,6 @@ t.test('a pin cannot take a namespace past its quota of snapshots', async (t) =>
     cluster.tables.write({ kind: 'transfer', key: 'new', record })
     t.throws(() => cluster.apply({ op: 'spare.pin', id, isPinned: true }), { message: /over the quota volumeCopies/ }, id)
     cluster.apply({ op: 'transfer.forget', id: 'new' }, { op: 'spare.pin', id: 'old', isPinned: true })
-    t.equal(cluster.tables.spare('old')?.isPinned, true, 'a pin alone adds nothing')
+    t.equal(cluster.tables.dataCopy('old')?.isPinned, true, 'a pin alone adds nothing')
   }
 })

@@ -208,8 +208,8 @@ t.test('following the plan comes to rest, with as many living voters as wanted i
           conf = changeSimply(conf, [{ type: typeOf[step.act], nodeId: step.id }])
         }
         const living = conf.voters.filter(lives).length
-        const spare = conf.learners.filter((id) => known.get(id) === ready).length
-        return !hasQuorum || living >= wanted || spare === 0
+        const standby = conf.learners.filter((id) => known.get(id) === ready).length
+        return !hasQuorum || living >= wanted || standby === 0
       }),
       { numRuns: 2_000 },
     )

@@ -1,7 +1,7 @@
 /**
  * The results of dials, and which node is due for a turn. Pure.
  *
- * In its turn a node dials the hubs, which are the voters and a few spare managers. The leader dials each node that is no hub.
+ * In its turn a node dials the hubs, which are the voters and a few standby managers. The leader dials each node that is no hub.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { type Dial, isFailed } from '../../../model/nodes/dials.js'

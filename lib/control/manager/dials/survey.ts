@@ -9,10 +9,10 @@ import {
   type DialReport,
   describeCut,
   dialLevel,
+  failureTolerance,
   isFailed,
   judgePairs,
   type Pair,
-  spareVoters,
 } from '../../../model/nodes/dials.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { describeStall, isStalled } from '../../../model/nodes/stalled-disk.js'
@@ -48,7 +48,7 @@ export interface SurveyDeps {
 
 const checkIntervalMs = 1_000
 const pingMs = 1_500
-/** Spare managers are hubs up to this number. Each hub costs every node a dial. */
+/** Standby managers are hubs up to this number. Each hub costs every node a dial. */
 const hubsMax = 7
 /** Besides the hubs, a report tries this many nodes afresh. */
 const freshMax = 32
@@ -92,8 +92,8 @@ export class Survey {
     if (this.#followed === voters.join()) return this.#book
     this.#followed = voters.join()
     const nodes = [...this.#deps.store.view().nodes()]
-    const spares = nodes.filter(({ id, role, state }) => role === 'manager' && state !== 'down' && !voters.includes(id))
-    this.#hubs = [...nodes.filter(({ id }) => voters.includes(id)), ...spares].slice(0, Math.max(hubsMax, voters.length))
+    const standbys = nodes.filter(({ id, role, state }) => role === 'manager' && state !== 'down' && !voters.includes(id))
+    this.#hubs = [...nodes.filter(({ id }) => voters.includes(id)), ...standbys].slice(0, Math.max(hubsMax, voters.length))
     this.#book.follow(nodes, this.#hubs)
     return this.#book
   }
@@ -108,7 +108,7 @@ export class Survey {
     // Every status asks, so this does not wait for the book to follow the records.
     const { cut, unknown } = judgePairs(voters, this.#book.notable)
     const working = this.#working()
-    const mayLose = Math.max(0, spareVoters(voters.length, working, cut))
+    const mayLose = Math.max(0, failureTolerance(voters.length, working, cut))
     const nameOf = (id: string): string => this.#deps.store.view().node(id)?.name ?? id
     const stalled = responsive.filter((id) => !working.includes(id)).map(nameOf)
     const why = joined(stalled.length > 0 && describeStall(stalled), cut.length > 0 && describeCut(cut, nameOf))
@@ -117,7 +117,7 @@ export class Survey {
       reachable: responsive.length,
       mayLose,
       ...(why !== '' && { why }),
-      ...(mayLose > 0 && spareVoters(voters.length, working, [...cut, ...unknown]) < mayLose && { unknown: true }),
+      ...(mayLose > 0 && failureTolerance(voters.length, working, [...cut, ...unknown]) < mayLose && { unknown: true }),
     }
   }
 
@@ -132,7 +132,7 @@ export class Survey {
     if (!responsive().includes(node)) return []
     const staying = this.#working().filter((id) => id !== node)
     const { cut } = judgePairs(staying, this.book.notable)
-    return spareVoters(voters().length - 1, staying, cut) < 0 ? cut : []
+    return failureTolerance(voters().length - 1, staying, cut) < 0 ? cut : []
   }
 
   /** Whether this manager's dial of the address failed while its node ran. A refusal there is then no sign of death. */

@@ -65,19 +65,19 @@ export async function giveUpVote(deps: DepartureDeps, floor: number | undefined)
     // Another stopping leader may hand over to this manager.
     await handOver(deps)
     if (floor === undefined || clock.now() >= endMs || !mayLoseVote(deps, floor)) return
-    await promoteSpare(deps, endMs)
+    await promoteStandby(deps, endMs)
     await pause(clock, recheckMs)
   }
 }
 
 /** If this manager leads and all other voters are stopping too, gives a vote to a manager that stays. Never rejects. */
-async function promoteSpare(deps: DepartureDeps, endMs: number): Promise<void> {
+async function promoteStandby(deps: DepartureDeps, endMs: number): Promise<void> {
   const view = viewOf(deps)
   if (view === undefined || successorOf(view) !== undefined) return
-  const spare = view.staying.find(({ raftId }) => view.conf.learners.includes(raftId) && isCaughtUp(view, raftId))
-  if (spare === undefined) return
+  const standby = view.staying.find(({ raftId }) => view.conf.learners.includes(raftId) && isCaughtUp(view, raftId))
+  if (standby === undefined) return
   try {
-    await deps.raft.changeConf({ changes: [{ type: 'v', nodeId: spare.raftId }] }, { deadlineMs: endMs - deps.clock.now() })
+    await deps.raft.changeConf({ changes: [{ type: 'v', nodeId: standby.raftId }] }, { deadlineMs: endMs - deps.clock.now() })
   } catch (error) {
     deps.logger.debug({ error: messageOf(error) }, 'no other manager votes yet')
   }

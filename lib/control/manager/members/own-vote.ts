@@ -11,7 +11,7 @@ import { isVoteSettled } from './votes.js'
 interface OwnVoteDeps extends Pick<FeatureDeps, 'clock' | 'logger' | 'node' | 'pool' | 'raft' | 'store' | 'leaderNode'> {
   /** See `voterFloor`. */
   floor(): number | undefined
-  readonly hasSpares: boolean
+  readonly hasStandbys: boolean
 }
 
 /** The first level with `Node.isStopping` and the `vote.` methods. */
@@ -68,9 +68,9 @@ export class OwnVote {
 
   /** Resolves once `isVoteSettled` holds, or after `settleWithinMs`. Never rejects. @param isNew False after a restart. */
   async settled(isNew: boolean, signal: AbortSignal): Promise<void> {
-    const { clock, raft, logger, hasSpares } = this.#deps
+    const { clock, raft, logger, hasStandbys } = this.#deps
     const [floor, { id, conf }] = [this.#deps.floor(), raft.status()]
-    if (floor === undefined || hasSpares || (!isNew && conf.voters.includes(id))) return
+    if (floor === undefined || hasStandbys || (!isNew && conf.voters.includes(id))) return
     const endMs = clock.now() + settleWithinMs
     const isSettled = (dependable: readonly number[]): boolean => isVoteSettled(id, raft.status().conf.voters, floor, dependable)
     let index: number | undefined

@@ -11,7 +11,7 @@ export interface QuorumView {
   readonly conf: ConfState
   /** Voters that respond now, the leader among them. */
   readonly reachable: ReadonlySet<number>
-  /** The `managers` option: how many managers vote. The others are spares. Undefined means that all vote. */
+  /** The `managers` option: how many managers vote. The others are standbys. Undefined means that all vote. */
   readonly votersWanted: number | undefined
 }
 
@@ -33,7 +33,7 @@ export function checkRemovable({ id, name, role, raftId }: Node, { leader, conf,
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'quorum', reason: 'quorum-at-risk' })
 }
 
-/** With `managers: 1`, a promoted node only becomes a spare, so the usual advice would not help. */
+/** With `managers: 1`, a promoted node only becomes a standby, so the usual advice would not help. */
 const moreVoters =
   'one manager is to vote here (--managers 1): start the managers with --managers 2 or more, promote another node, and wait until it votes'
 

@@ -30,7 +30,7 @@ export function successorOf({ self, conf, progress, responsive, staying }: Succe
 
 /**
  * Plans the next step for a leader that leaves permanently. Returns undefined if the leader must wait. If all other managers are
- * new or spare, one of them is made a voter first.
+ * new or standby, one of them is made a voter first.
  */
 export function planSuccession(view: SuccessionView): SuccessionStep | undefined {
   const to = successorOf(view)
@@ -50,7 +50,7 @@ interface Departure extends Pick<SuccessionView, 'self' | 'conf' | 'staying'> {
 /** Whether a manager that is about to exit can expect the leader to take its vote. */
 export function awaitsDemotion({ self, conf, staying, linked, floor, isSingle }: Departure): boolean {
   const { size } = new Set([...conf.voters, ...staying.map(({ raftId }) => raftId)])
-  const isSpare =
+  const isStandby =
     size > floor || (isSingleHandOver(isSingle, conf.voters.length) && staying.some(({ isStopping }) => !isStopping))
-  return conf.voters.includes(self) && isSpare && staying.length > 0 && linked * 2 > conf.voters.length
+  return conf.voters.includes(self) && isStandby && staying.length > 0 && linked * 2 > conf.voters.length
 }

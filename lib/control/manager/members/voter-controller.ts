@@ -40,7 +40,7 @@ export interface VoterCheck {
 
 export type ManagerRecord = Node & { readonly raftId: number }
 
-/** In election timeouts: how long a spare must be caught up before it votes, and a voter silent before it counts as lost. */
+/** In election timeouts: how long a standby must be caught up before it votes, and a voter silent before it counts as lost. */
 const stableElections = 2
 const deadElections = 30
 
@@ -79,8 +79,8 @@ export class VoterController {
     const managers = this.#attendees(records, health, status)
     const absent = new Set(managers.filter((each) => each.isStopping || !each.isResponsive).map(({ raftId }) => raftId))
     const step =
-      planVotes({ self: status.id, isSingle, conf: status.conf, managers, floor, hasSpares: votersWanted !== undefined }) ??
-      this.#planSpares(health, absent)
+      planVotes({ self: status.id, isSingle, conf: status.conf, managers, floor, hasStandbys: votersWanted !== undefined }) ??
+      this.#planStandbys(health, absent)
     if (step?.type === 'remove' && step.successor !== undefined) this.#replaced.set(step.successor, step.member.raftId)
     if (step?.type === 'change' && step.change.type === 'l') this.#warnOfMemory(records, status.conf.voters, step.change.nodeId)
     return { step, absent, againMs: Math.max(1, Math.floor(electionMs / 4)) }
@@ -107,8 +107,8 @@ export class VoterController {
     this.#voters = conf.voters
   }
 
-  /** Keeps the number of voters that `managers` asks for. A lost voter becomes a spare. */
-  #planSpares(health: AutopilotView, absent: ReadonlySet<number>): RolesStep | undefined {
+  /** Keeps the number of voters that `managers` asks for. A lost voter becomes a standby. */
+  #planStandbys(health: AutopilotView, absent: ReadonlySet<number>): RolesStep | undefined {
     if (this.#deps.votersWanted === undefined) return undefined
     const learners = health.conf.learners.filter((id) => !absent.has(id))
     const { step } = planAutopilot({ ...health, conf: { ...health.conf, learners } }, this.#deps.clock.now(), this.#options)

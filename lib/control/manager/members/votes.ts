@@ -35,8 +35,8 @@ export interface VotesView {
   readonly managers: readonly Attendee[]
   /** See `voterFloor`. */
   readonly floor: number | undefined
-  /** The option `managers` is set, so managers beyond that number are spares. */
-  readonly hasSpares: boolean
+  /** The option `managers` is set, so managers beyond that number are standbys. */
+  readonly hasStandbys: boolean
 }
 
 export type VotesStep =
@@ -79,8 +79,8 @@ export function planVotes(view: VotesView): VotesStep | undefined {
   if (demoted !== undefined) return { type: 'change', change: { type: 'l', nodeId: demoted.raftId } }
   // Only the leader is left to demote, which is its successor's job.
   if (going.length > 0 && heir !== undefined) return { type: 'hand-over', to: heir.raftId }
-  const spare = standIn(view, voters)
-  if (spare !== undefined) return { type: 'change', change: { type: 'v', nodeId: spare.raftId } }
+  const standby = standIn(view, voters)
+  if (standby !== undefined) return { type: 'change', change: { type: 'v', nodeId: standby.raftId } }
   const isFull = responsive.size >= (view.floor ?? conf.voters.length)
   const forgotten = managers.find((each) => !voters.includes(each) && isForgotten(each, isFull))
   return forgotten && { type: 'remove', member: forgotten, successor: forgotten.successors[0] }
@@ -88,7 +88,7 @@ export function planVotes(view: VotesView): VotesStep | undefined {
 
 /** The voters that may lose their vote, the least useful first. */
 function dispensable(
-  { conf, floor, hasSpares }: VotesView,
+  { conf, floor, hasStandbys }: VotesView,
   voters: readonly Attendee[],
   mayGo: (voter: Attendee) => boolean,
 ): readonly Attendee[] {
@@ -105,7 +105,7 @@ function dispensable(
   const lost = voters.filter((each) => each.isEphemeral && isGone(each))
   // Two voters that can never return would end a cluster of three. Here the floor protects nothing.
   if (stuck.some(({ isEphemeral }) => isEphemeral)) return lost
-  if (floor !== undefined || hasSpares) return []
+  if (floor !== undefined || hasStandbys) return []
   return lost.filter(({ successors }) => successors.some((id) => conf.voters.includes(id)))
 }
 
@@ -115,9 +115,9 @@ function resigning({ conf, isSingle }: VotesView, voters: readonly Attendee[]): 
   return voters.filter(({ isStopping, isResponsive, isEphemeral }) => isStopping && isResponsive && (isEphemeral || isHandOver))
 }
 
-/** A spare that takes the vote of an absent voter, which can then be demoted. */
-function standIn({ conf, managers, floor, hasSpares }: VotesView, voters: readonly Attendee[]): Attendee | undefined {
-  if (!hasSpares || floor !== conf.voters.length || !voters.some((each) => each.isStopping || isGone(each))) return undefined
+/** A standby that takes the vote of an absent voter, which can then be demoted. */
+function standIn({ conf, managers, floor, hasStandbys }: VotesView, voters: readonly Attendee[]): Attendee | undefined {
+  if (!hasStandbys || floor !== conf.voters.length || !voters.some((each) => each.isStopping || isGone(each))) return undefined
   return managers.find((each) => conf.learners.includes(each.raftId) && each.isResponsive && each.isCaughtUp && !each.isStopping)
 }
 

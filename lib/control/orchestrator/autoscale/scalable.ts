@@ -46,7 +46,7 @@ export function scalableOf(
   const isRolling = rollout !== undefined && !hasEnded(rollout)
   const { order, minRunning } = policyOf(view, service, resolved)
   // A stop-first update could stop no task of a service that has shrunk to its budget.
-  const spare = isRolling && order === 'stop-first' && minRunning > 0 ? minRunning + 1 : 0
+  const replicasForRollout = isRolling && order === 'stop-first' && minRunning > 0 ? minRunning + 1 : 0
   return {
     name,
     autoscale,
@@ -59,7 +59,7 @@ export function scalableOf(
     hasYoungTask:
       unsteady.size > 0 ||
       [...cohorts.values()].some(({ steadySince }) => [...steadySince.keys()].some((sinceMs) => nowMs - sinceMs < youngMs)),
-    least: Math.max(leastAwake(spec), spare),
+    least: Math.max(leastAwake(spec), replicasForRollout),
     needed() {
       const bySlot = new Map([...view.tasksOfService(id)].filter(isServing).map((task) => [task.slot, task]))
       const { spared } = judgeStops(new Standings(view, service, nowMs, reports), [...bySlot.values()], 'remove')

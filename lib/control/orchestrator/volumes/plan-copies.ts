@@ -109,7 +109,7 @@ export function copyTargetFor(
 ): Node | undefined {
   const constraints = (task && view.spec(task.service, task.specVersion)?.placement.constraints) ?? []
   const bytes = new Map<string, number>()
-  for (const { node, sizeBytes, isDropped } of view.spares())
+  for (const { node, sizeBytes, isDropped } of view.dataCopies())
     if (!isDropped) bytes.set(node, (bytes.get(node) ?? 0) + sizeBytes + 1)
   const penalty = (node: Node): number => 2 * Number(node.id === failed) + Number(!meetsConstraints(node, constraints))
   const [best] = [...view.nodes()]

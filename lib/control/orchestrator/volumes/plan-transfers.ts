@@ -19,7 +19,7 @@ import { pathOf } from '../../../protocol/store/resources/volume/slot-queries.js
 import type { View } from '../../../protocol/store/view.js'
 import type { PlanStep } from '../plan.js'
 import { isMeantToRun, isServing } from '../task-predicates.js'
-import { planSpares } from './plan-spares.js'
+import { planCopyCleanup } from './plan-copy-cleanup.js'
 import { stopObstacleOf, unsuitabilityOf } from './targets.js'
 import { isJobTask, nameOfTask, trialOf } from './trial.js'
 import { absentEndOf, endsOf, hasEarlyPasses, opsToResume, waitsForTurn } from './work.js'
@@ -42,7 +42,7 @@ export function* planTransfers(view: View, nowMs: number, reports = instantRepor
     if (mayStop || !stops) yield step
     mayStop &&= !stops
   }
-  yield* planSpares(view, nowMs, reports)
+  yield* planCopyCleanup(view, nowMs, reports)
   for (const { name } of [...view.volumes()].filter(({ isUnchanged }) => isUnchanged))
     if (isReleasable(view, name)) yield { ops: [{ op: 'volume.release', name }], wakeAtMs: undefined }
 }
@@ -107,7 +107,7 @@ function obstacleToStop(view: View, transfer: Transfer, nowMs: number, reports: 
       seconds: warnedMs / 1000,
       cancelCommand: `skein volume move ${shellName(names[0] ?? '')} --cancel`,
     }
-  if (view.spare(legIdOf(id, 'save'))?.isDropped) return { code: 'awaiting-cleanup' }
+  if (view.dataCopy(legIdOf(id, 'save'))?.isDropped) return { code: 'awaiting-cleanup' }
   const running = tasksWithData(view, names).filter((task) => isServing(task) && view.node(task.node ?? '')?.state !== 'down')
   const job = running.find((task) => isJobTask(view, task))
   if (job !== undefined) return { code: 'awaiting-task-exit', task: nameOfTask(view, job) }
@@ -156,7 +156,7 @@ function planAfter(view: View, transfer: Transfer, nowMs: number, reports: Repor
     const op: Op = { op: 'transfer.report', id, pass, reason: trial.why, ...(failedTask && { failedTask }) }
     return { ops: isKnown ? [] : [op], wakeAtMs: trial.wakeAtMs }
   }
-  const source = view.spare(id)
+  const source = view.dataCopy(id)
   const isGoing =
     source?.kind === 'source' && (source.isDropped || trial.state === 'healthy') && view.node(source.node)?.state === 'ready'
   if (isGoing && nowMs < phaseAtMs + deletionMs) return { ops: [], wakeAtMs: phaseAtMs + deletionMs }

@@ -1,16 +1,16 @@
 /** Decides which old snapshots are deleted when the node that receives a scheduled snapshot is short of disk space. Pure. */
-import { coversNames, type Spare, type Transfer } from '../../../model/data/transfer.js'
+import { coversNames, type DataCopy, type Transfer } from '../../../model/data/transfer.js'
 import {
   copiesDisplacedBy,
   copiesOf,
   isInUse,
   newestGoodCopyOf,
-  nodeOfSpare,
+  nodeOfCopy,
 } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 export interface SpacePlan {
-  readonly deleted: readonly Spare[]
+  readonly deleted: readonly DataCopy[]
   /** What is still lacking afterwards. */
   readonly lackingBytes: number
 }
@@ -20,16 +20,16 @@ export interface SpacePlan {
  * @param stage A `complete` snapshot is recorded in the same command as the deletions, so its predecessor may go.
  */
 export function planSpace(view: View, transfer: Transfer, stage: 'incomplete' | 'complete', wantedBytes: number): SpacePlan {
-  const isThere = (spare: Spare): boolean => nodeOfSpare(view, spare)?.id === transfer.to.node
+  const isThere = (copy: DataCopy): boolean => nodeOfCopy(view, copy)?.id === transfer.to.node
   const displaced = stage === 'complete' ? copiesDisplacedBy(view, transfer) : []
-  const leaving = [...view.spares()].filter((spare) => isThere(spare) && (spare.isDropped || displaced.includes(spare)))
+  const leaving = [...view.dataCopies()].filter((copy) => isThere(copy) && (copy.isDropped || displaced.includes(copy)))
   const lackingBytes = Math.max(0, Math.ceil(leaving.reduce((left, { sizeBytes }) => left - sizeBytes, wantedBytes)))
   const newest = stage === 'complete' ? [] : transfer.names.map((name) => newestGoodCopyOf(view, name))
   const candidates = [...new Set(transfer.names.flatMap((name) => copiesOf(view, name)))]
     .filter((copy) => isThere(copy) && wasScheduled(copy) && !copy.isPinned && coversNames(transfer, copy))
     .filter((copy) => !leaving.includes(copy) && !newest.includes(copy) && !isInUse(view, copy))
     .sort((a, b) => a.atMs - b.atMs)
-  const deleted: Spare[] = []
+  const deleted: DataCopy[] = []
   let freedBytes = 0
   for (const copy of candidates) {
     if (freedBytes >= lackingBytes) break
@@ -40,6 +40,6 @@ export function planSpace(view: View, transfer: Transfer, stage: 'incomplete' | 
 }
 
 /** Where the record does not say, the id does: `planCopies` makes hexadecimal ids, and those of requests are in base 36. */
-export function wasScheduled({ id, isScheduled }: Spare): boolean {
+export function wasScheduled({ id, isScheduled }: DataCopy): boolean {
   return isScheduled ?? /^[0-9a-f]{12}$/.test(id)
 }

@@ -155,7 +155,7 @@ export function slotsComingTo(view: View, node: string): readonly SlotRef[] {
     (each) =>
       each.to.node === node && (each.kind === 'move' ? each.phase === 'preparing' : each.kind === 'restore' && isActive(each)),
   )
-  const uploads = [...view.spares()].filter((each) => each.isInPlace && each.node === node)
+  const uploads = [...view.dataCopies()].filter((each) => each.isInPlace && each.node === node)
   const stacks = moves.flatMap(({ stack }) => (stack === undefined ? [] : slotsOfStack(view, stack)))
   return [...[...moves, ...uploads].flatMap(({ names }) => followersOf(view, names)), ...stacks]
 }

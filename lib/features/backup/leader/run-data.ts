@@ -9,7 +9,7 @@ import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { copyPlan, copyTargetFor } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { isRunCopy, runCopyPrefix } from '../../../model/data/copy-volume.js'
 import { modesAdvice } from '../../../model/data/restore-point.js'
-import { isActive, type Spare, sharesName, type Transfer } from '../../../model/data/transfer.js'
+import { type DataCopy, isActive, sharesName, type Transfer } from '../../../model/data/transfer.js'
 import { transferReasonOf } from '../../../model/legacy-text/transfer.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { isTerminal, taskId } from '../../../model/tasks/task.js'
@@ -49,7 +49,7 @@ export class RunData {
 
   /** Discards the copies without a reader. The readers of an earlier leader's copies have all ended. */
   readonly controller = (): ControllerLoop => {
-    const isLeft = (each: Transfer | Spare): boolean => isRunCopy(each) && !this.#held.has(each.id)
+    const isLeft = (each: Transfer | DataCopy): boolean => isRunCopy(each) && !this.#held.has(each.id)
     const end = (each: Transfer): Op =>
       isActive(each)
         ? { op: 'transfer.abandon', id: each.id, as: 'cancelled', reason: 'its backup has ended' }
@@ -58,8 +58,8 @@ export class RunData {
       name: 'backup copies',
       subscribe: (wake) => [this.#deps.store.onWrite(['transfer', 'spare'], wake)],
       round({ view, submit }) {
-        const spares = [...view.spares()].filter((each) => isLeft(each) && !each.isDropped)
-        const drops = spares.map(({ id, kind }): Op => ({ op: 'spare.drop', id, kind }))
+        const copies = [...view.dataCopies()].filter((each) => isLeft(each) && !each.isDropped)
+        const drops = copies.map(({ id, kind }): Op => ({ op: 'spare.drop', id, kind }))
         return submit([...[...view.transfers()].filter(isLeft).map(end), ...drops])
       },
     })
@@ -89,14 +89,14 @@ export class RunData {
       for (const { binding } of bindings.filter(({ heldBy }) => heldBy === undefined)) {
         const omissions = [...(copy?.omissions ?? [])]
         try {
-          for await (const change of changesIn(exportFrames(this.#deps, { name: binding, spare: copy?.spare }, signal))) {
+          for await (const change of changesIn(exportFrames(this.#deps, { name: binding, dataCopy: copy?.dataCopy }, signal))) {
             if (change.type === 'data') yield { type: 'data', bytes: change.bytes }
             else if (change.type === 'warning') omissions.push(change.text)
           }
         } catch (error) {
           throw isIdle || !(error instanceof SkeinError) ? again(withoutScopes(messageOf(error))) : error
         }
-        yield { type: 'archived', binding, omissions, ...(copy?.spare.pausedMs && { pausedMs: copy.spare.pausedMs }) }
+        yield { type: 'archived', binding, omissions, ...(copy?.dataCopy.pausedMs && { pausedMs: copy.dataCopy.pausedMs }) }
       }
       if (!isSaved(store.view(), name)) throw again('the data was deleted while it was read')
       if (isIdle && this.#changersOf(names).some((id) => !before.has(id))) throw again('the data has changed while it was read')
@@ -148,8 +148,8 @@ export class RunData {
         throw again(messageOf(error))
       })
       while (!signal.aborted && isActive(store.view().transfer(id) ?? { phase: 'cancelled' })) await pause(clock, pollMs, signal)
-      const [transfer, spare] = [store.view().transfer(id), store.view().spare(id)]
-      if (spare !== undefined && !spare.isDropped) return { spare, omissions: transfer?.omissions }
+      const [transfer, dataCopy] = [store.view().transfer(id), store.view().dataCopy(id)]
+      if (dataCopy !== undefined && !dataCopy.isDropped) return { dataCopy, omissions: transfer?.omissions }
       if (transfer?.phase !== 'failed') throw again('its snapshot was cancelled')
       reason = isTooCostly(transfer) ? `${transfer.reason}; ${modesAdvice}` : transfer.reason
       if (transferReasonOf(transfer)?.code !== 'disk-full') break

@@ -71,7 +71,7 @@ export class UnpausedData {
     try {
       for (const task of tasksToPrepare(this.#deps.store.view(), { names: [name] }, 'any'))
         await runBefore(this.#deps, { task, from: refOf(node) }, 'backup', signal)
-      for await (const change of changesIn(exportFrames(this.#deps, { name, spare: undefined, live: true }, signal))) {
+      for await (const change of changesIn(exportFrames(this.#deps, { name, dataCopy: undefined, live: true }, signal))) {
         if (change.type === 'data') yield change.bytes
         if (change.type !== 'warning') continue
         if (change.isOfDatabase) throw new PermanentError(`${change.text}; use the backup mode command or pause`)

@@ -8,9 +8,9 @@ import {
   describeCut,
   dialLevel,
   dialRemedy,
+  failureTolerance,
   isFailed,
   judgePairs,
-  spareVoters,
 } from '../../../model/nodes/dials.js'
 import { isLagging, overloadRemedy, remedyUnlessLagging } from '../../../model/nodes/overload.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
@@ -26,8 +26,8 @@ export function remarksOnLinks({ status, nodes, next, dials }: DoctorContext): r
   const pairs = judgePairs(staying, dials.dials)
   const needed = next === undefined ? 1 : 0
   const { voters } = status.quorum
-  if (spareVoters(voters, staying, [...pairs.cut, ...pairs.unknown]) >= needed) return []
-  if (pairs.cut.length === 0 || spareVoters(voters, staying, pairs.cut) >= needed)
+  if (failureTolerance(voters, staying, [...pairs.cut, ...pairs.unknown]) >= needed) return []
+  if (pairs.cut.length === 0 || failureTolerance(voters, staying, pairs.cut) >= needed)
     return [{ ...unknown(unchecked, 'try again'), state: 'stop' }]
   const apart = among(nodes, pairs.cut.flat())
   const text = describeCut(pairs.cut, (id) => namesOf(among(nodes, [id])))

@@ -98,10 +98,10 @@ async function problemsInNamespace(flow: Workflow, writes: Writes): Promise<read
 }
 
 /** Only the user can give up the values of the last good release, those that the files have dropped, or any earlier value below level 6. */
-function earlierValues(kind: PayloadKind, { spare, outdated }: PayloadPlan): string {
-  const [oldest] = spare
+function earlierValues(kind: PayloadKind, { unused, outdated }: PayloadPlan): string {
+  const [oldest] = unused
   if (oldest === undefined) return outdated.length === 0 ? '' : `; a new value counts in addition to the ${kind} that it replaces`
-  const names = `${spare.slice(0, 5).join(', ')}${spare.length > 5 ? ' and others' : ''}`
+  const names = `${unused.slice(0, 5).join(', ')}${unused.length > 5 ? ' and others' : ''}`
   return `; earlier values, and those that the files have dropped, count too (${names}): skein ${kind} rm ${oldest} frees space, but deletes that value and the rollbacks that need it`
 }
 

@@ -22,7 +22,7 @@ export interface PayloadPlan extends Pick<ConfigPlan<Stored>, 'create' | 'relabe
   /** The other generations. */
   readonly outdated: readonly Stored[]
   /** What no service uses now: the other generations, oldest first for each name, and then what the files no longer name. */
-  readonly spare: readonly string[]
+  readonly unused: readonly string[]
   /** About services outside the stack that stay with an outdated generation. */
   readonly warnings: readonly string[]
 }
@@ -70,7 +70,7 @@ export async function planPayloads(
   const dropped = stored.filter(
     ({ name, labels }) => labels[stackLabel] === stack.name && !named.has(labels[generationLabel] ?? name),
   )
-  const spare = [...dropped, ...outdated].flatMap(({ name }) => (inUse.has(name) ? [] : name)).reverse()
+  const unused = [...dropped, ...outdated].flatMap(({ name }) => (inUse.has(name) ? [] : name)).reverse()
   const others = services.filter(({ spec }) => spec.labels?.[stackLabel] !== stack.name && !isOneOff(spec))
   const warnings = outdated.flatMap(({ name, labels }) => {
     const users = others.flatMap(({ spec }) => (namesUsed(spec, kind).includes(name) ? spec.name : []))
@@ -79,7 +79,7 @@ export async function planPayloads(
       ? []
       : `${kind} ${name} has been replaced, but these services keep it: ${users.join(', ')}; ${remedy}`
   })
-  return { create, relabel, names, outdated, spare, warnings }
+  return { create, relabel, names, outdated, unused, warnings }
 }
 
 /** An external name may belong to a stack that has changed the data since. It then means the generation which that stack uses. */

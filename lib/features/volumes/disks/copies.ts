@@ -12,7 +12,7 @@ import {
 import { volumeNameForm } from '../../../model/data/mount.js'
 import { legIdsOf } from '../../../model/data/restore.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
-import { isActive, type Spare } from '../../../model/data/transfer.js'
+import { type DataCopy, isActive } from '../../../model/data/transfer.js'
 import { isPath, ownerOfData, sourceOf } from '../../../model/data/volume.js'
 import { pinsLevel } from '../../../model/data/volume-backup.js'
 import { levelOf } from '../../../model/level.js'
@@ -20,7 +20,7 @@ import { inNamespace } from '../../../model/tenants/namespace.js'
 import { scopeOf } from '../../../model/tenants/scope.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { lineageOf } from '../../../protocol/store/resources/disk/queries.js'
-import { isInUse, nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
+import { isInUse, nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { EngineVolume } from '../../../runtime/drivers/engine-store.js'
@@ -31,7 +31,7 @@ export interface Inventory {
   readonly node: string
   readonly volumes: readonly Pick<EngineVolume, 'name' | 'labels'>[]
   /** The records as they were before the engine was asked. */
-  readonly before: readonly Spare[]
+  readonly before: readonly DataCopy[]
 }
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
@@ -53,33 +53,33 @@ const metadataSchema = v.pipe(
 )
 
 /**
- * The listed spare copies of which the engine has no volume. An engine that has started without its disk has none either. A copy
+ * The listed data copies of which the engine has no volume. An engine that has started without its disk has none either. A copy
  * returns by its metadata, but any other record goes only if the engine still has other data that the tables expect there.
  */
-export function goneSpares(view: View, inventory: Inventory): readonly Spare[] {
+export function missingCopies(view: View, inventory: Inventory): readonly DataCopy[] {
   const names = new Set(inventory.volumes.map(({ name }) => name))
   const settled = settledIn(view, inventory)
   const hasItsDisk = (): boolean =>
     settled.flatMap(snapshotLocationsOf).some(({ source }) => names.has(source)) ||
     inventory.volumes.some(({ name }) => homeOf(view, name)?.node === inventory.node)
-  return settled.filter((spare) => {
-    const locations = snapshotLocationsOf(spare)
+  return settled.filter((copy) => {
+    const locations = snapshotLocationsOf(copy)
     // The list of volumes leaves out the slots' own.
     const isMissing =
       locations.length > 0 &&
-      !spare.names.some(isSlotVolume) &&
+      !copy.names.some(isSlotVolume) &&
       locations.every(({ source }) => !isPath(source) && !names.has(source))
-    return isMissing && !isInUse(view, spare) && (spare.kind === 'copy' || hasItsDisk())
+    return isMissing && !isInUse(view, copy) && (copy.kind === 'copy' || hasItsDisk())
   })
 }
 
 /** Metadata that complete copies still lack. Copies of release 0.5.0 get theirs too. An undo copy's time is set when its restore ends. */
 export function missingMetadata(view: View, inventory: Inventory): readonly { readonly id: string; readonly note: string }[] {
   const present = new Set(inventory.volumes.map(({ name }) => name))
-  return settledIn(view, inventory).flatMap((spare) => {
-    const { id, kind, isUndo, expiresAtMs: undoUntilMs, names, sources, sizeBytes, atMs, keep, isPinned } = spare
+  return settledIn(view, inventory).flatMap((copy) => {
+    const { id, kind, isUndo, expiresAtMs: undoUntilMs, names, sources, sizeBytes, atMs, keep, isPinned } = copy
     if (kind !== 'copy' || !present.has(copyVolumeOf(id)) || present.has(metadataVolumeOf(id))) return []
-    if (isUndo ? isInUse(view, spare) : undoUntilMs !== undefined) return []
+    if (isUndo ? isInUse(view, copy) : undoUntilMs !== undefined) return []
     return {
       id,
       note: JSON.stringify({ clusters: lineageOf(view), names, sources, sizeBytes, atMs, keep, isPinned, undoUntilMs }),
@@ -97,12 +97,12 @@ export function outdatedMetadata(view: View, inventory: Inventory): readonly str
 /** Lists the copies that the tables lack, or have under a lost node or an earlier namespace. */
 export function foundOps(view: View, inventory: Inventory, copiesMax = Infinity): readonly Op[] {
   const byCopy = metadataIn(view, inventory).map(({ id, hasData, note: { clusters: _, isPinned, ...metadata } }): Op[] => {
-    const known = view.spare(id)
+    const known = view.dataCopy(id)
     const namespace = inNamespace(namespaceOfData(view, metadata.names[0] ?? ''))?.namespace
-    const holder = known && nodeOfSpare(view, known)?.id
+    const holder = known && nodeOfCopy(view, known)?.id
     const isNews =
       known === undefined
-        ? !inventory.before.some((spare) => spare.id === id) && isPlausible(view, metadata)
+        ? !inventory.before.some((copy) => copy.id === id) && isPlausible(view, metadata)
         : holder === undefined || (holder === inventory.node && namespace !== undefined && known.namespace !== namespace)
     if (!hasData || !isNews) return []
     const found: Op = { op: 'spare.found', id, node: inventory.node, ...metadata }
@@ -118,12 +118,12 @@ export function foundOps(view: View, inventory: Inventory, copiesMax = Infinity)
 
 /** The empty volumes whose copies were deleted behind the cluster's back. */
 export function orphanedMetadata(view: View, inventory: Inventory): readonly string[] {
-  return metadataIn(view, inventory).flatMap(({ id, hasData }) => (hasData || view.spare(id) ? [] : metadataVolumeOf(id)))
+  return metadataIn(view, inventory).flatMap(({ id, hasData }) => (hasData || view.dataCopy(id) ? [] : metadataVolumeOf(id)))
 }
 
 /** The ids of the copies that the tables list, or that a transfer may be writing. */
 export function knownCopies(view: View): readonly string[] {
-  return [...Array.from(view.spares(), ({ id }) => id), ...[...view.transfers()].filter(isActive).flatMap(legIdsOf)]
+  return [...Array.from(view.dataCopies(), ({ id }) => id), ...[...view.transfers()].filter(isActive).flatMap(legIdsOf)]
 }
 
 /** True for a metadata volume, and for the volume of a copy that is known or has one. */
@@ -132,9 +132,9 @@ export function isDescribed(known: ReadonlySet<string>, volume: string, volumes:
   return volume.endsWith(metadataSuffix) || known.has(id) || volumes.some(({ name }) => name === metadataVolumeOf(id))
 }
 
-function settledIn(view: View, { node, before }: Inventory): readonly Spare[] {
+function settledIn(view: View, { node, before }: Inventory): readonly DataCopy[] {
   return before.filter(
-    (spare) => view.spare(spare.id) === spare && nodeOfSpare(view, spare)?.id === node && !spare.isDropped && !spare.isOpen,
+    (copy) => view.dataCopy(copy.id) === copy && nodeOfCopy(view, copy)?.id === node && !copy.isDropped && !copy.isOpen,
   )
 }
 
@@ -151,7 +151,7 @@ function metadataIn(view: View, { volumes }: Inventory) {
 }
 
 /** A restore writes where the metadata says. So it names one namespace, and only paths of the host that a service has bound. */
-function isPlausible(view: View, { names, sources }: Pick<Spare, 'names' | 'sources'>): boolean {
+function isPlausible(view: View, { names, sources }: Pick<DataCopy, 'names' | 'sources'>): boolean {
   const isAllowed = (name: string): boolean => view.volume(name) !== undefined || volumeNameForm.test(sourceOf(name))
   const scopes = new Set(names.map((name) => scopeOf(ownerOfData(name))))
   return scopes.size === 1 && names.every(isAllowed) && sources.every((source) => names.some((name) => sourceOf(name) === source))

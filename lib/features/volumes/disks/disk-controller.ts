@@ -15,12 +15,12 @@ import type { Node } from '../../../model/nodes/node.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { knowsDisks, lineageOf } from '../../../protocol/store/resources/disk/queries.js'
-import { isRetainedSnapshot, nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
+import { isRetainedSnapshot, nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
 import { explainOps } from '../transfers/admit.js'
 import { askWithinMs } from '../transfers/passes.js'
-import { foundOps, goneSpares, missingMetadata, orphanedMetadata, outdatedMetadata } from './copies.js'
+import { foundOps, missingCopies, missingMetadata, orphanedMetadata, outdatedMetadata } from './copies.js'
 import { writeHoldReason } from './holds.js'
 import { bindingsByNode, measuredOps } from './sizes.js'
 
@@ -66,9 +66,9 @@ export class DiskController {
     if (!knowsDisks(view)) return undefined
     const bindings = bindingsByNode(view)
     const copies = new Map<string | undefined, string>()
-    for (const spare of view.spares()) {
-      const node = nodeOfSpare(view, spare)?.id
-      copies.set(node, `${copies.get(node) ?? view.namespaceCount()} ${spare.id} ${spare.expiresAtMs} ${spare.isPinned}`)
+    for (const copy of view.dataCopies()) {
+      const node = nodeOfCopy(view, copy)?.id
+      copies.set(node, `${copies.get(node) ?? view.namespaceCount()} ${copy.id} ${copy.expiresAtMs} ${copy.isPinned}`)
     }
     for (const node of this.#deps.engines.nodes()) {
       const { id, stateAtMs } = node
@@ -114,9 +114,9 @@ export class DiskController {
   async #compareCopies(record: Node): Promise<void> {
     const { store, engines } = this.#deps
     const [{ signal }, { id: node }] = [this.loop, record]
-    const before = [...store.view().spares()]
+    const before = [...store.view().dataCopies()]
     const inventory = { node, before, volumes: await engines.ask(node, 'listVolumes', {}, askWithinMs, signal) }
-    const gone = goneSpares(store.view(), inventory)
+    const gone = missingCopies(store.view(), inventory)
     const forgotten = gone.map(({ id }): Op => ({ op: 'spare.forget', id }))
     await this.loop.submit([...forgotten, ...foundOps(store.view(), inventory, foundAtOnceMax)])
     const snapshots = gone.filter(isRetainedSnapshot).map(({ id }) => id)

@@ -21,7 +21,7 @@ function recordedTraces(view: View): readonly Trace[] {
     ...[...view.disks()].flatMap(({ node, sizes }) =>
       sizes.map(({ name }) => ({ name, nodeName: view.node(node)?.name ?? node })),
     ),
-    ...[...view.spares()].flatMap(({ names, nodeName, isDropped }) =>
+    ...[...view.dataCopies()].flatMap(({ names, nodeName, isDropped }) =>
       isDropped ? [] : names.map((name) => ({ name, nodeName })),
     ),
   ]

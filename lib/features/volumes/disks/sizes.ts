@@ -74,7 +74,7 @@ export function measuredOps(
   return isSame ? ops : [{ op: 'disk.measured', node, changed, gone, holds }, ...ops]
 }
 
-/** An unknown size keeps its recorded value. What a transfer writes or has left is a spare copy, and no volume. */
+/** An unknown size keeps its recorded value. What a transfer writes or has left is a data copy, and no volume. */
 function readingsOf(view: View, node: string, bindings: readonly string[], { data }: DiskReport): readonly Reading[] {
   const recorded = new Map(view.disk(node)?.sizes.map((size) => [size.name, size]))
   const bySource = new Map<string, string[]>()

@@ -1,7 +1,7 @@
 /** Keeps the retired volumes that expire within their bounds. Those to which a slot may return are never deleted early. Pure. */
 
 import { withoutEngineName } from '../../../model/data/slot-volume.js'
-import type { Spare } from '../../../model/data/transfer.js'
+import type { DataCopy } from '../../../model/data/transfer.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
 import { isInUse } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -9,7 +9,7 @@ import type { VolumeLook } from '../../../runtime/drivers/engine-slots.js'
 import { slotOf } from './volume-use.js'
 
 export interface Eviction {
-  readonly spare: Spare
+  readonly copy: DataCopy
   /** Completes "deleted early, because". */
   readonly reason: string
 }
@@ -19,27 +19,27 @@ const diskShare = 0.1
 const graceMs = 86_400_000
 
 /** The measured ones, oldest first. */
-export function expiringIn(view: View): readonly Spare[] {
-  const all = [...view.spares()].filter(
-    (spare) => spare.retired?.diskBytes !== undefined && spare.expiresAtMs !== undefined && !spare.isDropped,
+export function expiringIn(view: View): readonly DataCopy[] {
+  const all = [...view.dataCopies()].filter(
+    (copy) => copy.retired?.diskBytes !== undefined && copy.expiresAtMs !== undefined && !copy.isDropped,
   )
-  return all.filter((spare) => !isInUse(view, spare)).sort((a, b) => a.atMs - b.atMs)
+  return all.filter((copy) => !isInUse(view, copy)).sort((a, b) => a.atMs - b.atMs)
 }
 
 export function evictionsOf(view: View, nowMs: number): readonly Eviction[] {
   const evictions: Eviction[] = []
   let left = expiringIn(view)
   const evict = (
-    keyOf: (spare: Spare) => unknown,
-    surplusOf: (group: readonly Spare[]) => readonly Spare[],
+    keyOf: (copy: DataCopy) => unknown,
+    surplusOf: (group: readonly DataCopy[]) => readonly DataCopy[],
     reason: string,
   ): void => {
     const surplus = new Set(groupsOf(left, keyOf).flatMap(surplusOf))
-    for (const spare of surplus) evictions.push({ spare, reason })
-    left = left.filter((spare) => !surplus.has(spare))
+    for (const copy of surplus) evictions.push({ copy, reason })
+    left = left.filter((copy) => !surplus.has(copy))
   }
   // The largest stays, so that a crash loop cannot displace the real data.
-  const besidesNewestAndLargest = (group: readonly Spare[]) => group.slice(0, -1).filter((spare) => spare !== largestOf(group))
+  const besidesNewestAndLargest = (group: readonly DataCopy[]) => group.slice(0, -1).filter((copy) => copy !== largestOf(group))
   evict(slotKeyOf, besidesNewestAndLargest, 'only the newest and the largest of a slot and path are kept')
   evict(
     ({ namespace }) => namespace,
@@ -67,49 +67,49 @@ export function boundExceededBy(
 }
 
 /** At each step, the namespace with the most bytes gives up one. It keeps the largest of each slot and path until last. */
-export function inOrderOfEviction(spares: readonly Spare[]): readonly Spare[] {
-  const largest = new Set(groupsOf(spares, slotKeyOf).map(largestOf))
-  const ranked = groupsOf(spares, ({ namespace }) => namespace).flatMap((group) => {
+export function inOrderOfEviction(copies: readonly DataCopy[]): readonly DataCopy[] {
+  const largest = new Set(groupsOf(copies, slotKeyOf).map(largestOf))
+  const ranked = groupsOf(copies, ({ namespace }) => namespace).flatMap((group) => {
     let storedBytes = bytesOf(group)
     return group
       .toSorted((a, b) => Number(largest.has(a)) - Number(largest.has(b)))
-      .map((spare) => {
-        storedBytes -= spare.sizeBytes
-        return { spare, storedBytes: storedBytes + spare.sizeBytes }
+      .map((copy) => {
+        storedBytes -= copy.sizeBytes
+        return { copy, storedBytes: storedBytes + copy.sizeBytes }
       })
   })
-  return ranked.sort((a, b) => b.storedBytes - a.storedBytes).map(({ spare }) => spare)
+  return ranked.sort((a, b) => b.storedBytes - a.storedBytes).map(({ copy }) => copy)
 }
 
 /** A volume that exceeds the limit by itself goes first, because no other deletion could make room for it. */
-function beyond(group: readonly Spare[], limitBytes = Number.POSITIVE_INFINITY): readonly Spare[] {
+function beyond(group: readonly DataCopy[], limitBytes = Number.POSITIVE_INFINITY): readonly DataCopy[] {
   const surplus = group.filter(({ sizeBytes }) => sizeBytes > limitBytes)
   const fitting = group.filter(({ sizeBytes }) => sizeBytes <= limitBytes)
   let usedBytes = bytesOf(fitting)
-  for (const spare of usedBytes > limitBytes ? inOrderOfEviction(fitting) : []) {
+  for (const copy of usedBytes > limitBytes ? inOrderOfEviction(fitting) : []) {
     if (usedBytes <= limitBytes) break
-    surplus.push(spare)
-    usedBytes -= spare.sizeBytes
+    surplus.push(copy)
+    usedBytes -= copy.sizeBytes
   }
   return surplus
 }
 
 /** A global service has a slot on each node. */
-function slotKeyOf({ names: [name = ''], node }: Spare): string {
+function slotKeyOf({ names: [name = ''], node }: DataCopy): string {
   return withoutEngineName(name) + (slotOf(name) === 0 ? node : '')
 }
 
 /** The oldest among equals. */
-function largestOf(group: readonly Spare[]): Spare {
-  return group.reduce((largest, spare) => (spare.sizeBytes > largest.sizeBytes ? spare : largest))
+function largestOf(group: readonly DataCopy[]): DataCopy {
+  return group.reduce((largest, copy) => (copy.sizeBytes > largest.sizeBytes ? copy : largest))
 }
 
-function bytesOf(spares: readonly Spare[]): number {
-  return spares.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+function bytesOf(copies: readonly DataCopy[]): number {
+  return copies.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
 }
 
-function groupsOf(spares: readonly Spare[], keyOf: (spare: Spare) => unknown): readonly (readonly Spare[])[] {
-  const groups = new Map<unknown, Spare[]>()
-  for (const spare of spares) if (!groups.get(keyOf(spare))?.push(spare)) groups.set(keyOf(spare), [spare])
+function groupsOf(copies: readonly DataCopy[], keyOf: (copy: DataCopy) => unknown): readonly (readonly DataCopy[])[] {
+  const groups = new Map<unknown, DataCopy[]>()
+  for (const copy of copies) if (!groups.get(keyOf(copy))?.push(copy)) groups.set(keyOf(copy), [copy])
   return [...groups.values()]
 }

@@ -1,14 +1,14 @@
 /** Chooses the volume that a task gets for a VOLUME of its image, or for an anonymous volume. Pure. */
 
 import { digestOf, newVolumeName, type SlotVolumeKind, slotBindingName, withSortedKeys } from '../../../model/data/slot-volume.js'
-import type { Spare } from '../../../model/data/transfer.js'
+import type { DataCopy } from '../../../model/data/transfer.js'
 import { sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
 import { carriedTemplateOf } from '../../../model/stacks/carried-volumes.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import { ownerOf, scopeOf } from '../../../model/tenants/scope.js'
-import { isInUse, nodeOfSpare, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
+import { isInUse, nodeOfCopy, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import { holdsItsSlot, ownVolumesOfTask, pathOf, scopedServiceOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -49,8 +49,8 @@ export function volumeSlotOf(task: Task, spec: ResolvedServiceSpec): number {
 }
 
 /** True if no task gets this retired volume again. */
-export function isGivenUp(view: View, spare: Spare): boolean {
-  return spare.isDropped === true || spare.expiresAtMs !== undefined || isInUse(view, spare)
+export function isGivenUp(view: View, copy: DataCopy): boolean {
+  return copy.isDropped === true || copy.expiresAtMs !== undefined || isInUse(view, copy)
 }
 
 /** Returns the name of the volume's binding. A task that starts beside its predecessor gets a new volume. */
@@ -87,8 +87,8 @@ function isOnNode(view: View, { name }: VolumeBinding, { task: { node = '' }, fo
 /** True for a volume from before level 8, one that a transfer has created inside a mount, and one that the slot has left here. */
 function isAdoptable(view: View, volume: FoundVolume, name: string, { task: { node = '' }, spec, path }: Question): boolean {
   if (volume.path !== path || volume.isAnonymous || !mayBelongTo(spec, volume) || view.volume(name) !== undefined) return false
-  const retired = [...view.spares()].find(
-    (each) => each.retired && each.sources[0] === volume.name && (nodeOfSpare(view, each)?.id ?? node) === node,
+  const retired = [...view.dataCopies()].find(
+    (each) => each.retired && each.sources[0] === volume.name && (nodeOfCopy(view, each)?.id ?? node) === node,
   )
   return retired === undefined ? occupantOf(view, node, volume.name) === undefined : !isGivenUp(view, retired)
 }

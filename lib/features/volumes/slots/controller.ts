@@ -3,12 +3,12 @@ import { type ControllerLoop, controllerLoop, type Next, type Round } from '../.
 import { isOrdinary } from '../../../control/manager/controllers/health.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { chunksOf } from '../../../control/orchestrator/chunks.js'
-import type { Spare } from '../../../model/data/transfer.js'
+import type { DataCopy } from '../../../model/data/transfer.js'
 import { marksLevel, sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
 import { levelOf, nodeLevelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { nodeOfSpare, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
+import { nodeOfCopy, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -74,7 +74,7 @@ export class SlotVolumeController {
 
   #notice(change: Change): boolean {
     const view = this.#deps.store.view()
-    if (change.kind === 'service') return view.hasVolumes || !isEmpty(view.spares())
+    if (change.kind === 'service') return view.hasVolumes || !isEmpty(view.dataCopies())
     if (change.kind !== 'task') return change.kind === 'cluster' || change.kind === 'node'
     if (change.type === 'set') return !isEmpty(view.automaticVolumes())
     const service = view.service(change.was.service)
@@ -87,8 +87,8 @@ export class SlotVolumeController {
     for (const ops of chunksOf(planSlotVolumes(view, this.#deps.store.time.now()))) await submit(ops)
     const nodes = this.#deps.engines.nodes().filter((node) => nodeLevelOf(node) >= marksLevel)
     const automatic = byNode(view.automaticVolumes(), ({ name }) => homeOf(view, name)?.node)
-    const retired = byNode(view.spares(), (spare) =>
-      spare.retired && !spare.isDropped ? nodeOfSpare(view, spare)?.id : undefined,
+    const retired = byNode(view.dataCopies(), (copy) =>
+      copy.retired && !copy.isDropped ? nodeOfCopy(view, copy)?.id : undefined,
     )
     this.#inspectionTimes = new Map(
       [...this.#inspectionTimes].filter(([name, { usedAtMs }]) => view.volume(name)?.automatic?.usedAtMs === usedAtMs),
@@ -102,7 +102,7 @@ export class SlotVolumeController {
   }
 
   /** Begins a survey if one is due. Returns the time until the next. */
-  #survey(view: View, node: Node, retired: readonly Spare[]): number {
+  #survey(view: View, node: Node, retired: readonly DataCopy[]): number {
     const { id, stateAtMs } = node
     const nowMs = this.#deps.clock.now()
     const state = [stateAtMs, nodeLevelOf(node), levelOf(view.cluster), this.#removals, ...retired.map(stateOf)].join()
@@ -131,15 +131,15 @@ export class SlotVolumeController {
       found.filter((each) => each.isOurs && !isRecordable(store.view(), each)),
     )
     const unmeasured = retiredOn(store.view(), node.id).filter(({ retired }) => retired?.diskBytes === undefined)
-    const isFree = ({ sources }: Spare): boolean => found.some(({ name, users }) => name === sources[0] && users.length === 0)
+    const isFree = ({ sources }: DataCopy): boolean => found.some(({ name, users }) => name === sources[0] && users.length === 0)
     const due = isReceiving(store.view(), node.id) ? [] : unmeasured.filter(isFree)
     const names = due.map(({ sources: [name = ''] }) => name)
     const inspections =
       due.length === 0 ? [] : await engines.ask(node.id, 'lookAtVolumes', { names, depth: 'full' }, responseTimeoutMs, signal)
-    const ops = due.flatMap((spare, index) => {
+    const ops = due.flatMap((copy, index) => {
       const inspection = inspections[index]
-      return inspection && store.view().spare(spare.id) === spare && !isReceiving(store.view(), node.id)
-        ? measuredOps(store.view(), node.id, spare, inspection)
+      return inspection && store.view().dataCopy(copy.id) === copy && !isReceiving(store.view(), node.id)
+        ? measuredOps(store.view(), node.id, copy, inspection)
         : []
     })
     for (const chunk of chunksOf(ops)) await submit(chunk)
@@ -161,7 +161,7 @@ export class SlotVolumeController {
 
   async #reportRetired({ id, stateAtMs }: Node): Promise<void> {
     const { store, engines } = this.#deps
-    const expiring = expiringIn(store.view()).filter((spare) => nodeOfSpare(store.view(), spare)?.id === id)
+    const expiring = expiringIn(store.view()).filter((copy) => nodeOfCopy(store.view(), copy)?.id === id)
     const names = inOrderOfEviction(expiring).flatMap(({ sources }) => sources)
     const list = [stateAtMs, ...names].join()
     if (this.#reported.get(id) !== list) await engines.ask(id, 'noteRetired', { names }, lookUpMs, this.loop.signal)
@@ -237,7 +237,7 @@ function nextInspectionAtMs(view: View, binding: VolumeBinding, times: Inspectio
   )
 }
 
-function stateOf({ id, expiresAtMs, retired }: Spare): string {
+function stateOf({ id, expiresAtMs, retired }: DataCopy): string {
   return `${id} ${expiresAtMs} ${retired?.diskBytes}`
 }
 

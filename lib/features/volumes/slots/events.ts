@@ -1,7 +1,7 @@
 /** The events that name a retired volume, and the command that brings it back. Pure. */
 
 import { slotVolumeOf } from '../../../model/data/slot-volume.js'
-import type { Spare } from '../../../model/data/transfer.js'
+import type { DataCopy } from '../../../model/data/transfer.js'
 import { shellName, unscopedData } from '../../../model/data/volume.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -35,7 +35,7 @@ export function retiredEvent(view: View, retired: Retired): Op {
   return { op: 'events.add', events: [{ ...event, ...inNamespace(namespaceOfData(view, name)) }] }
 }
 
-export function evictedEvent({ id, names: [name = ''], nodeName, namespace }: Spare, reason: string): Op {
+export function evictedEvent({ id, names: [name = ''], nodeName, namespace }: DataCopy, reason: string): Op {
   const detail = `${id} on ${nodeName} was deleted early, because ${reason}`
   return {
     op: 'events.add',

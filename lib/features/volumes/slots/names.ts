@@ -1,11 +1,11 @@
-/** Finds the binding, or the spare, that a user means by `/skein-image/PATH@SERVICE.SLOT`. Pure. */
+/** Finds the binding, or the data copy, that a user means by `/skein-image/PATH@SERVICE.SLOT`. Pure. */
 
 import { SkeinError } from '../../../base/errors.js'
 import { holdsCopy } from '../../../model/data/copy-volume.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import { volumeNameForm } from '../../../model/data/mount.js'
 import { isSlotVolume, isSlotVolumeShown, newSlotBinding, withoutEngineName } from '../../../model/data/slot-volume.js'
-import type { Spare } from '../../../model/data/transfer.js'
+import type { DataCopy } from '../../../model/data/transfer.js'
 import { isCalled, isPath, ownerOfData, sourceOf, unscopedData } from '../../../model/data/volume.js'
 import { currentAmong } from '../../../protocol/store/resources/volume/locations.js'
 import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
@@ -50,14 +50,14 @@ export function mayBeFilled(view: View, name: string): boolean {
 }
 
 /**
- * The spare as if it had been taken of `name`, or undefined if it holds no such data. A snapshot of a slot's earlier volume fits
+ * The copy as if it had been taken of `name`, or undefined if it holds no such data. A snapshot of a slot's earlier volume fits
  * its present one, and a retired volume fits any volume of its namespace.
  */
-export function takenOf(view: View, spare: Spare, name: string): Spare | undefined {
+export function takenOf(view: View, copy: DataCopy, name: string): DataCopy | undefined {
   const fits =
-    !isCopyPath(name) && mayBeFilled(view, name) && namespaceOfData(view, name) === namespaceOfData(view, spare.names[0] ?? '')
-  const own = spare.names.find((each) => (spare.retired ? fits : withoutEngineName(each) === withoutEngineName(name)))
-  if (own === undefined || own === name) return own === undefined ? undefined : spare
+    !isCopyPath(name) && mayBeFilled(view, name) && namespaceOfData(view, name) === namespaceOfData(view, copy.names[0] ?? '')
+  const own = copy.names.find((each) => (copy.retired ? fits : withoutEngineName(each) === withoutEngineName(name)))
+  if (own === undefined || own === name) return own === undefined ? undefined : copy
   const swap = (items: readonly string[], from: string, to: string) => items.map((each) => (each === from ? to : each))
-  return { ...spare, names: swap(spare.names, own, name), sources: swap(spare.sources, sourceOf(own), sourceOf(name)) }
+  return { ...copy, names: swap(copy.names, own, name), sources: swap(copy.sources, sourceOf(own), sourceOf(name)) }
 }

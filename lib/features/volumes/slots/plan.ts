@@ -2,14 +2,14 @@
 
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { type AutomaticBinding, retiredIdOf } from '../../../model/data/slot-volume.js'
-import type { Spare, Transfer } from '../../../model/data/transfer.js'
+import type { DataCopy, Transfer } from '../../../model/data/transfer.js'
 import { ownerOfData, sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
 import type { Service } from '../../../model/spec/service.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
 import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { activeTransferOf, isInUse, nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
+import { activeTransferOf, isInUse, nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import { currentAmong, locationsOfSlot } from '../../../protocol/store/resources/volume/locations.js'
 import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
 import { isInner, ownVolumesOfTask, pathOf } from '../../../protocol/store/resources/volume/slot-queries.js'
@@ -45,12 +45,12 @@ export function planSlotVolumes(view: View, nowMs: number): readonly Op[] {
     const transfer = activeTransferOf(view, [name])
     return transfer === undefined ? opsOfBinding(view, { binding, automatic, node }) : opsOfTransfer(view, transfer)
   })
-  const ofRetired = [...view.spares()].flatMap((spare) => opsOfRetired(view, spare))
-  const evictions = evictionsOf(view, nowMs).flatMap(({ spare, reason }): Op[] => [dropOp(spare), evictedEvent(spare, reason)])
+  const ofRetired = [...view.dataCopies()].flatMap((copy) => opsOfRetired(view, copy))
+  const evictions = evictionsOf(view, nowMs).flatMap(({ copy, reason }): Op[] => [dropOp(copy), evictedEvent(copy, reason)])
   return [...ofBindings, ...ofRetired, ...evictions]
 }
 
-export function dropOp({ id, kind }: Spare): Op {
+export function dropOp({ id, kind }: DataCopy): Op {
   return { op: 'spare.drop', id, kind }
 }
 
@@ -163,18 +163,18 @@ function hasArrived(view: View, { binding, automatic, node }: Subject): boolean 
   )
 }
 
-function opsOfRetired(view: View, spare: Spare): readonly Op[] {
+function opsOfRetired(view: View, copy: DataCopy): readonly Op[] {
   const {
     id,
     retired,
     names: [name = ''],
-  } = spare
-  if (retired === undefined || spare.isDropped || isInUse(view, spare)) return []
+  } = copy
+  if (retired === undefined || copy.isDropped || isInUse(view, copy)) return []
   const { namespace } = ownerOfData(name)
   // A removed namespace leaves nothing behind, also on a node that was away.
-  if (namespace !== undefined && namespaceOfData(view, name) !== namespace) return [dropOp(spare)]
-  if (spare.expiresAtMs !== undefined) return []
+  if (namespace !== undefined && namespaceOfData(view, name) !== namespace) return [dropOp(copy)]
+  if (copy.expiresAtMs !== undefined) return []
   const slot = { service: retired.service, slot: slotOf(name), path: pathOf(name) }
-  const isLost = hasLostItsSlot(view, slot) || (slot.slot === 0 && nodeOfSpare(view, spare) === undefined)
+  const isLost = hasLostItsSlot(view, slot) || (slot.slot === 0 && nodeOfCopy(view, copy) === undefined)
   return isLost ? [{ op: 'retired.release', id }] : []
 }

@@ -3,22 +3,22 @@
 import { type Found, joined, type ProblemContext } from '../../../control/manager/problem-context.js'
 import { closed, type ProblemOutcome, recovered } from '../../../control/manager/problem-outcome.js'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
-import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
+import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import { pathOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import { restoreCommand } from './events.js'
 import { isSkipped } from './volume-use.js'
 
 export function* findMissedData({ view }: ProblemContext): Generator<Found> {
-  for (const spare of view.spares()) {
+  for (const copy of view.dataCopies()) {
     const {
       id,
       retired,
       nodeName,
       names: [name = ''],
-    } = spare
-    const service = retired?.isMissed && !retired.wasEmpty && !spare.isDropped ? view.service(retired.service) : undefined
+    } = copy
+    const service = retired?.isMissed && !retired.wasEmpty && !copy.isDropped ? view.service(retired.service) : undefined
     if (service === undefined || isSkipped(service, pathOf(name))) continue
-    const state = nodeOfSpare(view, spare)?.state ?? 'gone'
+    const state = nodeOfCopy(view, copy)?.state ?? 'gone'
     const restore = restoreCommand(view, { id, name, service: service.id })
     yield {
       id: `missedData/${id}`,
@@ -33,13 +33,13 @@ export function* findMissedData({ view }: ProblemContext): Generator<Found> {
       ),
       scope: namespaceOf(service),
       service: service.id,
-      sinceMs: spare.atMs,
+      sinceMs: copy.atMs,
     }
   }
 }
 
 export function endOfMissedData({ view }: ProblemContext, id: string): ProblemOutcome {
-  const spare = view.spare(id)
-  const isRestored = spare !== undefined && [...view.transfers()].some((each) => each.spare === id && each.phase !== 'failed')
+  const copy = view.dataCopy(id)
+  const isRestored = copy !== undefined && [...view.transfers()].some((each) => each.spare === id && each.phase !== 'failed')
   return isRestored ? recovered : closed('the data is in use again, was given up, or is marked skip')
 }

@@ -1,12 +1,12 @@
 /** Compares the records of slots' own volumes with what one node has. Pure. */
 
 import { imagePathLimits, slotBindingName } from '../../../model/data/slot-volume.js'
-import { isActive, type Spare } from '../../../model/data/transfer.js'
+import { type DataCopy, isActive } from '../../../model/data/transfer.js'
 import { sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
 import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
 import { ownerOf, scopeOf } from '../../../model/tenants/scope.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { nodeOfSpare, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
+import { nodeOfCopy, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { currentAmong } from '../../../protocol/store/resources/volume/locations.js'
 import { homeOf, lastRunOf } from '../../../protocol/store/resources/volume/queries.js'
 import { scopedServiceOf } from '../../../protocol/store/resources/volume/slot-queries.js'
@@ -22,21 +22,21 @@ export interface Survey {
   readonly node: string
   readonly found: readonly FoundVolume[]
   /** The node's records as they were before it was asked. */
-  readonly before: ReadonlySet<VolumeBinding | Spare>
+  readonly before: ReadonlySet<VolumeBinding | DataCopy>
 }
 
 export function automaticOn(view: View, node: string): readonly VolumeBinding[] {
   return [...view.automaticVolumes()].filter(({ name }) => homeOf(view, name)?.node === node)
 }
 
-export function retiredOn(view: View, node: string): readonly Spare[] {
-  return [...view.spares()].filter((spare) => spare.retired && !spare.isDropped && nodeOfSpare(view, spare)?.id === node)
+export function retiredOn(view: View, node: string): readonly DataCopy[] {
+  return [...view.dataCopies()].filter((copy) => copy.retired && !copy.isDropped && nodeOfCopy(view, copy)?.id === node)
 }
 
 /** A transfer may be filling a volume there that looks empty, or that no record names yet. */
 export function isReceiving(view: View, node: string): boolean {
   const transfers = [...view.transfers()].filter((each) => isActive(each) && each.kind !== 'copy' && each.to.node === node)
-  return transfers.length > 0 || [...view.spares()].some((each) => each.isInPlace && each.node === node)
+  return transfers.length > 0 || [...view.dataCopies()].some((each) => each.isInPlace && each.node === node)
 }
 
 /** Records the volumes that the tables lack, and forgets those that the engine lacks. */
@@ -49,14 +49,14 @@ export function surveyOps(view: View, { node, found, before }: Survey): readonly
       !present.has(sourceOf(binding.name)) &&
       usersOf(view, binding).every(({ observed }) => isTerminal(observed)),
   )
-  const goneSpares = retiredOn(view, node).filter((spare) => before.has(spare) && !present.has(spare.sources[0] ?? ''))
+  const missingCopies = retiredOn(view, node).filter((copy) => before.has(copy) && !present.has(copy.sources[0] ?? ''))
   const reason = 'its disk ran low, or the volume was removed by hand'
   const recorded = recordedBySource(view)
   return [
     ...goneBindings.map(({ name }): Op => ({ op: 'volume.forget', name })),
-    ...goneSpares.flatMap((spare): Op[] => [
-      { op: 'spare.forget', id: spare.id },
-      ...(spare.retired?.diskBytes === undefined ? [] : [evictedEvent(spare, reason)]),
+    ...missingCopies.flatMap((copy): Op[] => [
+      { op: 'spare.forget', id: copy.id },
+      ...(copy.retired?.diskBytes === undefined ? [] : [evictedEvent(copy, reason)]),
     ]),
     ...found.flatMap((volume) => foundOps(view, node, volume, { found, binding: recorded.get(volume.name) })),
   ]
@@ -95,12 +95,12 @@ function foundOps(
     const isNews = users.some((task) => binding.automatic?.tasks.includes(taskId(task)) === false)
     return isNews && homeOf(view, binding.name)?.node === node ? [useOp(binding.name, users)] : []
   }
-  const [spare] = retiredOn(view, node).filter(({ sources }) => sources[0] === volume.name)
-  if (spare !== undefined) return users.length > 0 && !isGivenUp(view, spare) ? [useOp(spare.names[0] ?? '', users)] : []
+  const [copy] = retiredOn(view, node).filter(({ sources }) => sources[0] === volume.name)
+  if (copy !== undefined) return users.length > 0 && !isGivenUp(view, copy) ? [useOp(copy.names[0] ?? '', users)] : []
   const name = nameOfFound(view, volume)
   if (name === undefined || occupantOf(view, node, volume.name) !== undefined || isReceiving(view, node)) return []
   // The host has joined again under another name.
-  const stray = [...view.spares()].find((each) => each.retired && each.sources[0] === volume.name && !nodeOfSpare(view, each))
+  const stray = [...view.dataCopies()].find((each) => each.retired && each.sources[0] === volume.name && !nodeOfCopy(view, each))
   const forget: Op[] = stray === undefined ? [] : [{ op: 'spare.forget', id: stray.id }]
   const isNewest = !found.some(
     (other) => other.service === id && other.slot === slot && other.path === path && other.createdAtMs > volume.createdAtMs,
@@ -139,17 +139,17 @@ export function isCandidate(view: View, binding: VolumeBinding): boolean {
 }
 
 /** Deletes a retired volume that is empty, and records the size of any other. No container may have it any more. */
-export function measuredOps(view: View, node: string, spare: Spare, inspection: VolumeLook): readonly Op[] {
+export function measuredOps(view: View, node: string, copy: DataCopy, inspection: VolumeLook): readonly Op[] {
   const {
     id,
     names: [name = ''],
     nodeName,
     expiresAtMs,
-  } = spare
-  if (inspection.state !== 'data') return [dropOp(spare)]
+  } = copy
+  if (inspection.state !== 'data') return [dropOp(copy)]
   const { sizeBytes = 0, diskBytes = 0 } = inspection
   return [
     { op: 'retired.measured', id, node, sizeBytes, diskBytes },
-    retiredEvent(view, { id, name, service: spare.retired?.service ?? '', nodeName, expires: expiresAtMs !== undefined }),
+    retiredEvent(view, { id, name, service: copy.retired?.service ?? '', nodeName, expires: expiresAtMs !== undefined }),
   ]
 }

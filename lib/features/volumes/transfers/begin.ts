@@ -7,7 +7,7 @@ import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { absenceOf, stopObstacleOf, targetsFor, unsuitabilityOf } from '../../../control/orchestrator/volumes/targets.js'
 import { safeguardsLevel } from '../../../model/data/restore.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
-import type { Spare, TransferPlan } from '../../../model/data/transfer.js'
+import type { DataCopy, TransferPlan } from '../../../model/data/transfer.js'
 import { bindCommand, describeData, shellName, sourceOf } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
@@ -108,26 +108,26 @@ export async function movePlan(
 }
 
 export function returnPlan(view: View, id: string, name: string): TransferPlan {
-  const [spare] = [...view.spares()]
+  const [copy] = [...view.dataCopies()]
     .filter(({ kind, names, isDropped }) => kind === 'source' && !isDropped && names.includes(name))
     .sort((a, b) => b.atMs - a.atMs)
-  const [to, from] = [view.node(spare?.node ?? ''), homeOf(view, name)]
-  if (spare === undefined || to === undefined || from === undefined)
+  const [to, from] = [view.node(copy?.node ?? ''), homeOf(view, name)]
+  if (copy === undefined || to === undefined || from === undefined)
     throw transferError(`no move has kept a source of the ${describeData(name)}; move it with --to`)
   const obstacle = absenceOf(to)
   if (obstacle !== undefined) throw transferError(`the ${describeData(name)} cannot go back: ${obstacle}`)
-  const parts = spare.sources.map((source) => ({ source }))
+  const parts = copy.sources.map((source) => ({ source }))
   const lacks = `the ${describeData(name)} returns to its state before the move: later writes stay on ${from.nodeName}, and are not copied back`
   const warning = `${lacks}; to use them again, stop its services and run \`${bindCommand(name, from.nodeName)}\``
   return {
-    ...(spare.isTried && levelOf(view.cluster) >= safeguardsLevel && { warnings: [warning] }),
+    ...(copy.isTried && levelOf(view.cluster) >= safeguardsLevel && { warnings: [warning] }),
     id,
     kind: 'return',
-    names: spare.names,
+    names: copy.names,
     parts,
     from: { node: from.node, nodeName: from.nodeName },
     to: refOf(to),
-    spare: spare.id,
+    spare: copy.id,
   }
 }
 
@@ -177,7 +177,7 @@ export async function checkTarget({ store, engines }: TransferDeps, plan: Transf
 }
 
 /** The data that a move has left behind may be better than the state that a restore brings. */
-function retainedCopyMessage(view: View, name: string, { kind, atMs, nodeName }: Spare): string {
+function retainedCopyMessage(view: View, name: string, { kind, atMs, nodeName }: DataCopy): string {
   if (kind !== 'source' && kind !== 'replaced') return ''
   const [newest] = restorePointsOf(view, name)
   const order =

@@ -40,11 +40,11 @@ export function restoreHint(view: View, task: Task, nowMs: number): string {
   for (const { volume, node } of homesOfTask(view, task)) {
     const isDown = (view.node(node)?.state ?? 'down') === 'down'
     if (!isDown && !(task.observed === 'preparing' && waitsForData(task) && !holdsOn(view, task).length)) continue
-    const source = [...view.spares()].find((each) => each.kind === 'source' && !each.isDropped && each.names.includes(volume))
+    const source = [...view.dataCopies()].find((each) => each.kind === 'source' && !each.isDropped && each.names.includes(volume))
     if (source !== undefined && view.node(source.node)?.state === 'ready')
       return `; ${source.nodeName} keeps the ${describeData(volume)} as it was before its move: \`skein volume move ${shellName(volume)} --back\` starts from it, without the later changes`
     const undos =
-      view.volume(volume)?.awaits === 'restore' ? [...view.spares()].filter((each) => each.isUndo && !each.isDropped) : []
+      view.volume(volume)?.awaits === 'restore' ? [...view.dataCopies()].filter((each) => each.isUndo && !each.isDropped) : []
     const [undo] = undos.filter(({ names }) => names.includes(volume)).sort((a, b) => b.atMs - a.atMs)
     if (undo !== undefined && !isDown)
       return `; \`skein volume restore ${shellName(volume)} --copy ${undo.id}\` brings back the data of ${ageText(nowMs - undo.atMs)} ago`

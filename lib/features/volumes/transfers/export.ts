@@ -1,9 +1,9 @@
 /** Reads bound data, or its part of a copy, from its node as a tar archive. */
 import { randomUUID } from 'node:crypto'
-import { isActive, type Spare } from '../../../model/data/transfer.js'
+import { type DataCopy, isActive } from '../../../model/data/transfer.js'
 import { describeData, sourceOf } from '../../../model/data/volume.js'
 import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
-import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
+import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { frameOf } from '../../../runtime/files/mirror/changes.js'
 import { faultOfData, senderOf, type TransferDeps, transferError } from './begin.js'
@@ -13,7 +13,7 @@ import { visibleLocations } from './seen-data.js'
 
 interface Export {
   readonly name: string
-  readonly spare: Spare | undefined
+  readonly dataCopy: DataCopy | undefined
   readonly live?: boolean
   readonly have?: Uint8Array
   /** Rejects a copy that fails its check, instead of warning. */
@@ -24,27 +24,27 @@ const askWithinMs = 30_000
 
 export async function* exportFrames(
   deps: TransferDeps & { readonly bulk: Bulk },
-  { name, spare, live, have = new Uint8Array(), mustBeIntact }: Export,
+  { name, dataCopy, live, have = new Uint8Array(), mustBeIntact }: Export,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   const [{ engines, bulk }, view] = [deps, () => deps.store.view()]
-  const node = spare === undefined ? senderOf(view(), name).id : (nodeOfSpare(view(), spare)?.id ?? spare.node)
+  const node = dataCopy === undefined ? senderOf(view(), name).id : (nodeOfCopy(view(), dataCopy)?.id ?? dataCopy.node)
   const [source, earlier] = [sourceOf(name), writingRestoresOf(view(), name)]
-  const location = spare === undefined ? { source } : snapshotLocationsOf(spare)[spare.sources.indexOf(source)]
-  const fault = spare === undefined ? await faultOfData(deps, [name], node, false) : undefined
+  const location = dataCopy === undefined ? { source } : snapshotLocationsOf(dataCopy)[dataCopy.sources.indexOf(source)]
+  const fault = dataCopy === undefined ? await faultOfData(deps, [name], node, false) : undefined
   if (location === undefined || fault !== undefined)
     throw transferError(fault ?? `the ${describeData(name)} is inside another directory of the snapshot; export that`)
-  const damage = spare && (await damageOf(deps, spare, [location], signal))
+  const damage = dataCopy && (await damageOf(deps, dataCopy, [location], signal))
   if (damage !== undefined && mustBeIntact) throw transferError(`${damage}; to export what is left, name it with --copy`)
   if (damage !== undefined) yield frameOf({ type: 'warning', text: damage })
-  const [id, stillness] = [randomUUID(), (spare === undefined && !live) || spare?.retired ? 'stopped' : 'running'] as const
-  const { places, warnings } = await visibleLocations(deps, { node, names: spare ? [] : [name] }, [location], signal)
+  const [id, stillness] = [randomUUID(), (dataCopy === undefined && !live) || dataCopy?.retired ? 'stopped' : 'running'] as const
+  const { places, warnings } = await visibleLocations(deps, { node, names: dataCopy ? [] : [name] }, [location], signal)
   for (const text of warnings) yield frameOf({ type: 'warning', text })
   try {
     const offer = await engines.ask(node, 'offerPass', { id, places, pass: 0, stillness }, askWithinMs)
     for await (const frames of bulk.read(offer, { pass: 0, have }, signal)) {
       // The archive must not get its checksum if it holds parts of two states.
-      if (spare === undefined && writingRestoresOf(view(), name).some((each) => !earlier.includes(each)))
+      if (dataCopy === undefined && writingRestoresOf(view(), name).some((each) => !earlier.includes(each)))
         throw transferError(`the ${describeData(name)} was restored during its export; repeat the export`)
       yield frames
     }

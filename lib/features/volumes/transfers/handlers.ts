@@ -15,7 +15,7 @@ import { isRunCopy } from '../../../model/data/copy-volume.js'
 import { isLost } from '../../../model/data/rebuild.js'
 import { isMidway, legIdOf, noUndoWarning, safeguardsLevel } from '../../../model/data/restore.js'
 import { isSlotVolume, retiredPrefix, withoutEngineName } from '../../../model/data/slot-volume.js'
-import { ageText, isActive, type Spare, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
+import { ageText, type DataCopy, isActive, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
 import { describeData, shellName, sourceOf, unscopedData } from '../../../model/data/volume.js'
 import { saysDiskIsFull, transferReasonOf } from '../../../model/legacy-text/transfer.js'
 import { levelOf } from '../../../model/level.js'
@@ -35,13 +35,13 @@ import {
   copiesOf,
   groupOf,
   isInUse,
-  nodeOfSpare,
+  nodeOfCopy,
   tasksWithData,
 } from '../../../protocol/store/resources/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { frameOf } from '../../../runtime/files/mirror/changes.js'
-import { presentSpares } from '../disks/present-spares.js'
+import { existingCopies } from '../disks/existing-copies.js'
 import { bindingNamed } from '../handlers.js'
 import { surveyNode } from '../slots/controller.js'
 import { mayBeFilled, takenOf } from '../slots/names.js'
@@ -80,23 +80,22 @@ export function transferHandlers(
   }
   /** A deletion that the leader has just ordered takes a moment. */
   const awaitDeletions = async (name: string, { signal }: CallContext): Promise<void> => {
-    const isPending = (spare: Spare) =>
-      spare.isDropped && spare.names.includes(name) && view().node(spare.node)?.state === 'ready'
-    for (let waits = 0; waits < 100 && [...view().spares()].some(isPending); waits++) await pause(clock, 100, signal)
+    const isPending = (copy: DataCopy) => copy.isDropped && copy.names.includes(name) && view().node(copy.node)?.state === 'ready'
+    for (let waits = 0; waits < 100 && [...view().dataCopies()].some(isPending); waits++) await pause(clock, 100, signal)
   }
   const openUpload = (visibility: Visibility, id: string) => {
-    const spare = spareNamed(view(), visibility, id)
-    if (spare.kind !== 'upload' || isInUse(view(), spare)) missing('upload', id)
-    const bytesMax = spare.isInPlace ? undefined : bytesLeftIn(view(), spare.namespace, [spare])
+    const dataCopy = copyById(view(), visibility, id)
+    if (dataCopy.kind !== 'upload' || isInUse(view(), dataCopy)) missing('upload', id)
+    const bytesMax = dataCopy.isInPlace ? undefined : bytesLeftIn(view(), dataCopy.namespace, [dataCopy])
     // The inventory begins the node's session, so only its locations count.
     return {
-      spare,
-      offer: (places = snapshotLocationsOf(spare)) =>
-        engines.ask(spare.node, 'offerUpload', { id, places, bytesMax }, askWithinMs),
+      dataCopy,
+      offer: (places = snapshotLocationsOf(dataCopy)) =>
+        engines.ask(dataCopy.node, 'offerUpload', { id, places, bytesMax }, askWithinMs),
     }
   }
   /** An upload that does not fit must not keep the disk full beside the running tasks. */
-  const dropIfFull = async ({ id, kind }: Spare, error: unknown): Promise<never> => {
+  const dropIfFull = async ({ id, kind }: DataCopy, error: unknown): Promise<never> => {
     if (kind === 'upload' && saysDiskIsFull(messageOf(error)))
       await deps.store.submit([{ op: 'spare.drop', id, kind }], { by: 'leader' })
     throw error
@@ -114,7 +113,7 @@ export function transferHandlers(
       return await begin(context, async (id) => {
         const names = sameNamespace(view(), name, groupOf(view(), [name], senderOf(view(), name).id))
         // No task has run since the earlier move, so its source is no better than the bound data.
-        const untried = [...view().spares()].filter((each) => each.kind === 'source' && !each.isTried && each.node === to.id)
+        const untried = [...view().dataCopies()].filter((each) => each.kind === 'source' && !each.isTried && each.node === to.id)
         const drops = untried.flatMap(({ id, names }): Op[] => (names.includes(name) ? [{ op: 'spare.release', id }] : []))
         if (drops.length > 0 && (await faultOfData(deps, names, senderOf(view(), name).id, true)) === undefined)
           await deps.store.submit(drops, { by: 'leader' })
@@ -203,7 +202,7 @@ export function transferHandlers(
     },
     'volumes.pin': ({ id, isPinned }, context) =>
       once(context, () => {
-        const { namespace } = view().spare(id) ?? view().transfer(id) ?? missing('copy', id)
+        const { namespace } = view().dataCopy(id) ?? view().transfer(id) ?? missing('copy', id)
         if (!sees(context, { ...inNamespace(namespace) })) missing('copy', id)
         return submit([{ op: 'spare.pin', id, isPinned }], context)
       }),
@@ -212,7 +211,7 @@ export function transferHandlers(
       const running = activeTransferOf(view(), [name])
       const isRepeated = running?.kind === 'restore' && running.leg !== 'revert' && (copy ?? running.spare) === running.spare
       if (isRepeated && !(all && untouchedBy(view(), running).length > 0)) return shown(view(), running)
-      const arrived = view().spare(copy ?? '')?.isInPlace && copyNamed(view(), context, name, copy)
+      const arrived = view().dataCopy(copy ?? '')?.isInPlace && copyNamed(view(), context, name, copy)
       if (arrived) await submit(await arrivalOps(deps, idFrom(context.requestId), arrived), context)
       return await begin(context, async (id) => {
         await awaitDeletions(name, context)
@@ -221,17 +220,17 @@ export function transferHandlers(
         const offSite = restorePointsOf(view(), name).some((each) => each.kind === 'snapshot' && !each.isUnreachable)
           ? undefined
           : backupAfter()
-        const spare = copyNamed(view(), context, name, copy, offSite)
-        if (offSite !== undefined && (nodeOfSpare(view(), spare)?.state ?? 'down') === 'down')
-          throw transferError(`the snapshot ${spare.id} cannot be read: ${spare.nodeName} is down or gone; ${offSite}`)
-        const target = nodeNamed(to ?? (spare.kind === 'upload' ? spare.node : undefined))
-        const origin = spare.retired && view().spare(spare.id)?.sources[0]
-        const plan = await restorePlan(deps, id, spare, { name, to: target, force, all, origin }).catch((error) =>
-          dropIfFull(spare, error),
+        const dataCopy = copyNamed(view(), context, name, copy, offSite)
+        if (offSite !== undefined && (nodeOfCopy(view(), dataCopy)?.state ?? 'down') === 'down')
+          throw transferError(`the snapshot ${dataCopy.id} cannot be read: ${dataCopy.nodeName} is down or gone; ${offSite}`)
+        const target = nodeNamed(to ?? (dataCopy.kind === 'upload' ? dataCopy.node : undefined))
+        const origin = dataCopy.retired && view().dataCopy(dataCopy.id)?.sources[0]
+        const plan = await restorePlan(deps, id, dataCopy, { name, to: target, force, all, origin }).catch((error) =>
+          dropIfFull(dataCopy, error),
         )
-        const older = passedOver(deps.store, name, copy, spare)
+        const older = passedOver(deps.store, name, copy, dataCopy)
         if (older !== undefined && levelOf(view().cluster) < safeguardsLevel) throw transferError(`${older}; name it with --copy`)
-        const newer = backupAfter(spare.atMs)
+        const newer = backupAfter(dataCopy.atMs)
         const warnings = [...(plan.warnings ?? []), ...(await warningsOfFollowers(deps, name, plan.to))]
         if (older !== undefined) warnings.push(`${older}, and is restored instead`)
         if (newer !== undefined) warnings.push(`${newer}, with --force once this restore is done`)
@@ -250,25 +249,25 @@ export function transferHandlers(
       return { items: items.filter((each) => sees(context, each)), version: view().version, stale: false }
     },
     'volumes.copies': async ({ retired = false }, context) => {
-      const spares = [...view().spares()]
+      const copies = [...view().dataCopies()]
         .filter((each) => !each.isDropped && sees(context, each) && Boolean(each.retired) === retired)
         .sort((a, b) => b.atMs - a.atMs)
-      return { items: (await presentSpares(deps, spares)).map(shownSpare), version: view().version, stale: false }
+      return { items: (await existingCopies(deps, copies)).map(presentCopy), version: view().version, stale: false }
     },
     'volumes.discard': ({ id }, context) =>
       once(context, async () => {
-        const spare = spareNamed(view(), context, id)
-        if (isInUse(view(), spare)) throw transferError(`the snapshot ${id} is being restored; wait for that, or cancel it`)
-        await submit([{ op: 'spare.drop', id, kind: spare.kind }], context)
+        const copy = copyById(view(), context, id)
+        if (isInUse(view(), copy)) throw transferError(`the snapshot ${id} is being restored; wait for that, or cancel it`)
+        await submit([{ op: 'spare.drop', id, kind: copy.kind }], context)
       }),
     async *'volumes.export'({ name: inputName, copy, live, have }, context) {
       // A retired volume is read under its own name, which its slot may no longer have.
-      const retired = copy?.startsWith(retiredPrefix) ? spareNamed(view(), context, copy) : undefined
+      const retired = copy?.startsWith(retiredPrefix) ? copyById(view(), context, copy) : undefined
       const name = retired?.names[0] ?? bindingNamed(view(), context, inputName)
-      const spare = retired ?? (copy === undefined ? undefined : copyNamed(view(), context, name, copy))
-      const older = spare && passedOver(deps.store, name, copy, spare)
+      const dataCopy = retired ?? (copy === undefined ? undefined : copyNamed(view(), context, name, copy))
+      const older = dataCopy && passedOver(deps.store, name, copy, dataCopy)
       if (older !== undefined) throw transferError(`${older}; name it with --copy`)
-      yield* exportFrames(deps, { name, spare, live, have, mustBeIntact: copy === 'newest' }, context.signal ?? never)
+      yield* exportFrames(deps, { name, dataCopy, live, have, mustBeIntact: copy === 'newest' }, context.signal ?? never)
     },
     'volumes.upload': async ({ name: inputName, to, force }, context) => {
       const name = bindingNamed(view(), context, inputName)
@@ -278,7 +277,7 @@ export function transferHandlers(
         rejectOverQuota(view(), context.namespace, 'volumeBytes', { subject: describeData(name), more: 1 })
       const id = idFrom(context.requestId)
       await awaitDeletions(name, context)
-      const earlier = [...view().spares()].find((each) => each.kind === 'upload' && !each.isDropped && each.names[0] === name)
+      const earlier = [...view().dataCopies()].find((each) => each.kind === 'upload' && !each.isDropped && each.names[0] === name)
       const request = { name, to: nodeNamed(to), force }
       // An upload in place has taken the very location that a plan would check.
       const goesOn =
@@ -293,31 +292,31 @@ export function transferHandlers(
       return upload
     },
     async *'volumes.inventory'({ id }, context) {
-      const { spare, offer } = openUpload(context, id)
-      await engines.ask(spare.node, 'endData', { id }, askWithinMs)
-      yield frameOf({ type: 'destination', ...(await destinationOf(deps, spare.names[0] ?? '')) })
-      const locations = spare.isInPlace ? await inPlaceLocations(deps, spare, context.signal) : undefined
+      const { dataCopy, offer } = openUpload(context, id)
+      await engines.ask(dataCopy.node, 'endData', { id }, askWithinMs)
+      yield frameOf({ type: 'destination', ...(await destinationOf(deps, dataCopy.names[0] ?? '')) })
+      const locations = dataCopy.isInPlace ? await inPlaceLocations(deps, dataCopy, context.signal) : undefined
       yield* bulk.read(await offer(locations), null, context.signal ?? never)
     },
     'volumes.feed': ({ id, offset, data }, context) =>
       once(context, async () => {
-        const { spare, offer } = openUpload(context, id)
+        const { dataCopy, offer } = openUpload(context, id)
         const sizeBytes = await bulk
           .write(await offer(), offset, [data], context.signal ?? never)
-          .catch((error) => dropIfFull(spare, error))
+          .catch((error) => dropIfFull(dataCopy, error))
         if (data.length > 0) return
         if (typeof sizeBytes !== 'number' || !Number.isSafeInteger(sizeBytes) || sizeBytes < 0)
           throw transferError('the upload is incomplete; repeat the command')
-        await engines.ask(spare.node, 'endData', { id }, askWithinMs)
-        const to = { node: spare.node, nodeName: spare.nodeName }
+        await engines.ask(dataCopy.node, 'endData', { id }, askWithinMs)
+        const to = { node: dataCopy.node, nodeName: dataCopy.nodeName }
         await submit(
-          [{ op: 'spare.upload', id, name: spare.names[0] ?? '', to, sizeBytes, ...inNamespace(spare.namespace) }],
+          [{ op: 'spare.upload', id, name: dataCopy.names[0] ?? '', to, sizeBytes, ...inNamespace(dataCopy.namespace) }],
           context,
         )
       }),
     'volumes.confirm': async ({ ref, id, pass }) => {
-      const [transfer, spare] = [[...view().transfers()].find((each) => legIdOf(each.id, each.leg) === id), view().spare(id)]
-      if (pass === undefined) return spare?.isDropped === true && nodeOfSpare(view(), spare)?.id === ref
+      const [transfer, copy] = [[...view().transfers()].find((each) => legIdOf(each.id, each.leg) === id), view().dataCopy(id)]
+      if (pass === undefined) return copy?.isDropped === true && nodeOfCopy(view(), copy)?.id === ref
       return transfer !== undefined && isActive(transfer) && transfer.pass === pass && transfer.to.node === ref
     },
   }
@@ -332,28 +331,28 @@ function missing(kind: string, ref: string, advice?: string): never {
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${ref}: there is none${advice ? `; ${advice}` : ''}`, { kind, ref })
 }
 
-function spareNamed(view: View, visibility: Visibility, id: string): Spare {
-  const spare = view.spare(id)
-  if (spare !== undefined && !spare.isDropped && sees(visibility, spare)) return spare
+function copyById(view: View, visibility: Visibility, id: string): DataCopy {
+  const copy = view.dataCopy(id)
+  if (copy !== undefined && !copy.isDropped && sees(visibility, copy)) return copy
   const expired =
     'that retired volume has expired, was deleted early, or is in use again (see `skein events`), so nothing was changed'
   return missing('copy', id, id.startsWith(retiredPrefix) ? expired : undefined)
 }
 
 /** The newest copy is the newest whose node is up. */
-function copyNamed(view: View, visibility: Visibility, name: string, id = 'newest', advice?: string): Spare {
-  const all = id === 'newest' ? copiesOf(view, name) : [spareNamed(view, visibility, id)]
-  const spare = all.find((each) => nodeOfSpare(view, each)?.state === 'ready') ?? all[0]
-  const isWhole = spare?.kind === 'copy' || spare?.retired !== undefined || (spare?.kind === 'upload' && !spare.isOpen)
+function copyNamed(view: View, visibility: Visibility, name: string, id = 'newest', advice?: string): DataCopy {
+  const all = id === 'newest' ? copiesOf(view, name) : [copyById(view, visibility, id)]
+  const copy = all.find((each) => nodeOfCopy(view, each)?.state === 'ready') ?? all[0]
+  const isWhole = copy?.kind === 'copy' || copy?.retired !== undefined || (copy?.kind === 'upload' && !copy.isOpen)
   const retired = isSlotVolume(name) ? 'name a retired volume of `skein volume snapshot ls --retired` with --copy' : undefined
   return (
-    (isWhole && takenOf(view, spare, name)) ||
+    (isWhole && takenOf(view, copy, name)) ||
     missing('copy', `${id === 'newest' ? '' : `${id} `}of the ${describeData(name)}`, advice ?? retired)
   )
 }
 
 /** Explains why the newest copy was asked for, but an older one was found. */
-function passedOver(store: ControlDeps['store'], name: string, asked: string | undefined, found: Spare): string | undefined {
+function passedOver(store: ControlDeps['store'], name: string, asked: string | undefined, found: DataCopy): string | undefined {
   const [newest = found] = (asked ?? 'newest') === 'newest' ? copiesOf(store.view(), name) : []
   if (newest.id === found.id) return undefined
   const away = `the newest snapshot of the ${describeData(name)}, ${newest.id}, cannot be reached on ${newest.nodeName}`
@@ -362,7 +361,7 @@ function passedOver(store: ControlDeps['store'], name: string, asked: string | u
 
 /** The bindings in a restore's copy that it leaves alone. */
 function untouchedBy(view: View, { spare = '', names }: Transfer): readonly string[] {
-  const { names: all = [], sources = [], retired } = view.spare(spare) ?? {}
+  const { names: all = [], sources = [], retired } = view.dataCopy(spare) ?? {}
   const restored = names.map(withoutEngineName)
   return retired ? [] : all.filter((name) => !restored.includes(withoutEngineName(name)) && sources.includes(sourceOf(name)))
 }
@@ -376,7 +375,7 @@ function shownOfRestore(view: View, transfer: Transfer): Partial<VolumeTransfer>
     ...(leg && isActive(transfer) && { leg }),
     ...(warnings && { warnings }),
     ...(untouched.length > 0 && { untouched }),
-    ...(undo && { undo: shownSpare(undo) }),
+    ...(undo && { undo: presentCopy(undo) }),
   }
 }
 
@@ -406,8 +405,8 @@ function shown(view: View, transfer: Transfer): VolumeTransfer {
   }
 }
 
-function shownSpare(spare: Spare): SpareCopy {
-  const { id, namespace, kind, names, nodeName, sizeBytes, atMs, isUndo, isPinned, retired, expiresAtMs } = spare
+function presentCopy(copy: DataCopy): SpareCopy {
+  const { id, namespace, kind, names, nodeName, sizeBytes, atMs, isUndo, isPinned, retired, expiresAtMs } = copy
   // The data of an earlier namespace keeps its full name.
   const volumes = names.map(namespace === undefined ? withoutEngineName : unscopedData)
   return {

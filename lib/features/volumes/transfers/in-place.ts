@@ -3,7 +3,7 @@
  * into the volume or the directory. That takes half the space and time, and needs none of the namespace's quota for copies.
  */
 
-import { isWithin, type Spare } from '../../../model/data/transfer.js'
+import { type DataCopy, isWithin } from '../../../model/data/transfer.js'
 import { describeData, isPath, sourceOf, unseenMark } from '../../../model/data/volume.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { closureOf } from '../../../protocol/store/resources/transfer/queries.js'
@@ -16,32 +16,32 @@ import { labelsOf } from './restore-plan.js'
 import { visibleLocations } from './seen-data.js'
 
 /** The upload's location, with the images' own volumes inside it. */
-export async function inPlaceLocations(deps: TransferDeps, spare: Spare, signal?: AbortSignal): Promise<readonly DataPlace[]> {
+export async function inPlaceLocations(deps: TransferDeps, copy: DataCopy, signal?: AbortSignal): Promise<readonly DataPlace[]> {
   const view = deps.store.view()
-  const locations = spare.sources.map((source) => ({ source, labels: labelsOf(view, source) }))
-  return (await visibleLocations(deps, { node: spare.node, names: namesIn(view, spare), isWritten: true }, locations, signal))
+  const locations = copy.sources.map((source) => ({ source, labels: labelsOf(view, source) }))
+  return (await visibleLocations(deps, { node: copy.node, names: namesIn(view, copy), isWritten: true }, locations, signal))
     .places
 }
 
 /** A restore whose only pass was the upload. One command records it and switches the bindings. */
-export async function arrivalOps({ store, engines }: TransferDeps, id: string, spare: Spare): Promise<readonly Op[]> {
-  const { node, nodeName, sources, sizeBytes } = spare
-  const [[source = ''], [name = '']] = [sources, spare.names]
+export async function arrivalOps({ store, engines }: TransferDeps, id: string, copy: DataCopy): Promise<readonly Op[]> {
+  const { node, nodeName, sources, sizeBytes } = copy
+  const [[source = ''], [name = '']] = [sources, copy.names]
   const [inspection] = await engines.ask(node, 'inspectData', { sources }, inspectTimeoutMs)
   const mark =
     inspection?.state === 'unknown' && isPath(source) ? unseenMark : inspection?.state === 'present' ? inspection.mark : undefined
   if (mark === undefined) throw transferError(`the ${describeData(name)} on ${nodeName} is gone; repeat the command`)
-  const warnings = await warningsOfFollowers({ store, engines }, name, spare)
+  const warnings = await warningsOfFollowers({ store, engines }, name, copy)
   const ends = { from: { node, nodeName }, to: { node, nodeName } }
   return [
     {
       op: 'transfer.begin',
       id,
       kind: 'restore',
-      names: namesIn(store.view(), spare),
+      names: namesIn(store.view(), copy),
       parts: [{ source }],
       ...ends,
-      spare: spare.id,
+      spare: copy.id,
       ...(warnings.length > 0 && { warnings }),
     },
     { op: 'transfer.step', id, from: 'preparing', to: 'syncing' },
@@ -50,6 +50,6 @@ export async function arrivalOps({ store, engines }: TransferDeps, id: string, s
   ]
 }
 
-function namesIn(view: View, { names, sources: [source = ''] }: Spare): readonly string[] {
+function namesIn(view: View, { names, sources: [source = ''] }: DataCopy): readonly string[] {
   return closureOf(view, names, homeOf(view, names[0] ?? '')?.node ?? '').filter((name) => isWithin(sourceOf(name), source))
 }

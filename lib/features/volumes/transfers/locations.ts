@@ -2,14 +2,14 @@
 
 import { copyVolumeOf } from '../../../model/data/copy-volume.js'
 import { legIdOf } from '../../../model/data/restore.js'
-import { liesApart, type NodeRef, type Spare, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
+import { type DataCopy, liesApart, type NodeRef, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
-import { sparesIn } from '../../../protocol/store/resources/transfer/queries.js'
+import { copiesInNamespace } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
 
-export function snapshotLocationsOf(spare: Pick<Spare, 'id' | 'kind' | 'sources' | 'isInPlace'>): readonly DataPlace[] {
-  return spare.sources.map((source, part) => (liesApart(spare) ? { source: copyVolumeOf(spare.id), part } : { source }))
+export function snapshotLocationsOf(copy: Pick<DataCopy, 'id' | 'kind' | 'sources' | 'isInPlace'>): readonly DataPlace[] {
+  return copy.sources.map((source, part) => (liesApart(copy) ? { source: copyVolumeOf(copy.id), part } : { source }))
 }
 
 /** What the present pass of a transfer reads, and what it writes on the target. */
@@ -49,8 +49,11 @@ export function originOf({ spare, parts }: TransferPlan): readonly DataPlace[] {
   )
 }
 
-/** Undefined without a quota. @param leaving The spare copies that the new one replaces. */
-export function bytesLeftIn(view: View, namespace: string | undefined, leaving: readonly Spare[]): number | undefined {
+/** Undefined without a quota. @param leaving The data copies that the new one replaces. */
+export function bytesLeftIn(view: View, namespace: string | undefined, leaving: readonly DataCopy[]): number | undefined {
   const limit = quotaOf(view, namespace, 'volumeCopyBytes')
-  return limit && sparesIn(view, namespace).reduce((left, spare) => left - (leaving.includes(spare) ? 0 : spare.sizeBytes), limit)
+  return (
+    limit &&
+    copiesInNamespace(view, namespace).reduce((left, copy) => left - (leaving.includes(copy) ? 0 : copy.sizeBytes), limit)
+  )
 }

@@ -47,8 +47,8 @@ export async function prepare(deps: PassDeps, transfer: Transfer, signal: AbortS
   const view = deps.store.view()
   for (const task of kind === 'copy' ? tasksToPrepare(view, transfer, isRunCopy(transfer) ? 'any' : 'all') : [])
     await runBefore(deps, { ...transfer, task }, isRunCopy(transfer) ? 'backup' : 'snapshot', signal)
-  const spare = kind === 'restore' ? view.spare(transfer.spare ?? '') : undefined
-  const damage = spare && (await damageOf(deps, spare, originOf(transfer), signal))
+  const copy = kind === 'restore' ? view.dataCopy(transfer.spare ?? '') : undefined
+  const damage = copy && (await damageOf(deps, copy, originOf(transfer), signal))
   if (damage !== undefined)
     throw new PermanentError(
       `${damage}; nothing has changed, so choose another with --copy, or export this one and import what is left`,
@@ -164,7 +164,7 @@ function stillnessOf({ kind, phase, leg, parts }: Transfer, sent: readonly DataP
 
 /** A copy that was taken at level 6 records its `keep`. */
 function mayLackInner(view: View, { kind, leg, spare = '' }: Transfer): boolean {
-  const { keep, isUndo } = view.spare(spare) ?? {}
+  const { keep, isUndo } = view.dataCopy(spare) ?? {}
   return kind === 'restore' && leg !== 'revert' && keep === undefined && !isUndo
 }
 
@@ -180,7 +180,7 @@ export async function finish(deps: PassDeps, transfer: Transfer, signal: AbortSi
   const { id, kind, parts, to, pass, spare = '' } = transfer
   const sources = kind === 'copy' ? [] : parts.map(({ source }) => source)
   const inspections = sources.length === 0 ? [] : await deps.engines.ask(to.node, 'inspectData', { sources }, askWithinMs, signal)
-  const expected = kind === 'return' ? deps.store.view().spare(spare)?.marks : undefined
+  const expected = kind === 'return' ? deps.store.view().dataCopy(spare)?.marks : undefined
   const marks = sources.map((source, index) => {
     const { state, mark = '' } = inspections[index] ?? {}
     if (state === 'unknown' && isPath(source)) return [source, unseenMark] as const

@@ -10,7 +10,7 @@ import type { View } from '../../../protocol/store/view.js'
 export function shownRetention(view: View, transfer: Transfer): Pick<VolumeTransfer, 'isPinned' | 'retention' | 'warnings'> {
   const { id, keep, phase } = transfer
   if (keep === undefined || !(isActive(transfer) || phase === 'done')) return {}
-  if ((view.spare(id) ?? transfer).isPinned) return { isPinned: true }
+  if ((view.dataCopy(id) ?? transfer).isPinned) return { isPinned: true }
   if (transfer.scheduledAtMs !== undefined) return {}
   const doomed = isActive(transfer) ? copiesDisplacedBy(view, transfer) : []
   const warnings = doomed

@@ -4,14 +4,14 @@ import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { absenceOf, followersOf, targetsFor } from '../../../control/orchestrator/volumes/targets.js'
 import { safeguardsLevel } from '../../../model/data/restore.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
-import { isWithin, type Spare, type TransferPart, type TransferPlan } from '../../../model/data/transfer.js'
+import { type DataCopy, isWithin, type TransferPart, type TransferPlan } from '../../../model/data/transfer.js'
 import { describeData, isPath, sourceOf } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { withServiceValues } from '../../../model/tasks/task-templates.js'
 import { rejectBusy } from '../../../protocol/store/resources/transfer/ends.js'
 import { taken } from '../../../protocol/store/resources/transfer/ops.js'
-import { closureOf, groupOf, nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
+import { closureOf, groupOf, nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import { boundVolumesOfTask, homeOf } from '../../../protocol/store/resources/volume/queries.js'
 import { slotLabelsOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -45,15 +45,15 @@ interface Candidate {
 export async function restorePlan(
   deps: TransferDeps,
   id: string,
-  spare: Pick<Spare, 'names' | 'sources'> & Partial<Spare>,
+  copy: Pick<DataCopy, 'names' | 'sources'> & Partial<DataCopy>,
   request: RestoreRequest,
 ): Promise<TransferPlan> {
   const view = deps.store.view()
   const { name, to } = request
-  const sourceNode = spare.id === undefined ? undefined : sourceNodeOf(view, spare as Spare)
-  const bindings = closureOf(view, spare.names, homeOf(view, name)?.node ?? '')
+  const sourceNode = copy.id === undefined ? undefined : sourceNodeOf(view, copy as DataCopy)
+  const bindings = closureOf(view, copy.names, homeOf(view, name)?.node ?? '')
   rejectBusy(view, [name])
-  const candidates = await Promise.all(spare.sources.map((source, index) => examine(deps, bindings, source, index)))
+  const candidates = await Promise.all(copy.sources.map((source, index) => examine(deps, bindings, source, index)))
   const chosen = choose(view, candidates, request)
   const names = sameNamespace(view, name, chosen.flatMap((each) => each.names).sort())
   rejectBusy(view, names)
@@ -61,7 +61,7 @@ export async function restorePlan(
   return await firstOf(name, to ? [to] : targetsOf(view, names, home, sourceNode), async (target) => {
     const left = home && home.id !== target.id ? groupOf(view, names, home.id).find((each) => !names.includes(each)) : undefined
     if (left !== undefined) {
-      const remedy = `restore there${spare.names.includes(left) ? ', or restore both with --all' : ''}`
+      const remedy = `restore there${copy.names.includes(left) ? ', or restore both with --all' : ''}`
       throw transferError(`the tasks also need the ${describeData(left)}, which is on ${home?.name}; ${remedy}`)
     }
     const parts = chosen.map(
@@ -74,18 +74,18 @@ export async function restorePlan(
       }),
     )
     const ends = { from: refOf(sourceNode ?? target), to: refOf(target) }
-    const plan: TransferPlan = { id, kind: 'restore', names, parts, ...ends, ...(spare.id && { spare: spare.id }) }
+    const plan: TransferPlan = { id, kind: 'restore', names, parts, ...ends, ...(copy.id && { spare: copy.id }) }
     await checkTarget(deps, plan, target)
     const present = chosen.flatMap(({ source, home, state }) => (home?.id === target.id && state !== 'missing' ? source : []))
     return sourceNode === undefined ? plan : await safeguarded(deps, plan, present)
   })
 }
 
-function sourceNodeOf(view: View, spare: Spare): Node {
-  const sourceNode = nodeOfSpare(view, spare)
-  const absence = sourceNode === undefined ? `${spare.nodeName} is gone` : absenceOf(sourceNode)
+function sourceNodeOf(view: View, copy: DataCopy): Node {
+  const sourceNode = nodeOfCopy(view, copy)
+  const absence = sourceNode === undefined ? `${copy.nodeName} is gone` : absenceOf(sourceNode)
   if (sourceNode !== undefined && absence === undefined) return sourceNode
-  throw transferError(`the snapshot ${spare.id} cannot be read: ${absence}`)
+  throw transferError(`the snapshot ${copy.id} cannot be read: ${absence}`)
 }
 
 function liveHomeOf(view: View, name: string): Node | undefined {

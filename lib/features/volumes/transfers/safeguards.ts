@@ -5,11 +5,11 @@ import { memory } from '../../../base/text/size-text.js'
 import { type RestoreSpace, spaceForRestore } from '../../../control/orchestrator/volumes/restore-space.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import { noUndoWarning, safeguardsLevel } from '../../../model/data/restore.js'
-import type { Spare, Transfer, TransferPlan } from '../../../model/data/transfer.js'
+import type { DataCopy, Transfer, TransferPlan } from '../../../model/data/transfer.js'
 import { describeData, shellName } from '../../../model/data/volume.js'
 import { levelOf, nodeLevelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
-import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
+import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import type { DataPlace, DataSurvey } from '../../../runtime/drivers/engine-data.js'
 import { rootName } from '../../../runtime/files/sent-archive.js'
 import { inspectTimeoutMs, type TransferDeps, transferError } from './begin.js'
@@ -26,7 +26,7 @@ export async function safeguarded(deps: TransferDeps, plan: TransferPlan, presen
   const places = originOf(plan)
   const inspections = await deps.engines.ask(from.node, 'lookAtData', { places }, inspectTimeoutMs)
   if (inspections.some(({ state }) => state === 'missing')) throw copyIsGone(plan)
-  if (isCopyPath(name) && deps.store.view().spare(plan.spare ?? '')?.kind === 'upload') await rejectUnseenUpload(deps, plan)
+  if (isCopyPath(name) && deps.store.view().dataCopy(plan.spare ?? '')?.kind === 'upload') await rejectUnseenUpload(deps, plan)
   if (present.length === 0) return plan
   const bound = present.map((source) => ({ source }))
   const [copy, target] = await Promise.all([survey(deps, from.node, plan, places), survey(deps, to.node, plan, bound)])
@@ -81,14 +81,14 @@ async function rejectUnseenUpload({ engines }: TransferDeps, plan: TransferPlan)
 /** Why a copy is not as it was taken. This reads all of its locations. Retired volumes and copies that expire have no checksum. */
 export async function damageOf(
   { store, engines }: TransferDeps,
-  spare: Spare,
+  copy: DataCopy,
   places: readonly DataPlace[],
   signal?: AbortSignal,
 ): Promise<string | undefined> {
-  const node = nodeOfSpare(store.view(), spare)
-  if (spare.expiresAtMs !== undefined || spare.retired || !canCheck(node)) return undefined
+  const node = nodeOfCopy(store.view(), copy)
+  if (copy.expiresAtMs !== undefined || copy.retired || !canCheck(node)) return undefined
   const reason = await engines.ask(node.id, 'checkCopy', { places }, timerMaxMs, signal)
-  return reason === null ? undefined : `the snapshot ${spare.id} on ${node.name} fails its check: ${reason}`
+  return reason === null ? undefined : `the snapshot ${copy.id} on ${node.name} fails its check: ${reason}`
 }
 
 function canCheck(node: Node | undefined): node is Node {
@@ -118,7 +118,7 @@ function restoreSpaceOf(
   present: readonly string[],
   [copy, target]: readonly (DataSurvey | undefined)[],
 ): RestoreSpace | undefined {
-  const { kind, sources = [], sizeBytes = 0 } = store.view().spare(plan.spare ?? '') ?? {}
+  const { kind, sources = [], sizeBytes = 0 } = store.view().dataCopy(plan.spare ?? '') ?? {}
   if (target === undefined || (copy === undefined && sources.length !== 1)) return undefined
   const { places, engineDisk, startBytes = 0 } = target
   const parts = plan.parts.map(({ source }, index) => {

@@ -47,7 +47,7 @@ export const fetchWithinMs = 3_600_000
 /** An inspection starts a container. */
 const inspectTimeoutMs = 90_000
 
-/** The locations on a node, with the images' volumes inside them. The locations of a spare copy hold everything themselves. */
+/** The locations on a node, with the images' volumes inside them. The locations of a data copy hold everything themselves. */
 export async function visibleLocations(
   deps: Deps,
   end: End,
@@ -71,8 +71,8 @@ export async function visibleLocations(
     const skipped = imagePathsOf(declared, spec.task.mounts).filter(
       (path) => apart.includes(path) || mountBackupAt(current, path)?.mode === 'skip',
     )
-    const retired = [...view.spares()].flatMap((spare) =>
-      spare.retired?.service === slot.service && spare.expiresAtMs ? spare.sources : [],
+    const retired = [...view.dataCopies()].flatMap((copy) =>
+      copy.retired?.service === slot.service && copy.expiresAtMs ? copy.sources : [],
     )
     users.push({ ...slot, spec, declared, skipped, ...(retired.length > 0 && { retired }) })
   }

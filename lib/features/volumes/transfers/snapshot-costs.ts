@@ -47,7 +47,7 @@ export async function makeSpace(deps: Deps, transfer: Transfer, signal: AbortSig
   if (disk === undefined) return false
   const plan = planSpace(store.view(), transfer, 'incomplete', expectedBytes(deps, transfer) - disk.usedBytes - disk.freeBytes)
   if (plan.deleted.length > 0) await store.submit([shortageOp(transfer, plan), ...dropOps(plan)], { by: 'leader', signal })
-  const isDeleting = () => [...store.view().spares()].some(({ node, isDropped }) => isDropped && node === transfer.to.node)
+  const isDeleting = () => [...store.view().dataCopies()].some(({ node, isDropped }) => isDropped && node === transfer.to.node)
   if (plan.deleted.length === 0) return plan.lackingBytes === 0 && isDeleting()
   await awaitDeletions(deps, transfer.to.node, signal)
   return true
@@ -56,7 +56,8 @@ export async function makeSpace(deps: Deps, transfer: Transfer, signal: AbortSig
 /** Waits, for a limited time, until the node has deleted the snapshots that were dropped. */
 export async function awaitDeletions({ store, clock }: Deps, node: string, signal: AbortSignal): Promise<void> {
   const endMs = clock.now() + deletionWaitMs
-  const isDeleting = () => [...store.view().spares()].some((each) => each.isDropped && each.kind === 'copy' && each.node === node)
+  const isDeleting = () =>
+    [...store.view().dataCopies()].some((each) => each.isDropped && each.kind === 'copy' && each.node === node)
   while (isDeleting() && !signal.aborted && clock.now() < endMs) await pause(clock, 200, signal)
 }
 

@@ -9,9 +9,9 @@ import {
 } from '../../../control/manager/controllers/controller.js'
 import { isCaughtUpAfter, opsAfterSetback, type TransferWork, workOf } from '../../../control/orchestrator/volumes/work.js'
 import { legIdsOf } from '../../../model/data/restore.js'
-import { isActive, type Spare, type Transfer } from '../../../model/data/transfer.js'
+import { type DataCopy, isActive, type Transfer } from '../../../model/data/transfer.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
-import { nodeOfSpare } from '../../../protocol/store/resources/transfer/queries.js'
+import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import { snapshotLocationsOf } from './locations.js'
 import { askWithinMs, finish, type PassDeps, PermanentError, prepare, runPass, submitAll } from './passes.js'
 import { mayBeSame } from './verdict.js'
@@ -21,7 +21,7 @@ const refreshMs = 15_000
 const discardWithinMs = 600_000
 const discardPauseMaxMs = 60_000
 
-/** Lets the nodes do the work of transfers, and delete the spare copies that are dropped. The planner decides the phases. */
+/** Lets the nodes do the work of transfers, and delete the data copies that are dropped. The planner decides the phases. */
 export class TransferController {
   readonly loop: ControllerLoop
   readonly #deps: PassDeps & ControllerDeps
@@ -44,7 +44,7 @@ export class TransferController {
   #round({ view, spawn }: Round): void {
     for (const [step, isPointless] of this.#steps) if (isPointless()) step.abort()
     for (const transfer of view.transfers()) if (isActive(transfer)) spawn(`transfer ${transfer.id}`, () => this.#tend(transfer))
-    for (const spare of view.spares()) if (spare.isDropped) spawn(`spare ${spare.id}`, () => this.#discard(spare))
+    for (const copy of view.dataCopies()) if (copy.isDropped) spawn(`spare ${copy.id}`, () => this.#discard(copy))
   }
 
   async #tend(first: Transfer): Promise<void> {
@@ -95,24 +95,24 @@ export class TransferController {
       await submitAll(this.#deps, [{ op: 'transfer.report', id, pass, isCaughtUp: true, reason: '' }], signal)
   }
 
-  /** Data that has replaced the spare copy under its name is somebody else's, and stays. */
-  async #discard(spare: Spare): Promise<void> {
+  /** Data that has replaced the data copy under its name is somebody else's, and stays. */
+  async #discard(copy: DataCopy): Promise<void> {
     const { store, clock, engines, logger } = this.#deps
-    const { id, kind, sources, marks } = spare
+    const { id, kind, sources, marks } = copy
     const { signal } = this.loop
-    for (let pauseMs = 500; !signal.aborted && store.view().spare(id) !== undefined; pauseMs *= 2) {
-      const node = nodeOfSpare(store.view(), spare)
+    for (let pauseMs = 500; !signal.aborted && store.view().dataCopy(id) !== undefined; pauseMs *= 2) {
+      const node = nodeOfCopy(store.view(), copy)
       // The node's return begins this job again.
       if (node === undefined || node.state === 'down') return
       try {
         const inspections = marks && (await engines.ask(node.id, 'inspectData', { sources }, askWithinMs, signal))
-        const places = snapshotLocationsOf(spare).filter(({ source }, index) =>
+        const places = snapshotLocationsOf(copy).filter(({ source }, index) =>
           mayBeSame(marks?.[source], inspections?.[index]?.mark ?? ''),
         )
         await engines.ask(
           node.id,
           'discardData',
-          { id, places, onlyOwn: kind === 'partial' || spare.isInPlace === true },
+          { id, places, onlyOwn: kind === 'partial' || copy.isInPlace === true },
           discardWithinMs,
           signal,
         )

@@ -295,7 +295,7 @@ export const transferMethods = {
     target: ['id'],
     audit: 'refusals',
   }),
-  /** Called by the node `ref` before it writes a pass, or without `pass` before it deletes a spare copy. */
+  /** Called by the node `ref` before it writes a pass, or without `pass` before it deletes a data copy. */
   'volumes.confirm': defineMethod({
     params: v.strictObject({ ref: shortText, id: shortText, pass: v.optional(v.number()) }),
     result: returns<boolean>(),

@@ -17,7 +17,7 @@ const traits = {
 } satisfies Record<string, Partial<Attendee>>
 
 /** Each manager is a list of traits joined by `+`. Raft ids count from 1, voters first. */
-function viewOf(voters: string, learners: string, floor: number | undefined, hasSpares = false): VotesView {
+function viewOf(voters: string, learners: string, floor: number | undefined, hasStandbys = false): VotesView {
   const [v, l] = [voters.split(' '), learners === '' ? [] : learners.split(' ')]
   const healthy = {
     isEphemeral: false,
@@ -40,7 +40,7 @@ function viewOf(voters: string, learners: string, floor: number | undefined, has
     learnersNext: [],
     autoLeave: false,
   }
-  return { self: 0, isSingle: false, conf, managers, floor, hasSpares }
+  return { self: 0, isSingle: false, conf, managers, floor, hasStandbys }
 }
 
 function planned(view: VotesView): string {

@@ -6,13 +6,13 @@ import { planSpace } from '../../../../lib/control/orchestrator/volumes/snapshot
 import { WaitingBackups } from '../../../../lib/features/backup/leader/waiting-backups.js'
 import {
   foundOps,
-  goneSpares,
+  missingCopies,
   missingMetadata,
   orphanedMetadata,
   outdatedMetadata,
 } from '../../../../lib/features/volumes/disks/copies.js'
 import { copyVolumeOf, metadataLabel, metadataVolumeOf } from '../../../../lib/model/data/copy-volume.js'
-import type { Spare, Transfer } from '../../../../lib/model/data/transfer.js'
+import type { DataCopy, Transfer } from '../../../../lib/model/data/transfer.js'
 import { isActive } from '../../../../lib/model/data/transfer.js'
 import { volumeMetrics } from '../../../../lib/peer/status/workload-metrics.js'
 import { copiesOf } from '../../../../lib/protocol/store/resources/transfer/queries.js'
@@ -141,7 +141,7 @@ t.test('a copy is found by its note, and is gone only by an answer that is newer
   const { cluster, tables, home, far, minutes } = site()
   cluster.service('db', scheduled(1, ['rows'], 2))
   minutes(1)
-  const before = [...tables.spares()]
+  const before = [...tables.dataCopies()]
   const { id = '', atMs } = before[0] ?? {}
   const data = { name: copyVolumeOf(id), labels: {} }
   const metadata = missingMetadata(tables, { node: far, before, volumes: [data] })[0]?.note ?? ''
@@ -149,9 +149,9 @@ t.test('a copy is found by its note, and is gone only by an answer that is newer
     name: metadataVolumeOf(id),
     labels: { [metadataLabel]: JSON.stringify({ ...JSON.parse(metadata), ...change }) },
   })
-  t.same(goneSpares(tables, { node: far, before, volumes: [] }), before)
-  t.same(goneSpares(tables, { node: far, before: [], volumes: [] }), [])
-  t.same(goneSpares(tables, { node: home, before, volumes: [] }), [])
+  t.same(missingCopies(tables, { node: far, before, volumes: [] }), before)
+  t.same(missingCopies(tables, { node: far, before: [], volumes: [] }), [])
+  t.same(missingCopies(tables, { node: home, before, volumes: [] }), [])
 
   cluster.apply({ op: 'spare.forget', id })
   const ignored = {
@@ -189,20 +189,20 @@ t.test('only the first attempt after a good copy puts off the alarm', async (t) 
 t.test('an engine that starts once without its disk costs no undo copy, and no replaced data', async (t) => {
   const { cluster, tables, far } = site()
   const common = { names: ['rows'], sources: ['rows'], node: far, nodeName: 'far', sizeBytes: 1, atMs: 1 }
-  const undo: Spare = { ...common, id: 'r-undo', kind: 'copy', isUndo: true, expiresAtMs: 9 }
-  const replaced: Spare = { ...common, id: 'r', kind: 'replaced' }
+  const undo: DataCopy = { ...common, id: 'r-undo', kind: 'copy', isUndo: true, expiresAtMs: 9 }
+  const replaced: DataCopy = { ...common, id: 'r', kind: 'replaced' }
   for (const record of [undo, replaced]) tables.write({ kind: 'spare', key: record.id, record })
   const data = { name: copyVolumeOf(undo.id), labels: {} }
-  const inventory = { node: far, before: [...tables.spares()], volumes: [data] }
+  const inventory = { node: far, before: [...tables.dataCopies()], volumes: [data] }
   const metadata = {
     name: metadataVolumeOf(undo.id),
     labels: { [metadataLabel]: missingMetadata(tables, inventory)[0]?.note ?? '' },
   }
-  t.same(goneSpares(tables, inventory), [replaced])
-  t.same(goneSpares(tables, { ...inventory, volumes: [] }), [undo])
+  t.same(missingCopies(tables, inventory), [replaced])
+  t.same(missingCopies(tables, { ...inventory, volumes: [] }), [undo])
   cluster.apply({ op: 'spare.forget', id: undo.id })
   cluster.apply(...foundOps(tables, { node: far, before: [], volumes: [data, metadata] }))
-  t.same([tables.spare(undo.id), copiesOf(tables, 'rows')], [{ ...undo, isFound: true }, []])
+  t.same([tables.dataCopy(undo.id), copiesOf(tables, 'rows')], [{ ...undo, isFound: true }, []])
 })
 
 t.test('the only engine keeps its own scheduled snapshots from level 8, unless a second one is merely away', async (t) => {
@@ -226,7 +226,7 @@ t.test('a pinned snapshot survives the schedule, a full disk and the loss of its
   const { cluster, tables, far, minutes, plan } = site(8)
   cluster.service('db', scheduled(1, ['rows'], 2))
   minutes(1)
-  const [{ id }] = copiesOf(tables, 'rows') as [Spare]
+  const [{ id }] = copiesOf(tables, 'rows') as [DataCopy]
   cluster.apply({ op: 'spare.pin', id, isPinned: true })
   minutes(4)
   t.same(
@@ -235,15 +235,14 @@ t.test('a pinned snapshot survives the schedule, a full disk and the loss of its
   )
 
   const data = { name: copyVolumeOf(id), labels: {} }
-  const [{ note = '' } = {}] = missingMetadata(tables, { node: far, before: [...tables.spares()], volumes: [data] })
+  const [{ note = '' } = {}] = missingMetadata(tables, { node: far, before: [...tables.dataCopies()], volumes: [data] })
   const volumes = [data, { name: metadataVolumeOf(id), labels: { [metadataLabel]: note } }]
   cluster.apply({ op: 'spare.forget', id })
   cluster.apply(...foundOps(tables, { node: far, before: [], volumes }))
-  t.equal(tables.spare(id)?.isPinned, true)
+  t.equal(tables.dataCopy(id)?.isPinned, true)
 
-  for (const { id } of [...tables.spares()].filter(({ isDropped }) => isDropped)) cluster.apply({ op: 'spare.forget', id })
-  for (const spare of copiesOf(tables, 'rows'))
-    tables.write({ kind: 'spare', key: spare.id, record: { ...spare, sizeBytes: 10 } })
+  for (const { id } of [...tables.dataCopies()].filter(({ isDropped }) => isDropped)) cluster.apply({ op: 'spare.forget', id })
+  for (const copy of copiesOf(tables, 'rows')) tables.write({ kind: 'spare', key: copy.id, record: { ...copy, sizeBytes: 10 } })
   cluster.nowMs += 60_000
   cluster.apply(...plan())
   const transfer = [...tables.transfers()].find(isActive) as Transfer
@@ -255,11 +254,11 @@ t.test('a note is outdated once its snapshot is pinned or unpinned', async (t) =
   const { cluster, tables, far, minutes } = site(8)
   cluster.service('db', scheduled(1, ['rows'], 2))
   minutes(1)
-  const [{ id }] = copiesOf(tables, 'rows') as [Spare]
+  const [{ id }] = copiesOf(tables, 'rows') as [DataCopy]
   const data = { name: copyVolumeOf(id), labels: {} }
   const inventoryOf = (...metadata: (typeof data)[]) => ({
     node: far,
-    before: [...tables.spares()],
+    before: [...tables.dataCopies()],
     volumes: [data, ...metadata],
   })
   const newMetadata = () => ({

@@ -79,7 +79,7 @@ function play(seed: number): readonly string[] {
   }
 
   function discard(): void {
-    for (const { id, kind, node, sources } of [...tables.spares()].filter((spare) => spare.isDropped && isUp(spare.node))) {
+    for (const { id, kind, node, sources } of [...tables.dataCopies()].filter((copy) => copy.isDropped && isUp(copy.node))) {
       for (const source of sources) disks.delete(`${node} ${source}`)
       seen.push(`dropped ${kind}`)
       attempt({ op: 'spare.forget', id })
@@ -95,10 +95,10 @@ function play(seed: number): readonly string[] {
     attempt({ op: 'transfer.begin', id: `m${serial++}`, kind: 'move', names, parts, from: refOf(from), to: refOf(to) })
   }
   const plan = (): void => {
-    const retained = [...tables.spares()].filter(({ kind, isDropped }) => kind === 'source' && !isDropped)
+    const retained = [...tables.dataCopies()].filter(({ kind, isDropped }) => kind === 'source' && !isDropped)
     attempt(...runPlanner(planTransfers, tables, cluster.nowMs).ops)
     for (const { id, sources } of retained)
-      if (tables.spare(id)?.isDropped)
+      if (tables.dataCopy(id)?.isDropped)
         assert(!sources.every((source) => unproven.has(source)), 'the source went before a task ran')
   }
   const progress = [
@@ -145,7 +145,7 @@ function play(seed: number): readonly string[] {
     attempt({ op: 'node.status', id, state: 'ready', message: '' }, { op: 'node.update', id, availability: 'active' })
   cluster.update(db, mounting(1, ['aa', 'bb']))
   const isOpen = (): boolean =>
-    [...tables.spares()].length > 0 ||
+    [...tables.dataCopies()].length > 0 ||
     [...tables.transfers()].some((each) => isActive(each) || each.phase === 'starting') ||
     !cluster.tasks(db).some((task) => runs(task) && !isTerminal(task.observed))
   for (let round = 0; isOpen(); round++) {
@@ -192,7 +192,7 @@ t.test('a move deletes the volumes that it leaves, and keeps the directories', a
       cluster.settle()
       cluster.nowMs += 5_000
     }
-    const left = Array.from(tables.spares(), ({ kind, sources, isDropped }) => `${isDropped ? 'dropped' : kind} ${sources}`)
+    const left = Array.from(tables.dataCopies(), ({ kind, sources, isDropped }) => `${isDropped ? 'dropped' : kind} ${sources}`)
     t.same(left.sort(), [...(sources.length > 1 ? ['dropped aa'] : []), 'replaced /srv/bb'])
   }
 })

@@ -10,9 +10,9 @@ import { routeOf } from '../../../../lib/features/volumes/transfers/locations.js
 import { restorePlan } from '../../../../lib/features/volumes/transfers/restore-plan.js'
 import { lackWithoutUndo, safeguarded } from '../../../../lib/features/volumes/transfers/safeguards.js'
 import { undoRetentionMs, warnedMs } from '../../../../lib/model/data/restore.js'
-import { isActive, type Spare, type Transfer } from '../../../../lib/model/data/transfer.js'
+import { type DataCopy, isActive, type Transfer } from '../../../../lib/model/data/transfer.js'
 import { undoCopyOf } from '../../../../lib/protocol/store/resources/transfer/legs.js'
-import { copiesOf, sparesIn } from '../../../../lib/protocol/store/resources/transfer/queries.js'
+import { copiesInNamespace, copiesOf } from '../../../../lib/protocol/store/resources/transfer/queries.js'
 import { homeOf } from '../../../../lib/protocol/store/resources/volume/queries.js'
 import type { DataPlace } from '../../../../lib/runtime/drivers/engine-data.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
@@ -45,7 +45,7 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
   const now = () => tables.transfer('r') as Transfer
   const runs = (): boolean => cluster.tasks(db).some(({ observed }) => observed === 'running')
   const plan = (name: string, more: object = {}) =>
-    restorePlan(deps, 'r', tables.spare('c') as Spare, { name, to: undefined, force: true, ...more })
+    restorePlan(deps, 'r', tables.dataCopy('c') as DataCopy, { name, to: undefined, force: true, ...more })
 
   function settle(): void {
     for (const op of runPlanner(planTransfers, tables, cluster.nowMs).ops) cluster.apply(op)
@@ -103,13 +103,13 @@ t.test('a restore changes the named volume, and keeps its data for a day outside
   playTo('the end')
   t.same([data.get('aa'), data.get('bb'), data.get('skein-copy-r-undo/0'), runs()], ['old aa', 'copied bb', 'old bb', true])
   t.same(
-    [...copiesOf(tables, 'bb'), ...sparesIn(tables, undefined)].map(({ id }) => id),
+    [...copiesOf(tables, 'bb'), ...copiesInNamespace(tables, undefined)].map(({ id }) => id),
     ['c', 'c'],
   )
-  t.same([tables.spare('r-new')?.isDropped, tables.spare('r-undo')?.isDropped], [true, undefined])
+  t.same([tables.dataCopy('r-new')?.isDropped, tables.dataCopy('r-undo')?.isDropped], [true, undefined])
   cluster.nowMs += undoRetentionMs
   settle()
-  t.ok(tables.spare('r-undo')?.isDropped)
+  t.ok(tables.dataCopy('r-undo')?.isDropped)
 })
 
 t.test('lost volumes return together, and intact ones only with all and force', async (t) => {
@@ -143,7 +143,7 @@ for (const moment of ['preparing fetch', 'copying fetch', 'copying save', 'stopp
       cancel()
       playTo('the end')
       settle()
-      const retained = [...tables.spares()].flatMap(({ id, isDropped }) => (isDropped ? [] : id))
+      const retained = [...tables.dataCopies()].flatMap(({ id, isDropped }) => (isDropped ? [] : id))
       t.same(
         [now().phase, data.get('aa'), tables.volume('aa')?.awaits, runs(), retained],
         [phase, 'old aa', undefined, true, ['c']],
@@ -163,7 +163,7 @@ t.test('a revert that is held up can be given up, and its undo copy then does no
   cluster.nowMs += 2 * undoRetentionMs
   settle()
   t.same(
-    [tables.volume('aa')?.awaits, tables.spare('r-undo')?.isUndo, tables.spare('r-undo')?.isDropped],
+    [tables.volume('aa')?.awaits, tables.dataCopy('r-undo')?.isUndo, tables.dataCopy('r-undo')?.isDropped],
     ['restore', true, undefined],
   )
 })

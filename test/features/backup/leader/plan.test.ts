@@ -1,5 +1,5 @@
 import t from 'tap'
-import { planSpares } from '../../../../lib/control/orchestrator/volumes/plan-spares.js'
+import { planCopyCleanup } from '../../../../lib/control/orchestrator/volumes/plan-copy-cleanup.js'
 import { omissionsOf } from '../../../../lib/features/backup/leader/left-out.js'
 import { describeBindings, pausedTasks, savedBindings } from '../../../../lib/features/backup/leader/plan.js'
 import type { Mount } from '../../../../lib/model/data/mount.js'
@@ -69,7 +69,7 @@ t.test("a run's copy outlasts the hour of an export's copy", async (t) => {
       { op: 'transfer.finish', id, pass: 1, marks: {} },
     )
   t.same(
-    [...planSpares(cluster.tables, cluster.nowMs + 86_400_000)].flatMap(({ ops }) => ops),
+    [...planCopyCleanup(cluster.tables, cluster.nowMs + 86_400_000)].flatMap(({ ops }) => ops),
     [{ op: 'spare.drop', id: 'export', kind: 'copy' }],
   )
 })

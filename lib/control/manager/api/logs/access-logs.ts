@@ -8,7 +8,7 @@ import { LogPosition } from '../../../../model/tasks/log-position.js'
 import { isSearch, searchLimit, sizeOf } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine, LogRequest } from '../../../../protocol/contract/insight/logs.js'
 import type { ControlDeps } from '../deps.js'
-import { cutLine, noticeLine, retryMs, sorted, tailedLine, waitingCharsMax, withSpareLine } from './merge-logs.js'
+import { cutLine, noticeLine, retryMs, sorted, tailedLine, waitingCharsMax, withExtraLine } from './merge-logs.js'
 
 /** Without `follow`, the lines are sorted by time. With `follow`, nodes that join or return are included. */
 export async function* accessLogs(
@@ -21,7 +21,7 @@ export async function* accessLogs(
   const stopped = anySignal([stop.signal, ...(signal ? [signal] : [])])
   setMaxListeners(0, stopped) // each node adds a listener
   const lines = new Channel<LogLine>(waitingCharsMax, sizeOf)
-  const asked = request.follow ? request : withSpareLine(request)
+  const asked = request.follow ? request : withExtraLine(request)
   const pumps = new Map<string, Promise<void>>()
   const pump = async (id: string, node: string): Promise<void> => {
     const position = new LogPosition(asked)

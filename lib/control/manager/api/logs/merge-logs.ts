@@ -173,7 +173,7 @@ export function tailedLine({ head, tail }: LogRequest): LogLine {
 }
 
 /** The request for the nodes. With `coverage`, one line more than the reader wants shows whether there are more. */
-export function withSpareLine({ coverage, ...request }: LogRequest): LogRequest {
+export function withExtraLine({ coverage, ...request }: LogRequest): LogRequest {
   const { head, tail } = request
   const more = (count: number): number => Math.min(count + 1, Number.MAX_SAFE_INTEGER)
   return coverage ? { ...request, ...(head ? { head: more(head) } : {}), ...(tail ? { tail: more(tail) } : {}) } : request

@@ -16,7 +16,7 @@ import {
 } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine, LogRequest, NodeLine } from '../../../../protocol/contract/insight/logs.js'
 import type { ControlDeps } from '../deps.js'
-import { charsMax, cutLine, mergeLogs, noticeLine, tailedLine, unavailableLine, withSpareLine } from './merge-logs.js'
+import { charsMax, cutLine, mergeLogs, noticeLine, tailedLine, unavailableLine, withExtraLine } from './merge-logs.js'
 
 export type LogDeps = Pick<ControlDeps, 'store' | 'agentLogs' | 'clock'>
 
@@ -98,7 +98,7 @@ export async function* retainedLogs(
   }
   yield* notices
   if (!request.follow) return
-  const { tail: _, ...untailed } = withSpareLine(request)
+  const { tail: _, ...untailed } = withExtraLine(request)
   const requestFor = (task: string, node: string): LogRequest => {
     const { beganMs, failure } = byNode.get(node) ?? {}
     if (!covered.has(store.view().taskById(task)?.handle ?? -1)) return untailed
@@ -123,7 +123,7 @@ export async function gatherLogs(sources: Sources, scope: LogScope, request: Log
     Array.from(sources.nodes, (node) => {
       const patience = searches ? 'search' : hosts.has(node.id) && !request.follow ? 'listed' : 'other'
       const take = (line: LogLine): void => (listed.has(`${line.task} ${node.id}`) ? apart : together).add(line)
-      return ask(sources, node, scope, withSpareLine(request), { firstMs: firstResponseMs[patience], take, signal })
+      return ask(sources, node, scope, withExtraLine(request), { firstMs: firstResponseMs[patience], take, signal })
     }),
   )
   const [ofAll, ofListed] = [together.result(), apart.result()]

@@ -175,9 +175,9 @@ function printRetention({ output, deps }: Session, { id, namespace, phase, reten
     output.print(`retention ${phase === 'done' ? 'has deleted' : 'will delete'} the older snapshot ${displaces.join(', ')}`)
 }
 
-/** Names the spare copies that stay until an operator deletes them. */
-export function printRetainedCopies({ output }: Session, spares: readonly SpareCopy[]): void {
-  for (const { id, namespace, kind, nodeName, volumes } of spares) {
+/** Names the data copies that stay until an operator deletes them. */
+export function printRetainedCopies({ output }: Session, copies: readonly SpareCopy[]): void {
+  for (const { id, namespace, kind, nodeName, volumes } of copies) {
     const what = `${kind === 'copy' ? 'a snapshot' : 'the old data'} of ${volumes.join(', ')}`
     output.print(
       `${nodeName} keeps ${what}; delete it with skein volume snapshot rm ${id}${namespace ? ` --namespace ${namespace}` : ''}`,

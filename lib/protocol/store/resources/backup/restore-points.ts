@@ -4,7 +4,7 @@ import { checksumOf, knownBackups } from '../../../../model/data/known-backups.j
 import { type RestorePoint, restorePointsLevel } from '../../../../model/data/restore-point.js'
 import { levelOf } from '../../../../model/level.js'
 import type { View } from '../../view.js'
-import { copiesOf, nodeOfSpare } from '../transfer/queries.js'
+import { copiesOf, nodeOfCopy } from '../transfer/queries.js'
 
 export function recordsRestorePoints(view: View): boolean {
   return levelOf(view.cluster) >= restorePointsLevel
@@ -18,7 +18,7 @@ export function restorePointsOf(view: View, binding: string): readonly RestorePo
       id: copy.id,
       takenAt: new Date(copy.atMs),
       nodeName: copy.nodeName,
-      ...(nodeOfSpare(view, copy)?.state !== 'ready' && { isUnreachable: true }),
+      ...(nodeOfCopy(view, copy)?.state !== 'ready' && { isUnreachable: true }),
       ...(copy.pausedMs && { pausedMs: copy.pausedMs }),
     }),
   )

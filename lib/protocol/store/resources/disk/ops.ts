@@ -3,7 +3,7 @@
 import { array, natural, number, object, optional, string } from '../../../../base/wire/decode.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import { operation } from '../../operation.js'
-import { writeSpare } from '../transfer/ends.js'
+import { writeDataCopy } from '../transfer/ends.js'
 import { namespaceOfData } from '../volume/queries.js'
 import { writeHolds } from './rows.js'
 
@@ -48,7 +48,7 @@ export const diskOps = {
       ...(keep && { keep }),
       ...(undoUntilMs && { isUndo: true, expiresAtMs: undoUntilMs }),
     } as const
-    const spare = tables.spare(id) ?? found
-    writeSpare(draft, { ...spare, node, nodeName, ...inNamespace(namespaceOfData(tables, spare.names[0] ?? '')) })
+    const copy = tables.dataCopy(id) ?? found
+    writeDataCopy(draft, { ...copy, node, nodeName, ...inNamespace(namespaceOfData(tables, copy.names[0] ?? '')) })
   }),
 }

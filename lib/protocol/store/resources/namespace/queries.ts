@@ -17,7 +17,7 @@ import type { Scoped } from '../../../../model/tenants/scope.js'
 import { defaultNetwork } from '../../../../model/traffic/network.js'
 import type { Need } from '../../operation.js'
 import type { View } from '../../view.js'
-import { sparesIn } from '../transfer/queries.js'
+import { copiesInNamespace } from '../transfer/queries.js'
 import { namespaceOfData } from '../volume/queries.js'
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
@@ -66,7 +66,7 @@ export function contentsOf(view: View, namespace: string) {
     volumes: names(view.volumes())
       .filter((name) => namespaceOfData(view, name) === namespace)
       .map(unscopedData),
-    'copies of volumes': sparesIn(view, namespace).map(({ id }) => id),
+    'copies of volumes': copiesInNamespace(view, namespace).map(({ id }) => id),
     'registry logins': [...view.registries()]
       .map(loginScopeOf)
       .flatMap((scope) => (scope.namespace === namespace ? scope.registry : [])),

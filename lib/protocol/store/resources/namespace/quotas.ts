@@ -6,7 +6,7 @@ import type { Quota, QuotaName, QuotaUse } from '../../../../model/tenants/quota
 import type { View } from '../../view.js'
 import { volumeBytesIn } from '../disk/queries.js'
 import { releaseBytesIn } from '../release/queries.js'
-import { sparesIn } from '../transfer/queries.js'
+import { copiesInNamespace } from '../transfer/queries.js'
 import { type Demand, demandIn, labelBytes } from './demand.js'
 import { reclaims } from './history.js'
 import { volumeCountIn } from './volume-count.js'
@@ -59,11 +59,11 @@ export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
     default: 16 * mebibyte,
     used: (view, name) => sum(view.secretsIn(name), ({ sealed, labels }) => sealed.length + labelBytes(labels)),
   },
-  volumeCopies: { unit: 'count', default: 100, used: (view, name) => sparesIn(view, name).length },
+  volumeCopies: { unit: 'count', default: 100, used: (view, name) => copiesInNamespace(view, name).length },
   volumeCopyBytes: {
     unit: 'bytes',
     default: 50 * 1024 * mebibyte,
-    used: (view, name) => sum(sparesIn(view, name), ({ sizeBytes }) => sizeBytes),
+    used: (view, name) => sum(copiesInNamespace(view, name), ({ sizeBytes }) => sizeBytes),
   },
   configs: { unit: 'count', reclaims: oldReleases, default: 500, used: (view, name) => sum(view.configsIn(name), () => 1) },
   configBytes: {

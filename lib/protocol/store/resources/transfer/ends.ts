@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { isRunCopy } from '../../../../model/data/copy-volume.js'
-import { isActive, liesApart, type Spare, type Transfer } from '../../../../model/data/transfer.js'
+import { type DataCopy, isActive, liesApart, type Transfer } from '../../../../model/data/transfer.js'
 import { describeData, shellName, sourceOf } from '../../../../model/data/volume.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
@@ -13,7 +13,7 @@ export function writeTransfer(draft: Draft, record: Transfer): void {
   draft.write({ kind: 'transfer', key: record.id, record })
 }
 
-export function writeSpare(draft: Draft, record: Spare): void {
+export function writeDataCopy(draft: Draft, record: DataCopy): void {
   draft.write({ kind: 'spare', key: record.id, record })
 }
 
@@ -28,7 +28,7 @@ export function abandon(draft: Draft, transfer: Transfer, phase: 'failed' | 'can
   const sources = parts.flatMap(({ source, overwrites }) => (overwrites ? [] : source))
   if (kind === 'return' || sources.length === 0 || transfer.phase === 'preparing') return
   const rest = { sizeBytes: 0, atMs: draft.atMs, isDropped: true, ...inNamespace(namespace) }
-  writeSpare(draft, { id, kind: kind === 'copy' ? kind : 'partial', names, sources, ...to, ...rest })
+  writeDataCopy(draft, { id, kind: kind === 'copy' ? kind : 'partial', names, sources, ...to, ...rest })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the data is being moved or restored */
@@ -55,9 +55,9 @@ export function makeWay(draft: Draft, names: readonly string[]): void {
 
 /** The bound data no longer stems from a move's source, so a healthy task says nothing about that source. */
 export function keepSources(draft: Draft, names: readonly string[]): void {
-  for (const spare of [...draft.tables.spares()])
-    if (spare.kind === 'source' && !spare.isDropped && spare.names.some((name) => names.includes(name)))
-      writeSpare(draft, { ...spare, kind: 'replaced' })
+  for (const copy of [...draft.tables.dataCopies()])
+    if (copy.kind === 'source' && !copy.isDropped && copy.names.some((name) => names.includes(name)))
+      writeDataCopy(draft, { ...copy, kind: 'replaced' })
 }
 
 /** Called before an operator binds the name to a node, or forgets it. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
@@ -65,8 +65,8 @@ export function beforeRebinding(draft: Draft, name: string, node?: string): void
   makeWay(draft, [name])
   keepSources(draft, [name])
   // Such an upload must not become the data later.
-  for (const spare of [...draft.tables.spares()])
-    if (spare.isInPlace && spare.node !== node && spare.names.includes(name)) writeSpare(draft, { ...spare, isDropped: true })
+  for (const copy of [...draft.tables.dataCopies()])
+    if (copy.isInPlace && copy.node !== node && copy.names.includes(name)) writeDataCopy(draft, { ...copy, isDropped: true })
   const occupant = node === undefined ? undefined : occupantOf(draft.tables, node, sourceOf(name))
   if (occupant === undefined) return
   if ('phase' in occupant) throw busy(occupant)
@@ -83,7 +83,7 @@ export function beforeRebinding(draft: Draft, name: string, node?: string): void
 
 /** A later namespace of the same name must not see these copies. */
 export function dropUndoCopiesIn(draft: Draft, namespace: string): void {
-  for (const spare of [...draft.tables.spares()])
-    if ((spare.isUndo || spare.retired || isRunCopy(spare)) && spare.namespace === namespace)
-      writeSpare(draft, { ...spare, isDropped: true })
+  for (const copy of [...draft.tables.dataCopies()])
+    if ((copy.isUndo || copy.retired || isRunCopy(copy)) && copy.namespace === namespace)
+      writeDataCopy(draft, { ...copy, isDropped: true })
 }

@@ -1,20 +1,20 @@
 /** Takes a restore from leg to leg. The bound data is overwritten only once its undo copy is recorded, or has been forgone. Pure. */
 
 import { canRevert, firstLegOf, isMidway, legIdOf, undoRetentionMs } from '../../../../model/data/restore.js'
-import { isActive, isWithin, type Spare, type Transfer } from '../../../../model/data/transfer.js'
+import { type DataCopy, isActive, isWithin, type Transfer } from '../../../../model/data/transfer.js'
 import { sourceOf } from '../../../../model/data/volume.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
 import { writeBinding } from '../volume/ops.js'
-import { abandon, enterPhase, writeSpare } from './ends.js'
+import { abandon, enterPhase, writeDataCopy } from './ends.js'
 
 /** The last pass of `fetch`, `save` or `revert` is on the target's disk. */
 export function endLeg(draft: Draft, was: Transfer, sizeBytes: number): void {
   const { leg, phase, outcome, safeguards: { saved = [] } = {} } = was
   if (leg === 'fetch') enterPhase(draft, { ...was, leg: firstLegOf({ isStaged: false, saved }) }, phase)
   if (leg === 'save' && phase === 'syncing') {
-    writeSpare(draft, { ...copyOf(draft, was, 'save'), sizeBytes, isUndo: true, expiresAtMs: draft.atMs + undoRetentionMs })
+    writeDataCopy(draft, { ...copyOf(draft, was, 'save'), sizeBytes, isUndo: true, expiresAtMs: draft.atMs + undoRetentionMs })
     markOverwritten(draft, was)
     enterPhase(draft, { ...was, leg: 'write' }, phase)
   }
@@ -43,8 +43,8 @@ export function abandonRestore(draft: Draft, was: Transfer, phase: 'failed' | 'c
   if (was.leg === 'save') dropCopy(draft, was, 'save')
   if (isWanted && canRevert(was)) {
     // A full disk may be the cause, and the revert needs space.
-    const used = draft.tables.spare(was.spare ?? '')
-    if (used?.kind === 'upload') writeSpare(draft, { ...used, isDropped: true })
+    const used = draft.tables.dataCopy(was.spare ?? '')
+    if (used?.kind === 'upload') writeDataCopy(draft, { ...used, isDropped: true })
     enterPhase(draft, { ...was, leg: 'revert', outcome: { phase, reason } }, 'syncing')
   } else
     abandon(draft, was, phase, isMidway(was) ? reason || 'the data is incomplete, so its tasks wait for another restore' : reason)
@@ -53,8 +53,8 @@ export function abandonRestore(draft: Draft, was: Transfer, phase: 'failed' | 'c
 /** Called at the switch, from which the undo copy's time counts. */
 export function settleCopies(draft: Draft, transfer: Transfer): void {
   if (transfer.safeguards?.isStaged) dropCopy(draft, transfer, 'fetch')
-  const undo = draft.tables.spare(legIdOf(transfer.id, 'save'))
-  if (undo?.isUndo) writeSpare(draft, { ...undo, expiresAtMs: draft.atMs + undoRetentionMs })
+  const undo = draft.tables.dataCopy(legIdOf(transfer.id, 'save'))
+  if (undo?.isUndo) writeDataCopy(draft, { ...undo, expiresAtMs: draft.atMs + undoRetentionMs })
 }
 
 /** From here on the tasks wait, until a restore or its revert has ended. */
@@ -65,18 +65,18 @@ export function markOverwritten(draft: Draft, transfer: Transfer): void {
 }
 
 /** The undo copy that a restore has kept, or is about to keep. */
-export function undoCopyOf(view: View, transfer: Transfer): Spare | undefined {
-  const retained = view.spare(legIdOf(transfer.id, 'save'))
+export function undoCopyOf(view: View, transfer: Transfer): DataCopy | undefined {
+  const retained = view.dataCopy(legIdOf(transfer.id, 'save'))
   if (retained !== undefined) return retained.isUndo && !retained.isDropped ? retained : undefined
   const planned = copyOf({ atMs: transfer.startedAtMs }, transfer, 'save')
   return isActive(transfer) && planned.names.length > 0 ? { ...planned, isUndo: true } : undefined
 }
 
 function dropCopy(draft: Draft, transfer: Transfer, leg: 'fetch' | 'save'): void {
-  writeSpare(draft, { ...copyOf(draft, transfer, leg), isDropped: true })
+  writeDataCopy(draft, { ...copyOf(draft, transfer, leg), isDropped: true })
 }
 
-function copyOf({ atMs }: Pick<Draft, 'atMs'>, transfer: Transfer, leg: 'fetch' | 'save'): Spare {
+function copyOf({ atMs }: Pick<Draft, 'atMs'>, transfer: Transfer, leg: 'fetch' | 'save'): DataCopy {
   const { id, parts, safeguards, to, namespace } = transfer
   const sources = leg === 'save' ? (safeguards?.saved ?? []) : parts.map(({ source }) => source)
   const names = namesIn(transfer, sources)

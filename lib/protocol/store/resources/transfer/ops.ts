@@ -1,4 +1,4 @@
-/** The operations on transfers and spare copies. Those of the planner are skipped if the record has moved on. Pure. */
+/** The operations on transfers and data copies. Those of the planner are skipped if the record has moved on. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
@@ -7,10 +7,10 @@ import { isLost } from '../../../../model/data/rebuild.js'
 import { firstLegOf, safeguardsLevel } from '../../../../model/data/restore.js'
 import { slotVolumesLevel } from '../../../../model/data/slot-volume.js'
 import {
+  type DataCopy,
   isActive,
   type NodeRef,
   overlaps,
-  type Spare,
   type Transfer,
   type TransferPlan,
 } from '../../../../model/data/transfer.js'
@@ -24,10 +24,10 @@ import { checkNamespace } from '../namespace/queries.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
 import { homeOf, namespaceOfData } from '../volume/queries.js'
 import { holdForTransfer } from '../volume/slot-ops.js'
-import { abandon, busy, enterPhase, makeWay, writeSpare, writeTransfer } from './ends.js'
+import { abandon, busy, enterPhase, makeWay, writeDataCopy, writeTransfer } from './ends.js'
 import { abandonRestore, endLeg, forgoUndo, markOverwritten } from './legs.js'
 import { pinCopy } from './pins.js'
-import { activeTransferOf, copiesDisplacedBy, isInUse, nodeOfSpare, occupantOf, standsFor } from './queries.js'
+import { activeTransferOf, copiesDisplacedBy, isInUse, nodeOfCopy, occupantOf, standsFor } from './queries.js'
 import { transferKind, transferParts, transferPhase } from './rows.js'
 import { keepCopy, switchBindings } from './switch.js'
 
@@ -189,14 +189,14 @@ export const transferOps = {
     { level: 5, fields: { id: string, name: string, to: nodeRef, namespace: optional(string), sizeBytes: optional(natural) } },
     (draft, { id, name, to, namespace, sizeBytes }) => {
       const { tables, atMs } = draft
-      const was = tables.spare(id)
+      const was = tables.dataCopy(id)
       checkNamespace(tables, namespace)
       if (was === undefined ? sizeBytes !== undefined : was.isDropped || isInUse(tables, was)) throw superseded(id)
       const isInPlace = was === undefined ? isLost(tables.volume(name)) : was.isInPlace
       if (was === undefined && isInPlace) rejectTaken(tables, to, sourceOf(name))
       else if (was === undefined) rejectOverQuota(tables, namespace, 'volumeCopies', { subject: describeData(name), more: 1 })
       const state = { sizeBytes: sizeBytes ?? 0, atMs, expiresAtMs: atMs + uploadRetentionMs, isOpen: sizeBytes === undefined }
-      writeSpare(draft, {
+      writeDataCopy(draft, {
         id,
         kind: 'upload',
         names: [name],
@@ -215,28 +215,28 @@ export const transferOps = {
     () => ({ what: 'a pinned snapshot', level: pinsLevel }),
   ),
   'spare.tried': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
-    const was = draft.tables.spare(id)
-    if (was !== undefined) writeSpare(draft, { ...was, isTried: true })
+    const was = draft.tables.dataCopy(id)
+    if (was !== undefined) writeDataCopy(draft, { ...was, isTried: true })
   }),
   /** Drops the volumes of a move's source. Its directories wait for an operator, because the host's programs may use them too. */
   'spare.release': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
-    const was = draft.tables.spare(id)
+    const was = draft.tables.dataCopy(id)
     if (was?.kind !== 'source' || was.isDropped || isInUse(draft.tables, was)) return
     const [paths, volumes] = [was.sources.filter(isPath), was.sources.filter((source) => !isPath(source))]
-    if (volumes.length > 0 || paths.length === 0) writeSpare(draft, { ...was, sources: volumes, isDropped: true })
+    if (volumes.length > 0 || paths.length === 0) writeDataCopy(draft, { ...was, sources: volumes, isDropped: true })
     if (paths.length === 0) return
     const names = was.names.filter((name) => isPath(sourceOf(name)))
-    writeSpare(draft, { ...was, id: volumes.length > 0 ? `${id}-kept` : id, kind: 'replaced', names, sources: paths })
+    writeDataCopy(draft, { ...was, id: volumes.length > 0 ? `${id}-kept` : id, kind: 'replaced', names, sources: paths })
   }),
-  /** Skipped if the spare copy is no longer of this kind, or is needed. What a task has been given since is only forgotten. */
+  /** Skipped if the data copy is no longer of this kind, or is needed. What a task has been given since is only forgotten. */
   'spare.drop': operation({ level: 5, fields: { id: string, kind: string } }, (draft, { id, kind }) => {
     const { tables } = draft
-    const was = tables.spare(id)
+    const was = tables.dataCopy(id)
     if (was?.kind !== kind || isInUse(tables, was)) return
-    const node = kind === 'copy' || kind === 'upload' || was.retired ? nodeOfSpare(tables, was)?.id : was.node
+    const node = kind === 'copy' || kind === 'upload' || was.retired ? nodeOfCopy(tables, was)?.id : was.node
     if (kind === 'replaced' && was.sources.some((source) => boundOn(tables, was.node, source) !== undefined))
       draft.write({ kind: 'spare', key: id, record: undefined })
-    else writeSpare(draft, { ...was, node: node ?? was.node, isDropped: true })
+    else writeDataCopy(draft, { ...was, node: node ?? was.node, isDropped: true })
   }),
   'spare.forget': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
     draft.write({ kind: 'spare', key: id, record: undefined })
@@ -249,11 +249,11 @@ export function checkPlan(view: View, plan: TransferPlan): void {
   const [name = ''] = names
   const other = activeTransferOf(view, names)
   if (other !== undefined && (kind === 'copy' || other.kind !== 'copy')) throw busy(other)
-  const spare = view.spare(plan.spare ?? '')
+  const copy = view.dataCopy(plan.spare ?? '')
   const isThere =
     plan.spare === undefined
       ? names.every((each) => homeOf(view, each)?.node === from.node)
-      : spare !== undefined && !spare.isDropped && !spare.isOpen
+      : copy !== undefined && !copy.isDropped && !copy.isOpen
   if (!isThere || view.transfer(id) !== undefined || view.node(to.node) === undefined) throw superseded(id)
   if (kind === 'copy' && !isRunCopy(plan)) {
     const namespace = namespaceOfData(view, name)
@@ -263,11 +263,11 @@ export function checkPlan(view: View, plan: TransferPlan): void {
       more,
     })
   }
-  for (const { source, overwrites } of kind === 'copy' ? [] : parts) rejectTaken(view, to, source, overwrites ? names : [], spare)
+  for (const { source, overwrites } of kind === 'copy' ? [] : parts) rejectTaken(view, to, source, overwrites ? names : [], copy)
 }
 
-/** @param besides The bindings that may have the location. @param own The spare copy that may have it. */
-function rejectTaken(view: View, to: NodeRef, source: string, besides: readonly string[] = [], own?: Spare): void {
+/** @param besides The bindings that may have the location. @param own The data copy that may have it. */
+function rejectTaken(view: View, to: NodeRef, source: string, besides: readonly string[] = [], own?: DataCopy): void {
   const occupant = occupantOf(view, to.node, source)
   const isBound = boundOn(view, to.node, source, besides) !== undefined
   if (isBound || (occupant !== undefined && occupant !== own)) throw taken(source, to.nodeName)

@@ -4,15 +4,15 @@ import { SkeinError } from '../../../../base/errors.js'
 import { isActive, sharesName } from '../../../../model/data/transfer.js'
 import type { Draft } from '../../draft.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
-import { writeSpare, writeTransfer } from './ends.js'
+import { writeDataCopy, writeTransfer } from './ends.js'
 import { copiesDisplacedBy, isRetainedSnapshot } from './queries.js'
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_OVER_QUOTA */
 export function pinCopy(draft: Draft, id: string, isPinned: boolean): void {
   const { tables } = draft
   const running = [...tables.transfers()].filter((each) => isActive(each) && each.keep !== undefined)
-  const [spare, transfer] = [tables.spare(id), running.find((each) => each.id === id)]
-  const pinned = transfer ?? (spare !== undefined && isRetainedSnapshot(spare) ? spare : undefined)
+  const [copy, transfer] = [tables.dataCopy(id), running.find((each) => each.id === id)]
+  const pinned = transfer ?? (copy !== undefined && isRetainedSnapshot(copy) ? copy : undefined)
   if (pinned === undefined) {
     const message = `snapshot ${id}: there is none; only those of the kind copy in \`skein volume snapshot ls\` can be pinned`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'copy', ref: id })
@@ -22,5 +22,5 @@ export function pinCopy(draft: Draft, id: string, isPinned: boolean): void {
   if (isPinned && !pinned.isPinned && affected.length > 0)
     rejectOverQuota(tables, pinned.namespace, 'volumeCopies', { subject: `the pinned snapshot ${id}`, more: 1 })
   if ('phase' in pinned) writeTransfer(draft, { ...pinned, isPinned })
-  else writeSpare(draft, { ...pinned, isPinned })
+  else writeDataCopy(draft, { ...pinned, isPinned })
 }

@@ -4,13 +4,13 @@ import { isRunCopy } from '../../../../model/data/copy-volume.js'
 import { legIdOf } from '../../../../model/data/restore.js'
 import {
   coversNames,
+  type DataCopy,
   isActive,
   isHolding,
   isWithin,
   liesApart,
   outermostOf,
   overlaps,
-  type Spare,
   sharesName,
   type Transfer,
 } from '../../../../model/data/transfer.js'
@@ -127,8 +127,8 @@ export function transferHolding(view: View, task: SlotRef): Transfer | undefined
   return undefined
 }
 
-/** What occupies the volume's name or the path on the node, besides bound data: a transfer's work, or a spare copy. */
-export function occupantOf(view: View, node: string, source: string): Transfer | Spare | undefined {
+/** What occupies the volume's name or the path on the node, besides bound data: a transfer's work, or a data copy. */
+export function occupantOf(view: View, node: string, source: string): Transfer | DataCopy | undefined {
   for (const transfer of view.transfers()) {
     const { kind, from, to, parts } = transfer
     if (!isActive(transfer) || kind === 'copy') continue
@@ -137,44 +137,44 @@ export function occupantOf(view: View, node: string, source: string): Transfer |
       node === to.node ? isHeld || !overwrites : isHeld && kind === 'move' && node === from.node
     if (parts.some((part) => overlaps(part.source, source) && isHere(part.overwrites))) return transfer
   }
-  return [...view.spares()].find(
-    (spare) => spare.node === node && !liesApart(spare) && spare.sources.some((each) => overlaps(each, source)),
+  return [...view.dataCopies()].find(
+    (copy) => copy.node === node && !liesApart(copy) && copy.sources.some((each) => overlaps(each, source)),
   )
 }
 
-/** The node that has a spare copy. After a restore of the cluster it is known by its name. */
-export function nodeOfSpare(view: View, { node, nodeName }: Spare) {
+/** The node that has a data copy. After a restore of the cluster it is known by its name. */
+export function nodeOfCopy(view: View, { node, nodeName }: DataCopy) {
   return view.node(node) ?? view.nodeByName(nodeName)
 }
 
 /** The copies of a binding, newest first. */
-export function copiesOf(view: View, name: string): readonly Spare[] {
-  return [...view.spares()]
-    .filter((spare) => isRetainedSnapshot(spare) && spare.names.includes(name))
+export function copiesOf(view: View, name: string): readonly DataCopy[] {
+  return [...view.dataCopies()]
+    .filter((copy) => isRetainedSnapshot(copy) && copy.names.includes(name))
     .sort((a, b) => b.atMs - a.atMs)
 }
 
 /** True for a snapshot, as opposed to the temporary copy of an export or a restore. */
-export function isRetainedSnapshot({ kind, isDropped, expiresAtMs }: Spare): boolean {
+export function isRetainedSnapshot({ kind, isDropped, expiresAtMs }: DataCopy): boolean {
   return kind === 'copy' && !isDropped && !expiresAtMs
 }
 
 /** `newestGoodCopyOf` for all bindings, in one pass. */
-export function newestGoodCopies(view: View): ReadonlyMap<string, Spare> {
-  const good = [...view.spares()].filter((spare) => isRetainedSnapshot(spare) && isWithinReach(view, spare))
-  return new Map(good.sort((a, b) => a.atMs - b.atMs).flatMap((spare) => spare.names.map((name) => [name, spare])))
+export function newestGoodCopies(view: View): ReadonlyMap<string, DataCopy> {
+  const good = [...view.dataCopies()].filter((copy) => isRetainedSnapshot(copy) && isWithinReach(view, copy))
+  return new Map(good.sort((a, b) => a.atMs - b.atMs).flatMap((copy) => copy.names.map((name) => [name, copy])))
 }
 
-export function newestGoodCopyOf(view: View, name: string): Spare | undefined {
+export function newestGoodCopyOf(view: View, name: string): DataCopy | undefined {
   return copiesOf(view, name).find((copy) => isWithinReach(view, copy))
 }
 
-function isWithinReach(view: View, spare: Spare): boolean {
-  return (nodeOfSpare(view, spare)?.state ?? 'down') !== 'down'
+function isWithinReach(view: View, copy: DataCopy): boolean {
+  return (nodeOfCopy(view, copy)?.state ?? 'down') !== 'down'
 }
 
 /** The copies that go when this copy is complete: each of their bindings then has `keep` newer, unpinned copies within reach. */
-export function copiesDisplacedBy(view: View, newest: Pick<Transfer, 'names' | 'keep' | 'isPinned'>): readonly Spare[] {
+export function copiesDisplacedBy(view: View, newest: Pick<Transfer, 'names' | 'keep' | 'isPinned'>): readonly DataCopy[] {
   const { names, keep } = newest
   if (keep === undefined || newest.isPinned) return []
   const all = [...new Set(names.flatMap((name) => copiesOf(view, name)))]
@@ -199,14 +199,14 @@ export function standsFor(
 }
 
 /** What counts towards a namespace's quotas. */
-export function sparesIn(view: View, namespace: string | undefined): readonly Spare[] {
-  return [...view.spares()].filter(
-    (spare) => spare.namespace === namespace && !spare.isDropped && !spare.isUndo && !spare.retired && !isRunCopy(spare),
+export function copiesInNamespace(view: View, namespace: string | undefined): readonly DataCopy[] {
+  return [...view.dataCopies()].filter(
+    (copy) => copy.namespace === namespace && !copy.isDropped && !copy.isUndo && !copy.retired && !isRunCopy(copy),
   )
 }
 
-/** A restore or a return needs the spare copy. */
-export function isInUse(view: View, { id }: Spare): boolean {
+/** A restore or a return needs the data copy. */
+export function isInUse(view: View, { id }: DataCopy): boolean {
   return [...view.transfers()].some(
     (transfer) => isActive(transfer) && (transfer.spare === id || legIdOf(transfer.id, 'save') === id),
   )

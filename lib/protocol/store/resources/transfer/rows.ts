@@ -1,12 +1,12 @@
-/** The records of transfers and of spare copies, by id. */
+/** The records of transfers and of data copies, by id. */
 
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
 import { pauseText } from '../../../../model/data/restore-point.js'
 import {
+  type DataCopy,
   isActive,
   liesApart,
   type NodeRef,
-  type Spare,
   type Transfer,
   type TransferPart,
 } from '../../../../model/data/transfer.js'
@@ -58,7 +58,7 @@ export const transfers = defineResource({
     spare: kindOfRow({
       code: 32,
       key: string,
-      form: openFields<Spare>({
+      form: openFields<DataCopy>({
         id: text,
         kind: plain(oneOf('copy', 'upload', 'source', 'replaced', 'partial')),
         names: texts,
@@ -69,20 +69,20 @@ export const transfers = defineResource({
         atMs: plain(number),
       }),
       backup: {
-        save: (spare) => ((liesApart(spare) || spare.retired) && !spare.isDropped ? spare : undefined),
+        save: (copy) => ((liesApart(copy) || copy.retired) && !copy.isDropped ? copy : undefined),
         restore: unchanged,
       },
     }),
   },
   open() {
-    const [transfer, spare] = [new SortedTable<Transfer>(), new SortedTable<Spare>()]
+    const [transfer, spare] = [new SortedTable<Transfer>(), new SortedTable<DataCopy>()]
     return {
       tables: { transfer, spare },
       view: {
         transfer: (id: string) => transfer.get(id),
         transfers: (): Iterable<Transfer> => transfer.values(),
-        spare: (id: string) => spare.get(id),
-        spares: (): Iterable<Spare> => spare.values(),
+        dataCopy: (id: string) => spare.get(id),
+        dataCopies: (): Iterable<DataCopy> => spare.values(),
       },
     }
   },

@@ -1,7 +1,7 @@
 /** The one log entry that ends a transfer: it checks again what the planner has checked, and switches the bindings. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { isWithin, outermostOf, type Spare, type Transfer } from '../../../../model/data/transfer.js'
+import { type DataCopy, isWithin, outermostOf, type Transfer } from '../../../../model/data/transfer.js'
 import { describeData, sourceOf } from '../../../../model/data/volume.js'
 import { pinsLevel } from '../../../../model/data/volume-backup.js'
 import { levelOf } from '../../../../model/level.js'
@@ -14,7 +14,7 @@ import { followTransfer } from '../stack/ops.js'
 import { writeBinding } from '../volume/ops.js'
 import { homeOf } from '../volume/queries.js'
 import { releaseRetired } from '../volume/slot-ops.js'
-import { enterPhase, keepSources, writeSpare } from './ends.js'
+import { enterPhase, keepSources, writeDataCopy } from './ends.js'
 import { settleCopies } from './legs.js'
 import { awaitedTasks, copiesDisplacedBy, leftBehindBy } from './queries.js'
 
@@ -25,7 +25,7 @@ export function keepCopy(draft: Draft, transfer: Transfer): void {
   const { id, names, parts, to, keep, namespace, totalBytes: sizeBytes, pausedMs, shortage, isPinned } = transfer
   const { atMs } = draft
   const displaced = copiesDisplacedBy(draft.tables, transfer)
-  for (const old of displaced) writeSpare(draft, { ...old, isDropped: true })
+  for (const old of displaced) writeDataCopy(draft, { ...old, isDropped: true })
   const rest = {
     ...(keep === undefined ? { expiresAtMs: atMs + exportRetentionMs } : knowsDisks(draft.tables) && { keep }),
     ...(recordsRestorePoints(draft.tables) && { isScheduled: transfer.scheduledAtMs !== undefined }),
@@ -34,7 +34,7 @@ export function keepCopy(draft: Draft, transfer: Transfer): void {
     ...(isPinned && { isPinned }),
     ...inNamespace(namespace),
   }
-  writeSpare(draft, { id, kind: 'copy', names, sources: parts.map(({ source }) => source), ...to, sizeBytes, atMs, ...rest })
+  writeDataCopy(draft, { id, kind: 'copy', names, sources: parts.map(({ source }) => source), ...to, sizeBytes, atMs, ...rest })
   const isTold = displaced.length > 0 && transfer.scheduledAtMs === undefined && levelOf(draft.tables.cluster) >= pinsLevel
   enterPhase(draft, isTold ? { ...transfer, displaced: displaced.map((old) => old.id) } : transfer, 'done')
 }
@@ -46,9 +46,9 @@ export function switchBindings(draft: Draft, transfer: Transfer, marks: Readonly
   const obstacle = obstacleTo(draft, transfer)
   if (obstacle !== undefined)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', obstacle, { what: 'switch', reason: 'transfer-refused' })
-  const used = tables.spare(transfer.spare ?? '')
+  const used = tables.dataCopy(transfer.spare ?? '')
   if (kind === 'return' || used?.isInPlace) draft.write({ kind: 'spare', key: transfer.spare ?? '', record: undefined })
-  else if (used?.kind === 'upload') writeSpare(draft, { ...used, isDropped: true })
+  else if (used?.kind === 'upload') writeDataCopy(draft, { ...used, isDropped: true })
   else releaseRetired(draft, used)
   if (kind !== 'move') keepSources(draft, names)
   settleCopies(draft, transfer)
@@ -68,7 +68,8 @@ function obstacleTo({ tables }: Draft, transfer: Transfer): string | undefined {
   const { kind, names, from, to, spare = '' } = transfer
   if (tables.node(to.node) === undefined) return `${to.nodeName} was removed`
   if (awaitedTasks(tables, transfer).length > 0) return 'a task still uses the data'
-  if (kind === 'return' && (tables.spare(spare)?.isDropped ?? tables.spare(spare) === undefined)) return 'the source is gone'
+  if (kind === 'return' && (tables.dataCopy(spare)?.isDropped ?? tables.dataCopy(spare) === undefined))
+    return 'the source is gone'
   if (kind !== 'move') return undefined
   const stray =
     leftBehindBy(tables, transfer) ??
@@ -89,7 +90,7 @@ function leaveBehind(draft: Draft, { id, kind, names: all, to, namespace, totalB
       const mark = tables.volume(name)?.mark
       return mark === undefined ? [] : [[sourceOf(name), mark] as const]
     })
-    const spare: Spare = {
+    const copy: DataCopy = {
       id: index === 0 ? id : `${id}-${index}`,
       kind: kind === 'move' ? 'source' : 'replaced',
       names: kind === 'move' ? all : names,
@@ -101,6 +102,6 @@ function leaveBehind(draft: Draft, { id, kind, names: all, to, namespace, totalB
       marks: Object.fromEntries(marks),
       ...inNamespace(namespace),
     }
-    writeSpare(draft, spare)
+    writeDataCopy(draft, copy)
   }
 }

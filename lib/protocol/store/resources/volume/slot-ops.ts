@@ -3,14 +3,14 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, number, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import { holds, retiredRetentionMs, slotVolumeKinds } from '../../../../model/data/slot-volume.js'
-import type { Spare } from '../../../../model/data/transfer.js'
+import type { DataCopy } from '../../../../model/data/transfer.js'
 import { sourceOf } from '../../../../model/data/volume.js'
 import { isTerminal } from '../../../../model/tasks/task.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
-import { writeSpare } from '../transfer/ends.js'
-import { activeTransferOf, isInUse, nodeOfSpare } from '../transfer/queries.js'
+import { writeDataCopy } from '../transfer/ends.js'
+import { activeTransferOf, isInUse, nodeOfCopy } from '../transfer/queries.js'
 import { writeBinding } from './ops.js'
 import { namespaceOfData } from './queries.js'
 
@@ -65,7 +65,7 @@ export const slotVolumeOps = {
     const was = draft.tables.volume(op.name)
     if (was?.automatic !== undefined) writeBinding(draft, { ...was, automatic: { ...was.automatic, isEmpty: op.isEmpty } })
   }),
-  /** Turns an automatic binding into the spare `id`. Skipped if a task has been given the volume since `usedAtMs`. */
+  /** Turns an automatic binding into the data copy `id`. Skipped if a task has been given the volume since `usedAtMs`. */
   'slotVolume.retire': operation(
     { level: 8, isAnonymous: true, fields: { name: string, usedAtMs: number, id: string, expires: boolean, isMissed: boolean } },
     (draft, { name, usedAtMs, id, expires, isMissed }) => {
@@ -73,7 +73,7 @@ export const slotVolumeOps = {
       const { automatic, node = '', nodeName = '' } = tables.volume(name) ?? {}
       if (automatic?.usedAtMs !== usedAtMs || activeTransferOf(tables, [name]) !== undefined) return
       draft.write({ kind: 'volume', key: name, record: undefined })
-      writeSpare(draft, {
+      writeDataCopy(draft, {
         id,
         kind: 'replaced',
         names: [name],
@@ -92,21 +92,21 @@ export const slotVolumeOps = {
   'retired.measured': operation(
     { level: 8, isAnonymous: true, fields: { id: string, node: string, sizeBytes: natural, diskBytes: natural } },
     (draft, { id, node, sizeBytes, diskBytes }) => {
-      const [was, nodeName] = [draft.tables.spare(id), draft.tables.node(node)?.name]
+      const [was, nodeName] = [draft.tables.dataCopy(id), draft.tables.node(node)?.name]
       if (was?.retired === undefined || nodeName === undefined) return
-      writeSpare(draft, { ...was, node, nodeName, sizeBytes, retired: { ...was.retired, wasEmpty: false, diskBytes } })
+      writeDataCopy(draft, { ...was, node, nodeName, sizeBytes, retired: { ...was.retired, wasEmpty: false, diskBytes } })
     },
   ),
   /** No slot will return to the volume, so its seven days begin. */
   'retired.release': operation({ level: 8, isAnonymous: true, fields: { id: string } }, (draft, { id }) => {
-    releaseRetired(draft, draft.tables.spare(id))
+    releaseRetired(draft, draft.tables.dataCopy(id))
   }),
 }
 
-export function releaseRetired(draft: Draft, spare: Spare | undefined): void {
-  if (spare?.retired === undefined) return
-  const { retired, expiresAtMs = draft.atMs + retiredRetentionMs } = spare
-  writeSpare(draft, { ...spare, expiresAtMs, retired: { ...retired, isMissed: false } })
+export function releaseRetired(draft: Draft, copy: DataCopy | undefined): void {
+  if (copy?.retired === undefined) return
+  const { retired, expiresAtMs = draft.atMs + retiredRetentionMs } = copy
+  writeDataCopy(draft, { ...copy, expiresAtMs, retired: { ...retired, isMissed: false } })
 }
 
 /** A loose volume must not lose its slot while it is moved or restored, nor before a task has run with it. */
@@ -118,14 +118,14 @@ export function holdForTransfer(draft: Draft, names: readonly string[]): void {
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the volume was given up since the leader chose it. The node then asks again. */
 function revive(draft: Draft, name: string, node: string): void {
   const { tables } = draft
-  const spare = [...tables.spares()].find(
-    (each) => each.retired && each.names[0] === name && (nodeOfSpare(tables, each)?.id ?? node) === node,
+  const copy = [...tables.dataCopies()].find(
+    (each) => each.retired && each.names[0] === name && (nodeOfCopy(tables, each)?.id ?? node) === node,
   )
-  if (spare === undefined) return
-  if (spare.isDropped || spare.expiresAtMs !== undefined || isInUse(tables, spare))
+  if (copy === undefined) return
+  if (copy.isDropped || copy.expiresAtMs !== undefined || isInUse(tables, copy))
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `the volume ${sourceOf(name)} was retired meanwhile; try again`, {
       what: 'volume',
       reason: 'changed',
     })
-  draft.write({ kind: 'spare', key: spare.id, record: undefined })
+  draft.write({ kind: 'spare', key: copy.id, record: undefined })
 }

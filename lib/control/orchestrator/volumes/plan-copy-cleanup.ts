@@ -1,12 +1,12 @@
-/** Decides when spare copies may go. The leader's controller deletes those that are dropped. Pure. */
+/** Decides when data copies may go. The leader's controller deletes those that are dropped. Pure. */
 import { isRunCopy } from '../../../model/data/copy-volume.js'
-import type { Spare } from '../../../model/data/transfer.js'
+import type { DataCopy } from '../../../model/data/transfer.js'
 import { instantReports, type Reports } from '../../../model/tasks/reports.js'
 import type { Op } from '../../../protocol/store/command.js'
 import {
   activeTransferOf,
   isInUse,
-  nodeOfSpare,
+  nodeOfCopy,
   slotsWithData,
   tasksWithData,
   usesData,
@@ -15,23 +15,23 @@ import type { View } from '../../../protocol/store/view.js'
 import { nothing, type PlanStep } from '../plan.js'
 import { trialOf } from './trial.js'
 
-export function* planSpares(view: View, nowMs: number, reports = instantReports): Generator<PlanStep, void> {
-  for (const spare of [...view.spares()]) {
-    const step = planSpare(view, spare, nowMs, reports)
+export function* planCopyCleanup(view: View, nowMs: number, reports = instantReports): Generator<PlanStep, void> {
+  for (const copy of [...view.dataCopies()]) {
+    const step = planCleanupOf(view, copy, nowMs, reports)
     if (step !== nothing) yield step
   }
 }
 
-function planSpare(view: View, spare: Spare, nowMs: number, reports: Reports): PlanStep {
-  const { id, kind, names, node, atMs, expiresAtMs, isDropped, isTried } = spare
+function planCleanupOf(view: View, copy: DataCopy, nowMs: number, reports: Reports): PlanStep {
+  const { id, kind, names, node, atMs, expiresAtMs, isDropped, isTried } = copy
   const only = (op: Op): PlanStep => ({ ops: [op], wakeAtMs: undefined })
   // A copy or a retired volume is found again by its node's name. Other data on a host that joins again is not known to be the same.
   const isLost =
-    kind === 'copy' || kind === 'upload' || spare.retired ? isDropped && !nodeOfSpare(view, spare) : view.node(node) === undefined
+    kind === 'copy' || kind === 'upload' || copy.retired ? isDropped && !nodeOfCopy(view, copy) : view.node(node) === undefined
   if (isLost) return only({ op: 'spare.forget', id })
-  if (isDropped || isInUse(view, spare) || isRunCopy(spare)) return nothing
+  if (isDropped || isInUse(view, copy) || isRunCopy(copy)) return nothing
   // After a restore that was given up midway, the undo copy is the only whole state of the data.
-  if (spare.isUndo && names.some((name) => view.volume(name)?.awaits === 'restore')) return nothing
+  if (copy.isUndo && names.some((name) => view.volume(name)?.awaits === 'restore')) return nothing
   if (expiresAtMs !== undefined)
     return expiresAtMs <= nowMs ? only({ op: 'spare.drop', id, kind }) : { ops: [], wakeAtMs: expiresAtMs }
   if (kind !== 'source' || activeTransferOf(view, names)?.kind === 'restore') return nothing
