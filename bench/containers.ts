@@ -71,8 +71,8 @@ async function clusterOf(form: Former): Promise<Cluster> {
   }
 }
 
-/** Seconds from `act` until the engines themselves have reported `count` started containers. */
-async function secondsUntilStarted(engines: readonly TestEngine[], count: number, act: () => unknown): Promise<number> {
+/** Seconds from `action` until the engines themselves have reported `count` started containers. */
+async function secondsUntilStarted(engines: readonly TestEngine[], count: number, action: () => unknown): Promise<number> {
   const streams = await Promise.all(
     engines.map(({ docker }) => docker.getEvents({ filters: { type: ['container'], event: ['start'] } })),
   )
@@ -82,7 +82,7 @@ async function secondsUntilStarted(engines: readonly TestEngine[], count: number
       .on('line', () => startsMs.push(performance.now()))
       .on('error', () => {}) // the stream is destroyed below
   const beganMs = performance.now()
-  await act()
+  await action()
   const endedMs = await eventually(`${count} containers have started`, () => startsMs[count - 1])
   for (const stream of streams) (stream as Readable).destroy()
   return Math.round((endedMs - beganMs) / 10) / 100

@@ -48,8 +48,8 @@ function record(what: string, result: object): void {
 const options = parseOrExit(process.argv.slice(2))
 const before = machine()
 const rows: Row[] = []
-const add = async (part: Part, act: () => readonly Row[] | Promise<readonly Row[]>): Promise<void> => {
-  if (options.only.has(part)) rows.push(...(await rowsOrFault(part, act)))
+const add = async (part: Part, action: () => readonly Row[] | Promise<readonly Row[]>): Promise<void> => {
+  if (options.only.has(part)) rows.push(...(await rowsOrFault(part, action)))
 }
 await add('simulator', () => simulatorRows(options, record))
 // Install handlers only now: the synchronous simulator would block them, and needs no cleanup. 'exit' listeners stop the

@@ -47,10 +47,10 @@ export function missed(figure: string, bar: string, reason: string): Row {
   return { ...skipped(figure, bar, reason), bar: `${bar} (${reason})`, ok: false }
 }
 
-/** Returns the rows from `act`, or one missed row if it throws, so that other results are not lost. */
-export async function rowsOrFault(what: string, act: () => readonly Row[] | Promise<readonly Row[]>): Promise<readonly Row[]> {
+/** Returns the rows from `action`, or one missed row if it throws, so that other results are not lost. */
+export async function rowsOrFault(what: string, action: () => readonly Row[] | Promise<readonly Row[]>): Promise<readonly Row[]> {
   try {
-    return await act()
+    return await action()
   } catch (error) {
     process.stderr.write(`${what}: ${(error as Error).stack}\n`)
     return [missed(what, '–', (error as Error).message)]

@@ -48,9 +48,9 @@ export async function measureTurns(): Promise<readonly Row[]> {
     manager.send('longest turn')
     return ((await response) as [number])[0]
   }
-  const during = async (what: string, act: () => Promise<unknown>): Promise<void> => {
+  const during = async (what: string, action: () => Promise<unknown>): Promise<void> => {
     await longest()
-    await act()
+    await action()
     rows.push(atMost(`longest turn of a manager, ${what}`, Math.round(await longest()), turnMaxMs, 'ms'))
   }
   const client = await connect(url)

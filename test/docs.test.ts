@@ -12,7 +12,7 @@ import { blocks, documents, handWrittenPages, page, read, root } from './documen
 import { fakeDeps, run } from './frontends/cli/fake-deps.js'
 
 /** Runs a block of a page inside the package, so that it resolves by its own name, as it does for a user. */
-function runBlock(t: { teardown(act: () => void): void }, name: string, code: string) {
+function runBlock(t: { teardown(action: () => void): void }, name: string, code: string) {
   const dir = `${root}/dist/docs-${name}`
   mkdirSync(dir, { recursive: true })
   t.teardown(() => rmSync(dir, { recursive: true, force: true }))

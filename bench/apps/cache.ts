@@ -7,10 +7,10 @@ import { atMost, median, type Row, skipped, timesRival, toTell } from '../report
 import type { Commands } from './app.js'
 import { hasRedis, startRedis } from './redis.js'
 
-type Act = (key: string) => Promise<unknown>
+type Operation = (key: string) => Promise<unknown>
 
 interface Redis {
-  getBuffer: Act
+  getBuffer: Operation
   set(key: string, value: Uint8Array): Promise<unknown>
   disconnect(): void
 }
@@ -83,20 +83,20 @@ async function cacheOf(client: Client) {
 }
 
 /** Many short rounds let all sides meet the same changes in the machine's speed. The first round warms up, and is not counted. */
-async function ratesOf(runs: number, sides: Record<string, Act>): Promise<Record<string, number | undefined>> {
-  const all = Object.entries(sides).map(([name, act]) => ({ name, act, rates: [] as number[] }))
-  for (const { act } of all) await perSecond(act, 2_000)
+async function ratesOf(runs: number, sides: Record<string, Operation>): Promise<Record<string, number | undefined>> {
+  const all = Object.entries(sides).map(([name, action]) => ({ name, action, rates: [] as number[] }))
+  for (const { action } of all) await perSecond(action, 2_000)
   for (let round = 0; round < 6 * runs; round++)
-    for (const { act, rates } of round % 2 === 0 ? all : all.toReversed()) rates.push(await perSecond(act, 400))
+    for (const { action, rates } of round % 2 === 0 ? all : all.toReversed()) rates.push(await perSecond(action, 400))
   return Object.fromEntries(all.map(({ name, rates }) => [name, Math.round(median(rates))]))
 }
 
 /** Counts only reads that hit and writes that store, and uses every key at least once. */
-async function perSecond(act: Act, forMs: number): Promise<number> {
+async function perSecond(action: Operation, forMs: number): Promise<number> {
   const beganMs = performance.now()
   let [begun, done] = [0, 0]
   await inParallel(async () => {
-    while (begun < keyCount || performance.now() < beganMs + forMs) if (await act(`key-${begun++ % keyCount}`)) done++
+    while (begun < keyCount || performance.now() < beganMs + forMs) if (await action(`key-${begun++ % keyCount}`)) done++
   })
   return (done * 1_000) / (performance.now() - beganMs)
 }

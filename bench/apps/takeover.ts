@@ -22,7 +22,7 @@ export async function takeoverRows(runs: number): Promise<readonly Row[]> {
     ['exporter', 'singleton on a worker', workers],
     ['leader', 'leader work', managers],
   ] as const) {
-    const latest = () => cluster.history.findLast((act) => act.name === name && act.type === 'begin')
+    const latest = () => cluster.history.findLast((event) => event.name === name && event.type === 'begin')
     const offer = (app: Holder) => app.call('offer', { name, leaseMs })
     const restart = async (app: Holder): Promise<void> => {
       await app.kill()

@@ -45,8 +45,8 @@ export async function processRows(
 ): Promise<Row[]> {
   const rows: Row[] = []
   const wants = (...names: readonly Part[]): boolean => names.some((name) => only.has(name))
-  const add = async (what: string, act: () => Promise<readonly Row[]>): Promise<void> =>
-    void rows.push(...(await rowsOrFault(what, act)))
+  const add = async (what: string, action: () => Promise<readonly Row[]>): Promise<void> =>
+    void rows.push(...(await rowsOrFault(what, action)))
   const rivals = new Map(memberlistApart)
   if (wants('memberlist'))
     await add('memberlist', () => memberlistRows([small, members], Math.min(kills, rivalKillsMax), rivals, record))

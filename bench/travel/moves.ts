@@ -17,9 +17,9 @@ export async function moveRows(lab: Lab, megabytes: number, runs: number): Promi
   const cluster = await connect(peers[0]?.invite?.manager ?? '')
   const dir = lab.dir()
   const sh = (script: string) => execFileSync('sh', ['-ec', script], { cwd: dir, stdio: ['ignore', 'ignore', 'inherit'] })
-  const secondsOf = async (act: () => Promise<unknown>): Promise<number> => {
+  const secondsOf = async (action: () => Promise<unknown>): Promise<number> => {
     const startMs = performance.now()
-    await act()
+    await action()
     return (performance.now() - startMs) / 1000
   }
   const away = async (name: string): Promise<string> => ((await cluster.volumes.get(name)).nodeName === 'a' ? 'b' : 'a')

@@ -15,13 +15,13 @@ export interface Cost {
   readonly processorSeconds: number
 }
 
-export async function onDisk<T>(lab: Lab, act: (engine: TestEngine) => Promise<T>): Promise<T> {
+export async function onDisk<T>(lab: Lab, action: (engine: TestEngine) => Promise<T>): Promise<T> {
   // The lab's directories lie in memory, where gigabytes do not fit and syncs cost nothing.
   const disk = mkdtempSync(join(tmpdir(), 'skein-bench-'))
   execFileSync('mount', ['--bind', disk, '/run/lab'])
   const engine = await lab.addMachine().startEngine()
   try {
-    return await act(engine)
+    return await action(engine)
   } finally {
     await engine.kill('SIGTERM')
     execFileSync('umount', ['--lazy', '/run/lab'])
@@ -71,9 +71,9 @@ export async function wipe(engine: TestEngine): Promise<void> {
   for (const name of ['old', 'new']) rmSync(join(engine.dir, name), { recursive: true, force: true })
 }
 
-export async function costOf(act: () => Promise<unknown>): Promise<Cost> {
+export async function costOf(action: () => Promise<unknown>): Promise<Cost> {
   const [startMs, before] = [performance.now(), processorSeconds()]
-  await act()
+  await action()
   return { seconds: (performance.now() - startMs) / 1000, processorSeconds: processorSeconds() - before }
 }
 

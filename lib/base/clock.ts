@@ -10,10 +10,10 @@ export interface Clock {
   now(): number
   /** Milliseconds since 1970; only for people to read and for records stamped by the leader. */
   wallMs(): number
-  /** Runs `act` once after `delayMs`. Returns an idempotent cancel function. */
-  after(delayMs: number, act: () => void): () => void
-  /** Runs `act` every `periodMs`. Returns an idempotent cancel function. */
-  every(periodMs: number, act: () => void): () => void
+  /** Runs `callback` once after `delayMs`. Returns an idempotent cancel function. */
+  after(delayMs: number, callback: () => void): () => void
+  /** Runs `callback` every `periodMs`. Returns an idempotent cancel function. */
+  every(periodMs: number, callback: () => void): () => void
 }
 
 /** The earlier of two times, where undefined means never. */

@@ -73,7 +73,7 @@ export const invalidLoggerMessage = 'expected debug, info, warn and error functi
 export function isLogger(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false
   const logger = value as Partial<Logger>
-  return [logger.debug, logger.info, logger.warn, logger.error].every((act) => typeof act === 'function')
+  return [logger.debug, logger.info, logger.warn, logger.error].every((method) => typeof method === 'function')
 }
 
 /** Wraps the app's logger so that it can neither throw nor reject. Only the first failure is reported. */

@@ -12,13 +12,13 @@ export const systemClock: Clock = {
     return seconds * 1000 + nanoseconds / 1e6
   },
   wallMs: () => real.Date.now(),
-  after(delayMs, act) {
+  after(delayMs, callback) {
     // The time left until a deadline can be negative, which makes Node print a warning.
-    const timer = real.setTimeout(act, Math.max(0, delayMs))
+    const timer = real.setTimeout(callback, Math.max(0, delayMs))
     return () => real.clearTimeout(timer)
   },
-  every(periodMs, act) {
-    const timer = real.setInterval(act, periodMs)
+  every(periodMs, callback) {
+    const timer = real.setInterval(callback, periodMs)
     return () => real.clearInterval(timer)
   },
 }

@@ -55,6 +55,6 @@ export function setImmediate(): Promise<void> {
 const resolved = Promise.resolve()
 
 /** As the global function. */
-export function queueMicrotask(act: () => void): void {
-  void resolved.then(act)
+export function queueMicrotask(callback: () => void): void {
+  void resolved.then(callback)
 }

@@ -124,8 +124,8 @@ export class RoleChange {
     this.#part.start()
   }
 
-  #next(act: () => Promise<void>): Promise<void> {
-    const done = this.#work.then(act)
+  #next(action: () => Promise<void>): Promise<void> {
+    const done = this.#work.then(action)
     this.#work = done.catch(() => undefined) // the caller receives the error through `done`
     return done
   }

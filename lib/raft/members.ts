@@ -2,7 +2,7 @@
 import { type ConfChangeReason, SkeinError } from '../base/errors.js'
 import type { ConfChangeSingle, ConfState, ProgressStatus, RaftId } from './core/index.js'
 
-export type MemberAct = 'addVoter' | 'addLearner' | 'promote' | 'demote' | 'remove'
+export type MemberAction = 'addVoter' | 'addLearner' | 'promote' | 'demote' | 'remove'
 
 export interface MembersView {
   /** The leader that handles the request. */
@@ -23,12 +23,12 @@ export function isRaftId(id: unknown): id is RaftId {
  * member)
  * @see Ongaro 2014 §4.2: a newcomer that must catch up is a learner first
  */
-export function planMember(act: MemberAct, id: RaftId, view: MembersView): ConfChangeSingle | undefined {
+export function planMember(action: MemberAction, id: RaftId, view: MembersView): ConfChangeSingle | undefined {
   const { conf } = view
   if (conf.votersOutgoing.length > 0)
-    throw rejection(act, id, 'in-progress', 'another change of members is under way; wait until it is done')
+    throw rejection(action, id, 'in-progress', 'another change of members is under way; wait until it is done')
   const [isVoter, isLearner] = [conf.voters.includes(id), conf.learners.includes(id)]
-  switch (act) {
+  switch (action) {
     case 'addVoter':
       if (isVoter) return undefined
       if (isLearner) return planMember('promote', id, view)
@@ -36,7 +36,7 @@ export function planMember(act: MemberAct, id: RaftId, view: MembersView): ConfC
       return { type: 'v', nodeId: id }
     case 'addLearner':
       if (isLearner) return undefined
-      if (isVoter) throw rejection(act, id, 'invalid', 'it is a voter; demote it instead')
+      if (isVoter) throw rejection(action, id, 'invalid', 'it is a voter; demote it instead')
       return { type: 'l', nodeId: id }
     case 'promote':
       if (isVoter) return undefined
@@ -46,11 +46,11 @@ export function planMember(act: MemberAct, id: RaftId, view: MembersView): ConfC
     case 'demote':
       if (isLearner) return undefined
       requireMember(id, isVoter)
-      rejectLostQuorum(act, id, view)
+      rejectLostQuorum(action, id, view)
       return { type: 'l', nodeId: id }
     case 'remove':
       requireMember(id, isVoter || isLearner)
-      if (isVoter) rejectLostQuorum(act, id, view)
+      if (isVoter) rejectLostQuorum(action, id, view)
       return { type: 'r', nodeId: id }
   }
 }
@@ -82,14 +82,14 @@ function rejectLargerQuorum(id: RaftId, { conf, reachable }: MembersView): void 
   throw rejection('addVoter', id, 'quorum-at-risk', reason)
 }
 
-function rejectLostQuorum(act: MemberAct, id: RaftId, { self, conf, reachable }: MembersView): void {
+function rejectLostQuorum(action: MemberAction, id: RaftId, { self, conf, reachable }: MembersView): void {
   const left = conf.voters.filter((voter) => voter !== id)
-  if (left.length === 0) throw rejection(act, id, 'quorum-at-risk', 'it is the only voter; add another one first')
+  if (left.length === 0) throw rejection(action, id, 'quorum-at-risk', 'it is the only voter; add another one first')
   const responsive = reachable(left)
-  if (act === 'remove' && id === self) rejectSilentLeave(id, responsive, conf.voters.length)
+  if (action === 'remove' && id === self) rejectSilentLeave(id, responsive, conf.voters.length)
   if (responsive * 2 > left.length) return
   throw rejection(
-    act,
+    action,
     id,
     'quorum-at-risk',
     `of the ${left.length} voters left only ${responsive} would respond, which is not a majority; start them, or remove a dead one`,
@@ -107,10 +107,13 @@ function rejectSilentLeave(id: RaftId, responsive: number, voters: number): void
 }
 
 function rejection(
-  act: MemberAct,
+  action: MemberAction,
   id: RaftId,
   reason: ConfChangeReason,
   explanation: string,
 ): SkeinError<'ERR_SKEIN_CONF_CHANGE'> {
-  return new SkeinError('ERR_SKEIN_CONF_CHANGE', `${act} ${id}: ${explanation}`, { what: `${act} ${id}: ${explanation}`, reason })
+  return new SkeinError('ERR_SKEIN_CONF_CHANGE', `${action} ${id}: ${explanation}`, {
+    what: `${action} ${id}: ${explanation}`,
+    reason,
+  })
 }

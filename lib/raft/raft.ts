@@ -13,7 +13,7 @@ import {
   resolveAutopilotOptions,
 } from './autopilot/index.js'
 import type { ConfState, RaftId } from './core/index.js'
-import { isRaftId, type MemberAct, planMember } from './members.js'
+import { isRaftId, type MemberAction, planMember } from './members.js'
 import {
   type ProposeOptions,
   type RaftEvent,
@@ -341,13 +341,13 @@ export class Raft<C, R> implements AsyncDisposable {
     return this.#runner.observe((event) => this.#app.orStop('a listener of observe', () => listener(event)))
   }
 
-  async #change(act: MemberAct, id: RaftId, o: WaitOptions | undefined): Promise<ConfState> {
+  async #change(action: MemberAction, id: RaftId, o: WaitOptions | undefined): Promise<ConfState> {
     if (!isRaftId(id)) throw unexpectedOption('id', id, 'a raft id from 1 to 2^48 - 1')
     // Ensure that a majority is reachable and that this peer's view of current and former members is up to date.
     await this.verifyLeader(o)
-    if (act.startsWith('add') && this.#gone.has(id)) throw removed(id)
+    if (action.startsWith('add') && this.#gone.has(id)) throw removed(id)
     const { conf, progress } = this.#runner.status()
-    const change = planMember(act, id, { self: this.id, conf, progress, reachable: (voters) => this.#reachable(voters) })
+    const change = planMember(action, id, { self: this.id, conf, progress, reachable: (voters) => this.#reachable(voters) })
     return change === undefined ? conf : await this.#runner.changeConf({ changes: [change] }, o)
   }
 

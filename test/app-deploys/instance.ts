@@ -86,10 +86,10 @@ export class Instance {
   }
 
   /** A timer of this process. It is late if the process is paused, and never fires after it has exited. */
-  after(delayMs: number, act: () => void): void {
+  after(delayMs: number, action: () => void): void {
     this.sim.after(delayMs, () => {
-      if (this.isPaused) this.after(this.pausedUntilMs - this.sim.now, act)
-      else if (this.isUp) act()
+      if (this.isPaused) this.after(this.pausedUntilMs - this.sim.now, action)
+      else if (this.isUp) action()
     })
   }
 

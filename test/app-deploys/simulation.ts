@@ -69,13 +69,13 @@ export class PlatformSimulation {
     return this.refuses && (to === undefined || (!to.isUp && (to.network & from.network) !== 0))
   }
 
-  send(from: Instance, id: number, act: (to: Instance) => void): void {
+  send(from: Instance, id: number, action: (to: Instance) => void): void {
     const to = this.reach(from, id)
-    to?.after(1 + ((from.id + id) % 4), () => act(to))
+    to?.after(1 + ((from.id + id) % 4), () => action(to))
   }
 
-  after(delayMs: number, act: () => void): void {
-    this.#events.after(delayMs, act)
+  after(delayMs: number, action: () => void): void {
+    this.#events.after(delayMs, action)
   }
 
   pass(durationMs: number): void {

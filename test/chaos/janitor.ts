@@ -16,4 +16,4 @@ for await (const line of createInterface({ input: process.stdin })) {
   if (found !== undefined) undo.unshift(() => isRunning(found) && process.kill(found.pid, 'SIGKILL'))
   else if (kind === 'dir') undo.push(() => rm(name, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 }))
 }
-for (const act of undo) await act()
+for (const action of undo) await action()

@@ -25,11 +25,11 @@ export class JumpingClock implements Clock {
     return systemClock.wallMs() + this.#aheadMs
   }
 
-  after(delayMs: number, act: () => void): () => void {
-    return systemClock.after(delayMs, act)
+  after(delayMs: number, callback: () => void): () => void {
+    return systemClock.after(delayMs, callback)
   }
 
-  every(periodMs: number, act: () => void): () => void {
-    return systemClock.every(periodMs, act)
+  every(periodMs: number, callback: () => void): () => void {
+    return systemClock.every(periodMs, callback)
   }
 }

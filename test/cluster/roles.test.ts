@@ -214,20 +214,20 @@ class CountingClock implements Clock {
     return systemClock.wallMs()
   }
 
-  after(delayMs: number, act: () => void): () => void {
+  after(delayMs: number, action: () => void): () => void {
     const timer = {}
     this.#pending.add(timer)
     const cancel = systemClock.after(delayMs, () => {
       this.#pending.delete(timer)
-      act()
+      action()
     })
     return this.#ending(timer, cancel)
   }
 
-  every(periodMs: number, act: () => void): () => void {
+  every(periodMs: number, action: () => void): () => void {
     const timer = {}
     this.#pending.add(timer)
-    return this.#ending(timer, systemClock.every(periodMs, act))
+    return this.#ending(timer, systemClock.every(periodMs, action))
   }
 
   #ending(timer: object, cancel: () => void): () => void {

@@ -10,7 +10,7 @@ import { freePort } from '../support/ports.js'
 
 /** What these tests use of tap. */
 export interface Teardown {
-  teardown(act: () => unknown): void
+  teardown(action: () => unknown): void
 }
 
 /** A directory of its own, removed after the test. */

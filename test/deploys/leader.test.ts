@@ -20,8 +20,8 @@ function submit(site: DeploySite, versions: Record<string, string>): Promise<num
   })
 }
 
-/** Calls `act` once for each step that the leader has committed, until the returned function is called. */
-function afterSteps(site: DeploySite, act: (phase: string) => void): () => void {
+/** Calls `action` once for each step that the leader has committed, until the returned function is called. */
+function afterSteps(site: DeploySite, action: (phase: string) => void): () => void {
   const seen = new Set<string>()
   const undo = site.hosts.map(({ peer }) =>
     peer?.manager.store.onWrite(['release'], () => {
@@ -29,7 +29,7 @@ function afterSteps(site: DeploySite, act: (phase: string) => void): () => void 
       const [key, step] = [`${id} ${run?.results.length}`, nextStep(run)]
       if (step === undefined || seen.has(key)) return
       seen.add(key)
-      act(step.phase)
+      action(step.phase)
     }),
   )
   return () => {

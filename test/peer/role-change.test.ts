@@ -31,9 +31,9 @@ class Disk {
     this.log = identity.raftId
   }
 
-  write(act: () => void): void {
+  write(action: () => void): void {
     if (this.writesLeft-- <= 0) throw new Error('killed')
-    act()
+    action()
     this.writes++
   }
 

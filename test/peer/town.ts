@@ -56,7 +56,7 @@ export class Town {
   readonly #isBeside: boolean
 
   /** @param beside another cluster, whose network and clock this one shares */
-  constructor(t: { teardown(act: () => Promise<void>): void }, { beside }: { readonly beside?: Town } = {}) {
+  constructor(t: { teardown(action: () => Promise<void>): void }, { beside }: { readonly beside?: Town } = {}) {
     this.clock = beside?.clock ?? new ManualClock()
     this.switchboard = beside?.switchboard ?? new Switchboard(this.clock)
     this.datagrams = beside?.datagrams ?? new MemoryDatagrams()

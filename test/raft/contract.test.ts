@@ -47,12 +47,12 @@ t.test('a change that is refused changes nothing, and says why', (t) => {
   })
   setTrk(tracker, changer.simple(changes('v1')), 5)
   const before = show(tracker)
-  for (const [act, message] of [
+  for (const [action, message] of [
     [() => changer.simple(changes('r1')), 'removed all voters'],
     [() => changer.simple(changes('v2 v3')), 'more than one voter changed without entering joint config'],
     [() => changer.leaveJoint(), "can't leave a non-joint config"],
   ] as const) {
-    t.throws(act, { code: 'ERR_CONF_CHANGE', message })
+    t.throws(action, { code: 'ERR_CONF_CHANGE', message })
     t.equal(show(tracker), before)
   }
   setTrk(tracker, changer.enterJoint(false, changes('v2')))

@@ -25,8 +25,8 @@ t.test('of two peers the leader is removed while the other one is dead: refused,
   const { raft } = await peers.found(1, 2)
   const other = 3 - raft.id
   await peers.stop(other)
-  for (const act of [() => raft.remove(raft.id), () => raft.demote(raft.id)]) {
-    await t.rejects(act(), { code: /ERR_SKEIN_CONF_CHANGE|ERR_SKEIN_NO_QUORUM|ERR_SKEIN_NOT_LEADER/ })
+  for (const action of [() => raft.remove(raft.id), () => raft.demote(raft.id)]) {
+    await t.rejects(action(), { code: /ERR_SKEIN_CONF_CHANGE|ERR_SKEIN_NO_QUORUM|ERR_SKEIN_NOT_LEADER/ })
   }
   t.same([...raft.status().conf.voters].sort(), [1, 2])
 })

@@ -2,20 +2,20 @@ import { deferred } from '../../lib/base/async/deferred.js'
 import { Raft, type RaftId, type RaftPeerOptions, type RaftTransport, type StateMachine } from '../../lib/raft/index.js'
 import { isSettled } from './settled.js'
 
-export type Act = { readonly add: number } | { readonly boom: string }
+export type TestCommand = { readonly add: number } | { readonly boom: string }
 
 /** A sum, and how often it was asked to change. */
-export class SumMachine implements StateMachine<Act, number> {
+export class SumMachine implements StateMachine<TestCommand, number> {
   sum = 0
   calls = 0
   readonly codec = {
-    encode: (act: Act) => Buffer.from(JSON.stringify(act)),
-    decode: (bytes: Uint8Array) => JSON.parse(Buffer.from(bytes).toString()) as Act,
+    encode: (command: TestCommand) => Buffer.from(JSON.stringify(command)),
+    decode: (bytes: Uint8Array) => JSON.parse(Buffer.from(bytes).toString()) as TestCommand,
   }
 
-  apply(act: Act): number {
+  apply(command: TestCommand): number {
     this.calls++
-    if ('add' in act) this.sum += act.add
+    if ('add' in command) this.sum += command.add
     return this.sum
   }
 
@@ -31,7 +31,7 @@ export class SumMachine implements StateMachine<Act, number> {
 }
 
 export interface Member {
-  readonly raft: Raft<Act, number>
+  readonly raft: Raft<TestCommand, number>
   readonly machine: SumMachine
 }
 
@@ -51,7 +51,7 @@ export class Group {
     return member
   }
 
-  async start(id: RaftId, options: Partial<RaftPeerOptions<Act, number>> = {}): Promise<Member> {
+  async start(id: RaftId, options: Partial<RaftPeerOptions<TestCommand, number>> = {}): Promise<Member> {
     const machine = new SumMachine()
     const raft = await Raft.open({
       id,

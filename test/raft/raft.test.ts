@@ -30,13 +30,13 @@ t.test('a follower refuses leader-only calls and names the leader', async (t) =>
   await follower.raft.barrier()
   const rejection = { code: 'ERR_SKEIN_NOT_LEADER', detail: { leader: String(leader.raft.id) } }
   const { raft } = follower
-  for (const act of [
+  for (const action of [
     () => raft.apply({ add: 1 }),
     () => raft.verifyLeader(),
     () => raft.addLearner(9),
     () => raft.transferLeadership(),
   ]) {
-    await t.rejects(async () => void (await act()), rejection)
+    await t.rejects(async () => void (await action()), rejection)
   }
 })
 
@@ -210,6 +210,6 @@ t.test('bad input is refused by name', async (t) => {
   await t.rejects(stranger.raft.snapshot(), { code: 'ERR_SKEIN_PRECONDITION' })
   await t.rejects(raft.transferLeadership(), { code: 'ERR_SKEIN_PRECONDITION' })
   await raft.stop()
-  for (const act of [() => raft.apply({ add: 1 }), () => raft.barrier(), () => raft.snapshot()])
-    await t.rejects(async () => void (await act()), { code: 'ERR_SKEIN_STOPPED' })
+  for (const action of [() => raft.apply({ add: 1 }), () => raft.barrier(), () => raft.snapshot()])
+    await t.rejects(async () => void (await action()), { code: 'ERR_SKEIN_STOPPED' })
 })

@@ -21,9 +21,9 @@ function findProcesses(matches: (status: string, pid: number) => boolean): reado
   return pids.filter((pid) => unlessEnded(() => matches(readFileSync(`/proc/${pid}/status`, 'utf8'), pid)))
 }
 
-function unlessEnded(act: () => boolean): boolean {
+function unlessEnded(action: () => boolean): boolean {
   try {
-    return act()
+    return action()
   } catch {
     // The process has ended meanwhile.
     return false

@@ -24,7 +24,7 @@ export interface Rclone {
  * The server caches directories, so it misses changes made directly in `dir`. Without that cache, concurrent requests stall it.
  * @param host An address of this machine.
  */
-export async function startRclone(t: { teardown(act: () => unknown): void }, host = '127.0.0.1'): Promise<Rclone> {
+export async function startRclone(t: { teardown(action: () => unknown): void }, host = '127.0.0.1'): Promise<Rclone> {
   const [root, accessKeyId, secretAccessKey] = [mkdtempSync(join(tmpdir(), 'skein-s3-')), 'test', 'test-secret']
   mkdirSync(join(root, 'vault'))
   const flags = ['--addr', `${host}:0`, '--auth-key', `${accessKeyId},${secretAccessKey}`, '--config', '/dev/null']

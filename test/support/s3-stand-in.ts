@@ -29,7 +29,7 @@ export class S3StandIn {
   #gate: ((seen: Seen) => Promise<void> | undefined) | undefined
   readonly #server = createServer((request, response) => void this.#serve(request, response).catch(() => response.destroy()))
 
-  static async start(t: { teardown(act: () => unknown): void }): Promise<S3StandIn> {
+  static async start(t: { teardown(action: () => unknown): void }): Promise<S3StandIn> {
     const standIn = new S3StandIn()
     await once(standIn.#server.listen(0, '127.0.0.1'), 'listening')
     t.teardown(() => standIn.#server.close().closeAllConnections())

@@ -14,7 +14,7 @@ const program = `${prefix}/bin/weed`
 export const withoutSeaweedfs = !existsSync(program) && `needs micromamba create -p ${prefix} -c conda-forge seaweedfs`
 
 /** Resolves when the empty bucket `vault` exists. */
-export async function startSeaweedfs(t: { teardown(act: () => unknown): void }, dir: string): Promise<S3Access> {
+export async function startSeaweedfs(t: { teardown(action: () => unknown): void }, dir: string): Promise<S3Access> {
   const s3 = { accessKeyId: 'test', secretAccessKey: 'test-secret', endpoint: 'http://127.0.0.1:8333' }
   const credentials = [{ accessKey: s3.accessKeyId, secretKey: s3.secretAccessKey }]
   const config = join(dir, 's3.json')

@@ -80,8 +80,8 @@ async function walk(t: Test, kind: 'statefulset' | 'deployment'): Promise<void> 
   const client = new Client((await namespace.api('GET', 'services/counter')).spec.clusterIP)
 
   let pods: Json[] = []
-  async function step(what: string, replicas: number, act: Promise<unknown>, gone?: readonly Json[]): Promise<void> {
-    await act
+  async function step(what: string, replicas: number, promise: Promise<unknown>, gone?: readonly Json[]): Promise<void> {
+    await promise
     pods = await settled(namespace, replicas, gone)
     const before = client.counts.length
     await eventually(`the ${kind} counts after ${what}`, () => client.counts.length > before + 2)

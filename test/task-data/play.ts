@@ -64,13 +64,13 @@ export async function check(testCase: Case): Promise<void> {
 }
 
 /** Resolves with true if some volume or path holds the token in the end. */
-export async function play(testCase: Case, act: (scene: Scene) => Promise<void>): Promise<boolean> {
+export async function play(testCase: Case, action: (scene: Scene) => Promise<void>): Promise<boolean> {
   const hasFault =
     testCase.variant === 'election' || testCase.variant === 'old-worker' || ['failover', 'reboot'].includes(testCase.operation)
   const site = new DataSite(hashText(nameOf(testCase)), { engines: 0.25, tickMs: hasFault ? 333 : 1_500 })
   for (const keys of await clusterKeys(1)) found(site, keys, seededRandom(1))
   try {
-    await withCollectableSignals(() => site.time.run(setUp(site, testCase).then(act)))
+    await withCollectableSignals(() => site.time.run(setUp(site, testCase).then(action)))
     assert.deepEqual(site.errors, [])
     return site.holders().length > 0
   } catch (cause) {

@@ -7,7 +7,7 @@ import type { Clock } from '../../lib/base/clock.js'
 import { EventQueue } from '../../lib/lab/sim/event-queue.js'
 
 interface Timer {
-  act: (() => void) | undefined
+  callback: (() => void) | undefined
 }
 
 const timers = new EventQueue<Timer>()
@@ -20,12 +20,12 @@ const firedBetweenTestsMax = 20_000
 export const clock: Clock = {
   now: () => timers.now,
   wallMs: () => wallStartMs + timers.now,
-  after: (delayMs, act) => set(delayMs, { act }),
-  every(periodMs, act) {
+  after: (delayMs, callback) => set(delayMs, { callback }),
+  every(periodMs, callback) {
     const timer: Timer = {
-      act() {
+      callback() {
         set(periodMs, timer)
-        act()
+        callback()
       },
     }
     return set(periodMs, timer)
@@ -36,7 +36,7 @@ export const clock: Clock = {
 function set(delayMs: number, timer: Timer): () => void {
   timers.after(Math.max(1, Math.ceil(delayMs)), timer)
   return () => {
-    timer.act = undefined
+    timer.callback = undefined
   }
 }
 
@@ -45,12 +45,12 @@ t.pipe(process.stdout)
 const enders = process.listeners('beforeExit')
 process.removeAllListeners('beforeExit').on('beforeExit', (code) => {
   let timer = timers.next()
-  while (timer !== undefined && timer.act === undefined) timer = timers.next()
+  while (timer !== undefined && timer.callback === undefined) timer = timers.next()
   fired++
   if (!t.idle) firedInTests = fired
   if (fired - firedInTests > firedBetweenTestsMax)
     giveUp('virtual time goes on without a test; a peer or a client was not stopped')
-  if (timer !== undefined) setImmediate(() => timer.act?.())
+  if (timer !== undefined) setImmediate(() => timer.callback?.())
   else for (const end of enders.splice(0)) end(code)
 })
 

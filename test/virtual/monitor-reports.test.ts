@@ -9,11 +9,11 @@ const spec = { task: { driver: 'inline', command: ['web'] }, placement: { constr
 t.test("the worker's report adds little to a monitor period, whatever the heartbeat's phase", async (t) => {
   for (const monitorMs of [300, 1_300, 5_000]) {
     const name = `web${monitorMs}`
-    for (const act of [
+    for (const action of [
       () => services.create({ ...spec, name, update: { monitorMs } }, { wait: true }),
       () => services.restart(name, { wait: true }),
     ]) {
-      await act()
+      await action()
       const task = (await client.tasks.list({ service: name })).items.find(({ observed }) => observed === 'running')
       const extraMs = clock.wallMs() - Number(task?.updatedAt) - monitorMs
       t.ok(extraMs > 100 && extraMs < 500, `${extraMs} ms after ${monitorMs} ms`)

@@ -26,8 +26,8 @@ export async function startTraffic(t: Test, sender: App, subscribers: readonly A
   // Without a rate limit, the leader may take a job early for a worker and put it back, which adds two events.
   await queue.configure({ rateMax: 10_000 })
   const worker = queue.work(() => undefined)
-  const repeat = async (act: (count: number) => Promise<unknown>, everyMs: number) => {
-    for (let count = 0; !over.signal.aborted; await pass(everyMs)) await act(count++)
+  const repeat = async (action: (count: number) => Promise<unknown>, everyMs: number) => {
+    for (let count = 0; !over.signal.aborted; await pass(everyMs)) await action(count++)
   }
   const broadcast = (count: number) => sender.broadcast('news', count).then(() => sent.messages.push(count))
   const runJob = async (count: number) => {

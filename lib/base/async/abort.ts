@@ -17,9 +17,9 @@ export function abortable<T>(work: Promise<T>, signal: AbortSignal, what: string
   })
 }
 
-/** Calls `act` when the signal aborts, or at once if it has. Returns a function that unsubscribes. */
-export function whenAborted(signal: AbortSignal | undefined, act: () => void): () => void {
-  if (signal?.aborted) act()
-  else signal?.addEventListener('abort', act, { once: true })
-  return () => signal?.removeEventListener('abort', act)
+/** Calls `callback` when the signal aborts, or at once if it has. Returns a function that unsubscribes. */
+export function whenAborted(signal: AbortSignal | undefined, callback: () => void): () => void {
+  if (signal?.aborted) callback()
+  else signal?.addEventListener('abort', callback, { once: true })
+  return () => signal?.removeEventListener('abort', callback)
 }

@@ -5,7 +5,7 @@ import type { Clock } from '../clock.js'
 const roundMax = 64
 
 interface Round {
-  readonly acts: Set<(dueMs: number) => void>
+  readonly callbacks: Set<(dueMs: number) => void>
   readonly cancel: () => void
 }
 
@@ -19,27 +19,27 @@ export class Rounds {
     this.#periodMs = periodMs
   }
 
-  /** Calls `act` with its due time every period, starting within one period. Returns a cancel function. */
-  add(act: (dueMs: number) => void): () => void {
-    const round = [...this.#rounds].find(({ acts }) => acts.size < roundMax) ?? this.#begin()
-    round.acts.add(act)
+  /** Calls `callback` with its due time every period, starting within one period. Returns a cancel function. */
+  add(callback: (dueMs: number) => void): () => void {
+    const round = [...this.#rounds].find(({ callbacks }) => callbacks.size < roundMax) ?? this.#begin()
+    round.callbacks.add(callback)
     return () => {
-      if (!round.acts.delete(act) || round.acts.size > 0) return
+      if (!round.callbacks.delete(callback) || round.callbacks.size > 0) return
       round.cancel()
       this.#rounds.delete(round)
     }
   }
 
   #begin(): Round {
-    const acts = new Set<(dueMs: number) => void>()
+    const callbacks = new Set<(dueMs: number) => void>()
     let dueMs = this.#clock.now() + this.#periodMs
     const cancel = this.#clock.every(this.#periodMs, () => {
       const wasDueMs = dueMs
       // A callback may cancel itself or another callback.
-      for (const act of [...acts]) if (acts.has(act)) act(wasDueMs)
+      for (const callback of [...callbacks]) if (callbacks.has(callback)) callback(wasDueMs)
       dueMs = this.#clock.now() + this.#periodMs
     })
-    const round: Round = { acts, cancel }
+    const round: Round = { callbacks, cancel }
     this.#rounds.add(round)
     return round
   }
@@ -48,9 +48,9 @@ export class Rounds {
 const seconds = new WeakMap<Clock, Rounds>()
 
 /** Like `clock.every`, but all checks with a period of one second share a timer. Their first call may come early. */
-export function everyShared(clock: Clock, periodMs: number, act: () => void): () => void {
-  if (periodMs !== 1_000) return clock.every(periodMs, act)
+export function everyShared(clock: Clock, periodMs: number, callback: () => void): () => void {
+  if (periodMs !== 1_000) return clock.every(periodMs, callback)
   const rounds = seconds.get(clock) ?? new Rounds(clock, periodMs)
   seconds.set(clock, rounds)
-  return rounds.add(act)
+  return rounds.add(callback)
 }

@@ -1,6 +1,6 @@
 import { BoundedQueue } from './bounded-queue.js'
 
-/** Runs a limited number of acts at once. Further acts wait, and begin in the order in which they came. */
+/** Runs a limited number of actions at once. Further ones wait, and begin in the order in which they came. */
 export class Semaphore {
   readonly #waiting = new BoundedQueue<() => void>(Number.MAX_SAFE_INTEGER, 'refuse')
   #atOnce: number
@@ -27,19 +27,19 @@ export class Semaphore {
     return this.#atOnce
   }
 
-  /** Acts that already run are not interrupted by a lower limit. */
+  /** Actions that already run are not interrupted by a lower limit. */
   set atOnce(atOnce: number) {
     this.#free += atOnce - this.#atOnce
     this.#atOnce = atOnce
     this.#startWaiting()
   }
 
-  /** Calls `act` synchronously if there is capacity. */
-  async pass<T>(act: () => Promise<T>): Promise<T> {
+  /** Calls `action` synchronously if there is capacity. */
+  async pass<T>(action: () => Promise<T>): Promise<T> {
     if (this.#free > 0) this.#free--
     else await new Promise<void>((resolve) => this.#waiting.push(resolve))
     try {
-      return await act()
+      return await action()
     } finally {
       this.#free++
       this.#startWaiting()

@@ -19,17 +19,17 @@ export function unlink(path: string): Promise<void> {
 }
 
 export async function retryWhileBusy(
-  act: () => Promise<void>,
+  action: () => Promise<void>,
   platform = process.platform,
   wait: (ms: number) => Promise<unknown> = sleep,
 ): Promise<void> {
   for (const delayMs of platform === 'win32' ? delaysMs : []) {
     try {
-      return await act()
+      return await action()
     } catch (error) {
       if (!busyCodes.includes(codeOf(error))) throw error
     }
     await wait(delayMs)
   }
-  await act()
+  await action()
 }

@@ -67,14 +67,14 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
       yield followed
     }
   }
-  /** Runs `act`. With `wait`, also waits for the goal during the rest of the deadline. */
+  /** Runs `action`. With `wait`, also waits for the goal during the rest of the deadline. */
   const done = async <T>(
     o: WaitingCall | undefined,
-    act: () => Promise<T>,
+    action: () => Promise<T>,
     goalOf: (result: T) => Goal | undefined,
   ): Promise<T> => {
     const beganMs = clock.now()
-    const result = await act()
+    const result = await action()
     const goal = o?.wait === true ? goalOf(result) : undefined
     if (goal === undefined) return result
     const timeoutMs = o?.deadlineMs === undefined ? undefined : Math.max(0, beganMs + o.deadlineMs - clock.now())

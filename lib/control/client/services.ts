@@ -56,10 +56,10 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
     }))
   }
   /** Like `done`, but reads the service again after waiting, and waits for its routes. */
-  const changed = async (o: WaitingCall | undefined, act: () => Promise<Service>, kind?: ChangeKind): Promise<Service> => {
+  const changed = async (o: WaitingCall | undefined, action: () => Promise<Service>, kind?: ChangeKind): Promise<Service> => {
     const beganMs = clock.now()
     const write = async (): Promise<Service> => {
-      const result = await act()
+      const result = await action()
       for (const text of result.warnings ?? []) warnings.ofWrite(text, o)
       return result
     }

@@ -55,9 +55,9 @@ async function targetOf(file: string): Promise<string> {
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'file', got: file })
 }
 
-async function written<T>(file: string, act: Promise<T>): Promise<T> {
+async function written<T>(file: string, promise: Promise<T>): Promise<T> {
   try {
-    return await act
+    return await promise
   } catch (error) {
     throw notWritten(file, error)
   }

@@ -171,17 +171,17 @@ export class Copy {
   }
 
   /**
-   * Runs `act` between two commands, once the object is sound and includes the command at `index`.
+   * Runs `action` between two commands, once the object is sound and includes the command at `index`.
    * @throws {SkeinError} ERR_SKEIN_MACHINE_FAILED, ERR_SKEIN_PRECONDITION (removed), ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED,
-   * ERR_SKEIN_STOPPED, or what `act` throws
+   * ERR_SKEIN_STOPPED, or what `action` throws
    */
-  async at<T>(index: number, act: () => T, wait: Wait): Promise<T> {
+  async at<T>(index: number, action: () => T, wait: Wait): Promise<T> {
     if (this.#source === undefined) throw this.#stopped()
     const step = this.#inside === 'restore' ? undefined : this.#nextStep(this.#source)
     if (step?.type === 'halt') throw this.#haltError(step)
-    if (step !== undefined && step.type !== 'restore' && step.index >= index) return act()
+    if (step !== undefined && step.type !== 'restore' && step.index >= index) return action()
     if (step?.type === 'wait') this.wake()
-    return await this.#waiters.wait(index, act, wait, () => this.#late(wait.deadlineMs))
+    return await this.#waiters.wait(index, action, wait, () => this.#late(wait.deadlineMs))
   }
 
   /**

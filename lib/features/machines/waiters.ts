@@ -21,10 +21,10 @@ export class Waiters {
   }
 
   /**
-   * Resolves with the result of `act`, which runs synchronously when the index is released.
-   * @throws {SkeinError} ERR_SKEIN_ABORTED, or the error of `late`, `failAll` or `act`
+   * Resolves with the result of `action`, which runs synchronously when the index is released.
+   * @throws {SkeinError} ERR_SKEIN_ABORTED, or the error of `late`, `failAll` or `action`
    */
-  wait<T>(index: number, act: () => T, { deadlineMs, signal }: Wait, late: () => SkeinError): Promise<T> {
+  wait<T>(index: number, action: () => T, { deadlineMs, signal }: Wait, late: () => SkeinError): Promise<T> {
     return new Promise((resolve, reject) => {
       const waiters = this.#byIndex.get(index) ?? new Set()
       const undo = [this.#clock.after(deadlineMs, () => waiter.fail(late()))]
@@ -36,7 +36,7 @@ export class Waiters {
         run() {
           leave()
           try {
-            resolve(act())
+            resolve(action())
           } catch (error) {
             reject(error)
           }

@@ -198,9 +198,9 @@ export class Attempt {
     return this.#aborted?.cause === 'stop' && this.#phase === 'running' && !this.#signal?.isSeen
   }
 
-  #after(delayMs: number, act: () => void): void {
+  #after(delayMs: number, callback: () => void): void {
     this.#timers ??= []
-    this.#timers.push(this.#deps.clock.after(delayMs, act))
+    this.#timers.push(this.#deps.clock.after(delayMs, callback))
   }
 
   #leftMs(): number {

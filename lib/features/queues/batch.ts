@@ -5,9 +5,9 @@ import { transactionBytesMax } from '../../model/apps/kv.js'
 import { jobsPerCommand } from '../../model/apps/queue.js'
 import type { Weight } from './input.js'
 
-/** Runs `act` after the promises that can settle now, without the delay of a timer. */
-export function soon(act: () => void): void {
-  queueMicrotask(() => real.nextTick(act))
+/** Runs `callback` after the promises that can settle now, without the delay of a timer. */
+export function soon(callback: () => void): void {
+  queueMicrotask(() => real.nextTick(callback))
 }
 
 /** How many of the parts from `from` on fit into one request. The first always does. */

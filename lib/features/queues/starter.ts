@@ -48,10 +48,10 @@ export class Starter {
     soon(() => this.#next(this.#clock.now()))
   }
 
-  /** Runs `act` once no further handler starts in this turn, so that quick jobs are reported together. */
-  atBreak(act: () => void): void {
-    if (this.#state === 'starting') this.#atBreak.push(act)
-    else soon(act)
+  /** Runs `callback` once no further handler starts in this turn, so that quick jobs are reported together. */
+  atBreak(callback: () => void): void {
+    if (this.#state === 'starting') this.#atBreak.push(callback)
+    else soon(callback)
   }
 
   #next(beganMs: number): void {
@@ -82,6 +82,6 @@ export class Starter {
 
   #enter(state: 'idle' | 'starting' | 'resting'): void {
     this.#state = state
-    if (state !== 'starting') for (const act of this.#atBreak.splice(0)) act()
+    if (state !== 'starting') for (const callback of this.#atBreak.splice(0)) callback()
   }
 }

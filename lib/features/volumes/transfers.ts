@@ -23,10 +23,10 @@ export function transfersOver(calls: Calls): VolumeTransfers {
     name: string,
     o: TransferCall | undefined,
     own: readonly string[],
-    act: (head: Call) => Promise<VolumeTransfer | null>,
+    action: (head: Call) => Promise<VolumeTransfer | null>,
   ) => {
     const { requestId } = headOf(name, o, ['wait', 'onProgress', ...own])
-    const transfer = (await act({ requestId, deadlineMs: o?.deadlineMs ?? beginWithinMs, ...signalOf(o) })) as VolumeTransfer
+    const transfer = (await action({ requestId, deadlineMs: o?.deadlineMs ?? beginWithinMs, ...signalOf(o) })) as VolumeTransfer
     passWarnings(o, 'volume', transfer)
     return o?.wait === true ? await awaitTransfer(calls, transfer, o) : transfer
   }

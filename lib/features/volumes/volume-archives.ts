@@ -68,7 +68,8 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
       for await (const change of exported(name, new Uint8Array(), o)) if (change.type === 'data') yield change.bytes
     },
     async exportFile(name, file, o) {
-      const onDisk = <T>(act: Promise<T>): Promise<T> => act.catch((cause: unknown) => Promise.reject(notWritten(file, cause)))
+      const onDisk = <T>(promise: Promise<T>): Promise<T> =>
+        promise.catch((cause: unknown) => Promise.reject(notWritten(file, cause)))
       if ((await stat(file).catch(() => undefined))?.isFile() === false) throw notWritten(file, 'it is not a regular file')
       const part = await onDisk(open(`${file}.part`, 'r+').catch(() => open(`${file}.part`, 'wx+', 0o600)))
       let sizeBytes = 0

@@ -47,8 +47,8 @@ export function rateLimitStore(cluster: Pick<Cluster, 'kv'>, options: RateLimitS
   checkWhole('rateLimitStore', 'limitMax', options.limitMax, Number.MAX_SAFE_INTEGER)
   const limiters = new Map<string, Limiter>()
   // A call does not say which limiter makes it, so it goes to the counts of all.
-  const onAll = async <T>(act: (counts: HitCounts) => Promise<T>): Promise<T[]> => {
-    if (limiters.size > 0) return await Promise.all(Array.from(limiters.values(), ({ counts }) => act(counts)))
+  const onAll = async <T>(action: (counts: HitCounts) => Promise<T>): Promise<T[]> => {
+    if (limiters.size > 0) return await Promise.all(Array.from(limiters.values(), ({ counts }) => action(counts)))
     const message =
       'rateLimitStore: no limiter has set up this store; pass it to rateLimit(), with a windowMs from 1 ms to a year'
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'limiter', reason: 'misconfigured' })

@@ -5,11 +5,11 @@ import { namespaceName, timeout } from './flags.js'
 import { Session, type SharedOptions } from './session.js'
 
 /** Makes a command's action: opens a session from the shared flags, does the work, closes, and reports the exit code. */
-export type Act = <Args extends readonly unknown[]>(
+export type WithSession = <Args extends readonly unknown[]>(
   work: (session: Session, ...args: Args) => Promise<ExitCode>,
 ) => (...args: unknown[]) => Promise<void>
 
-export function actIn(deps: CliDeps, finish: (code: ExitCode) => void): Act {
+export function createWithSession(deps: CliDeps, finish: (code: ExitCode) => void): WithSession {
   return <Args extends readonly unknown[]>(work: (session: Session, ...args: Args) => Promise<ExitCode>) =>
     async (...callArgs: unknown[]): Promise<void> => {
       const command = callArgs.at(-1) as Command

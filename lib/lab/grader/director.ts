@@ -65,7 +65,7 @@ export class Director {
   }
 
   /** Returns the messages that the action has caused. */
-  act(move: Step | Trial): Message[] {
+  perform(move: Step | Trial): Message[] {
     const { messages } = this.sim
     const action = { ...move, id: (this.actions.length + 1) * idSpacing }
     const before = messages.length
@@ -94,33 +94,33 @@ export class Director {
   }
 
   wake(server: number): Message[] {
-    return this.act({ kind: 'wake', server })
+    return this.perform({ kind: 'wake', server })
   }
 
   wait(server: number, delayMs: number, crash?: CrashPoint): Message[] {
-    return this.act({ kind: 'wait', server, atMs: this.sim.life(server).nowMs + delayMs, ...(crash && { crash }) })
+    return this.perform({ kind: 'wait', server, atMs: this.sim.life(server).nowMs + delayMs, ...(crash && { crash }) })
   }
 
   restart(server: number): void {
-    this.act({ kind: 'restart', server })
+    this.perform({ kind: 'restart', server })
   }
 
   snapshot(server: number): void {
-    this.act({ kind: 'snapshot', server })
+    this.perform({ kind: 'snapshot', server })
   }
 
   settle(servers: readonly number[] = this.all): void {
-    this.act({ kind: 'settle', servers })
+    this.perform({ kind: 'settle', servers })
   }
 
   submit(server: number, count = 1): void {
-    for (let done = 0; done < count; done++) this.act({ kind: 'submit', server })
+    for (let done = 0; done < count; done++) this.perform({ kind: 'submit', server })
   }
 
   /** Returns the replies, which have not been delivered. */
   deliver(message: Message, crash?: CrashPoint): Message[] {
     const isReply = ({ replyTo }: Message): boolean => replyTo === message
-    const replies = this.act({ kind: 'deliver', message: message.name, ...(crash && { crash }) }).filter(isReply)
+    const replies = this.perform({ kind: 'deliver', message: message.name, ...(crash && { crash }) }).filter(isReply)
     message.deliveries ||= 1 // a reply to a server that has restarted is lost
     const isAwaited = replies.length === 0 && message.replyTo === undefined && crash === undefined
     if (isAwaited) replies.push(...this.wait(message.to, replyWaitMs).filter(isReply))

@@ -120,29 +120,29 @@ function read(server: Server, cluster: LabCluster): void {
   cluster.drive(server, (node) => node.readIndex(encoder.encode(`${request.id}`)))
 }
 
-function onServer(label: string, act: (server: Server, cluster: LabCluster) => void, marks?: Marks): Handler {
+function onServer(label: string, action: (server: Server, cluster: LabCluster) => void, marks?: Marks): Handler {
   return (cluster, id) => {
     const server = cluster.servers.get(id)
     if (server === undefined) cluster.annotate(`There is no server S${id}.`)
     else {
       cluster.annotate(`S${id} ${label}.`, undefined, marks)
-      act(server, cluster)
+      action(server, cluster)
     }
   }
 }
 
-function onRunning(label: string, act: (server: Server, cluster: LabCluster) => void): Handler {
+function onRunning(label: string, action: (server: Server, cluster: LabCluster) => void): Handler {
   return (cluster, id) => {
-    if (cluster.servers.get(id)?.power === 'up') onServer(label, act)(cluster, id)
+    if (cluster.servers.get(id)?.power === 'up') onServer(label, action)(cluster, id)
     else cluster.annotate(`S${id} is not running.`)
   }
 }
 
-function onFlight(label: string, act: (flight: Flight, cluster: LabCluster) => void): Handler {
+function onFlight(label: string, action: (flight: Flight, cluster: LabCluster) => void): Handler {
   return (cluster, id) => {
     const flight = cluster.network.flights.get(id)
     cluster.annotate(`Message ${id} is ${flight === undefined ? 'not under way' : label}.`)
-    if (flight !== undefined) act(flight, cluster)
+    if (flight !== undefined) action(flight, cluster)
   }
 }
 

@@ -64,7 +64,7 @@ export class Timeline {
   }
 
   /** Forks, then performs and records an action. Returns false if the script is full. */
-  act(verb: ScriptVerb, ...args: number[]): boolean {
+  perform(verb: ScriptVerb, ...args: number[]): boolean {
     if (this.#performed >= actionsMax) return false
     this.fork()
     this.#script = [...this.#script, { atMs: this.cluster.nowMs, verb, args }]

@@ -248,13 +248,13 @@ export class RaftSim implements SimContext, SimGroup {
         this.#deliver(event)
         return
       case 'unreachable':
-        this.#byId.get(event.node)?.act((core) => core.reportUnreachable(event.to))
+        this.#byId.get(event.node)?.drive((core) => core.reportUnreachable(event.to))
         return
       case 'refused':
         this.#refuse(event)
         return
       case 'snapshot-sent':
-        this.#byId.get(event.node)?.act((core) => core.reportSnapshot(event.to, event.arrived))
+        this.#byId.get(event.node)?.drive((core) => core.reportSnapshot(event.to, event.arrived))
         return
       default: {
         const node = this.#byId.get(event.node)
@@ -323,7 +323,7 @@ export class RaftSim implements SimContext, SimGroup {
     if (this.#isPostponed(node, event)) return
     this.network.arrived(sender, message.to)
     if (message.type === 'MsgSnap') this.#reportSnapshot(message, true)
-    node.act((core) => core.step(message))
+    node.drive((core) => core.step(message))
   }
 
   #refuse(event: Extract<SimEvent, { type: 'refused' }>): void {

@@ -152,7 +152,7 @@ export class SimNode {
   /** Resumes the node and processes the missed ticks before any queued message. */
   wake(ticks: number): void {
     this.pausedUntil = 0
-    for (let count = 0; count < ticks; count++) this.act((core) => core.tick())
+    for (let count = 0; count < ticks; count++) this.drive((core) => core.tick())
   }
 
   /** Pauses the node. `machine` also stops its monotonic clock. */
@@ -166,7 +166,7 @@ export class SimNode {
     const core = this.#core
     if (core === undefined) return
     const index = core.leaseIndex(this.#clock.at(this.#sim.now))
-    if (index === undefined) this.act(() => core.readIndex(numberToBytes(request, 4)))
+    if (index === undefined) this.drive(() => core.readIndex(numberToBytes(request, 4)))
     else {
       this.#leaseReads.push({ request, index })
       this.#serveLeaseReads(core)
@@ -177,7 +177,7 @@ export class SimNode {
   /** Handles a report that another node's process is dead. */
   refused(by: RaftId): void {
     if (this.#sim.hooks.evidence === 'ignored') return
-    this.act(() => {
+    this.drive(() => {
       const turn = this.#succession?.dead(by)
       if (turn === undefined) return
       this.#sim.after(turn * STAGGER, { type: 'turn', node: this.id, life: this.#life })
@@ -185,7 +185,7 @@ export class SimNode {
   }
 
   turn(): void {
-    this.act(() => this.#succession?.turn())
+    this.drive(() => this.#succession?.turn())
   }
 
   /** Ends the node's faults and gives it a fast disk. */
@@ -216,7 +216,7 @@ export class SimNode {
   }
 
   /** Gives the core one input; documented rejections are fine. */
-  act(input: (core: SimCore) => void): void {
+  drive(input: (core: SimCore) => void): void {
     const core = this.#core
     if (core === undefined) return
     this.#feed(core, input)
@@ -232,7 +232,7 @@ export class SimNode {
       node: this.id,
       life: this.#life,
     })
-    this.act((core) => core.tick())
+    this.drive((core) => core.tick())
   }
 
   /** Processes the deferred Readys. */

@@ -48,11 +48,11 @@ export class Workload {
   /** One thing that a client or an operator does. */
   work(): void {
     const group = this.#group
-    const act = draw(this.#random, group.plan.work)
+    const action = draw(this.#random, group.plan.work)
     const node = this.#someNode()
-    if (act === undefined || node === undefined) return
-    group.trace?.(`      ${act} at ${node.id}`)
-    switch (act) {
+    if (action === undefined || node === undefined) return
+    group.trace?.(`      ${action} at ${node.id}`)
+    switch (action) {
       case 'propose':
         for (let count = this.#random() < 0.1 ? 8 : 1; count > 0; count--) this.propose(node)
         return
@@ -61,13 +61,13 @@ export class Workload {
         return
       case 'transfer': {
         const target = pick(this.#random, node.config.voters)
-        if (target !== undefined) node.act((core) => core.transferLeader(target))
+        if (target !== undefined) node.drive((core) => core.transferLeader(target))
         return
       }
       case 'read': {
         const request = ++this.#lastRead
         group.checks.readAsked(request)
-        node.act((core) => core.readIndex(numberToBytes(request, 4)))
+        node.drive((core) => core.readIndex(numberToBytes(request, 4)))
         return
       }
       case 'lease-read':
@@ -83,10 +83,10 @@ export class Workload {
         node.snapshot()
         return
       case 'campaign':
-        node.act((core) => core.campaign())
+        node.drive((core) => core.campaign())
         return
       case 'forget-leader':
-        node.act((core) => core.forgetLeader())
+        node.drive((core) => core.forgetLeader())
         return
     }
   }
@@ -94,18 +94,18 @@ export class Workload {
   /** Proposes an entry that no other proposal equals. */
   propose(node: SimNode): void {
     const data = numberToBytes(++this.#lastProposal, 4 + below(this.#random, 20))
-    node.act((core) => core.propose(data))
+    node.drive((core) => core.propose(data))
   }
 
   /** Injects or heals one fault. */
   trouble(): void {
     const { plan, nodes, network, trace } = this.#group
-    const act = draw(this.#random, plan.trouble)
+    const action = draw(this.#random, plan.trouble)
     const ids = nodes.map((node) => node.id)
     const node = pick(this.#random, nodes)
-    if (act === undefined || node === undefined) return
-    trace?.(`      ${act}${act.startsWith('crash') || act === 'pause' || act === 'isolate' ? ` (${node.id})` : ''}`)
-    switch (act) {
+    if (action === undefined || node === undefined) return
+    trace?.(`      ${action}${action.startsWith('crash') || action === 'pause' || action === 'isolate' ? ` (${node.id})` : ''}`)
+    switch (action) {
       case 'split':
         network.split(ids)
         return
@@ -194,7 +194,7 @@ export class Workload {
     const members = membersOf(leader.config)
     if (!nodes.some(({ id, isRetired }) => isRetired && members.includes(id))) return false
     const change = nextRepair(leader.config, leader.applied, nodes, () => this.#standby(leader.config))
-    if (change !== undefined) leader.act((core) => core.proposeConfChange(change))
+    if (change !== undefined) leader.drive((core) => core.proposeConfChange(change))
     return true
   }
 
@@ -203,7 +203,7 @@ export class Workload {
     // Repair a lost member first, because any other change could cost the remaining nodes their quorum.
     if (nodes.some(({ isRetired }) => isRetired) && (!node.view.isLeader || this.repair(node))) return
     const change = this.#nextChange(node.config)
-    if (change !== undefined) node.act((core) => core.proposeConfChange(change))
+    if (change !== undefined) node.drive((core) => core.proposeConfChange(change))
   }
 
   #nextChange(config: ConfState): ConfChange | undefined {

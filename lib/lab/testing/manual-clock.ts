@@ -4,7 +4,7 @@ interface Timer {
   atMs: number
   readonly order: number
   readonly periodMs: number | undefined
-  readonly act: () => void
+  readonly callback: () => void
 }
 
 /** A clock that moves only when a test advances it. Timers fire in order of due time, then of creation. */
@@ -26,12 +26,12 @@ export class ManualClock implements Clock {
     return this.#wallStartMs + this.#nowMs
   }
 
-  after(delayMs: number, act: () => void): () => void {
-    return this.#add({ atMs: this.#nowMs + Math.max(0, delayMs), order: this.#made++, periodMs: undefined, act })
+  after(delayMs: number, callback: () => void): () => void {
+    return this.#add({ atMs: this.#nowMs + Math.max(0, delayMs), order: this.#made++, periodMs: undefined, callback })
   }
 
-  every(periodMs: number, act: () => void): () => void {
-    return this.#add({ atMs: this.#nowMs + periodMs, order: this.#made++, periodMs, act })
+  every(periodMs: number, callback: () => void): () => void {
+    return this.#add({ atMs: this.#nowMs + periodMs, order: this.#made++, periodMs, callback })
   }
 
   /** The number of pending timers, for leak checks. */
@@ -59,7 +59,7 @@ export class ManualClock implements Clock {
   #run(timer: Timer): void {
     if (timer.periodMs === undefined) this.#timers.delete(timer)
     else timer.atMs = this.#nowMs + timer.periodMs
-    timer.act()
+    timer.callback()
   }
 
   #next(endMs: number): Timer | undefined {

@@ -17,7 +17,7 @@ interface Gossiper {
   readonly introductions: Introductions
   readonly timers: Timers
   readonly nowMs: number
-  after(delayMs: number, act: () => void): Timer
+  after(delayMs: number, callback: () => void): Timer
   reaches(member: MemberRecord): boolean
   someone(count: number, passes: (member: MemberRecord) => boolean): MemberRecord[]
   send(to: NodeId, message: SwimMessage): void

@@ -77,8 +77,8 @@ export class Local {
     return effects
   }
 
-  after(delayMs: number, act: (nowMs: number) => void): Timer {
-    return this.timers.at(this.nowMs + delayMs, act)
+  after(delayMs: number, callback: (nowMs: number) => void): Timer {
+    return this.timers.at(this.nowMs + delayMs, callback)
   }
 
   /** False if our datagrams are disabled or were found to be blocked. */

@@ -178,7 +178,7 @@ export class Suspicions {
     // Even an overdue verdict goes through a timer, because timers compensate for local stalls.
     const checkAtMs = Math.ceil(Number.isFinite(atMs) ? Math.max(atMs, nowMs) : nowMs + options.probeIntervalMs)
     // Keep an earlier timer, which reschedules itself when it fires.
-    if (suspicion.verdict?.act !== undefined && suspicion.verdict.dueMs <= checkAtMs) return
+    if (suspicion.verdict?.callback !== undefined && suspicion.verdict.dueMs <= checkAtMs) return
     timers.cancel(suspicion.verdict)
     const isSoon = checkAtMs - nowMs <= soonMs
     suspicion.verdict = isSoon ? timers.at(checkAtMs, this.#judge, id) : undefined

@@ -209,9 +209,9 @@ export class SwimCore {
     return this.#at(nowMs, () => {
       const { timers } = this.#local
       for (let timer = timers.takeDue(nowMs); timer !== undefined; timer = timers.takeDue(nowMs)) {
-        const { act, about } = timer
-        timer.act = undefined
-        act?.(nowMs, about)
+        const { callback, about } = timer
+        timer.callback = undefined
+        callback?.(nowMs, about)
       }
     })
   }
@@ -341,10 +341,10 @@ export class SwimCore {
     awareness.add(1)
   }
 
-  #at(nowMs: number, act: () => void): Effect[] {
+  #at(nowMs: number, action: () => void): Effect[] {
     this.#catchUp(nowMs)
     this.#local.nowMs = Math.max(nowMs, this.#local.nowMs)
-    act()
+    action()
     this.#ledger.neighbours.settle()
     // The timer is off while no member is dead. Reschedule when the dead count doubles, because attempts are then due more often.
     if (this.#local.table.deadCount > 2 * this.#healsFor) this.#healLater()

@@ -225,8 +225,8 @@ export class SwimRunner implements Membership, AsyncDisposable {
     this.stop()
   }
 
-  #run(act: (nowMs: number) => readonly Effect[]): void {
-    if (this.#phase === 'running') this.#carry(act(this.#o.clock.now()))
+  #run(action: (nowMs: number) => readonly Effect[]): void {
+    if (this.#phase === 'running') this.#carry(action(this.#o.clock.now()))
   }
 
   #receive(from: string, bytes: Uint8Array, lane: Lane): void {

@@ -4,8 +4,8 @@ import type { NodeId } from '../../base/ids.js'
 export interface Timer {
   dueMs: number
   readonly order: number
-  act: ((nowMs: number, about: NodeId) => void) | undefined
-  /** The member id passed to an `act` that many timers share. Empty otherwise. */
+  callback: ((nowMs: number, about: NodeId) => void) | undefined
+  /** The member id passed to an `callback` that many timers share. Empty otherwise. */
   readonly about: NodeId
 }
 
@@ -23,7 +23,7 @@ export class Timers {
   /** When the next one is due; infinite when none is. */
   get nextMs(): number {
     let first = this.#heap[0]
-    while (first !== undefined && first.act === undefined) {
+    while (first !== undefined && first.callback === undefined) {
       this.#take()
       this.#cancelled--
       first = this.#heap[0]
@@ -36,8 +36,8 @@ export class Timers {
     return this.#heap.length
   }
 
-  at(dueMs: number, act: (nowMs: number, about: NodeId) => void, about = nobody): Timer {
-    const timer: Timer = { dueMs, order: this.#added++, act, about }
+  at(dueMs: number, callback: (nowMs: number, about: NodeId) => void, about = nobody): Timer {
+    const timer: Timer = { dueMs, order: this.#added++, callback, about }
     let hole = this.#heap.length
     this.#heap.push(timer)
     while (hole > 0) {
@@ -58,8 +58,8 @@ export class Timers {
 
   /** Compacts the heap once half of it is cancelled. During a partition far more timers are cancelled than fire. */
   cancel(timer: Timer | undefined): void {
-    if (timer?.act === undefined) return
-    timer.act = undefined
+    if (timer?.callback === undefined) return
+    timer.callback = undefined
     this.#cancelled++
     if (this.#heap.length >= tidyFrom && 2 * this.#cancelled > this.#heap.length) this.#tidy()
   }
@@ -70,7 +70,7 @@ export class Timers {
   }
 
   #tidy(): void {
-    const open = this.#heap.filter(({ act }) => act !== undefined)
+    const open = this.#heap.filter(({ callback }) => callback !== undefined)
     // A sorted array is a valid heap.
     this.#heap = open.sort((one, other) => one.dueMs - other.dueMs || one.order - other.order)
     this.#cancelled = 0

@@ -7,15 +7,15 @@ const lateMs = 50
 const graceMs = 50
 
 /**
- * Runs `act` after `delayMs` and returns a cancel function. After a stall Node runs expired timers before it reads sockets, so a
+ * Runs `callback` after `delayMs` and returns a cancel function. After a stall Node runs expired timers before it reads sockets, so a
  * late timer first waits for pending replies to be read. With a 300 ms stall, 20 of 20 timeouts were false without this wait, and
  * none with it.
  */
-export function afterFairly(clock: Clock, delayMs: number, act: () => void): () => void {
+export function afterFairly(clock: Clock, delayMs: number, callback: () => void): () => void {
   const dueMs = clock.now() + delayMs
   let cancel = clock.after(delayMs, () => {
-    if (clock.now() - dueMs <= lateMs) act()
-    else cancel = clock.after(graceMs, act)
+    if (clock.now() - dueMs <= lateMs) callback()
+    else cancel = clock.after(graceMs, callback)
   })
   return () => cancel()
 }

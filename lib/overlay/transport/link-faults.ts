@@ -251,9 +251,9 @@ class FaultyConnection implements Connection {
     if (this.#incomingBytes > bufferedBytesMax) this.#reset()
   }
 
-  #speak(act: () => void): void {
-    if (this.#isMute) this.#outgoing.push(act)
-    else act()
+  #speak(action: () => void): void {
+    if (this.#isMute) this.#outgoing.push(action)
+    else action()
   }
 
   #reset(): void {
@@ -265,9 +265,9 @@ class FaultyConnection implements Connection {
 
   #flush(): void {
     while (!this.#isMute) {
-      const act = this.#outgoing.shift()
-      if (act === undefined) break
-      act()
+      const action = this.#outgoing.shift()
+      if (action === undefined) break
+      action()
     }
     while (!this.#isDeaf) {
       const tell = this.#incoming.shift()

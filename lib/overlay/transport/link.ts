@@ -446,9 +446,9 @@ export class Link implements RpcLink {
   }
 
   /** Separates two kinds of error: a bad message closes only this link, while a bug is also reported to the owner. */
-  #guard(act: () => void): void {
+  #guard(action: () => void): void {
     try {
-      act()
+      action()
     } catch (error) {
       if (isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) this.#reject(error)
       else this.#fault(error)

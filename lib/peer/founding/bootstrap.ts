@@ -308,10 +308,10 @@ export class Bootstrap {
   }
 
   #carryOut(effects: Effects<Uint8Array>): void {
-    this.#act(effects).catch((error: unknown) => this.#end.reject(error))
+    this.#applyEffects(effects).catch((error: unknown) => this.#end.reject(error))
   }
 
-  async #act({ memory, ask, make, outcome }: Effects<Uint8Array>): Promise<void> {
+  async #applyEffects({ memory, ask, make, outcome }: Effects<Uint8Array>): Promise<void> {
     await this.#save(memory)
     for (const who of ask?.to ?? []) {
       if (ask === undefined) break

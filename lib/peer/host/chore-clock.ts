@@ -12,12 +12,12 @@ export function choreClock(clock: Clock): Clock {
   return {
     now: () => clock.now(),
     wallMs: () => clock.wallMs(),
-    after: (delayMs, act) => clock.after(delayMs, act),
-    every(periodMs, act) {
-      if (periodMs % tickMs !== 0) return everyShared(clock, periodMs, act)
+    after: (delayMs, callback) => clock.after(delayMs, callback),
+    every(periodMs, callback) {
+      if (periodMs % tickMs !== 0) return everyShared(clock, periodMs, callback)
       let count = 0
       return ticks.add(() => {
-        if (++count % (periodMs / tickMs) === 0) act()
+        if (++count % (periodMs / tickMs) === 0) callback()
       })
     },
   }

@@ -100,6 +100,6 @@ export async function linked(
   signal?.addEventListener('abort', onAbort, { once: true })
   await over.promise
   signal?.removeEventListener('abort', onAbort)
-  for (const act of undo) act()
+  for (const action of undo) action()
   if (pool.link(node) === undefined && !signal?.aborted) throw noLinkTo(node)
 }

@@ -26,7 +26,7 @@ export interface RebalanceView {
 
 export interface RebalancePlan {
   /** `try`: open a link to `home`. `move`: the link is stable, so move the session. `give-up`: release the link. */
-  readonly act: 'none' | 'try' | 'move' | 'give-up'
+  readonly action: 'none' | 'try' | 'move' | 'give-up'
   readonly checkAtMs: number
 }
 
@@ -43,13 +43,13 @@ const idleCheckMs = 5_000
 
 /** The next step, and when to plan again. Pure. */
 export function planRebalance({ home, through, sinceMs, draw, trial, nowMs }: RebalanceView): RebalancePlan {
-  if (home === undefined || home === through) return { act: 'none', checkAtMs: nowMs + idleCheckMs }
+  if (home === undefined || home === through) return { action: 'none', checkAtMs: nowMs + idleCheckMs }
   const goAtMs = sinceMs + settleMs + draw * spreadMs
-  if (nowMs < goAtMs) return { act: 'none', checkAtMs: Math.min(goAtMs, nowMs + idleCheckMs) }
+  if (nowMs < goAtMs) return { action: 'none', checkAtMs: Math.min(goAtMs, nowMs + idleCheckMs) }
   const checkAtMs = nowMs + trialCheckMs
-  if (trial === undefined) return { act: 'try', checkAtMs }
-  if (trial.upSinceMs !== undefined && nowMs - trial.upSinceMs >= steadyMs) return { act: 'move', checkAtMs }
-  return { act: nowMs - trial.sinceMs >= trialMs ? 'give-up' : 'none', checkAtMs }
+  if (trial === undefined) return { action: 'try', checkAtMs }
+  if (trial.upSinceMs !== undefined && nowMs - trial.upSinceMs >= steadyMs) return { action: 'move', checkAtMs }
+  return { action: nowMs - trial.sinceMs >= trialMs ? 'give-up' : 'none', checkAtMs }
 }
 
 export interface SessionRebalancerDeps {
@@ -120,14 +120,14 @@ export class SessionRebalancer {
       trial: this.#trial,
       nowMs,
     })
-    if (plan.act === 'try' && next !== undefined) {
+    if (plan.action === 'try' && next !== undefined) {
       this.#trial = { sinceMs: nowMs, upSinceMs: pool.link(next.node) === undefined ? undefined : nowMs }
       pool.keep(next.node, next.address, user)
-    } else if (plan.act === 'give-up') {
+    } else if (plan.action === 'give-up') {
       this.#letGo()
       this.#beginAnew()
     }
-    if (plan.act === 'move' && next !== undefined) void this.#move(next)
+    if (plan.action === 'move' && next !== undefined) void this.#move(next)
     else this.#cancel = clock.after(plan.checkAtMs - nowMs, () => this.#check())
   }
 

@@ -279,7 +279,7 @@ export class SessionFinder {
     const { closed } = way
     const undo: (() => void)[] = []
     const end = (): void => {
-      for (const act of undo.splice(0)) act()
+      for (const action of undo.splice(0)) action()
       this.#cancelStandby?.()
       this.#rebalancer?.stop()
       this.#leave?.()

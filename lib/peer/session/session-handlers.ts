@@ -85,17 +85,21 @@ const relayedSchema = v.object({ node: short, params: v.unknown() })
 /** A relayed call takes no longer than the caller waits for it. */
 const relayMs = 5_000
 
-type Act = keyof SessionApi
+type SessionMethod = keyof SessionApi
 
 /** Fills `handlers`; called once, before the first link. */
 export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: SessionHandlerDeps): void {
   const { manager, pool } = deps
 
   const beats = new BeatRelay(deps)
-  const perform = async (act: Exclude<Act, 'assignments' | 'beat'>, node: string, params: unknown): Promise<unknown> => {
+  const perform = async (
+    method: Exclude<SessionMethod, 'assignments' | 'beat'>,
+    node: string,
+    params: unknown,
+  ): Promise<unknown> => {
     const api = manager().sessions()
-    if (act === 'open') return await api.open(node, helloOf(params))
-    if (act === 'report') {
+    if (method === 'open') return await api.open(node, helloOf(params))
+    if (method === 'report') {
       const { session, reports } = read(reportsSchema, params)
       return await api.report(node, session, reports.map(known))
     }
@@ -109,23 +113,25 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: 
     return takesPieces ? inPieces(messages) : messages
   }
 
-  for (const act of ['open', 'report', 'leave'] as const) {
-    handlers.set(`session.${act}`, async (input, { identity, signal }) => {
+  for (const method of ['open', 'report', 'leave'] as const) {
+    handlers.set(`session.${method}`, async (input, { identity, signal }) => {
       // Validate before forwarding: input that breaks a decoder would otherwise break the link between managers.
-      const params = parseParams(act, input)
-      if (act === 'open') await manager().servingWithin(leaderWaitMs, signal)
+      const params = parseParams(method, input)
+      if (method === 'open') await manager().servingWithin(leaderWaitMs, signal)
       const leader = relayTo(manager())
       const response =
         leader === undefined
-          ? await perform(act, identity.node, params)
-          : await passedOn(pool().call(leader, `relay.${act}`, { node: identity.node, params }, { deadlineMs: relayMs, signal }))
-      return act === 'open' && leader !== undefined ? { ...(response as SessionOpened), leader } : response
+          ? await perform(method, identity.node, params)
+          : await passedOn(
+              pool().call(leader, `relay.${method}`, { node: identity.node, params }, { deadlineMs: relayMs, signal }),
+            )
+      return method === 'open' && leader !== undefined ? { ...(response as SessionOpened), leader } : response
     })
-    handlers.set(`relay.${act}`, async (value, { signal }) => {
+    handlers.set(`relay.${method}`, async (value, { signal }) => {
       const { node, params } = read(relayedSchema, value)
-      if (act === 'open') await manager().servingWithin(leaderWaitMs, signal)
+      if (method === 'open') await manager().servingWithin(leaderWaitMs, signal)
       // Forward at most once: two managers that each take the other for the leader would loop.
-      return await perform(act, node, params)
+      return await perform(method, node, params)
     })
   }
   // Do not read `signal` here: heartbeats are the most frequent call, and creating a signal costs more than handling one.
@@ -180,9 +186,9 @@ function lostLeader(error: unknown): unknown {
   return new SkeinError('ERR_SKEIN_NOT_LEADER', 'the leader is gone; ask again', { leader: undefined }, { cause: error })
 }
 
-function parseParams(act: 'open' | 'report' | 'leave', params: unknown): unknown {
-  if (act === 'open') return helloOf(params)
-  return act === 'report' ? read(reportsSchema, params) : read(leaveSchema, params)
+function parseParams(method: 'open' | 'report' | 'leave', params: unknown): unknown {
+  if (method === 'open') return helloOf(params)
+  return method === 'report' ? read(reportsSchema, params) : read(leaveSchema, params)
 }
 
 function helloOf(params: unknown): SessionHello {

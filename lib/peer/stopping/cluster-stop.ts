@@ -18,10 +18,10 @@ export function isDeserted({ membership, voters, managers }: ClusterStopDeps): b
   return known.length > 0 && known.every(hasLeft)
 }
 
-/** Calls `act` when `isDeserted` holds. Returns an unsubscribe function. */
-export function whenDeserted(deps: ClusterStopDeps, act: () => void): () => void {
+/** Calls `callback` when `isDeserted` holds. Returns an unsubscribe function. */
+export function whenDeserted(deps: ClusterStopDeps, callback: () => void): () => void {
   const check = (): void => {
-    if (isDeserted(deps)) act()
+    if (isDeserted(deps)) callback()
   }
   const undo = deps.membership.observe(check)
   check()

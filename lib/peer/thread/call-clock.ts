@@ -26,12 +26,12 @@ export function callClockOver(clock: Clock, ended: AbortSignal): Clock {
   return {
     now,
     wallMs: () => clock.wallMs(),
-    every: (periodMs, act) => clock.every(periodMs, act),
-    after(delayMs, act) {
+    every: (periodMs, callback) => clock.every(periodMs, callback),
+    after(delayMs, callback) {
       const dueMs = now() + delayMs
       let cancel = clock.after(delayMs, function check() {
         const leftMs = dueMs - now()
-        if (leftMs < 1) act()
+        if (leftMs < 1) callback()
         else cancel = clock.after(leftMs, check)
       })
       return () => cancel()

@@ -49,11 +49,11 @@ export class Draft {
     this.tables.write(row)
   }
 
-  /** Runs `act` on a draft of its own. If it throws, only its writes are rolled back. It must not use `onUndo`. */
-  part(act: (draft: Draft) => void): void {
+  /** Runs `action` on a draft of its own. If it throws, only its writes are rolled back. It must not use `onUndo`. */
+  part(action: (draft: Draft) => void): void {
     const part = new Draft(this.tables, this.version, this, this.term)
     try {
-      act(part)
+      action(part)
     } catch (error) {
       part.undo()
       throw error

@@ -518,10 +518,10 @@ export class RaftRunner implements AsyncDisposable {
     }
   }
 
-  /** Stops this peer if `act` throws, because an unhandled error from the core means a bug or corruption. */
-  #guard(act: () => void): void {
+  /** Stops this peer if `action` throws, because an unhandled error from the core means a bug or corruption. */
+  #guard(action: () => void): void {
     try {
-      act()
+      action()
     } catch (error) {
       this.#fail(error)
     }

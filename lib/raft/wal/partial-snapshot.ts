@@ -108,9 +108,9 @@ export class PartialSnapshot {
     }
   }
 
-  async #disk<T>(act: () => Promise<T>): Promise<T> {
+  async #disk<T>(action: () => Promise<T>): Promise<T> {
     try {
-      return await act()
+      return await action()
     } catch (error) {
       throw storageFailure(this.#path, error, consequence)
     }

@@ -271,9 +271,9 @@ export class SnapshotReader {
     return target.subarray(0, await this.#disk(async () => (await file.readInto?.(target, offset)) ?? 0))
   }
 
-  async #disk<T>(act: () => Promise<T>): Promise<T> {
+  async #disk<T>(action: () => Promise<T>): Promise<T> {
     try {
-      return await act()
+      return await action()
     } catch (error) {
       throw storageFailure(this.path, error, consequence)
     }

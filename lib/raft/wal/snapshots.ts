@@ -266,9 +266,9 @@ export class Snapshots {
     return position
   }
 
-  async #disk<T>(path: string, act: () => Promise<T>): Promise<T> {
+  async #disk<T>(path: string, action: () => Promise<T>): Promise<T> {
     try {
-      return await act()
+      return await action()
     } catch (error) {
       throw storageFailure(path, error, consequence)
     }

@@ -231,17 +231,17 @@ export class Wal {
   }
 
   /** Runs operations one at a time, in order, starting immediately when idle. After one fails, all later operations fail. */
-  #exclusive<T>(act: () => Promise<T>): Promise<T> {
+  #exclusive<T>(operation: () => Promise<T>): Promise<T> {
     if (this.#closed) return Promise.reject(new SkeinError('ERR_SKEIN_STOPPED', 'the log is closed', { what: 'log' }))
-    const result = this.#underWay++ === 0 ? this.#act(act) : this.#turn.then(() => this.#act(act))
+    const result = this.#underWay++ === 0 ? this.#operation(operation) : this.#turn.then(() => this.#operation(operation))
     this.#turn = result.catch(() => undefined) // the caller has the error; the next in turn finds #failure
     return result
   }
 
-  async #act<T>(act: () => Promise<T>): Promise<T> {
+  async #operation<T>(operation: () => Promise<T>): Promise<T> {
     try {
       if (this.#failure !== undefined) throw this.#failure
-      return await act()
+      return await operation()
     } catch (error) {
       this.#failure ??= error instanceof SkeinBug ? error : storageFailure(this.#segment.path, error)
       throw this.#failure

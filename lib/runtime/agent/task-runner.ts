@@ -269,10 +269,13 @@ export class TaskRunner {
     while (!this.#isLeaving) {
       const isOurs = this.#halted !== undefined || this.#fenced !== undefined || this.#failedHealth !== undefined
       const desired = isOurs ? laterDesired(this.#task.desired, 'shutdown') : this.#task.desired
-      const act = next(this.#report.state, desired, this.unit !== undefined)
-      switch (act.type) {
+      const action = next(this.#report.state, desired, this.unit !== undefined)
+      switch (action.type) {
         case 'advance':
-          await this.#observed({ state: act.to, reason: act.to === 'starting' ? startingReason(this.#check) : { code: act.to } })
+          await this.#observed({
+            state: action.to,
+            reason: action.to === 'starting' ? startingReason(this.#check) : { code: action.to },
+          })
           break
         case 'prepare':
           await this.#learned(await this.#prepare())
@@ -294,7 +297,7 @@ export class TaskRunner {
           this.#prepared.resolve()
           return
         default:
-          unreachable(act)
+          unreachable(action)
       }
     }
   }

@@ -9,7 +9,7 @@ import { canAdvance, type DesiredState, isTerminal, rank, type TaskState } from 
  */
 
 /** What to do next. */
-export type Act =
+export type TaskAction =
   /** Record this state. Reaching it needs no other work. */
   | { readonly type: 'advance'; readonly to: 'accepted' | 'preparing' | 'starting' }
   | { readonly type: 'prepare' }
@@ -24,7 +24,7 @@ export type Act =
   | { readonly type: 'end' }
 
 /** @param hasUnit Whether this process holds the prepared unit: after a restart of the agent it may have to be made again. */
-export function next(observed: TaskState, desired: DesiredState, hasUnit: boolean): Act {
+export function next(observed: TaskState, desired: DesiredState, hasUnit: boolean): TaskAction {
   if (isTerminal(observed)) return { type: 'end' }
   if (isStopWanted(desired)) return { type: 'stop' }
   switch (observed) {

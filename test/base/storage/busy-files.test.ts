@@ -11,10 +11,10 @@ t.test('only Windows retries, only a busy file, and only for about 5 s', async (
     ['linux', 'EPERM', 50, ['EPERM', 0]],
   ] as const) {
     let nowMs = 0
-    const act = async (): Promise<void> => {
+    const action = async (): Promise<void> => {
       if (nowMs < busyMs) throw Object.assign(new Error(code), { code })
     }
-    const outcome = await retryWhileBusy(act, platform, async (ms) => (nowMs += ms)).catch(codeOf)
+    const outcome = await retryWhileBusy(action, platform, async (ms) => (nowMs += ms)).catch(codeOf)
     t.strictSame([outcome, nowMs], expected)
   }
 })

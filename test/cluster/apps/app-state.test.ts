@@ -103,7 +103,7 @@ t.test('bad input is refused with its name', async (t) => {
     [() => m1.announce('web', { http: '0.0.0.0:80' }), 'INVALID_OPTION', /wildcard/],
     [() => m1.announce('web', { http: `${'h'.repeat(600)}:80` }), 'TOO_LARGE', /at most 512/],
   ]
-  for (const [act, code, message] of cases) await t.rejects(async () => act(), { code: `ERR_SKEIN_${code}`, message })
+  for (const [action, code, message] of cases) await t.rejects(async () => action(), { code: `ERR_SKEIN_${code}`, message })
 })
 
 t.test('ensure creates once, goes only forward, keeps a scale, and only confirms for a worker', async (t) => {

@@ -256,7 +256,7 @@ t.test('mistakes are refused before anything is written', async (t) => {
     [() => ledger.read('ada' as never), 'INVALID_OPTION', /use query/],
     [() => ledger.query(String as never), 'INVALID_OPTION', /holds a function/],
   ]
-  for (const [act, code, message] of cases) await t.rejects(act(), { code: `ERR_SKEIN_${code}`, message })
+  for (const [action, code, message] of cases) await t.rejects(action(), { code: `ERR_SKEIN_${code}`, message })
   t.same((await peer.machines.list()).items, [])
   t.equal(await balance(), undefined)
 })

@@ -24,7 +24,7 @@ async function visit(url: string, secret: string, extra: Record<string, string> 
     error,
     get: (path: string) => ask(path, token),
     signOut: () => ask('session', token, { method: 'DELETE' }),
-    act: async (action: object) => (await ask('action', token, { method: 'POST', body: JSON.stringify(action) })).status,
+    perform: async (action: object) => (await ask('action', token, { method: 'POST', body: JSON.stringify(action) })).status,
     terminal: (id: string, origin = new URL(url).origin) =>
       new WebSocket(new URL(`api/terminal?task=${id}&word=cat`, url.replace(/^http/, 'ws')), ['skein', token], {
         origin,
@@ -94,8 +94,8 @@ t.test('an access key acts as itself, also on a worker’s page, until it is rev
   const web = await manager.services.get('web')
   t.notMatch(seen, web.id)
   t.equal((await ann.get(`service/${web.id}`)).status, 404)
-  t.equal(await ann.act({ verb: 'scale', target: web.id, replicas: 0 }), 404)
-  t.equal(await ann.act({ verb: 'drain', target: 'w1' }), 403)
+  t.equal(await ann.perform({ verb: 'scale', target: web.id, replicas: 0 }), 404)
+  t.equal(await ann.perform({ verb: 'drain', target: 'w1' }), 403)
   t.equal((await ann.get('drain/w1')).status, 403)
 
   const terminal = ann.terminal(cartTask)
@@ -103,7 +103,7 @@ t.test('an access key acts as itself, also on a worker’s page, until it is rev
   terminal.send(Buffer.from('hello\n'))
   t.equal(String((await once(terminal, 'message'))[0]), 'hello\n')
   await t.rejects(once(ann.terminal(cartTask, 'http://127.0.0.1:1'), 'open'), /403/, 'another origin')
-  t.equal(await ann.act({ verb: 'scale', target: cart.id, replicas: 2 }), 200)
+  t.equal(await ann.perform({ verb: 'scale', target: cart.id, replicas: 2 }), 200)
   const actions: string[] = []
   for await (const { by, action } of shop.audit()) if (by === 'key shop/ann') actions.push(action)
   for (const action of ['tasks.exec', 'services.scale']) t.ok(actions.includes(action), `${action} is among ${actions.join()}`)
@@ -120,7 +120,7 @@ t.test('a viewer changes nothing, and a session ends when its key expires or it 
   const [brief, key] = [await visit(url, await keyOf('brief', 'viewer', 4_000)), await keyOf('vic', 'viewer')]
   const untilExpired = (await brief.get('state')).text()
   const [vic, phone] = [await visit(url, key), await visit(url, key)]
-  t.equal(await vic.act({ verb: 'restart', target: cart.id }), 403)
+  t.equal(await vic.perform({ verb: 'restart', target: cart.id }), 403)
   await t.rejects(once(vic.terminal(cartTask), 'open'), /403/)
   const untilSignedOut = (await vic.get('state')).text()
   await vic.signOut()
@@ -150,19 +150,19 @@ t.test('jobs follow the roles and namespaces of skein queue, and a read-only lin
     for (const path of [jobOf(target), `jobs/${target}?state=waiting`, `schedules/${target}`])
       t.equal((await session.get(path)).status, 403)
     for (const action of [{ verb: 'cancelJob', id }, { verb: 'retryJob', id }, { verb: 'promoteJob', id }, { verb: 'retryAll' }])
-      t.equal(await session.act({ ...action, target }), 403)
+      t.equal(await session.perform({ ...action, target }), 403)
   }
   t.match(await (await app.get(jobOf(own))).json(), { job: { data: "'of the tenant'" } })
   await createQueue(shop, 'mail').schedule('daily', null, { cron: '@daily' })
   t.match(await (await app.get(`schedules/${own}`)).json(), { rows: [{ id: 'daily', timing: '@daily (UTC)' }] })
   for (const query of ['', 'state=lost', 'state=dead&after=x']) t.equal((await app.get(`jobs/${own}?${query}`)).status, 400)
-  t.equal(await app.act({ verb: 'retryJob', target: own }), 400)
-  t.equal(await app.act({ verb: 'retryJob', target: own, id }), 409)
+  t.equal(await app.perform({ verb: 'retryJob', target: own }), 400)
+  t.equal(await app.perform({ verb: 'retryJob', target: own, id }), 409)
   await createQueue(shop, 'mail').add('later', { id: 'late', delayMs: 3_600_000 })
-  for (const status of [200, 409]) t.equal(await app.act({ verb: 'promoteJob', target: own, id: 'late' }), status)
-  for (const status of [200, 409]) t.equal(await app.act({ verb: 'cancelJob', target: own, id }), status)
+  for (const status of [200, 409]) t.equal(await app.perform({ verb: 'promoteJob', target: own, id: 'late' }), status)
+  for (const status of [200, 409]) t.equal(await app.perform({ verb: 'cancelJob', target: own, id }), status)
   t.equal((await app.get(`service/${cart.id}`)).status, 403)
-  t.equal(await app.act({ verb: 'restart', target: cart.id }), 403)
+  t.equal(await app.perform({ verb: 'restart', target: cart.id }), 403)
   const operator = await byLink(link({ operate: true }))
   t.match(await (await operator.get(jobOf(other))).json(), { job: { state: 'waiting', data: "'of the operator'" } })
 })
@@ -200,7 +200,7 @@ t.test('the links of one namespace’s dashboard stay inside it, from the comman
       { verb: 'rollbackStack', target: 'app', to: 1 },
       { verb: 'activate', target: 'w1' },
     ]
-    t.strictSame(await Promise.all(actions.map(link.act)), [404, 403, 403])
+    t.strictSame(await Promise.all(actions.map(link.perform)), [404, 403, 403])
     let seen = await (await link.get('taskUsage/w1?of=node')).text()
     for await (const text of (await link.get('state')).body!.pipeThrough(new TextDecoderStream())) {
       seen += text
@@ -218,7 +218,7 @@ t.test('the command serves TLS, and its --read-only holds for keys too', async (
   t.match(url, /^https:/)
   const dan = await visit(url, await keyOf('dan', 'deployer'), { 'x-forwarded-for': '10.0.0.2' })
   t.equal((await dan.get('state')).status, 200)
-  t.equal(await dan.act({ verb: 'restart', target: cart.id }), 403)
+  t.equal(await dan.perform({ verb: 'restart', target: cart.id }), 403)
   t.equal(await command.end('SIGTERM'), 0)
 })
 

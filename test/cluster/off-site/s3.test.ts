@@ -70,7 +70,7 @@ for (const [minutes, isOutlasted] of [
   t.test(`an outage of ${minutes} minutes ${isOutlasted ? 'delays' : 'fails'} a backup`, async (t) => {
     const { server, target } = await start(t)
     let [nowMs, reads] = [0, 0]
-    const clock = { ...systemClock, now: () => nowMs, after: (_ms: number, act: () => void) => systemClock.after(0, act) }
+    const clock = { ...systemClock, now: () => nowMs, after: (_ms: number, action: () => void) => systemClock.after(0, action) }
     server.fault = ({ key }, response) => {
       if (!key.endsWith('00000002') || nowMs >= minutes * 60_000) return false
       nowMs += 15_000

@@ -18,17 +18,17 @@ const longMs = 10 * 60_000
 class Calendar extends JumpingClock {
   readonly #waits = new Set<() => void>()
 
-  override after(delayMs: number, act: () => void): () => void {
-    if (delayMs < longMs) return super.after(delayMs, act)
-    this.#waits.add(act)
-    return () => this.#waits.delete(act)
+  override after(delayMs: number, action: () => void): () => void {
+    if (delayMs < longMs) return super.after(delayMs, action)
+    this.#waits.add(action)
+    return () => this.#waits.delete(action)
   }
 
   turn(byMs: number): void {
     this.jump(byMs)
     const waits = [...this.#waits]
     this.#waits.clear()
-    for (const act of waits) act()
+    for (const action of waits) action()
   }
 }
 

@@ -77,8 +77,8 @@ function hold(release: string, slot: number) {
   return { reached: () => eventually(`slot ${slot} is exchanged`, isThere), release: () => rmSync(file) }
 }
 
-/** Sends a request every 5 ms while `act` runs. Endpoints travel by gossip, so a request that fails goes to another endpoint. */
-async function underLoad(t: Test, act: () => Promise<unknown>): Promise<void> {
+/** Sends a request every 5 ms while `action` runs. Endpoints travel by gossip, so a request that fails goes to another endpoint. */
+async function underLoad(t: Test, action: () => Promise<unknown>): Promise<void> {
   const requests: Promise<boolean>[] = []
   let repeated = 0
   const request = async (turn: number): Promise<boolean> => {
@@ -93,7 +93,7 @@ async function underLoad(t: Test, act: () => Promise<unknown>): Promise<void> {
     }
   }
   const timer = setInterval(() => requests.push(request(requests.length)), 5)
-  await act().finally(() => clearInterval(timer))
+  await action().finally(() => clearInterval(timer))
   const failed = (await Promise.all(requests)).filter((isServed) => !isServed).length
   t.ok(
     requests.length > 0 && failed === 0,

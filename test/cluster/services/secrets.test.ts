@@ -124,7 +124,7 @@ t.test(
   },
 )
 
-async function client(t: { teardown(act: () => unknown): void }, url: string) {
+async function client(t: { teardown(action: () => unknown): void }, url: string) {
   const app = await connect(url)
   t.teardown(() => app[Symbol.asyncDispose]())
   return app

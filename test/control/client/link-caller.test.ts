@@ -21,9 +21,9 @@ function callerWith(
     now: () => nowMs,
     wallMs: () => nowMs,
     every: () => () => undefined,
-    after(delayMs: number, act: () => void) {
+    after(delayMs: number, action: () => void) {
       nowMs += delayMs
-      queueMicrotask(act)
+      queueMicrotask(action)
       return () => undefined
     },
   }
@@ -165,8 +165,8 @@ const instant = {
   now: () => 0,
   wallMs: () => 0,
   every: () => () => undefined,
-  after(_delayMs: number, act: () => void) {
-    queueMicrotask(act)
+  after(_delayMs: number, action: () => void) {
+    queueMicrotask(action)
     return () => undefined
   },
 }

@@ -34,11 +34,11 @@ async function changeLeader(t: Test, membershipAt: (nowMs: () => number) => Memb
   })
   /** The workers' next actions, keyed by simulation step. */
   const agenda = new Map<number, (() => void)[]>()
-  const later = (delayMs: number, act: () => void): void => {
+  const later = (delayMs: number, action: () => void): void => {
     const step = Math.max(Math.ceil((clock.now() + delayMs) / stepMs), Math.floor(clock.now() / stepMs) + 1)
-    const acts = agenda.get(step)
-    if (acts === undefined) agenda.set(step, [act])
-    else acts.push(act)
+    const actions = agenda.get(step)
+    if (actions === undefined) agenda.set(step, [action])
+    else actions.push(action)
   }
   const counts = { open: 0, busy: 0, other: [] as unknown[] }
   const register = (id: string): void => {
@@ -72,7 +72,7 @@ async function changeLeader(t: Test, membershipAt: (nowMs: () => number) => Memb
     const before = counts.open
     for (let passed = 0; passed < 1_000; passed += stepMs) {
       clock.advance(stepMs)
-      for (const act of agenda.get(Math.floor(clock.now() / stepMs)) ?? []) act()
+      for (const action of agenda.get(Math.floor(clock.now() / stepMs)) ?? []) action()
       agenda.delete(Math.floor(clock.now() / stepMs))
       for (let turn = 0; turn < 4; turn++) await new Promise(setImmediate)
     }

@@ -70,7 +70,7 @@ t.test(
       atMs: clock.now() + random() * 100,
     }))
     const beginMs = clock.now()
-    const act = (id: string, session: string | undefined): void => {
+    const action = (id: string, session: string | undefined): void => {
       if (session !== undefined) {
         beats++
         dispatcher.beat(id, session).then(
@@ -93,7 +93,7 @@ t.test(
     }
     for (let passedMs = 0; passedMs < 36_000; passedMs += 200) {
       const now = due.splice(0).filter((each) => (each.atMs <= clock.now() ? true : void due.push(each)))
-      for (const { id, session } of now) act(id, session)
+      for (const { id, session } of now) action(id, session)
       for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate)
       clock.advance(200)
       await new Promise(setImmediate)

@@ -50,17 +50,17 @@ async function shop(first: readonly Route[], level = 7) {
   await submit({ op: 'tasks.observe', updates: tasks.map((task) => ({ task, state: 'running', message: '' })) })
   const at = (path: string, name = host) => site.request(name, path)
   const who = (...paths: string[]) => paths.map((path) => [at(path)?.service.name, ...(at(path)?.rules ?? [])].join(' '))
-  const act = (op: 'routes.switch' | 'routes.release' | 'service.remove', name: string) => submit({ op, id: idOf(name) })
-  return { store, submit, site, secret, write, at, who, act }
+  const perform = (op: 'routes.switch' | 'routes.release' | 'service.remove', name: string) => submit({ op, id: idOf(name) })
+  return { store, submit, site, secret, write, at, who, perform }
 }
 
 t.test('a wider route serves a pending path with the rules of both', async (t) => {
-  const { write, who, act, store } = await shop([{ allow }])
+  const { write, who, perform, store } = await shop([{ allow }])
   await write('office', [admin])
   t.same(who('/', '/admin'), ['web allow', 'web allow basicAuth'])
   t.match(who('/ADMIN'), [/^web .*basicAuth/])
   t.match([...findSwitches({ view: store.view() } as ProblemContext)], [{ detail: 'shop.test/admin stays with web' }])
-  await act('routes.switch', 'office')
+  await perform('routes.switch', 'office')
   t.same(who('/admin'), ['office basicAuth'])
   t.same([...findSwitches({ view: store.view() } as ProblemContext)], [])
 })
@@ -91,27 +91,27 @@ t.test('a route applies at once without new tasks, and below level 7', async (t)
 })
 
 t.test('only one successor in the stack may declare a taken route, which returns if it is removed', async (t) => {
-  const { write, who, act } = await shop([{}])
+  const { write, who, perform } = await shop([{}])
   const taken = { code: 'ERR_SKEIN_PORT_IN_USE' }
   await t.rejects(write('next', [{}]), taken)
   await t.rejects(write('next', [{}], { keeps: [], stack: 'other' }), taken)
   await write('next', [{ allow }], { keeps: [] })
   await t.rejects(write('third', [{}], { keeps: [] }), taken)
   t.same(who('/'), ['web allow'])
-  await act('routes.switch', 'next')
+  await perform('routes.switch', 'next')
   await write('web', [{}], { version: 'two' })
   t.same(who('/'), ['next allow'])
-  await act('service.remove', 'next')
+  await perform('service.remove', 'next')
   t.same(who('/'), ['web'])
 })
 
 t.test('a service keeps a protected path for a successor that comes later', async (t) => {
-  const { write, who, act, submit } = await shop([{}, admin])
+  const { write, who, perform, submit } = await shop([{}, admin])
   await write('web', [{}], { keeps: [`${host}/admin`], version: 'two' })
   await t.rejects(submit({ op: 'secret.remove', id: idOf('staff') }), /used by web/)
   await write('office', [admin], { keeps: [] })
   t.same(who('/admin', '/ADMIN'), ['web basicAuth', 'web basicAuth'])
-  await act('routes.switch', 'office')
+  await perform('routes.switch', 'office')
   t.same(who('/admin', '/ADMIN'), ['office basicAuth', 'web basicAuth'])
 })
 
@@ -140,9 +140,9 @@ t.test('an edited password applies to old tasks, and so does a setting that repl
 })
 
 t.test('a certificate follows its route to a successor until ACME has replaced it', async (t) => {
-  const { write, at, act, submit, secret } = await shop([{ tls: { secret: 'pem' } }])
+  const { write, at, perform, submit, secret } = await shop([{ tls: { secret: 'pem' } }])
   await write('next', [{ tls: 'acme' }], { keeps: [] })
-  await act('service.remove', 'web')
+  await perform('service.remove', 'web')
   t.match(at('/'), { service: { name: 'next' }, certificate: 'pem', redirects: true })
   await t.rejects(submit({ op: 'secret.remove', id: idOf('pem') }), /used by next/)
   await secret(acmeSecretName(host))
@@ -170,7 +170,7 @@ t.test('after any writes, one service serves each declared address, and a declar
   for (let seed = 1; seed <= 30; seed++) {
     const random = seededRandom(seed)
     const any = <T>(...items: T[]): T => items[Math.floor(random() * items.length)] as T
-    const { store, site, write, act, at } = await shop([{}])
+    const { store, site, write, perform, at } = await shop([{}])
     for (let step = 0; step < 50; step++) {
       const name = any('web', 'api', 'next')
       const routes = [{}, admin, { path: '/api' }].filter(() => random() < 0.5)
@@ -179,12 +179,12 @@ t.test('after any writes, one service serves each declared address, and a declar
         ports: any([], ['8000:80']),
         keeps: any(undefined, [], [`${host}/admin`, '8000/tcp']),
       }
-      const op = any<Parameters<typeof act>[0]>(
+      const op = any<Parameters<typeof perform>[0]>(
         'routes.switch',
         'routes.release',
         name === 'web' ? 'routes.switch' : 'service.remove',
       )
-      await (random() < 0.6 ? write(name, routes, options) : act(op, name)).catch((error: unknown) => {
+      await (random() < 0.6 ? write(name, routes, options) : perform(op, name)).catch((error: unknown) => {
         if (!isSkeinError(error, 'ERR_SKEIN_PORT_IN_USE') && !isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
       })
       const [services, entries, where] = [[...store.view().services()], site.catalog.services(), `seed ${seed}, step ${step}`]

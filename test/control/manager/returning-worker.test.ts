@@ -13,7 +13,7 @@ import { FakeDriver } from '../../runtime/agent/fakes.js'
 const a = 'node00000001'
 const b = 'node00000002'
 
-async function setUp(t: { teardown(act: () => unknown): void }) {
+async function setUp(t: { teardown(action: () => unknown): void }) {
   const { store, clock, submit } = await openHarness()
   await submit(found)
   const dispatcher = new Dispatcher({

@@ -239,10 +239,10 @@ export function specOf(name: string, { replicas = 1, task = { command: ['true'] 
   return { name, mode: { replicas }, task, ...rest }
 }
 
-/** Calls `act` and returns the code of the validation error that it throws. */
-export function codeOf(act: () => unknown): string | undefined {
+/** Calls `action` and returns the code of the validation error that it throws. */
+export function codeOf(action: () => unknown): string | undefined {
   try {
-    act()
+    action()
     return undefined
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC')) return error.code

@@ -32,12 +32,12 @@ class DriftingClock implements Clock {
     return this.now()
   }
 
-  after(delayMs: number, act: () => void): () => void {
-    return this.#true.after(delayMs / this.#rate, act)
+  after(delayMs: number, action: () => void): () => void {
+    return this.#true.after(delayMs / this.#rate, action)
   }
 
-  every(periodMs: number, act: () => void): () => void {
-    return this.#true.every(periodMs / this.#rate, act)
+  every(periodMs: number, action: () => void): () => void {
+    return this.#true.every(periodMs / this.#rate, action)
   }
 }
 
@@ -120,20 +120,20 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
     led.push({ contacts: new Contacts(its), confirmation, sessions: new Set() })
     confirmation.begin(1_000)
   }
-  const arrive = (act: 'open' | 'beat', { before, backMs, passes }: Phase, sent: ReturnType<typeof momentOf>): void => {
+  const arrive = (action: 'open' | 'beat', { before, backMs, passes }: Phase, sent: ReturnType<typeof momentOf>): void => {
     const leader = led.at(-1 - before)
     if (leader === undefined) return
-    if (act === 'beat' && !leader.sessions.has('worker')) return
+    if (action === 'beat' && !leader.sessions.has('worker')) return
     leader.contacts.recordResponse('worker')
     // Opening a session needs a quorum, which a deposed leader lacks.
-    if (act === 'open' && before > 0) return
+    if (action === 'open' && before > 0) return
     leader.sessions.add('worker')
-    const ledAgoMs = act === 'open' ? 0 : leader.confirmation.agoMs()
+    const ledAgoMs = action === 'open' ? 0 : leader.confirmation.agoMs()
     if (passes === 'all' && ledAgoMs !== undefined) clock.after(backMs, () => fence.confirmContact(sent, ledAgoMs))
   }
-  const send = (act: 'open' | 'beat', phase: Phase): void => {
+  const send = (action: 'open' | 'beat', phase: Phase): void => {
     const sent = momentOf(workerClock)
-    if (phase.passes !== 'nothing') clock.after(phase.thereMs, () => arrive(act, phase, sent))
+    if (phase.passes !== 'nothing') clock.after(phase.thereMs, () => arrive(action, phase, sent))
   }
   let atMs = 0
   for (const { gapMs, rate, roundMs } of leaders) {

@@ -3,7 +3,7 @@ import type { Clock } from '../../../lib/base/clock.js'
 
 export class VirtualClock implements Clock {
   #nowMs = 0
-  #timers: { readonly atMs: number; readonly act: () => void }[] = []
+  #timers: { readonly atMs: number; readonly callback: () => void }[] = []
 
   now(): number {
     return this.#nowMs
@@ -17,19 +17,19 @@ export class VirtualClock implements Clock {
     return this.#timers.length
   }
 
-  after(delayMs: number, act: () => void): () => void {
-    const timer = { atMs: this.#nowMs + delayMs, act }
+  after(delayMs: number, callback: () => void): () => void {
+    const timer = { atMs: this.#nowMs + delayMs, callback }
     this.#timers.push(timer)
     return () => {
       this.#timers = this.#timers.filter((other) => other !== timer)
     }
   }
 
-  every(periodMs: number, act: () => void): () => void {
+  every(periodMs: number, callback: () => void): () => void {
     let cancel = (): void => undefined
     const again = (): void => {
       cancel = this.after(periodMs, again)
-      act()
+      callback()
     }
     cancel = this.after(periodMs, again)
     return () => cancel()
@@ -49,7 +49,7 @@ export class VirtualClock implements Clock {
       if (due === undefined) break
       this.#timers = this.#timers.filter((other) => other !== due)
       this.#nowMs = Math.max(this.#nowMs, due.atMs)
-      due.act()
+      due.callback()
       await settle()
     }
     this.#nowMs = Math.max(this.#nowMs, endMs)

@@ -35,12 +35,12 @@ export class Directory {
       while (isHung()) await pause(clock, 100)
       hung = undefined
     }
-    const write = async (act: () => Promise<void>): Promise<void> => {
+    const write = async (action: () => Promise<void>): Promise<void> => {
       await pause(clock, writeMs)
       if (isHung()) hung ??= untilRepaired()
       if (hung !== undefined) await hung
       if (isFull()) throw Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' })
-      await act()
+      await action()
     }
     const slow = (file: WalFile): WalFile => ({
       write: (bytes, position) => write(() => file.write(bytes, position)),

@@ -69,8 +69,8 @@ export class Operator {
     this.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
     this.losesDisk = meanwhile?.action.kind === 'reinstall'
     this.#receiver = hostAfter(this.sim.judge.data.homeOf(action.kind === 'move' ? action.service : 'db')?.host)
-    const later = meanwhile && this.sleep(meanwhile.afterSeconds * 1_000).then(() => this.#act(meanwhile.action))
-    await Promise.all([this.#act(action), later])
+    const later = meanwhile && this.sleep(meanwhile.afterSeconds * 1_000).then(() => this.#perform(meanwhile.action))
+    await Promise.all([this.#perform(action), later])
     await this.settle()
     if (this.followUp !== undefined) {
       await this.followUp()
@@ -159,7 +159,7 @@ export class Operator {
     return sim.host(target === 'db' || target === 'cache' ? (sim.judge.data.homeOf(target)?.host ?? 'h1') : target)
   }
 
-  async #act(action: Action): Promise<void> {
+  async #perform(action: Action): Promise<void> {
     if (isRenewal(action)) return await renew(this, action)
     if (!isFault(action)) return await change(this, action)
     const host = this.hostOf('host' in action ? action.host : 'h1')

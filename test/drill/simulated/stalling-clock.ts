@@ -12,14 +12,14 @@ export function stallingClock(clock: Clock): StallingClock {
     stall(durationMs) {
       untilMs = clock.now() + durationMs
     },
-    after(delayMs, act) {
+    after(delayMs, callback) {
       const fire = (): void => {
         if (clock.now() < untilMs) cancel = clock.after(untilMs - clock.now(), fire)
-        else act()
+        else callback()
       }
       let cancel = clock.after(delayMs, fire)
       return () => cancel()
     },
-    every: (periodMs, act) => clock.every(periodMs, () => clock.now() < untilMs || act()),
+    every: (periodMs, callback) => clock.every(periodMs, () => clock.now() < untilMs || callback()),
   }
 }

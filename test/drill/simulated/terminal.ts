@@ -3,7 +3,7 @@
 import { Command } from 'commander'
 import { messageOf, SkeinError } from '../../../lib/base/errors.js'
 import { loadDeploys } from '../../../lib/features/stacks/client.js'
-import { type Act, actIn } from '../../../lib/frontends/cli/command.js'
+import { createWithSession, type WithSession } from '../../../lib/frontends/cli/command.js'
 import { addVolumeCommands } from '../../../lib/frontends/cli/commands/data/volume.js'
 import { addNodeCommands } from '../../../lib/frontends/cli/commands/node.js'
 import { addJobCommands } from '../../../lib/frontends/cli/commands/services/job.js'
@@ -28,7 +28,7 @@ export interface Outcome {
   readonly error?: unknown
 }
 
-type AddCommands = (program: Command, act: Act, deps: CliDeps) => void
+type AddCommands = (program: Command, withSession: WithSession, deps: CliDeps) => void
 
 /** Building the whole parser would cost more than most commands. */
 const commandGroups: Readonly<Record<string, AddCommands>> = {
@@ -68,7 +68,9 @@ export class Terminal {
 
   deploy(stack: Stack, flags: DeployFlags): Promise<Outcome> {
     const line = `stack deploy shop ${flags.detach ? '--detach' : '--prune'}`
-    return this.#run(line, [], (program, act) => program.action(act((session) => deployStack(session, stack, flags))))
+    return this.#run(line, [], (program, withSession) =>
+      program.action(withSession((session) => deployStack(session, stack, flags))),
+    )
   }
 
   async #run(line: string, args: readonly string[], add: AddCommands): Promise<Outcome> {
@@ -79,7 +81,7 @@ export class Terminal {
     }
     sim.tell(`$ skein ${line}`)
     try {
-      add(program, actIn(this.#cli, finish), this.#cli)
+      add(program, createWithSession(this.#cli, finish), this.#cli)
       await program.parseAsync(args, { from: 'user' })
       sim.tell(`  ${isDone ? 'done' : 'failed'}`)
       return { isDone }

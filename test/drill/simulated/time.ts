@@ -6,7 +6,7 @@ import { EventQueue } from '../../../lib/lab/sim/event-queue.js'
 export const epochMs = Date.UTC(2030, 0, 1)
 
 interface Timer {
-  act: (() => void) | undefined
+  callback: (() => void) | undefined
 }
 
 /** The clock of one process. No timer fires after `end`. */
@@ -40,19 +40,19 @@ export class Time {
     const set = (delayMs: number, timer: Timer): (() => void) => {
       this.#timers.after(Math.max(1, Math.ceil(delayMs)), timer)
       return () => {
-        timer.act = undefined
+        timer.callback = undefined
       }
     }
     return {
       now: () => this.nowMs,
       wallMs: () => this.#beginMs + this.nowMs,
-      after: (delayMs, act) => set(delayMs, { act: () => isOver || act() }),
-      every(periodMs, act) {
+      after: (delayMs, callback) => set(delayMs, { callback: () => isOver || callback() }),
+      every(periodMs, callback) {
         const timer: Timer = {
-          act() {
+          callback() {
             if (isOver) return
             set(periodMs, timer)
-            act()
+            callback()
           },
         }
         return set(periodMs, timer)
@@ -86,8 +86,8 @@ export class Time {
 
   #fireNext(): void {
     let timer = this.#timers.next()
-    while (timer !== undefined && timer.act === undefined) timer = this.#timers.next()
+    while (timer !== undefined && timer.callback === undefined) timer = this.#timers.next()
     if (timer === undefined) throw new Error('the simulation waits, but no timer is set')
-    timer.act?.()
+    timer.callback?.()
   }
 }

@@ -186,9 +186,9 @@ t.test('a backup captures the moment of the request, in pieces of bounded size',
   t.equal(now.key('later'), undefined)
 })
 
-function rejectionOf(act: () => unknown): SkeinError {
+function rejectionOf(action: () => unknown): SkeinError {
   try {
-    act()
+    action()
   } catch (error) {
     if (error instanceof Error && 'code' in error) return error as SkeinError
     throw error

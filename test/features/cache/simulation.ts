@@ -55,9 +55,9 @@ export class Simulation {
     let running = 0
     for (let count = 0; count < 4; count++) {
       const cache = this.#startProcess()
-      for (const act of [this.#useKey, this.#useRow, this.#useRow]) {
+      for (const action of [this.#useKey, this.#useRow, this.#useRow]) {
         running++
-        void this.#repeat(() => act.call(this, cache), 80).then(() => running--)
+        void this.#repeat(() => action.call(this, cache), 80).then(() => running--)
       }
     }
     while (running > 0) {
@@ -67,10 +67,10 @@ export class Simulation {
     return this
   }
 
-  async #repeat(act: () => Promise<void>, pauseMsMax: number): Promise<void> {
+  async #repeat(action: () => Promise<void>, pauseMsMax: number): Promise<void> {
     while (this.#clock.now() < runMs) {
       await pause(this.#clock, this.#random() * pauseMsMax)
-      await act().catch((error) => (error instanceof SkeinError ? this.counts.rejections++ : Promise.reject(error)))
+      await action().catch((error) => (error instanceof SkeinError ? this.counts.rejections++ : Promise.reject(error)))
     }
   }
 

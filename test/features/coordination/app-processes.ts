@@ -9,8 +9,8 @@ import { systemClock } from '../../../lib/base/system.js'
 import { makeFoundingToken, type Status } from '../../../lib/index.js'
 import { eventually } from '../../cluster/support.js'
 import { freePorts } from '../../support/ports.js'
-import { type Act, idleSince } from './history.js'
-import type { JobAct } from './job-history.js'
+import { type HolderEvent, idleSince } from './history.js'
+import type { JobHistoryEvent } from './job-history.js'
 
 type Callable = Record<string, (argument: never) => unknown>
 
@@ -59,8 +59,8 @@ export class App<Commands extends Callable> {
 /** The program takes its peer's options as JSON, and has at least the commands `status` and `invite`. */
 export class AppProcesses<Commands extends Callable> implements AsyncDisposable {
   readonly apps: App<Commands>[] = []
-  readonly history: Act[] = []
-  readonly jobHistory: JobAct[] = []
+  readonly history: HolderEvent[] = []
+  readonly jobHistory: JobHistoryEvent[] = []
   readonly #program: URL
   readonly #sharedOptions: object
   readonly dir = mkdtempSync(join(tmpdir(), 'skein-apps-'))
@@ -111,9 +111,9 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
         stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
       })
       createInterface({ input: child.stdout! }).on('line', (line) => {
-        const act: Act | JobAct = JSON.parse(line)
-        if ('job' in act) this.jobHistory.push(act)
-        else this.history.push(act)
+        const event: HolderEvent | JobHistoryEvent = JSON.parse(line)
+        if ('job' in event) this.jobHistory.push(event)
+        else this.history.push(event)
       })
       return child
     })
@@ -139,7 +139,7 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
   }
 }
 
-export async function resumed(history: readonly Act[], after: string, without?: { readonly id: string }): Promise<void> {
+export async function resumed(history: readonly HolderEvent[], after: string, without?: { readonly id: string }): Promise<void> {
   const sinceMs = systemClock.now()
   await eventually(`all work runs after ${after}`, async () => {
     const idle = idleSince(

@@ -3,16 +3,16 @@ import { setMaxListeners } from 'node:events'
 import t from 'tap'
 import { createQueue } from '../../../lib/features/queues/index.js'
 import { isFinished, jobStates } from '../../../lib/model/apps/queue.js'
-import { counterPrefix, type JobAct, jobViolations, runJobs } from './job-history.js'
+import { counterPrefix, type JobHistoryEvent, jobViolations, runJobs } from './job-history.js'
 import { SimCluster } from './sim-cluster.js'
 import { playFaults } from './sim-faults.js'
 
 async function simulate(seed: number, rate?: number) {
   // From level 8 on, the leader takes jobs early.
   const cluster = await SimCluster.open(seed, seed % 2 === 0 ? 8 : 6)
-  const [history, stopped] = [[] as JobAct[], new AbortController()]
+  const [history, stopped] = [[] as JobHistoryEvent[], new AbortController()]
   setMaxListeners(0, stopped.signal)
-  const record = (act: JobAct): void => void history.push(act)
+  const record = (event: JobHistoryEvent): void => void history.push(event)
   const recorder = { stopped: stopped.signal, leaseMs: 2_000, nowMs: () => cluster.nowMs, record }
   let starts = 0
   await playFaults(
@@ -67,7 +67,7 @@ t.test('the judge finds each kind of fault', async (t) => {
     jobViolations(history, { ...tally, counters: { ...tally.counters, [`job/${job}`]: 2 } }).join('\n'),
     /committed 2 times/,
   )
-  const act = (position: number, atMs: number): JobAct => ({
+  const event = (position: number, atMs: number): JobHistoryEvent => ({
     type: 'act',
     job: `j${position}`,
     line: 'g',
@@ -76,5 +76,5 @@ t.test('the judge finds each kind of fault', async (t) => {
     run: `r${position}`,
     atMs,
   })
-  t.match(jobViolations([act(2, 1), act(1, 2)], tally), ['j1 ran at 2, after j2 of its group'])
+  t.match(jobViolations([event(2, 1), event(1, 2)], tally), ['j1 ran at 2, after j2 of its group'])
 })

@@ -1,15 +1,20 @@
 // Seeded faults against locks, duties and schedules. SKEIN_SEEDS=500 runs more seeds.
 import t from 'tap'
 import { openHarness } from '../../protocol/store/harness.js'
-import { type Act, idleSince, runWorkload, violations } from './history.js'
+import { type HolderEvent, idleSince, runWorkload, violations } from './history.js'
 import { SimCluster } from './sim-cluster.js'
 import { playFaults } from './sim-faults.js'
 
 async function simulate(seed: number, rate?: number) {
   const cluster = await SimCluster.open(seed)
-  const history: Act[] = []
+  const history: HolderEvent[] = []
   const { signal: stopped } = new AbortController()
-  const recorder = { stopped, leaseMs: 2_000, nowMs: () => cluster.nowMs, record: (act: Act) => void history.push(act) }
+  const recorder = {
+    stopped,
+    leaseMs: 2_000,
+    nowMs: () => cluster.nowMs,
+    record: (event: HolderEvent) => void history.push(event),
+  }
   await playFaults(cluster, ({ app, clock }) => runWorkload(app, { ...recorder, clock }), rate)
   await cluster.run(10_000)
   return { history, harness: cluster.harness, idle: idleSince(history, cluster.nowMs - 2_000) }
@@ -43,8 +48,15 @@ t.test('a replica that restores a snapshot midway ends with the same rows', asyn
 })
 
 t.test('the judge allows a repeat that began before a success was listed, and no later one', async (t) => {
-  const run = (fence: number): Act => ({ type: 'begin', name: 'run-once', node: 'a', fence, atMs: fence, forMs: 1 })
-  const done = (newestFence: number): Act => ({ type: 'done', name: 'run-once', node: 'a', fence: 1, atMs: 9, newestFence })
+  const run = (fence: number): HolderEvent => ({ type: 'begin', name: 'run-once', node: 'a', fence, atMs: fence, forMs: 1 })
+  const done = (newestFence: number): HolderEvent => ({
+    type: 'done',
+    name: 'run-once',
+    node: 'a',
+    fence: 1,
+    atMs: 9,
+    newestFence,
+  })
   t.same(violations([run(1), run(2), done(2)]), [])
   t.same(violations([run(1), done(1), run(2), done(2)]), ['run-once: time 1 started twice'])
 })

@@ -3,7 +3,7 @@ import type { Clock } from '../../../lib/base/clock.js'
 import { pause } from '../../../lib/base/pause.js'
 import type { Peer, Turn } from '../../../lib/index.js'
 
-export interface Act {
+export interface HolderEvent {
   /** `act`: the holder saw that its signal had not aborted. `done`: a scheduled run was complete and recorded as such. */
   readonly type: 'begin' | 'act' | 'done'
   readonly name: string
@@ -28,30 +28,30 @@ export interface Recorder {
   /** Has a function for each running holder, with which a blocked app goes on acting. */
   readonly holders?: Set<() => void>
   nowMs(): number
-  record(act: Act): void
+  record(event: HolderEvent): void
 }
 
 /** @throws the signal's reason */
-export async function actInSteps(
+export async function workInSteps(
   { clock, nowMs, holders }: Omit<Recorder, 'record'>,
   signal: AbortSignal,
   steps: number,
   record: (atMs: number) => void,
 ): Promise<void> {
-  const act = (): void => {
-    // Read the time first. A pause between the check and the record must not date the act later.
+  const action = (): void => {
+    // Read the time first. A pause between the check and the record must not date the event later.
     const atMs = nowMs()
     if (!signal.aborted) record(atMs)
   }
-  holders?.add(act)
+  holders?.add(action)
   try {
     for (let step = 0; step < steps; step++) {
-      act()
+      action()
       signal.throwIfAborted()
       await pause(clock, 100, signal)
     }
   } finally {
-    holders?.delete(act)
+    holders?.delete(action)
   }
 }
 
@@ -64,7 +64,7 @@ export async function runWorkload(
   const work = async (name: string, { signal, fence }: Omit<Turn, 'node'>, steps: number, forMs?: number): Promise<void> => {
     const who = { name, node: app.id, fence: Number(fence), ...(forMs !== undefined && { forMs }) }
     record({ ...who, type: 'begin', atMs: nowMs() })
-    await actInSteps(recorder, signal, steps, (atMs) => record({ ...who, type: 'act', atMs }))
+    await workInSteps(recorder, signal, steps, (atMs) => record({ ...who, type: 'act', atMs }))
   }
   app.onLeader((turn) => work('leader', turn, Number.POSITIVE_INFINITY), { leaseMs })
   for (const name of ['one', 'two']) app.singleton(name, (turn) => work(name, turn, Number.POSITIVE_INFINITY), { leaseMs })
@@ -86,34 +86,34 @@ export async function runWorkload(
 }
 
 /** Describes every broken promise in the history. */
-export function violations(history: readonly Act[]): string[] {
+export function violations(history: readonly HolderEvent[]): string[] {
   const found: string[] = []
-  const newest = new Map<string, Act>()
+  const newest = new Map<string, HolderEvent>()
   const begun = new Set<string>()
-  const starts = new Map<string, Act>()
+  const starts = new Map<string, HolderEvent>()
   /** For each successful run, the fence after which no repeat may start. */
   const done = new Map<number, number>()
   for (const { fence, newestFence } of history)
     if (newestFence !== undefined) done.set(fence, Math.min(newestFence, done.get(fence) ?? newestFence))
-  for (const act of [...history].sort((a, b) => a.atMs - b.atMs)) {
-    const { type, name, node, fence, forMs } = act
+  for (const event of [...history].sort((a, b) => a.atMs - b.atMs)) {
+    const { type, name, node, fence, forMs } = event
     const last = newest.get(name)
     if (type === 'act' && last !== undefined && fence < last.fence)
-      found.push(`${name}: ${node} acted under fence ${fence} at ${act.atMs}, after ${last.node} began with ${last.fence}`)
+      found.push(`${name}: ${node} acted under fence ${fence} at ${event.atMs}, after ${last.node} began with ${last.fence}`)
     if (type !== 'begin') continue
-    if (last === undefined || fence > last.fence) newest.set(name, act)
+    if (last === undefined || fence > last.fence) newest.set(name, event)
     if (begun.has(`${name} ${fence}`)) found.push(`${name}: fence ${fence} began twice`)
     begun.add(`${name} ${fence}`)
     if (forMs === undefined) continue
     const earlier = starts.get(`${name} ${forMs}`)
     if (earlier !== undefined && (name !== 'run-once' || fence > (done.get(earlier.fence) ?? fence)))
       found.push(`${name}: time ${forMs} started twice`)
-    starts.set(`${name} ${forMs}`, act)
+    starts.set(`${name} ${forMs}`, event)
   }
   return found
 }
 
 /** The names under which no holder has acted since `sinceMs`. */
-export function idleSince(history: readonly Act[], sinceMs: number): string[] {
-  return names.filter((name) => !history.some((act) => act.type === 'act' && act.name === name && act.atMs > sinceMs))
+export function idleSince(history: readonly HolderEvent[], sinceMs: number): string[] {
+  return names.filter((name) => !history.some((event) => event.type === 'act' && event.name === name && event.atMs > sinceMs))
 }

@@ -1,10 +1,10 @@
 // A workload that adds and runs jobs and records that, and the judge of the record. Simulated and real processes share both.
 import { pause } from '../../../lib/base/pause.js'
 import type { Queue } from '../../../lib/features/queues/index.js'
-import { actInSteps, type Recorder } from './history.js'
+import { type Recorder, workInSteps } from './history.js'
 
-export interface JobAct {
-  /** `added`: the cluster acknowledged the job. `act`: a handler saw that its signal had not aborted. */
+export interface JobHistoryEvent {
+  /** `added`: the cluster acknowledged the job. `event`: a handler saw that its signal had not aborted. */
   readonly type: 'added' | 'act'
   readonly job: string
   /** The job's group, or else its id. */
@@ -28,7 +28,7 @@ export interface Tally {
 export interface JobRecorder extends Omit<Recorder, 'record'> {
   /** Differs for every start of a process. */
   readonly self: string
-  record(act: JobAct): void
+  record(event: JobHistoryEvent): void
 }
 
 export const counterPrefix = 'count/'
@@ -44,7 +44,7 @@ export async function runJobs(queue: Queue<number>, recorder: JobRecorder): Prom
       // Staged first, so that every attempt that does not complete has writes to drop.
       commit([], [increment('completed'), increment(`job/${job}`)])
       const steps = attempt === 1 && position % 11 === 10 ? Number.POSITIVE_INFINITY : 4
-      await actInSteps(recorder, signal, steps, (atMs) =>
+      await workInSteps(recorder, signal, steps, (atMs) =>
         record({ type: 'act', job, line: group ?? job, position, attempt, run, atMs }),
       )
       if (attempt === 1 && position % 5 === 4) throw new Error('the first attempt fails')
@@ -69,20 +69,20 @@ export async function runJobs(queue: Queue<number>, recorder: JobRecorder): Prom
 }
 
 /** Describes every broken promise. */
-export function jobViolations(history: readonly JobAct[], { counters, completed }: Tally): string[] {
+export function jobViolations(history: readonly JobHistoryEvent[], { counters, completed }: Tally): string[] {
   const found: string[] = []
-  const newest = new Map<string, JobAct>()
+  const newest = new Map<string, JobHistoryEvent>()
   const [done, ran] = [new Set(completed), new Set<string>()]
-  for (const act of [...history].sort((a, b) => a.atMs - b.atMs)) {
-    const { type, job, line, position, attempt, run, atMs } = act
+  for (const event of [...history].sort((a, b) => a.atMs - b.atMs)) {
+    const { type, job, line, position, attempt, run, atMs } = event
     if (type === 'added' && !done.has(job)) found.push(`${job} was acknowledged, and is lost`)
     if (type === 'added') continue
-    const last = newest.get(line) ?? act
+    const last = newest.get(line) ?? event
     ran.add(job)
     if (position < last.position) found.push(`${job} ran at ${atMs}, after ${last.job} of its group`)
     else if (position === last.position && run !== last.run && attempt <= last.attempt)
       found.push(`${job} had two workers at ${atMs}: attempt ${attempt} in ${run}, and ${last.attempt} in ${last.run}`)
-    else newest.set(line, act)
+    else newest.set(line, event)
   }
   for (const job of completed) {
     if (!ran.has(job)) found.push(`${job} is completed, and never ran`)

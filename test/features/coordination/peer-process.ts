@@ -9,8 +9,8 @@ import { createPeerOver } from '../../../lib/peer/peer.js'
 import { createPeerInThread } from '../../../lib/peer/thread/threaded-peer.js'
 import { block } from '../../support/block.js'
 import { inject, network } from './faulty-network.js'
-import { type Act, runWorkload } from './history.js'
-import { counterPrefix, type JobAct, runJobs, type Tally } from './job-history.js'
+import { type HolderEvent, runWorkload } from './history.js'
+import { counterPrefix, type JobHistoryEvent, runJobs, type Tally } from './job-history.js'
 
 process.on('disconnect', () => process.exit())
 let thread: Worker | undefined
@@ -20,12 +20,12 @@ const peer = await (options.thread
   ? createPeerInThread(options, options.hangMs, new URL('./skein-thread.js', import.meta.url).href)
   : createPeerOver(network, options))
 const holders = new Set<() => void>()
-const actAll = (): void => {
-  for (const act of holders) act()
+const stepAll = (): void => {
+  for (const action of holders) action()
 }
 const stopped = new AbortController()
 // The write is synchronous, so a kill loses nothing. All processes of a machine share the monotonic clock.
-const record = (act: Act | JobAct): void => void writeSync(1, `${JSON.stringify(act)}\n`)
+const record = (event: HolderEvent | JobHistoryEvent): void => void writeSync(1, `${JSON.stringify(event)}\n`)
 
 const noMoreJobs = new AbortController()
 
@@ -36,11 +36,11 @@ const commands = {
   heal: () => inject('heal'),
   shiftClock: (wallShiftMs: number) => inject({ wallShiftMs }),
   /** Answers before the block begins. */
-  block: (forMs: number) => void setImmediate(block, forMs, actAll),
+  block: (forMs: number) => void setImmediate(block, forMs, stepAll),
   endThread: (blockMs: number) =>
     void setImmediate(() => {
       void thread?.terminate()
-      block(blockMs, actAll)
+      block(blockMs, stepAll)
     }),
   compete: (leaseMs: number) =>
     void runWorkload(peer, { clock: systemClock, leaseMs, stopped: stopped.signal, nowMs: systemClock.now, record, holders }),

@@ -172,8 +172,8 @@ export class SimProcess {
     this.#cluster = cluster
     this.epoch = epoch
     const base = cluster.harness.clock
-    const timer = (kind: 'after' | 'every') => (ms: number, act: () => void) => {
-      const own = (): void => act()
+    const timer = (kind: 'after' | 'every') => (ms: number, action: () => void) => {
+      const own = (): void => action()
       const cancel = base[kind](ms / rate, () => (this.#state === 'dead' ? cancel() : this.#whenRunning(own)))
       return () => {
         cancel()
@@ -222,9 +222,9 @@ export class SimProcess {
   /** Like Node, runs the promise callbacks of each overdue timer before the next timer. */
   async resume(): Promise<void> {
     this.#state = 'running'
-    for (const act of this.#due) {
-      this.#due.delete(act)
-      act()
+    for (const action of this.#due) {
+      this.#due.delete(action)
+      action()
       await setImmediate()
     }
   }
@@ -233,9 +233,9 @@ export class SimProcess {
     this.#whenRunning(() => this.coordinator.leadsIn(term))
   }
 
-  #whenRunning(act: () => void): void {
-    if (this.#state === 'running') act()
-    else this.#due.add(act)
+  #whenRunning(action: () => void): void {
+    if (this.#state === 'running') action()
+    else this.#due.add(action)
   }
 
   get #isConnected(): boolean {

@@ -73,11 +73,11 @@ t.test('a worker that knows no cancel keeps the group until it reports, and its 
 
 t.test('replacing debounces, never overlaps, and passes waits on to the newest job', async (t) => {
   const { cluster, a, queue, ofA, ofB } = await open()
-  const acts: string[] = []
+  const actions: string[] = []
   const handle = async ({ data, signal, attempt }: Job) => {
-    acts.push(`start ${data} ${attempt}`)
+    actions.push(`start ${data} ${attempt}`)
     await pause(a.clock, 2_000)
-    acts.push(signal.aborted ? signal.reason.message : 'end')
+    actions.push(signal.aborted ? signal.reason.message : 'end')
     return data
   }
   for (const each of [ofA, ofB]) each.work(handle)
@@ -86,11 +86,11 @@ t.test('replacing debounces, never overlaps, and passes waits on to the newest j
   await cluster.run(300)
   t.hasStrict(await cluster.settle(Promise.all([2, 3].map(replace))), [{ isNew: true }, { isNew: true }])
   await cluster.run(400)
-  t.same(acts, [], 'the delay begins again')
+  t.same(actions, [], 'the delay begins again')
   await cluster.run(300)
   await cluster.settle(replace(4))
   t.equal(await cluster.settle(result), 4)
-  t.same(acts, ['start 3 1', 'the job was replaced', 'start 4 1', 'end'])
+  t.same(actions, ['start 3 1', 'the job was replaced', 'start 4 1', 'end'])
   await cluster.settle(
     queue.addMany([
       { id: 'a', data: 5 },

@@ -245,8 +245,8 @@ t.test('bad input is refused by name, and nothing is sent', async (t) => {
     [() => createQueue(a.app, ''), /createQueue: name/],
     [() => createQueue({} as never, 'q'), /a peer or a client/],
   ]
-  for (const [act, message, code = 'INVALID_OPTION'] of cases)
-    await t.rejects(async () => await act(), { message, code: `ERR_SKEIN_${code}` }, message.source)
+  for (const [action, message, code = 'INVALID_OPTION'] of cases)
+    await t.rejects(async () => await action(), { message, code: `ERR_SKEIN_${code}` }, message.source)
   await cluster.run(100)
   t.equal(cluster.harness.log.length, entries)
 })

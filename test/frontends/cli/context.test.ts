@@ -69,9 +69,9 @@ t.test('commands at once lose no context, and an abandoned lock is taken over', 
   const env = { XDG_CONFIG_HOME: t.testdir() }
   const add = (name: string, stepMs: number) => {
     const clock = fakeClock()
-    const after = (_delayMs: number, act: () => void) => {
+    const after = (_delayMs: number, action: () => void) => {
       clock.advance(stepMs)
-      const next = setImmediate(act)
+      const next = setImmediate(action)
       return () => clearImmediate(next)
     }
     return run(fakeDeps({ env, clock: { ...clock, after } }), `context add ${name} ${prod}`)

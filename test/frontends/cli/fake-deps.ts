@@ -25,12 +25,12 @@ export interface FakeClock extends Clock {
 
 export function fakeClock(): FakeClock {
   let nowMs = 0
-  let timers: { readonly atMs: number; readonly act: () => void }[] = []
+  let timers: { readonly atMs: number; readonly callback: () => void }[] = []
   return {
     now: () => nowMs,
     wallMs: () => epochMs + nowMs,
-    after(delayMs, act) {
-      const timer = { atMs: nowMs + delayMs, act }
+    after(delayMs, callback) {
+      const timer = { atMs: nowMs + delayMs, callback }
       timers.push(timer)
       return () => {
         timers = timers.filter((each) => each !== timer)
@@ -41,7 +41,7 @@ export function fakeClock(): FakeClock {
       nowMs += byMs
       const due = timers.filter(({ atMs }) => atMs <= nowMs).sort((a, b) => a.atMs - b.atMs)
       timers = timers.filter(({ atMs }) => atMs > nowMs)
-      for (const { act } of due) act()
+      for (const { callback } of due) callback()
     },
     waiting: () => timers.length,
   }

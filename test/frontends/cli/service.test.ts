@@ -416,7 +416,7 @@ t.test('a call that ignores its signal is abandoned at Ctrl-C, at a second Ctrl-
     yield { desired: 1, running: 0, phase: 'rolling', slots: [] }
     await new Promise(() => undefined)
   }
-  const cases: readonly (readonly [line: string, act: (deps: ReturnType<typeof fakeDeps>) => void, exit: number])[] = [
+  const cases: readonly (readonly [line: string, action: (deps: ReturnType<typeof fakeDeps>) => void, exit: number])[] = [
     [
       'one Ctrl-C',
       (deps) => {
@@ -442,10 +442,10 @@ t.test('a call that ignores its signal is abandoned at Ctrl-C, at a second Ctrl-
       124,
     ],
   ]
-  for (const [name, act, exit] of cases) {
+  for (const [name, action, exit] of cases) {
     const deps = fakeDeps()
     deps.state.converge = () => {
-      queueMicrotask(() => act(deps))
+      queueMicrotask(() => action(deps))
       return endless()
     }
     t.equal(await run(deps, 'service create --timeout 5s --name web -- x'), exit, name)

@@ -15,9 +15,9 @@ const runs = { seed: 43, numRuns: 300 }
 const textOf = (...pieces: string[]) => fc.array(fc.constantFrom(...pieces), { maxLength: 10 }).map((each) => each.join(''))
 
 /** The status of the refusal, or 200. Any other error fails the test. */
-function statusOf(act: () => unknown): number {
+function statusOf(action: () => unknown): number {
   try {
-    act()
+    action()
     return 200
   } catch (error) {
     if (error instanceof DockerError) return error.status

@@ -18,10 +18,10 @@ function disturb(seed: number, extra: 'wipe'[] = [], off: readonly Rule[] = []):
   for (let round = 0; round < 25; round++) {
     const { servers, network, nowMs } = run.cluster
     run.seek(nowMs + below(random, 500))
-    run.act(pick(random, faults)!, pick(random, [...servers.keys()])!)
-    run.act(pick(random, requests)!, pick(random, [...servers.keys()])!)
-    run.act(pick(random, ['drop', 'delay', 'double'] as const)!, pick(random, [...network.flights.keys()]) ?? 1)
-    run.act(pick(random, ['heal', 'heal', 'add'] as const)!)
+    run.perform(pick(random, faults)!, pick(random, [...servers.keys()])!)
+    run.perform(pick(random, requests)!, pick(random, [...servers.keys()])!)
+    run.perform(pick(random, ['drop', 'delay', 'double'] as const)!, pick(random, [...network.flights.keys()]) ?? 1)
+    run.perform(pick(random, ['heal', 'heal', 'add'] as const)!)
   }
   return run
 }
@@ -97,7 +97,7 @@ t.test('a step back undoes a step, and an action in the past discards the future
   t.not(storyOf(run), before)
   run.stepBack()
   t.equal(storyOf(run), before)
-  run.act('slow', 2)
+  run.perform('slow', 2)
   t.equal(formatLink(run.link), `#seed=1&${elected},50:slow:2&at=50`)
 })
 

@@ -161,7 +161,7 @@ t.test('a history round-trips through its file, and a bad line is refused by num
 
 // --- randomized tests
 
-type Act = { readonly kind: 'put' | 'get' | 'cas'; readonly guess: number; readonly unknownOutcome: boolean }
+type Action = { readonly kind: 'put' | 'get' | 'cas'; readonly guess: number; readonly unknownOutcome: boolean }
 
 /**
  * A real register, and clients whose operations overlap: each takes effect at one random moment of its own, and some callers never
@@ -176,14 +176,14 @@ function recordRegister(seed: number, clients: number, operations: number, value
     const invokeUs = Math.floor((freeAtUs[client] as number) + random() * 5)
     const effectUs = invokeUs + random() * 20
     const returnUs = Math.ceil(effectUs + random() * 20)
-    const act: Act = {
-      kind: (['put', 'get', 'cas'] as const)[Math.floor(random() * 3)] as Act['kind'],
+    const action: Action = {
+      kind: (['put', 'get', 'cas'] as const)[Math.floor(random() * 3)] as Action['kind'],
       guess: random(),
       unknownOutcome: random() < 0.1,
     }
     // A client with an unknown outcome continues at once. The effect may come much later.
     freeAtUs[client] = returnUs + 1
-    const lateUs = act.unknownOutcome ? effectUs + random() * 200 : effectUs
+    const lateUs = action.unknownOutcome ? effectUs + random() * 200 : effectUs
     return {
       number,
       client,
@@ -191,30 +191,30 @@ function recordRegister(seed: number, clients: number, operations: number, value
       invokeUs,
       effectUs: lateUs,
       returnUs,
-      act,
-      happens: !act.unknownOutcome || random() < 0.5,
+      action,
+      happens: !action.unknownOutcome || random() < 0.5,
     }
   })
   const written: Value[] = [null]
   return plans
     .sort((a, b) => a.effectUs - b.effectUs)
-    .flatMap(({ number, client, key, invokeUs, returnUs, act, happens }): Operation[] => {
+    .flatMap(({ number, client, key, invokeUs, returnUs, action, happens }): Operation[] => {
       const now = holds.get(key) ?? null
       const value = values === 'unique' ? `v${number}` : number % 3
-      const times = act.unknownOutcome ? { ok: null, invokeUs, returnUs: null } : { ok: true, invokeUs, returnUs }
+      const times = action.unknownOutcome ? { ok: null, invokeUs, returnUs: null } : { ok: true, invokeUs, returnUs }
       const head = { client, key, ...times }
-      if (act.kind === 'get') return [{ ...head, op: 'get', value: act.unknownOutcome ? null : now }]
-      if (act.kind === 'put') {
+      if (action.kind === 'get') return [{ ...head, op: 'get', value: action.unknownOutcome ? null : now }]
+      if (action.kind === 'put') {
         if (happens) holds.set(key, value)
         written.push(value)
         return [{ ...head, op: 'put', value }]
       }
-      const from = act.guess < 0.5 ? now : (written[Math.floor(act.guess * written.length)] as Value)
+      const from = action.guess < 0.5 ? now : (written[Math.floor(action.guess * written.length)] as Value)
       if (from === now && happens) {
         holds.set(key, value)
         written.push(value)
       }
-      return [{ ...head, op: 'cas', from, value, ok: act.unknownOutcome ? null : from === now }]
+      return [{ ...head, op: 'cas', from, value, ok: action.unknownOutcome ? null : from === now }]
     })
     .sort((a, b) => a.invokeUs - b.invokeUs)
 }

@@ -88,11 +88,11 @@ t.test('unconfirmed rows still count against the limit after repeated resets', a
 })
 
 /** The fastest of several rounds, which excludes noise from other processes. */
-function leastMs(rounds: number, act: (round: number) => void): number {
+function leastMs(rounds: number, action: (round: number) => void): number {
   let leastMs = Number.POSITIVE_INFINITY
   for (let round = 0; round < rounds; round++) {
     const fromMs = performance.now()
-    act(round)
+    action(round)
     leastMs = Math.min(leastMs, performance.now() - fromMs)
   }
   return leastMs

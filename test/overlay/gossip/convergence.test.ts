@@ -12,32 +12,35 @@ interface Truth {
 }
 
 type Step =
-  | { readonly act: 'write'; readonly node: number; readonly key: number; readonly value: number }
-  | { readonly act: 'remove'; readonly node: number; readonly key: number }
-  | { readonly act: 'join' | 'crash' | 'restart' | 'fail' | 'forget-epoch'; readonly node: number }
-  | { readonly act: 'split'; readonly mask: number }
-  | { readonly act: 'heal' }
-  | { readonly act: 'lossy'; readonly percent: number }
-  | { readonly act: 'run'; readonly ms: number }
+  | { readonly action: 'write'; readonly node: number; readonly key: number; readonly value: number }
+  | { readonly action: 'remove'; readonly node: number; readonly key: number }
+  | { readonly action: 'join' | 'crash' | 'restart' | 'fail' | 'forget-epoch'; readonly node: number }
+  | { readonly action: 'split'; readonly mask: number }
+  | { readonly action: 'heal' }
+  | { readonly action: 'lossy'; readonly percent: number }
+  | { readonly action: 'run'; readonly ms: number }
 
 const nodesMax = 6
 const node = fc.integer({ min: 0, max: nodesMax - 1 })
 const key = fc.integer({ min: 0, max: 7 })
 const stepArbitrary: fc.Arbitrary<Step> = fc.oneof(
-  { weight: 8, arbitrary: fc.record({ act: fc.constant('write' as const), node, key, value: fc.integer({ min: 0, max: 5 }) }) },
-  { weight: 4, arbitrary: fc.record({ act: fc.constant('remove' as const), node, key }) },
+  {
+    weight: 8,
+    arbitrary: fc.record({ action: fc.constant('write' as const), node, key, value: fc.integer({ min: 0, max: 5 }) }),
+  },
+  { weight: 4, arbitrary: fc.record({ action: fc.constant('remove' as const), node, key }) },
   {
     weight: 2,
-    arbitrary: fc.record({ act: fc.constantFrom('join', 'crash', 'crash', 'restart', 'fail', 'forget-epoch' as const), node }),
+    arbitrary: fc.record({ action: fc.constantFrom('join', 'crash', 'crash', 'restart', 'fail', 'forget-epoch' as const), node }),
   },
   {
     weight: 1,
-    arbitrary: fc.record({ act: fc.constant('split' as const), mask: fc.integer({ min: 0, max: 2 ** nodesMax - 1 }) }),
+    arbitrary: fc.record({ action: fc.constant('split' as const), mask: fc.integer({ min: 0, max: 2 ** nodesMax - 1 }) }),
   },
-  { weight: 1, arbitrary: fc.record({ act: fc.constant('heal' as const) }) },
-  { weight: 1, arbitrary: fc.record({ act: fc.constant('lossy' as const), percent: fc.constantFrom(0, 0, 30, 90) }) },
+  { weight: 1, arbitrary: fc.record({ action: fc.constant('heal' as const) }) },
+  { weight: 1, arbitrary: fc.record({ action: fc.constant('lossy' as const), percent: fc.constantFrom(0, 0, 30, 90) }) },
   // Short enough for partitions to be missed, long enough for tombstones (3 s here) to be forgotten meanwhile.
-  { weight: 6, arbitrary: fc.record({ act: fc.constant('run' as const), ms: fc.constantFrom(100, 300, 1_000, 5_000) }) },
+  { weight: 6, arbitrary: fc.record({ action: fc.constant('run' as const), ms: fc.constantFrom(100, 300, 1_000, 5_000) }) },
 )
 
 const idOf = (number: number): string => `node0000000${number}`
@@ -53,7 +56,7 @@ function play(steps: readonly Step[], seed: number): string | undefined {
   }
   for (const number of [0, 1, 2]) start(number)
   for (const step of steps) {
-    switch (step.act) {
+    switch (step.action) {
       case 'write':
         if (truth[step.node]?.up !== true) break
         net.write(idOf(step.node), `k${step.key}`, `v${step.value}`)
@@ -120,14 +123,14 @@ function play(steps: readonly Step[], seed: number): string | undefined {
 
 /** A regression from a random run: an update relayed after its tombstone was purged hid the deletion forever. */
 const tombstoneForgottenBeforeItWasHeard: Step[] = [
-  { act: 'write', node: 0, key: 7, value: 0 },
-  { act: 'run', ms: 100 },
-  { act: 'lossy', percent: 90 },
-  { act: 'remove', node: 0, key: 7 },
-  { act: 'write', node: 0, key: 0, value: 0 },
-  { act: 'split', mask: 0 },
-  { act: 'write', node: 0, key: 0, value: 0 },
-  { act: 'run', ms: 5_000 },
+  { action: 'write', node: 0, key: 7, value: 0 },
+  { action: 'run', ms: 100 },
+  { action: 'lossy', percent: 90 },
+  { action: 'remove', node: 0, key: 7 },
+  { action: 'write', node: 0, key: 0, value: 0 },
+  { action: 'split', mask: 0 },
+  { action: 'write', node: 0, key: 0, value: 0 },
+  { action: 'run', ms: 5_000 },
 ]
 
 t.test(

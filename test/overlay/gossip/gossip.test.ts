@@ -51,11 +51,11 @@ function counting(clock: Clock, count: () => void): Clock {
   return {
     now: () => clock.now(),
     wallMs: () => clock.wallMs(),
-    every: (periodMs, act) => clock.every(periodMs, act),
-    after: (delayMs, act) =>
+    every: (periodMs, action) => clock.every(periodMs, action),
+    after: (delayMs, action) =>
       clock.after(delayMs, () => {
         count()
-        act()
+        action()
       }),
   }
 }

@@ -151,7 +151,7 @@ t.test('timers fire in order, are cancelled, and move together', async (t) => {
   t.equal(timers.nextMs, 10)
   timers.postpone(100)
   t.equal(timers.takeDue(109), undefined)
-  for (let timer = timers.takeDue(125); timer !== undefined; timer = timers.takeDue(125)) timer.act?.(125, timer.about)
+  for (let timer = timers.takeDue(125); timer !== undefined; timer = timers.takeDue(125)) timer.callback?.(125, timer.about)
   t.strictSame(fired, [10, 10, 20])
 })
 

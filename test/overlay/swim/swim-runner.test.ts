@@ -223,7 +223,7 @@ t.test('a host that slept for an hour makes a new incarnation', async (t) => {
     wallMs: () => clock.now() + wallAheadMs,
     now: () => clock.now(),
   })
-  sleeper.after = (delayMs, act) => clock.after(delayMs, act)
+  sleeper.after = (delayMs, action) => clock.after(delayMs, action)
   const { runner } = alone(sleeper)
   runner.start()
   clock.advance(3000)

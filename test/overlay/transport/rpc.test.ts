@@ -19,7 +19,7 @@ interface Ends {
 }
 
 async function connect(
-  t: { teardown(act: () => Promise<void>): void },
+  t: { teardown(action: () => Promise<void>): void },
   network: Network,
   handlers: Readonly<Record<string, RpcHandler>>,
   dialler: HostWishes = {},

@@ -83,7 +83,7 @@ export class Pools {
   readonly #network: Network
   readonly #made: LinkPool[] = []
 
-  constructor(t: { teardown(act: () => Promise<void>): void }, network: Network) {
+  constructor(t: { teardown(action: () => Promise<void>): void }, network: Network) {
     this.#network = network
     t.teardown(() => this.stop())
   }

@@ -5,7 +5,7 @@ import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { DirGuard } from '../../../lib/peer/directory/dir-guard.js'
 
 t.test('the guard detects a removed, moved or replaced directory and ignores normal use', async (t) => {
-  for (const [name, act, message] of [
+  for (const [name, action, message] of [
     ['used', (dir: string) => writeFileSync(join(dir, 'more'), 'x'), undefined],
     ['removed', (dir: string) => rmSync(dir, { recursive: true }), /was removed/],
     ['moved', (dir: string) => renameSync(dir, `${dir}-away`), /was removed/],
@@ -21,7 +21,7 @@ t.test('the guard detects a removed, moved or replaced directory and ignores nor
     const dir = join(t.testdir(), name)
     mkdirSync(dir)
     const guard = (await DirGuard.open(dir)) as DirGuard
-    act(dir)
+    action(dir)
     if (message === undefined) await guard.check()
     else await t.rejects(guard.check(), { code: 'ERR_SKEIN_DIR_UNUSABLE', message }, name)
     await guard.close()

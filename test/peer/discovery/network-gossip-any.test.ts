@@ -8,22 +8,25 @@ import { isOfNetworks, NetworkTown, networkA, networkB, serviceA, serviceB } fro
 const nodes = ['m1', 'm2', 'w1', 'w2', 'w3']
 
 type Step =
-  | { readonly act: 'run'; readonly service: string; readonly node: number }
-  | { readonly act: 'end' | 'drain'; readonly task: number }
-  | { readonly act: 'crash' | 'restart' | 'leave' | 'fail' | 'cut'; readonly node: number }
-  | { readonly act: 'heal' }
-  | { readonly act: 'lossy'; readonly percent: number }
-  | { readonly act: 'pass'; readonly ms: number }
+  | { readonly action: 'run'; readonly service: string; readonly node: number }
+  | { readonly action: 'end' | 'drain'; readonly task: number }
+  | { readonly action: 'crash' | 'restart' | 'leave' | 'fail' | 'cut'; readonly node: number }
+  | { readonly action: 'heal' }
+  | { readonly action: 'lossy'; readonly percent: number }
+  | { readonly action: 'pass'; readonly ms: number }
 
 const node = fc.integer({ min: 0, max: nodes.length - 1 })
 const stepArbitrary: fc.Arbitrary<Step> = fc.oneof(
-  { weight: 6, arbitrary: fc.record({ act: fc.constant('run' as const), service: fc.constantFrom(serviceA, serviceB), node }) },
-  { weight: 5, arbitrary: fc.record({ act: fc.constantFrom('end', 'end', 'drain' as const), task: fc.nat({ max: 20 }) }) },
-  { weight: 3, arbitrary: fc.record({ act: fc.constantFrom('crash', 'restart', 'leave', 'fail', 'cut' as const), node }) },
-  { weight: 1, arbitrary: fc.record({ act: fc.constant('heal' as const) }) },
-  { weight: 1, arbitrary: fc.record({ act: fc.constant('lossy' as const), percent: fc.constantFrom(0, 0, 50, 100) }) },
+  {
+    weight: 6,
+    arbitrary: fc.record({ action: fc.constant('run' as const), service: fc.constantFrom(serviceA, serviceB), node }),
+  },
+  { weight: 5, arbitrary: fc.record({ action: fc.constantFrom('end', 'end', 'drain' as const), task: fc.nat({ max: 20 }) }) },
+  { weight: 3, arbitrary: fc.record({ action: fc.constantFrom('crash', 'restart', 'leave', 'fail', 'cut' as const), node }) },
+  { weight: 1, arbitrary: fc.record({ action: fc.constant('heal' as const) }) },
+  { weight: 1, arbitrary: fc.record({ action: fc.constant('lossy' as const), percent: fc.constantFrom(0, 0, 50, 100) }) },
   // Shorter and longer than a worker lingers on a network it has left (5 s).
-  { weight: 6, arbitrary: fc.record({ act: fc.constant('pass' as const), ms: fc.constantFrom(50, 200, 1_000, 7_000) }) },
+  { weight: 6, arbitrary: fc.record({ action: fc.constant('pass' as const), ms: fc.constantFrom(50, 200, 1_000, 7_000) }) },
 )
 
 async function play(steps: readonly Step[], seed: number): Promise<string | undefined> {
@@ -40,7 +43,7 @@ async function play(steps: readonly Step[], seed: number): Promise<string | unde
     const id = 'node' in step ? (nodes[step.node] as string) : ''
     const some = running()
     const chosen = 'task' in step && some.length > 0 ? some[step.task % some.length] : undefined
-    switch (step.act) {
+    switch (step.action) {
       case 'run':
         if (isUp(id)) await town.runTask(step.service, ++slot, id)
         return
@@ -54,7 +57,7 @@ async function play(steps: readonly Step[], seed: number): Promise<string | unde
       case 'leave':
         if (!isUp(id)) return
         await town.crash(id)
-        return town.member(id, step.act === 'leave' ? 'left' : 'failed')
+        return town.member(id, step.action === 'leave' ? 'left' : 'failed')
       case 'restart':
         if (isUp(id)) await town.crash(id)
         return await restart(id)
@@ -104,35 +107,35 @@ async function play(steps: readonly Step[], seed: number): Promise<string | unde
 
 /** Regression: a worker left a network, returned and wrote as many rows as before, so different rows had equal counts. */
 const cameBackWithAsMany: Step[] = [
-  { act: 'run', service: serviceA, node: 2 },
-  { act: 'pass', ms: 1_000 },
-  { act: 'end', task: 0 },
-  { act: 'pass', ms: 7_000 },
-  { act: 'run', service: serviceA, node: 2 },
-  { act: 'run', service: serviceA, node: 2 },
+  { action: 'run', service: serviceA, node: 2 },
+  { action: 'pass', ms: 1_000 },
+  { action: 'end', task: 0 },
+  { action: 'pass', ms: 7_000 },
+  { action: 'run', service: serviceA, node: 2 },
+  { action: 'run', service: serviceA, node: 2 },
 ]
 
 /** Regression: a task ended while all managers were down. They lost their rows, and only a reader still held the stale one. */
 const endedWhileAllForgot: Step[] = [
-  { act: 'crash', node: 0 },
-  { act: 'run', service: serviceA, node: 2 },
-  { act: 'run', service: serviceA, node: 3 },
-  { act: 'pass', ms: 1_000 },
-  { act: 'end', task: 0 },
-  { act: 'crash', node: 1 },
+  { action: 'crash', node: 0 },
+  { action: 'run', service: serviceA, node: 2 },
+  { action: 'run', service: serviceA, node: 3 },
+  { action: 'pass', ms: 1_000 },
+  { action: 'end', task: 0 },
+  { action: 'crash', node: 1 },
 ]
 
 /**
  * Regression: a row reached a reader after its owner had left and managers had dropped it. The owner returned without the task.
  */
 const leftAndCameBack: Step[] = [
-  { act: 'run', service: serviceB, node: 2 },
-  { act: 'run', service: serviceB, node: 3 },
-  { act: 'pass', ms: 200 },
-  { act: 'leave', node: 3 },
-  { act: 'run', service: serviceA, node: 0 },
-  { act: 'run', service: serviceA, node: 0 },
-  { act: 'pass', ms: 50 },
+  { action: 'run', service: serviceB, node: 2 },
+  { action: 'run', service: serviceB, node: 3 },
+  { action: 'pass', ms: 200 },
+  { action: 'leave', node: 3 },
+  { action: 'run', service: serviceA, node: 0 },
+  { action: 'run', service: serviceA, node: 0 },
+  { action: 'pass', ms: 50 },
 ]
 
 t.test(

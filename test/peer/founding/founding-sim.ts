@@ -49,7 +49,7 @@ interface Process {
 
 export function simulateFounding(o: SimOptions): SimResult {
   const random: Random = seededRandom(o.seed)
-  const events: { readonly atMs: number; readonly order: number; readonly act: () => void }[] = []
+  const events: { readonly atMs: number; readonly order: number; readonly callback: () => void }[] = []
   const values = new Set<Value>()
   let nowMs = 0
   let order = 0
@@ -59,7 +59,8 @@ export function simulateFounding(o: SimOptions): SimResult {
   let groups: readonly (readonly number[])[] = o.halves ?? []
   const loss = 0.05 + random() * 0.4
 
-  const after = (delayMs: number, act: () => void): void => void events.push({ atMs: nowMs + delayMs, order: order++, act })
+  const after = (delayMs: number, callback: () => void): void =>
+    void events.push({ atMs: nowMs + delayMs, order: order++, callback })
   const isChaos = (): boolean => nowMs < o.chaosMs
   const newSelf = (at: number): Attendee => {
     ids++
@@ -81,17 +82,17 @@ export function simulateFounding(o: SimOptions): SimResult {
   const latencyMs = (): number => 1 + below(random, isChaos() && random() < 0.1 ? 4_000 : 60)
 
   /** Acts once the state is durable, unless the process dies first. */
-  const durably = (process: Process, memory: FoundingMemory<Value> | undefined, act: () => void): void => {
+  const durably = (process: Process, memory: FoundingMemory<Value> | undefined, callback: () => void): void => {
     const { start } = process
     if (memory === undefined && process.writtenMs < nowMs) {
-      act()
+      callback()
       return
     }
     process.writtenMs = Math.max(process.writtenMs, nowMs) + (memory === undefined ? 0 : 1 + below(random, 30))
     after(process.writtenMs - nowMs, () => {
       if (process.start !== start || !process.up) return
       process.memory = memory ?? process.memory
-      act()
+      callback()
     })
   }
 
@@ -190,7 +191,7 @@ export function simulateFounding(o: SimOptions): SimResult {
     const [event] = events.splice(next, 1)
     if (event === undefined || event.atMs > o.endMs) break
     nowMs = event.atMs
-    event.act()
+    event.callback()
     if (nowMs > o.chaosMs && processes.every(({ decided }) => decided !== undefined)) break
   }
   return { decided: processes.map(({ decided }) => decided), values, crashes }

@@ -10,7 +10,7 @@ const authority = await TestAuthority.make()
 const startMs = Date.now()
 
 /** A renewer and a leader with separate clocks. @param ageMs age of the initial certificate by the renewer's clock */
-function setUp(t: { teardown(act: () => unknown): void }, ageMs: number) {
+function setUp(t: { teardown(action: () => unknown): void }, ageMs: number) {
   const clock = new SetClock({ wallStartMs: startMs })
   const warnings: string[] = []
   const adopted: RenewResponse[] = []

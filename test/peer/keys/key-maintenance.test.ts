@@ -35,7 +35,7 @@ function issue(publicKey: Uint8Array, nowMs: number, lifeMs: number = lifetimes.
 }
 
 /** One of two managers. @param ageMs age of the initial certificate by the manager's clock */
-async function setUp(t: { teardown(act: () => unknown): void }, ageMs: number, store?: Pick<KeyStore, 'seals' | 'write'>) {
+async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number, store?: Pick<KeyStore, 'seals' | 'write'>) {
   const clock = new SetClock({ wallStartMs: startMs })
   const keys = await makeKeyPair()
   const certificate = issue(keys.publicKey, startMs - ageMs)

@@ -13,30 +13,30 @@ const view = (part: Partial<RebalanceView>): RebalanceView => ({
 const goMs = settleMs + spreadMs / 2
 
 t.test('a worker stays if it is on its home manager or knows none', async (t) => {
-  t.equal(planRebalance(view({ through: 'home', nowMs: 10 * goMs })).act, 'none')
-  t.equal(planRebalance(view({ home: undefined, nowMs: 10 * goMs })).act, 'none')
+  t.equal(planRebalance(view({ through: 'home', nowMs: 10 * goMs })).action, 'none')
+  t.equal(planRebalance(view({ home: undefined, nowMs: 10 * goMs })).action, 'none')
 })
 
 t.test('each worker moves at its own random time within the spread', async (t) => {
   for (const draw of [0, 0.25, 0.999]) {
     const atMs = settleMs + draw * spreadMs
-    t.equal(planRebalance(view({ draw, nowMs: atMs - 1 })).act, 'none')
-    t.equal(planRebalance(view({ draw, nowMs: atMs })).act, 'try')
+    t.equal(planRebalance(view({ draw, nowMs: atMs - 1 })).action, 'none')
+    t.equal(planRebalance(view({ draw, nowMs: atMs })).action, 'try')
     t.ok(atMs < settleMs + spreadMs)
   }
 })
 
 t.test('a session moves only over a link that has been stable', async (t) => {
   const trial = { sinceMs: goMs, upSinceMs: goMs + 1_000 }
-  t.equal(planRebalance(view({ trial, nowMs: goMs + 3_999 })).act, 'none')
-  t.equal(planRebalance(view({ trial, nowMs: goMs + 4_000 })).act, 'move')
+  t.equal(planRebalance(view({ trial, nowMs: goMs + 3_999 })).action, 'none')
+  t.equal(planRebalance(view({ trial, nowMs: goMs + 4_000 })).action, 'move')
 })
 
 t.test('an unreachable manager is released and tried again later', async (t) => {
   const trial = { sinceMs: goMs, upSinceMs: undefined }
-  t.equal(planRebalance(view({ trial, nowMs: goMs + 9_999 })).act, 'none')
-  t.equal(planRebalance(view({ trial, nowMs: goMs + 10_000 })).act, 'give-up')
-  t.equal(planRebalance(view({ sinceMs: goMs + 10_000, nowMs: goMs + 10_001 })).act, 'none')
+  t.equal(planRebalance(view({ trial, nowMs: goMs + 9_999 })).action, 'none')
+  t.equal(planRebalance(view({ trial, nowMs: goMs + 10_000 })).action, 'give-up')
+  t.equal(planRebalance(view({ sinceMs: goMs + 10_000, nowMs: goMs + 10_001 })).action, 'none')
 })
 
 t.test('every plan schedules the next check in the future', async (t) => {

@@ -64,7 +64,7 @@ t.test('what waits for a blocked app is bounded, and the newest event arrives', 
 t.test('an app hangs once a ping is unanswered for hangMs, and runs again with the answer', async (t) => {
   const states: string[] = []
   let [tick, response, turns] = [(): void => undefined, deferred(), 0]
-  const clock = { ...systemClock, every: (_: number, act: () => void) => (tick = act) }
+  const clock = { ...systemClock, every: (_: number, action: () => void) => (tick = action) }
   watchHangs({
     clock,
     hangMs: 60_000,
@@ -106,7 +106,7 @@ t.test('a peer that is elected while its app hangs hands over again', async (t) 
 t.test('the time limit of a call leaves out blocks, and still ends', async (t) => {
   const [timers, ended, firedAt] = [new ManualClock(), new AbortController(), [] as number[]]
   let tick = (): void => undefined
-  const every = (_: number, act: () => void) => (tick = act)
+  const every = (_: number, action: () => void) => (tick = action)
   const clock = callClockOver({ ...systemClock, now: () => timers.now(), after: timers.after.bind(timers), every }, ended.signal)
   const beganMs = clock.now()
   const turnsOf = (count: number, eachMs: number): void => {

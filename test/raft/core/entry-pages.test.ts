@@ -3,7 +3,7 @@ import t from 'tap'
 import { EntryPages } from '../../../lib/raft/core/entry-pages.js'
 import type { Entry, EntryType } from '../../../lib/raft/core/state.js'
 
-type Act =
+type Action =
   | {
       readonly type: 'append'
       readonly count: number
@@ -13,7 +13,7 @@ type Act =
     }
   | { readonly type: 'truncate' | 'drop'; readonly at: number }
 
-const acts: fc.Arbitrary<Act> = fc.oneof(
+const actions: fc.Arbitrary<Action> = fc.oneof(
   {
     weight: 4,
     arbitrary: fc.record({
@@ -34,26 +34,26 @@ function print(entries: readonly Entry[]): string {
 t.test('packed entries read back unchanged after appends, truncation and compaction', async (t) => {
   let packed = 0
   fc.assert(
-    fc.property(fc.array(acts, { minLength: 1, maxLength: 12 }), fc.nat(), fc.nat(), (list, from, length) => {
+    fc.property(fc.array(actions, { minLength: 1, maxLength: 12 }), fc.nat(), fc.nat(), (list, from, length) => {
       const pages = new EntryPages(5)
       let model: Entry[] = []
       let firstIndex = 5
-      for (const act of list) {
+      for (const action of list) {
         const next = firstIndex + model.length
-        if (act.type === 'append') {
-          const few = act.sizeBytes > 1000 ? Math.ceil(act.count / 100) : act.count
+        if (action.type === 'append') {
+          const few = action.sizeBytes > 1000 ? Math.ceil(action.count / 100) : action.count
           const added = Array.from({ length: few }, (_, i): Entry => {
-            const data = new Uint8Array(act.sizeBytes).fill(next + i)
-            return { type: i % 400 === 399 ? 'EntryNormal' : act.kind, term: act.term, index: next + i, data }
+            const data = new Uint8Array(action.sizeBytes).fill(next + i)
+            return { type: i % 400 === 399 ? 'EntryNormal' : action.kind, term: action.term, index: next + i, data }
           })
           pages.append(added)
           model.push(...added)
-        } else if (act.type === 'truncate') {
-          const keep = Math.floor((model.length * act.at) / 100)
+        } else if (action.type === 'truncate') {
+          const keep = Math.floor((model.length * action.at) / 100)
           pages.truncateFrom(firstIndex + keep)
           model.length = keep
         } else if (model.length > 0) {
-          const dropped = Math.max(1, Math.floor((model.length * act.at) / 100))
+          const dropped = Math.max(1, Math.floor((model.length * action.at) / 100))
           pages.dropTo(firstIndex + dropped - 1)
           model = model.slice(dropped)
           firstIndex += dropped

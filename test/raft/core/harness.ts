@@ -147,9 +147,9 @@ export class Peer {
   }
 
   /** Why a proposal was dropped; undefined if it was not. */
-  proposalRejected(act: () => void = () => this.propose('x')): DropReason | undefined {
+  proposalRejected(action: () => void = () => this.propose('x')): DropReason | undefined {
     try {
-      act()
+      action()
       return undefined
     } catch (error) {
       if (isRaftError(error, 'ERR_PROPOSAL_DROPPED')) return error.reason

@@ -30,9 +30,9 @@ function show({ voters, votersOutgoing, learners, learnersNext, autoLeave }: Con
   return parts.join(' ')
 }
 
-function outcome(act: () => ConfState): string {
+function outcome(action: () => ConfState): string {
   try {
-    return show(act())
+    return show(action())
   } catch (error) {
     return (error as Error).message
   }

@@ -122,11 +122,11 @@ export class MortalFiles implements WalFiles {
     }
   }
 
-  async #do<T>(act: () => Promise<T>): Promise<T> {
+  async #do<T>(action: () => Promise<T>): Promise<T> {
     if (this.#dead) return new Promise<T>(() => {})
     this.#underWay++
     try {
-      return await act()
+      return await action()
     } finally {
       this.#underWay--
       if (this.#dead && this.#underWay === 0) this.#settled.resolve()
@@ -146,12 +146,12 @@ class MortalClock implements Clock {
     return Date.now()
   }
 
-  after(delayMs: number, act: () => void): () => void {
-    return this.#keep(setTimeout(act, delayMs))
+  after(delayMs: number, action: () => void): () => void {
+    return this.#keep(setTimeout(action, delayMs))
   }
 
-  every(periodMs: number, act: () => void): () => void {
-    return this.#keep(setInterval(act, periodMs))
+  every(periodMs: number, action: () => void): () => void {
+    return this.#keep(setInterval(action, periodMs))
   }
 
   kill(): void {

@@ -178,8 +178,8 @@ t.test('event loop lag measures how late ticks fire', async (t) => {
     now: () => nowMs,
     wallMs: () => nowMs,
     after: () => () => undefined,
-    every: (_, act) => {
-      fire = act
+    every: (_, action) => {
+      fire = action
       return () => undefined
     },
   }

@@ -20,7 +20,7 @@ export interface Bench {
 }
 
 export function bench(
-  t: { teardown(act: () => unknown): void },
+  t: { teardown(action: () => unknown): void },
   more: Partial<AgentOptions> & { drivers?: readonly RuntimeDriver[] } = {},
 ): Bench {
   const manager = new FakeManager()

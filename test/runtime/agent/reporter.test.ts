@@ -16,7 +16,7 @@ async function flushed(reporter: Reporter): Promise<void> {
 
 /** Runs a reporter for one session; resolves when that is over. */
 function session(
-  t: { teardown(act: () => unknown): void },
+  t: { teardown(action: () => unknown): void },
   reporter: Reporter,
   send: (reports: readonly TaskReport[]) => Promise<void>,
 ) {

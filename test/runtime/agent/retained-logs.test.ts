@@ -42,16 +42,16 @@ function nodeOn(store: SegmentStore, { bytesMax = 100 * mib, nowMs = startMs + 1
     now: () => nowMs,
     wallMs: () => nowMs,
     every: () => () => {},
-    after(_delayMs, act) {
-      timers.add(act)
-      return () => void timers.delete(act)
+    after(_delayMs, action) {
+      timers.add(action)
+      return () => void timers.delete(action)
     },
   }
   const archive = new LogArchive({ store, clock, logger: silentLogger, keepMs: 7 * dayMs, bytesMax })
   archive.open()
   const collector = new LogCollector(archive)
   const tick = async (): Promise<void> => {
-    for (const act of [...timers]) if (timers.delete(act)) act()
+    for (const action of [...timers]) if (timers.delete(action)) action()
     await setImmediate()
   }
   const write = async (task: string, lines: readonly UnitLogLine[]): Promise<void> => {

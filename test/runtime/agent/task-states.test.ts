@@ -12,15 +12,15 @@ t.test('the normal path is accepted, preparing, ready, starting, running, comple
   let state: TaskState = 'assigned'
   let hasUnit = false
   for (;;) {
-    const act = next(state, 'running', hasUnit)
-    if (act.type === 'end') break
+    const action = next(state, 'running', hasUnit)
+    if (action.type === 'end') break
     const outcomes: Record<string, StepResult> = {
       prepare: { type: 'prepared' },
       start: { type: 'started' },
       wait: { type: 'ended', code: 0 },
     }
-    state = act.type === 'advance' ? act.to : (observe(state, outcomes[act.type] as StepResult) as Observation).state
-    if (act.type === 'prepare') hasUnit = true
+    state = action.type === 'advance' ? action.to : (observe(state, outcomes[action.type] as StepResult) as Observation).state
+    if (action.type === 'prepare') hasUnit = true
     walked.push(state)
   }
   t.same(walked, ['accepted', 'preparing', 'ready', 'starting', 'running', 'complete'])
@@ -122,21 +122,21 @@ t.test(
             const found = observe(state, step.outcome)
             if (found !== undefined && (isTerminal(state) || !canAdvance(state, found.state))) return false
           } else {
-            const act = next(state, desired, hasUnit)
+            const action = next(state, desired, hasUnit)
             const refused: StepResult = { type: 'refused', reason: { code: 'other', detail: 'no' } }
-            if (act.type === 'advance') {
-              if (act.to === 'starting' && desired !== 'running') return false
-              to({ state: act.to, reason: { code: act.to } })
-            } else if (act.type === 'prepare') {
+            if (action.type === 'advance') {
+              if (action.to === 'starting' && desired !== 'running') return false
+              to({ state: action.to, reason: { code: action.to } })
+            } else if (action.type === 'prepare') {
               to(observe(state, step.goesWell ? { type: 'prepared' } : refused))
               hasUnit = step.goesWell
-            } else if (act.type === 'start') {
+            } else if (action.type === 'start') {
               if (desired !== 'running' || ++starts > 1) return false
               to(observe(state, step.goesWell ? { type: 'started' } : refused))
-            } else if (act.type === 'wait') to(observe(state, { type: 'ended', code: step.code }))
-            else if (act.type === 'stop') to(observe(state, { type: 'stopped' }))
-            else if (act.type === 'hold' && desired !== 'ready') return false
-            if (act.type === 'stop' && state !== 'shutdown') return false
+            } else if (action.type === 'wait') to(observe(state, { type: 'ended', code: step.code }))
+            else if (action.type === 'stop') to(observe(state, { type: 'stopped' }))
+            else if (action.type === 'hold' && desired !== 'ready') return false
+            if (action.type === 'stop' && state !== 'shutdown') return false
           }
           if (state === 'rejected' && starts > 0) return false
         }
@@ -152,18 +152,19 @@ t.test('repeated actions always reach an end: no state loops', async () => {
     fc.property(fc.constantFrom(...agentStates), fc.constantFrom(...desiredStates), fc.boolean(), (state, desired, hasUnit) => {
       let present: TaskState = state
       let unit = hasUnit
-      for (let acts = 0; acts < 10; acts++) {
-        const act = next(present, desired, unit)
-        if (act.type === 'end') return true
-        if (act.type === 'hold') return desired === 'ready'
-        if (act.type === 'prepare') unit = true
+      for (let actions = 0; actions < 10; actions++) {
+        const action = next(present, desired, unit)
+        if (action.type === 'end') return true
+        if (action.type === 'hold') return desired === 'ready'
+        if (action.type === 'prepare') unit = true
         const outcomes: Record<string, StepResult> = {
           prepare: { type: 'prepared' },
           start: { type: 'started' },
           wait: { type: 'ended', code: 1 },
           stop: { type: 'stopped' },
         }
-        present = act.type === 'advance' ? act.to : (observe(present, outcomes[act.type] as StepResult)?.state ?? present)
+        present =
+          action.type === 'advance' ? action.to : (observe(present, outcomes[action.type] as StepResult)?.state ?? present)
       }
       return false
     }),

@@ -50,7 +50,7 @@ function simulate(seed: number, roundTripMs: number, megabits: number) {
   function pass(forMs: number): void {
     const end = (): void => {}
     events.after(forMs, end)
-    for (let act = events.next(); act !== end; act = events.next()) act?.()
+    for (let action = events.next(); action !== end; action = events.next()) action?.()
   }
 
   function megabitsOf(stream: { readonly readBytes: number }): number {

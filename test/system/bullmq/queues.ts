@@ -36,7 +36,7 @@ export interface ComparedQueue {
   /** Resolves with a function for each job, which waits for its result. */
   add(jobs: readonly NewJob[]): Promise<(() => Promise<unknown>)[]>
   get(id: string): Promise<{ state: string; data: Data; attempts: number; outcome: unknown } | undefined>
-  change(act: 'retry' | 'promote' | 'remove', id: string): Promise<unknown>
+  change(action: 'retry' | 'promote' | 'remove', id: string): Promise<unknown>
   counts(): Promise<{ busy: number; delayed: number }>
   schedule(id: string, data: Data, timing: Timing): Promise<unknown>
   unschedule(id: string): Promise<boolean>
@@ -69,7 +69,7 @@ export async function openSkein(peer: Peer, name: string, settings: Settings): P
       const outcome = job?.state === 'dead' ? job.errors.at(-1)?.message : job?.result
       return job && { state: job.state, data: job.data, attempts: job.attempts, outcome }
     },
-    change: (act, id) => (act === 'retry' ? queue.retry({ ids: [id] }) : queue[act](id)),
+    change: (action, id) => (action === 'retry' ? queue.retry({ ids: [id] }) : queue[action](id)),
     counts: () => queue.status().then(({ counts }) => ({ busy: counts.waiting + counts.active, delayed: counts.delayed })),
     schedule: (id, data, timing) => queue.schedule(id, data, timing),
     unschedule: (id) => queue.unschedule(id),
@@ -112,7 +112,7 @@ export async function openBullMq(connection: object, name: string, settings: Set
       const outcome = state === 'failed' ? job.failedReason : (job.returnvalue ?? undefined)
       return { state: states[state] ?? state, data: job.data, attempts: job.attemptsStarted, outcome }
     },
-    change: async (act, id) => (await queue.getJob(id))?.[act](),
+    change: async (action, id) => (await queue.getJob(id))?.[action](),
     async counts() {
       const { waiting, prioritized, active, delayed } = await queue.getJobCounts()
       return { busy: waiting + prioritized + active, delayed }

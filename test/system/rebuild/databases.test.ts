@@ -62,7 +62,7 @@ const databases = {
 }
 type Name = keyof typeof databases
 const names = Object.keys(databases) as Name[]
-const forEach = <T>(act: (name: Name, at: number) => Promise<T>) => Promise.all(names.map(act))
+const forEach = <T>(action: (name: Name, at: number) => Promise<T>) => Promise.all(names.map(action))
 const sql = (cluster: Cluster, name: Name, statement: string) =>
   shellIn(cluster, `db_${name}`, `${databases[name].client} "${statement}"`)
 const order = 'begin; update counter set n = n + 1; insert into orders select n from counter; commit'

@@ -21,7 +21,7 @@ function setUp(t: Test) {
   return {
     output: () => messages.join('\n'),
     logger: { ...silentLogger, warn: log, error: log },
-    atEnd: (act: () => unknown) => t.teardown(act),
+    atEnd: (action: () => unknown) => t.teardown(action),
   }
 }
 

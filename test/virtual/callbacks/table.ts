@@ -71,7 +71,7 @@ export interface Cell {
   readonly faulty: (correct?: (...args: never[]) => unknown, stop?: () => unknown) => never
   readonly startPeer: (options?: PeerOptions) => Promise<Peer>
   /** Registers a stop, or a check that nothing is left running. They run in reverse order. */
-  readonly atEnd: (act: () => unknown) => void
+  readonly atEnd: (action: () => unknown) => void
   /** Polls until the condition holds. It stays pending if the cell ends first. */
   readonly until: (holds: () => unknown) => Promise<void>
   readonly called: Promise<void>
@@ -118,7 +118,7 @@ async function playCell(t: Test, row: Row, mistake: Mistake): Promise<void> {
     mistake,
     logger,
     called: called.promise,
-    atEnd: (act) => void ends.unshift(act),
+    atEnd: (action) => void ends.unshift(action),
     faulty(correct = () => {}, stop = () => {}) {
       const callback = (...args: never[]): unknown => {
         isCalled = true

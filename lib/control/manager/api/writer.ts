@@ -12,18 +12,18 @@ import type { CallContext } from './handlers.js'
 export interface Writer {
   /** Replicates the operations as one command and returns its version. */
   submit(ops: readonly Op[], context: CallContext): Promise<number>
-  /** Runs `act` unless this request was already executed. A retried removal would otherwise fail to find its object. */
-  once(context: CallContext, act: () => Promise<unknown>): Promise<null>
+  /** Runs `action` unless this request was already executed. A retried removal would otherwise fail to find its object. */
+  once(context: CallContext, action: () => Promise<unknown>): Promise<null>
 }
 
 export function writerOf(store: Store): Writer {
   return {
     submit: (ops, context) =>
       store.submit(fenced(store.view(), ops, context), submissionOf(context)).then(({ version }) => version),
-    async once(context, act) {
+    async once(context, action) {
       const outcome = store.view().outcomeOf(context.requestId, context.fingerprints)
       if (outcome?.ok === false) throw rejectionOf(outcome)
-      if (outcome === undefined) await act()
+      if (outcome === undefined) await action()
       return null
     },
   }

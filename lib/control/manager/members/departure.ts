@@ -198,6 +198,6 @@ async function unlessGone({ links, pool, membership }: DepartureDeps, to: number
   try {
     await Promise.race([done, gone])
   } finally {
-    for (const act of undo) act()
+    for (const action of undo) action()
   }
 }

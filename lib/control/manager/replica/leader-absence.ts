@@ -15,14 +15,14 @@ export class LeaderAbsence {
     this.#isLed = isLed
   }
 
-  /** Calls `act` once after `waitMs` without a leader, counted from this call at the earliest. Returns a cancel function. */
-  observe(act: () => void): () => void {
+  /** Calls `callback` once after `waitMs` without a leader, counted from this call at the earliest. Returns a cancel function. */
+  observe(callback: () => void): () => void {
     let missed = 0
     const stop = this.#checks.add(() => {
       missed = this.#isLed() ? 0 : missed + 1
       if (missed <= checksMax) return
       stop()
-      act()
+      callback()
     })
     return stop
   }

@@ -27,8 +27,8 @@ const outageCodes = new Set<unknown>([
 export function fileTarget(url: string, root: string): Target {
   const inTurn = queues.get(root) ?? limited(2)
   queues.set(root, inTurn)
-  const run = async <T>(signal: AbortSignal | undefined, act: () => Promise<T>): Promise<T> => {
-    const work = inTurn(() => Promise.resolve(throwIfAborted(signal)).then(act))
+  const run = async <T>(signal: AbortSignal | undefined, action: () => Promise<T>): Promise<T> => {
+    const work = inTurn(() => Promise.resolve(throwIfAborted(signal)).then(action))
     try {
       return await (signal === undefined ? work : abortable(work, signal, 'backup'))
     } catch (error) {

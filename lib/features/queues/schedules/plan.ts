@@ -32,8 +32,8 @@ export function* firingsAt(schedules: ScheduleIndexView, nowMs: number): Generat
   for (const schedule of setBack.length > 0 ? setBack : leading((count) => schedules.earliest(count), isDue)) {
     const { queue, id, version, dueMs = nowMs } = schedule
     // A postponed schedule wakes before its time if the clock was set back meanwhile.
-    const act = setBack.length > 0 || dueMs > nowMs ? 'replan' : 'fire'
-    yield { queue, id, version, ...stepOf(schedule, act, nowMs, next) }
+    const action = setBack.length > 0 || dueMs > nowMs ? 'replan' : 'fire'
+    yield { queue, id, version, ...stepOf(schedule, action, nowMs, next) }
   }
 }
 

@@ -3,7 +3,7 @@ import { parseDurationMs } from '../../../features/stacks/compose/values/duratio
 import { type KeyRole, keyRoles } from '../../../model/tenants/access-key.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { AccessKey } from '../../../protocol/contract/access.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Column } from '../print/print.js'
 import { privateAddressHint } from '../private-addresses.js'
@@ -18,7 +18,7 @@ const rights: Readonly<Record<KeyRole, string>> = {
 }
 const dayMs = 86_400_000
 
-export function addAccessCommands(program: Command, act: Act): void {
+export function addAccessCommands(program: Command, withSession: WithSession): void {
   const access = program.command('access').description('manage access keys for role-based access control (RBAC)')
   const add = (usage: string, description: string): Command => addSharedOptions(access.command(usage).description(description))
   add(
@@ -27,9 +27,11 @@ export function addAccessCommands(program: Command, act: Act): void {
   )
     .addOption(new Option('--role <role>', 'role to grant').choices(keyRoles).makeOptionMandatory())
     .option('--expires <duration>', 'expire the key after this time, such as 90d or 12h (default never)', lifetime)
-    .action(act(create))
-  add('ls', 'list access keys and when they were last used, to the hour').addOption(allNamespacesOption()).action(act(list))
-  add('revoke <name...>', 'revoke access keys and close their connections and streams').alias('rm').action(act(revoke))
+    .action(withSession(create))
+  add('ls', 'list access keys and when they were last used, to the hour')
+    .addOption(allNamespacesOption())
+    .action(withSession(list))
+  add('revoke <name...>', 'revoke access keys and close their connections and streams').alias('rm').action(withSession(revoke))
 }
 
 /** A duration that may begin with days. */

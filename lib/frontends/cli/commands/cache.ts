@@ -1,18 +1,18 @@
 import type { Command } from 'commander'
 import type { CacheUsage } from '../../../protocol/contract/apps/cache.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { memoryBytes } from '../flags.js'
 import { memoryText } from '../print/print.js'
 import type { Session } from '../session.js'
 
-export function addCacheCommands(program: Command, act: Act): void {
+export function addCacheCommands(program: Command, withSession: WithSession): void {
   const cache = program.command('cache').description("inspect and resize the apps' shared cache")
   const add = (name: string, description: string): Command => addSharedOptions(cache.command(name).description(description))
-  add('show', "show the cache's size limit, and each namespace's memory, hits and evictions").action(act(show))
+  add('show', "show the cache's size limit, and each namespace's memory, hits and evictions").action(withSession(show))
   add('resize', "set cacheBytes, the leader's memory for all caches")
     .argument('<size>', 'from 2M to 1G; 64M in a new cluster', memoryBytes)
-    .action(act(resize))
+    .action(withSession(resize))
 }
 
 async function show(session: Session): Promise<ExitCode> {

@@ -1,19 +1,19 @@
 /** `skein certificate ls` and `skein certificate renew`. */
 import type { Command } from 'commander'
 import type { Certificate } from '../../../protocol/contract/routes.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Column } from '../print/print.js'
 import type { Session } from '../session.js'
 
-export function addCertificateCommands(program: Command, act: Act): void {
+export function addCertificateCommands(program: Command, withSession: WithSession): void {
   const certificate = program.command('certificate').description('manage TLS certificates for HTTP routes')
   const add = (usage: string, description: string): Command =>
     addSharedOptions(certificate.command(usage).description(description))
-  add('ls', 'list certificates with their state and expiry date').addOption(allNamespacesOption()).action(act(list))
+  add('ls', 'list certificates with their state and expiry date').addOption(allNamespacesOption()).action(withSession(list))
   add('renew <host>', 'renew a certificate through ACME now, and wait until it is issued')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
-    .action(act(renew))
+    .action(withSession(renew))
 }
 
 const day = (at: Date | undefined): string => at?.toISOString().slice(0, 10) ?? '-'

@@ -4,21 +4,21 @@ import type { NodeRole } from '../../../model/nodes/node.js'
 import type { ProblemList } from '../../../protocol/contract/insight/problems.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Status } from '../../../protocol/contract/status.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { backupLines } from '../print/backup-lines.js'
 import { problemLines } from '../print/problem-lines.js'
 import { serviceNotes } from '../print/service-notes.js'
 import type { Session } from '../session.js'
 
-export function addClusterCommands(program: Command, act: Act): void {
+export function addClusterCommands(program: Command, withSession: WithSession): void {
   addSharedOptions(
     program.command('status').description('show cluster status and open problems, as seen by the connected peer'),
-  ).action(act(status))
+  ).action(withSession(status))
   const role = new Argument('<role>', 'role of the new node').choices(['worker', 'manager'])
   addSharedOptions(
     program.command('invite').description('print the join string for adding a node to the cluster').addArgument(role),
-  ).action(act(invite))
+  ).action(withSession(invite))
 }
 
 async function status(session: Session): Promise<ExitCode> {

@@ -4,7 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { decodeText } from '../../../base/text/decode-text.js'
 import { isAccessString, parseAccessString } from '../../../protocol/security/access-key.js'
 import { parseJoinString } from '../../../protocol/security/join-token.js'
-import { type Act, formatOption } from '../command.js'
+import { formatOption, type WithSession } from '../command.js'
 import { type Context, changeContexts, checkContextName, findContext, readContexts } from '../contexts.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { gathered, namespaceName } from '../flags.js'
@@ -27,7 +27,7 @@ interface AddFlags {
   readonly sshConfig?: string
 }
 
-export function addContextCommands(program: Command, act: Act): void {
+export function addContextCommands(program: Command, withSession: WithSession): void {
   const context = program.command('context').description('manage contexts: cluster connections saved on this machine')
   const command = (usage: string, description: string): Command =>
     context.command(usage).description(description).addOption(formatOption())
@@ -37,10 +37,12 @@ export function addContextCommands(program: Command, act: Act): void {
     .option('--ssh <user@host>', 'connect through SSH to this server; may be repeated', gathered)
     .option('--ssh-config <file>', 'SSH config file to use instead of ~/.ssh/config')
     .option('--force', 'overwrite an existing context with the same name')
-    .action(act(add))
-  command('use [name]', 'set the current context').option('--none', 'unset the current context and use ./.skein').action(act(use))
-  command('ls', 'list contexts, without their keys').option('-q, --quiet', 'only print names').action(act(list))
-  command('rm <name...>', 'remove contexts; their access keys remain valid').action(act(remove))
+    .action(withSession(add))
+  command('use [name]', 'set the current context')
+    .option('--none', 'unset the current context and use ./.skein')
+    .action(withSession(use))
+  command('ls', 'list contexts, without their keys').option('-q, --quiet', 'only print names').action(withSession(list))
+  command('rm <name...>', 'remove contexts; their access keys remain valid').action(withSession(remove))
 }
 
 async function add(session: Session, name: string, input: string | undefined, flags: AddFlags): Promise<ExitCode> {

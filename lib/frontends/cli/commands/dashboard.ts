@@ -7,12 +7,12 @@ import { checkDashboardOptions, type DashboardOptions } from '../../../model/das
 import { allNamespaces } from '../../../model/tenants/namespace.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { gathered, hostPort } from '../flags.js'
 import type { Session } from '../session.js'
 
-export function addDashboardCommand(program: Command, act: Act): void {
+export function addDashboardCommand(program: Command, withSession: WithSession): void {
   addSharedOptions(program.command('dashboard').description('serve the web dashboard until interrupted'))
     .option('--listen <host:port>', 'address to listen on (default 127.0.0.1:0, a free port)', hostPort)
     .option('--read-only', 'disable changes, even with an operator’s key')
@@ -26,7 +26,7 @@ export function addDashboardCommand(program: Command, act: Act): void {
       'trust this proxy address or range to report that a request used TLS; may be repeated',
       gathered,
     )
-    .action(act(serve))
+    .action(withSession(serve))
 }
 
 interface Flags {

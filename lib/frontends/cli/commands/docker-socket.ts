@@ -9,11 +9,11 @@ import { stderrLogger } from '../../../base/loggers.js'
 import { commandText } from '../../../base/text/command-text.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { DockerApiOptions } from '../../docker-api/index.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
 
-export function addDockerSocketCommand(program: Command, act: Act): void {
+export function addDockerSocketCommand(program: Command, withSession: WithSession): void {
   addSharedOptions(
     program.command('docker-socket').description('serve the Docker API for the whole cluster until interrupted (preview)'),
   )
@@ -22,7 +22,7 @@ export function addDockerSocketCommand(program: Command, act: Act): void {
     .option('--tls-key <file>', 'TLS private key (PEM; default: read from the certificate file)')
     .option('--tls-ca <file>', 'CA certificate for verifying clients (PEM)')
     .option('--node <node>', 'node on this host, used to report task addresses (default: auto-detected)')
-    .action(act(serve))
+    .action(withSession(serve))
 }
 
 interface Flags {

@@ -4,7 +4,7 @@ import { type Command, Option } from 'commander'
 import { isSkeinError, messageOf, unexpectedOption } from '../../../base/errors.js'
 import { invalidOption } from '../../../model/options.js'
 import type { Diagnosis, Finding } from '../../../protocol/contract/insight/doctor.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { printable, type Tone } from '../print/print.js'
 import type { Session } from '../session.js'
@@ -15,7 +15,7 @@ interface DoctorFlags {
   readonly report?: string
 }
 
-export function addDoctorCommand(program: Command, act: Act): void {
+export function addDoctorCommand(program: Command, withSession: WithSession): void {
   const description = 'check cluster health and whether a node can be stopped safely for an upgrade or removal; exits 1 if not'
   addSharedOptions(
     program
@@ -34,7 +34,7 @@ export function addDoctorCommand(program: Command, act: Act): void {
     )
     .addOption(new Option('--report <file>', 'write diagnostic data for a bug report, without secrets').conflicts('host'))
     .action(
-      act((session, ref: string | undefined, flags: DoctorFlags) =>
+      withSession((session, ref: string | undefined, flags: DoctorFlags) =>
         flags.report === undefined
           ? (flags.host ? examineHosts : examine)(session, ref, flags)
           : writeReport(session, ref, flags.report),

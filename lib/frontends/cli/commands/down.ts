@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
-import { type Act, formatOption } from '../command.js'
+import { formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { dataDir, type Session } from '../session.js'
 
-export function addDownCommand(program: Command, act: Act): void {
+export function addDownCommand(program: Command, withSession: WithSession): void {
   program
     .command('down')
     .description(
@@ -13,7 +13,7 @@ export function addDownCommand(program: Command, act: Act): void {
     .option('--dir <dir>', 'data directory of the peer (env SKEIN_DIR, default ./.skein)')
     .option('--docker <socket>', 'Docker socket (default: the one last used by skein up --keep-tasks)')
     .addOption(formatOption())
-    .action(act(down))
+    .action(withSession(down))
 }
 
 async function down({ deps, options, output, signal }: Session): Promise<ExitCode> {

@@ -1,19 +1,19 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import type { Duty, DutyRun } from '../../../protocol/contract/apps/leases.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column } from '../print/print.js'
 import type { Session } from '../session.js'
 
-export function addDutyCommands(program: Command, act: Act): void {
+export function addDutyCommands(program: Command, withSession: WithSession): void {
   const duty = program.command('duty').description('manage the leader work, singletons, cron jobs and locks of your apps')
   const add = (usage: string, description: string): Command => addSharedOptions(duty.command(usage).description(description))
   add('ls', 'list leader work, singletons, cron jobs and locks, and who holds them')
     .addOption(allNamespacesOption())
-    .action(act(list))
-  add('runs <name>', 'list recent runs of leader work, a singleton or a cron job').action(act(runs))
-  add('run <name>', 'run a cron job now, in addition to its schedule').action(act(runNow))
+    .action(withSession(list))
+  add('runs <name>', 'list recent runs of leader work, a singleton or a cron job').action(withSession(runs))
+  add('run <name>', 'run a cron job now, in addition to its schedule').action(withSession(runNow))
 }
 
 async function list(session: Session): Promise<ExitCode> {

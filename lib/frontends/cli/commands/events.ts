@@ -1,21 +1,21 @@
 import type { Command } from 'commander'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { ClusterEvent, EventOptions } from '../../../protocol/contract/insight/events.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { printable } from '../print/print.js'
 import { printStream } from '../print/print-stream.js'
 import type { Session } from '../session.js'
 import { type LogFlags, sinceOf } from './services/logs.js'
 
-export function addHistoryCommands(program: Command, act: Act): void {
+export function addHistoryCommands(program: Command, withSession: WithSession): void {
   addSharedOptions(
     program.command('events').description('show cluster events: changes, rollouts, task failures, node status and elections'),
   )
     .option('--since <when>', 'show events since a relative time (10m) or timestamp (2026-01-31T12:00:00Z)')
     .option('-f, --follow', 'stream new events until interrupted')
     .addOption(allNamespacesOption())
-    .action(act(showEvents))
+    .action(withSession(showEvents))
   addSharedOptions(
     program
       .command('audit')
@@ -24,7 +24,7 @@ export function addHistoryCommands(program: Command, act: Act): void {
     .option('--since <when>', 'show entries since a relative time (10m) or timestamp (2026-01-31T12:00:00Z)')
     .option('-f, --follow', 'stream new entries until interrupted; --format jsonl prints one object per line')
     .addOption(allNamespacesOption().hideHelp())
-    .action(act(showAudit))
+    .action(withSession(showAudit))
 }
 
 type Flags = Pick<LogFlags, 'since' | 'follow'>

@@ -2,17 +2,17 @@ import type { Command } from 'commander'
 import { defaultImageDriver } from '../../../model/nodes/driver-abilities.js'
 import { removeGuarded } from '../../../runtime/drivers/docker/container-guard.js'
 import { driverDirOf } from '../../../runtime/drivers/driver-dir.js'
-import { type Act, formatOption } from '../command.js'
+import { formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { dataDir, type Session } from '../session.js'
 
-export function addFenceCommand(program: Command, act: Act): void {
+export function addFenceCommand(program: Command, withSession: WithSession): void {
   program
     .command('fence')
     .description('remove the self-fencing containers of a peer that has exited; intended for ExecStopPost= in a systemd unit')
     .option('--dir <dir>', 'data directory of the peer (env SKEIN_DIR, default ./.skein)')
     .addOption(formatOption())
-    .action(act(fence))
+    .action(withSession(fence))
 }
 
 async function fence({ deps, options, output }: Session): Promise<ExitCode> {

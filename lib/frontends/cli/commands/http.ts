@@ -2,25 +2,27 @@
 import type { Command } from 'commander'
 import { holdMsMax } from '../../../model/traffic/http-route.js'
 import type { Hold } from '../../../protocol/contract/routes.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { duration } from '../flags.js'
 import { durationText } from '../print/print.js'
 import type { Session } from '../session.js'
 
-export function addWhyCommand(program: Command, act: Act): void {
+export function addWhyCommand(program: Command, withSession: WithSession): void {
   const command = program
     .command('why <url>')
     .description('troubleshoot a URL: trace it to a task and report the first step that fails')
   addSharedOptions(command.option('--address <ip>', 'use this address for the host instead of resolving it through DNS')).action(
-    act(explainUrl),
+    withSession(explainUrl),
   )
 }
 
-export function addHoldCommands(service: Command, act: Act): void {
+export function addHoldCommands(service: Command, withSession: WithSession): void {
   const command = service.command('hold <service>').description('hold new requests to a service for up to 30 s')
-  addSharedOptions(command.option('--for <duration>', 'how long to hold requests (default 30s)', duration)).action(act(hold))
-  addSharedOptions(service.command('release <service>').description('release held requests early')).action(act(release))
+  addSharedOptions(command.option('--for <duration>', 'how long to hold requests (default 30s)', duration)).action(
+    withSession(hold),
+  )
+  addSharedOptions(service.command('release <service>').description('release held requests early')).action(withSession(release))
 }
 
 async function explainUrl(session: Session, url: string, { address }: { readonly address?: string }): Promise<ExitCode> {

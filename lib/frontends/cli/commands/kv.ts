@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { timeout } from '../flags.js'
 import { printLongList } from '../print/long-list.js'
@@ -10,12 +10,12 @@ import { printStream } from '../print/print-stream.js'
 import type { Session } from '../session.js'
 import { removeEach } from './remove-each.js'
 
-export function addKvCommands(program: Command, act: Act): void {
+export function addKvCommands(program: Command, withSession: WithSession): void {
   const kv = program.command('kv').description('manage the replicated key-value store')
   const add = (usage: string, description: string): Command => addSharedOptions(kv.command(usage).description(description))
   add('get <key>', 'print the raw value of a key')
     .option('--stale', 'allow a stale read from a manager that has no quorum')
-    .action(act(get))
+    .action(withSession(get))
   add('put <key> <value>', 'set the value of a key; use - to read it from stdin')
     .option(
       '--if-version <version>',
@@ -23,16 +23,16 @@ export function addKvCommands(program: Command, act: Act): void {
       versionOrAbsent,
     )
     .option('--ttl <duration>', 'expire the key after this time, such as 30s', timeout)
-    .action(act(put))
+    .action(withSession(put))
   add('incr <key>', 'increment a counter and print its new value')
     .option('--by <n>', 'amount to add; may be negative (default 1)', integer)
     .option('--ttl <duration>', 'if the key is new, expire it after this time, such as 1m', timeout)
-    .action(act(increment))
+    .action(withSession(increment))
   add('watch [prefix]', 'watch keys for changes until interrupted')
     .option('--since <version>', 'start after this version (default: now)', position)
-    .action(act(watch))
-  add('ls [prefix]', 'list keys').action(act(list))
-  add('rm <key...>', 'remove keys').action(act(remove))
+    .action(withSession(watch))
+  add('ls [prefix]', 'list keys').action(withSession(list))
+  add('rm <key...>', 'remove keys').action(withSession(remove))
 }
 
 interface Entry {

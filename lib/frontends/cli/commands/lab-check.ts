@@ -4,7 +4,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { commandText } from '../../../base/text/command-text.js'
 import { type Stage, type StageResult, seedsDefault, stages } from '../../../lab/grader/report.js'
-import { type Act, formatOption } from '../command.js'
+import { formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { stageLines } from '../print/grade-text.js'
 import type { Session, SharedOptions } from '../session.js'
@@ -20,13 +20,13 @@ interface CheckFlags extends SharedOptions {
 
 const starterName = 'raft.mjs'
 
-export function addLabCheckCommands(lab: Command, act: Act): void {
+export function addLabCheckCommands(lab: Command, withSession: WithSession): void {
   lab
     .command('new')
     .description('create a starter file for your own Raft implementation')
     .argument('[file]', 'file to create; must not exist', starterName)
     .addOption(formatOption())
-    .action(act(writeStarter))
+    .action(withSession(writeStarter))
   lab
     .command('check')
     .description('grade your Raft implementation or a challenge link; exits 1 on failure. The file runs with your permissions')
@@ -38,7 +38,7 @@ export function addLabCheckCommands(lab: Command, act: Act): void {
     .option('--challenge <id>', 'grade the link against this challenge instead of the one in the link')
     .option('--course <file>', 'load additional challenges from a YAML file')
     .addOption(formatOption())
-    .action(act(check))
+    .action(withSession(check))
 }
 
 function positive(text: string): number {

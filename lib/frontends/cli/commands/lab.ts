@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url'
 import { type Command, Option } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { parseListen } from '../../../overlay/transport/addresses.js'
-import { actIn } from '../command.js'
+import { createWithSession } from '../command.js'
 import type { CliDeps } from '../deps.js'
 import { exitCodes } from '../exit-codes.js'
 import { addLabCheckCommands } from './lab-check.js'
@@ -24,7 +24,7 @@ export function addLabCommand(program: Command, deps: CliDeps, finish: (code: nu
       else await save(deps, resolve(deps.cwd, out), course)
       finish(exitCodes.done)
     })
-  addLabCheckCommands(lab, actIn(deps, finish))
+  addLabCheckCommands(lab, createWithSession(deps, finish))
 }
 
 async function pageOf(deps: CliDeps, coursePath: string | undefined) {

@@ -1,14 +1,14 @@
 import type { Command } from 'commander'
 import type { LevelObstacle } from '../../../model/level.js'
 import type { Level } from '../../../protocol/contract/level.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
 
-export function addLevelCommands(program: Command, act: Act): void {
+export function addLevelCommands(program: Command, withSession: WithSession): void {
   const level = program.command('level').description('manage the cluster feature level during upgrades')
   const add = (name: string, description: string): Command => addSharedOptions(level.command(name).description(description))
-  const does = (method: keyof Level) => act((session) => carryOut(session, method))
+  const does = (method: keyof Level) => withSession((session) => carryOut(session, method))
   add('show', 'show the feature level and which managers prevent it from being raised').action(does('show'))
   add('hold', 'hold the current feature level so that you can downgrade to the previous release').action(does('hold'))
   add('release', 'raise the feature level once all managers support the next one; older releases are then rejected').action(

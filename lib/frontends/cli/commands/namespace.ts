@@ -9,7 +9,7 @@ import type { QuotaUse } from '../../../model/tenants/quota.js'
 import { settingGroups } from '../../../model/tenants/tenant.js'
 import { invalid } from '../../../model/validate.js'
 import type { Namespace, NamespaceDetail } from '../../../protocol/contract/namespaces.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count, cpus, gathered, integer, memoryBytes, pair, pairOf } from '../flags.js'
 import { type Column, createdColumn, labelsColumn, labelTexts } from '../print/print.js'
@@ -54,16 +54,16 @@ const defaultFlags = [
 
 type Flags = Readonly<Record<string, unknown>>
 
-export function addNamespaceCommands(program: Command, act: Act): void {
+export function addNamespaceCommands(program: Command, withSession: WithSession): void {
   const namespace = program.command('namespace').description('manage namespaces, which isolate teams and set their quotas')
   const add = (usage: string, description: string): Command => addSharedOptions(namespace.command(usage).description(description))
   const creating = add('create <name>', 'create a namespace').option('--label <key=value>', 'set a label; may be repeated', pair)
   for (const { flag, value, description } of Object.values(lists))
     creating.option(`--${flag} <${value}>`, `${description}; may be repeated`, items)
   creating.option('--adopt <id>', 'adopt the volumes and snapshots of a removed namespace with the same name')
-  addAmounts(creating).action(act(create))
-  add('ls', 'list namespaces').action(act(list))
-  add('inspect <name>', 'show the settings and quota usage of a namespace').action(act(inspect))
+  addAmounts(creating).action(withSession(create))
+  add('ls', 'list namespaces').action(withSession(list))
+  add('inspect <name>', 'show the settings and quota usage of a namespace').action(withSession(inspect))
   const updating = add('update <name>', 'update a namespace; the value none removes a default or resets a quota')
     .option('--label-add <key=value>', 'add or change a label; may be repeated', pair)
     .option('--label-rm <key>', 'remove a label', gathered)
@@ -71,12 +71,12 @@ export function addNamespaceCommands(program: Command, act: Act): void {
     updating
       .option(`--${flag}-add <${value}>`, description, items)
       .option(`--${flag}-rm <${value}>`, 'remove an entry added with the matching -add option', items)
-  addAmounts(updating).action(act(update))
+  addAmounts(updating).action(withSession(update))
   add('rm <name...>', 'remove namespaces; they must be empty unless you use --purge')
     .option('--purge', 'also remove all their resources, including volume data')
     .option('--plan', 'with --purge: list what would be removed (dry run)')
     .option('-d, --detach', 'with --purge: exit as soon as the removal has started')
-    .action(act(remove))
+    .action(withSession(remove))
 }
 
 function addAmounts(command: Command): Command {

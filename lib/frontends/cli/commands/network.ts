@@ -1,14 +1,14 @@
 import type { Command } from 'commander'
 import type { EngineNetwork } from '../../../model/traffic/network.js'
 import type { Network } from '../../../protocol/contract/networks.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { pair } from '../flags.js'
 import { type Column, createdColumn, labelsColumn } from '../print/print.js'
 import type { Session } from '../session.js'
 import { removeEach } from './remove-each.js'
 
-export function addNetworkCommands(program: Command, act: Act): void {
+export function addNetworkCommands(program: Command, withSession: WithSession): void {
   const network = program.command('network').description('manage networks, which let services discover each other')
   const add = (usage: string, description: string): Command => addSharedOptions(network.command(usage).description(description))
   add('create <name>', 'create a network')
@@ -18,11 +18,11 @@ export function addNetworkCommands(program: Command, act: Act): void {
     .option('--subnet <range>', 'subnet in CIDR format, such as 172.30.0.0/24 (default: a free range)')
     .option('--opt <key=value>', 'set a Docker bridge driver option; may be repeated', pair)
     .option('--existing <name>', 'use a Docker network that already exists on every node')
-    .action(act(create))
-  add('ls', 'list networks').addOption(allNamespacesOption()).action(act(list))
-  add('inspect <network>', 'show details of a network as JSON').action(act(inspect))
-  add('rm <network...>', 'remove unused networks').action(act(remove))
-  add('set-pool <range>', 'set the range from which new routed networks get their subnets').action(act(setPool))
+    .action(withSession(create))
+  add('ls', 'list networks').addOption(allNamespacesOption()).action(withSession(list))
+  add('inspect <network>', 'show details of a network as JSON').action(withSession(inspect))
+  add('rm <network...>', 'remove unused networks').action(withSession(remove))
+  add('set-pool <range>', 'set the range from which new routed networks get their subnets').action(withSession(setPool))
 }
 
 interface CreateFlags extends Omit<EngineNetwork, 'driverOptions'> {

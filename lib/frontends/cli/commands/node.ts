@@ -7,7 +7,7 @@ import { driverTroubles } from '../../../model/nodes/driver-status.js'
 import { ofKind } from '../../../model/nodes/generic.js'
 import { allNamespaces, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { duration, gathered } from '../flags.js'
 import { namespaceColumn } from '../print/output.js'
@@ -21,12 +21,12 @@ import { removeEach } from './remove-each.js'
 import type { WaitOptions } from './services/service-wait.js'
 import { taskColumns } from './services/task.js'
 
-export function addNodeCommands(program: Command, act: Act): void {
+export function addNodeCommands(program: Command, withSession: WithSession): void {
   const node = program.command('node').description('manage cluster nodes')
   const add = (usage: string, description: string): Command => addSharedOptions(node.command(usage).description(description))
-  add('ls', 'list nodes').action(act(list))
-  add('ps <node>', 'list the tasks on a node, in all namespaces unless one is specified').action(act(ps))
-  add('inspect <node>', 'show details of a node as JSON').action(act(inspect))
+  add('ls', 'list nodes').action(withSession(list))
+  add('ps <node>', 'list the tasks on a node, in all namespaces unless one is specified').action(withSession(ps))
+  add('inspect <node>', 'show details of a node as JSON').action(withSession(inspect))
   add('drain <node>', 'stop scheduling tasks on a node, move its tasks to other nodes, and wait for its processes to exit')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
     .option(
@@ -36,17 +36,19 @@ export function addNodeCommands(program: Command, act: Act): void {
     )
     .option('--move-volumes', 'move volumes and bound directories to other nodes first; waits for this even with --detach')
     .option('--plan', 'show where the tasks would move (dry run)')
-    .action(act(drain))
-  add('pause <node>', 'stop scheduling new tasks on a node; existing tasks keep running').action(act(setAvailability('pause')))
-  add('activate <node>', 'resume scheduling tasks on a node').action(act(setAvailability('activate')))
-  add('promote <node>', 'promote a worker to manager; its tasks keep running').action(act(setRole('promote')))
-  add('demote <node>', 'demote a manager to worker; its tasks keep running').action(act(setRole('demote')))
+    .action(withSession(drain))
+  add('pause <node>', 'stop scheduling new tasks on a node; existing tasks keep running').action(
+    withSession(setAvailability('pause')),
+  )
+  add('activate <node>', 'resume scheduling tasks on a node').action(withSession(setAvailability('activate')))
+  add('promote <node>', 'promote a worker to manager; its tasks keep running').action(withSession(setRole('promote')))
+  add('demote <node>', 'demote a manager to worker; its tasks keep running').action(withSession(setRole('demote')))
   add('label <node> [key=value...]', 'add, update or remove node labels')
     .option('--remove <key>', 'label to remove; may be repeated', gathered)
-    .action(act(label))
+    .action(withSession(label))
   add('rm <node...>', 'permanently remove nodes that are down')
     .option('--force', 'remove the node even if it is not down')
-    .action(act(remove))
+    .action(withSession(remove))
 }
 
 export const nodeColumns: readonly Column<Node>[] = [

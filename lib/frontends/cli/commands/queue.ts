@@ -3,7 +3,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { jobStates } from '../../../model/apps/queue.js'
 import type { QueueSchedule } from '../../../protocol/contract/apps/job-schedules.js'
 import type { QueueJobState, QueueJobSummary, QueueStatus } from '../../../protocol/contract/apps/queues.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count } from '../flags.js'
 import { age, type Column, durationText } from '../print/print.js'
@@ -17,32 +17,32 @@ const isMain = (state: QueueJobState): boolean => state !== 'cancelled'
 const pageMax = 500
 const deadShown = 10
 
-export function addQueueCommands(program: Command, act: Act): void {
+export function addQueueCommands(program: Command, withSession: WithSession): void {
   const queue = program.command('queue').description('manage job queues')
   const add = (usage: string, description: string): Command => addSharedOptions(queue.command(usage).description(description))
-  add('ls', 'list queues and their job counts').addOption(allNamespacesOption()).action(act(list))
+  add('ls', 'list queues and their job counts').addOption(allNamespacesOption()).action(withSession(list))
   add('inspect <queue> [id]', 'show a queue and its oldest dead-letter jobs, or a job with its data, progress and logs').action(
-    act(inspect),
+    withSession(inspect),
   )
   add('jobs <queue>', 'list the jobs in a queue')
     .addOption(new Option('--state <state>', 'only list jobs in this state').choices(jobStates))
     .option('--limit <n>', 'maximum number of jobs to list (default 100)', count)
-    .action(act(jobs))
-  add('retry <queue> [id...]', 'retry dead-letter jobs (default: all of them)').action(act(retry))
-  add('promote <queue> <id...>', 'start delayed jobs now').action(act(promote))
+    .action(withSession(jobs))
+  add('retry <queue> [id...]', 'retry dead-letter jobs (default: all of them)').action(withSession(retry))
+  add('promote <queue> <id...>', 'start delayed jobs now').action(withSession(promote))
   add('cancel <queue> <id...>', 'cancel jobs permanently, aborting any that are running')
     .option('--force', 'unblock their groups, even though a handler may still be running')
-    .action(act(cancel))
+    .action(withSession(cancel))
   add('purge <queue> [id...]', 'remove jobs (default: all finished jobs)')
     .option('--state <state>', 'remove the jobs in this state; may be repeated', states)
     .addOption(new Option('--all', 'remove all jobs that are not active').conflicts('state'))
-    .action(act(purge))
+    .action(withSession(purge))
   add('schedules <queue>', 'list the job schedules of a queue')
     .option('--limit <n>', 'maximum number of schedules to list (default 100)', count)
-    .action(act(schedules))
-  add('unschedule <queue> <id...>', 'remove job schedules; jobs that they have added remain').action(act(unschedule))
-  add('pause <queue>', 'pause a queue; active jobs keep running').action(act(pause))
-  add('resume <queue>', 'resume a paused queue').action(act(resume))
+    .action(withSession(schedules))
+  add('unschedule <queue> <id...>', 'remove job schedules; jobs that they have added remain').action(withSession(unschedule))
+  add('pause <queue>', 'pause a queue; active jobs keep running').action(withSession(pause))
+  add('resume <queue>', 'resume a paused queue').action(withSession(resume))
 }
 
 async function list(session: Session): Promise<ExitCode> {

@@ -3,13 +3,13 @@ import type { Command } from 'commander'
 import { memory } from '../../../base/text/size-text.js'
 import type { DumpLine, DumpOptions, RaftDirReport } from '../../../peer/offline/inspect-raft.js'
 import type { RaftDirRecovery } from '../../../peer/offline/raft-recovery.js'
-import { type Act, formatOption } from '../command.js'
+import { formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count } from '../flags.js'
 import { printable } from '../print/print.js'
 import { passphraseIn, type Session } from '../session.js'
 
-export function addRaftCommands(program: Command, act: Act): void {
+export function addRaftCommands(program: Command, withSession: WithSession): void {
   const raft = program.command('raft').description('inspect or recover the Raft log of a stopped manager')
   const add = (usage: string, description: string): Command =>
     raft
@@ -17,14 +17,14 @@ export function addRaftCommands(program: Command, act: Act): void {
       .description(description)
       .argument('<dir>', 'data directory of a stopped manager')
       .addOption(formatOption())
-  add('verify', 'verify all log segments and snapshots; exits 1 if a peer could not start from them').action(act(verify))
+  add('verify', 'verify all log segments and snapshots; exits 1 if a peer could not start from them').action(withSession(verify))
   add('dump', 'print the log, one record per line; set SKEIN_PASSPHRASE to decrypt the log of a locked manager')
     .option('--from <index>', 'first log index to print', count)
     .option('--to <index>', 'last log index to print', count)
-    .action(act(dump))
+    .action(withSession(dump))
   add('recover', 'recover from permanent loss of quorum by making this manager the only voter (a dry run without --yes)')
     .option('--yes', 'perform the recovery')
-    .action(act(recover))
+    .action(withSession(recover))
 }
 
 async function verify(session: Session, dir: string): Promise<ExitCode> {

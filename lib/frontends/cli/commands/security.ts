@@ -2,31 +2,33 @@ import { Argument, type Command } from 'commander'
 import type { NodeRole } from '../../../model/nodes/node.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
-import { type Act, addSharedOptions, formatOption } from '../command.js'
+import { addSharedOptions, formatOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { lineOfStdin, noPassphrase, passphraseOf } from '../passphrase.js'
 import { dataDir, passphraseIn, type Session } from '../session.js'
 
-export function addSecurityCommands(program: Command, act: Act): void {
+export function addSecurityCommands(program: Command, withSession: WithSession): void {
   const role = new Argument('<role>', 'role whose join token to rotate').choices(['worker', 'manager'])
   const token = program.command('token').description('manage join tokens')
   addSharedOptions(
     token.command('rotate').description('revoke a join token and print the new join string').addArgument(role),
-  ).action(act(rotateToken))
+  ).action(withSession(rotateToken))
   const newOne = token.command('new').description('generate a bootstrap token for skein up --expect; does not need a cluster')
-  newOne.addOption(formatOption()).action(act(newToken))
+  newOne.addOption(formatOption()).action(withSession(newToken))
   const ca = program.command('ca').description("manage the cluster's certificate authority (CA)")
   addSharedOptions(
     ca.command('show').description('show the root certificates and the nodes that a rotation is waiting for'),
-  ).action(act(showRoots))
+  ).action(withSession(showRoots))
   const rotating =
     'rotate the root certificate; nodes renew automatically. The manager join string and its clients stop working immediately, and the worker join string when the old root is retired'
-  addSharedOptions(ca.command('rotate').description(rotating)).action(act(rotateRoot))
+  addSharedOptions(ca.command('rotate').description(rotating)).action(withSession(rotateRoot))
   const passphrase = 'reads the passphrase from SKEIN_PASSPHRASE or the first line of stdin'
   addDirCommand(program, 'lock', `encrypt the keys of a stopped peer with a passphrase; ${passphrase}`)
     .option('--change', 'change the passphrase: SKEIN_PASSPHRASE is the current one, the first line of stdin the new one')
-    .action(act(lock))
-  addDirCommand(program, 'unlock', `remove the passphrase from the keys of a stopped peer; ${passphrase}`).action(act(unlock))
+    .action(withSession(lock))
+  addDirCommand(program, 'unlock', `remove the passphrase from the keys of a stopped peer; ${passphrase}`).action(
+    withSession(unlock),
+  )
 }
 
 function addDirCommand(program: Command, name: string, description: string): Command {

@@ -1,13 +1,13 @@
 import { dirname, join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { invalidOption } from '../../../model/options.js'
-import type { Act } from '../command.js'
+import type { WithSession } from '../command.js'
 import { contextsFile } from '../contexts.js'
 import type { ExitCode } from '../exit-codes.js'
 import { passphraseIn, type Session } from '../session.js'
 import { remote, report, routedOption, type ServerFlags, serverOptions, withNode, withPlan } from './server.js'
 
-export function addUpgradeCommand(program: Command, act: Act): void {
+export function addUpgradeCommand(program: Command, withSession: WithSession): void {
   const server = program.commands.find((command) => command.name() === 'server') as Command
   withNode(
     withPlan(
@@ -24,7 +24,7 @@ export function addUpgradeCommand(program: Command, act: Act): void {
     )
     .addOption(routedOption())
     .option('--no-firewall', 'do not add ufw firewall rules for routed networks')
-    .action(act(upgrade))
+    .action(withSession(upgrade))
 }
 
 async function upgrade(

@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander'
 import { invalidOption } from '../../../model/options.js'
 import type { ChangeOptions, ListedServer, ServerChange, ServerContext, ServerPlan, ServerSettings } from '../../servers/index.js'
 import { repeatedFlags, sharedFlags } from '../../servers/shared-flags.js'
-import { type Act, formatOption } from '../command.js'
+import { formatOption, type WithSession } from '../command.js'
 import { type Context, changeContexts, checkContextName, chosenContext, readContexts } from '../contexts.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { gathered, pair, timeout } from '../flags.js'
@@ -27,7 +27,7 @@ interface InstallFlags extends ServerFlags {
 
 const servers = () => import('../../servers/index.js')
 
-export function addServerCommands(program: Command, act: Act): void {
+export function addServerCommands(program: Command, withSession: WithSession): void {
   const server = program.command('server').description('install and manage skein on Linux servers over SSH')
   const up = program.commands.find((command) => command.name() === 'up') as Command
   const add = remote(
@@ -39,22 +39,22 @@ export function addServerCommands(program: Command, act: Act): void {
     .option('--advertise <target=address>', 'address that other servers use to reach a server; may be repeated', pair)
     .option('--no-firewall', 'do not add ufw firewall rules')
     .addOption(routedOption())
-  withSettings(withPlan(addRestoreFlags(add)), up).action(act(addAll))
-  remote(server, 'ls', 'list servers and their nodes').option('-q, --quiet', 'only print SSH targets').action(act(list))
+  withSettings(withPlan(addRestoreFlags(add)), up).action(withSession(addAll))
+  remote(server, 'ls', 'list servers and their nodes').option('-q, --quiet', 'only print SSH targets').action(withSession(list))
   withPlan(remote(server, 'rm <server...>', 'remove servers from the cluster and uninstall skein, keeping their data'))
     .option('--purge', 'also delete the data directory, settings and cluster volumes on the servers')
     .option(
       '--force',
       'remove a server even if it is unresponsive, has bound data (also on the last servers), or runs a service that fits nowhere else',
     )
-    .action(act(remove))
+    .action(withSession(remove))
   server
     .command('found-from-run', { hidden: true })
     .description('the part of skein server add --restore that runs on the first server')
     .requiredOption('--dir <dir>', 'the new data directory')
     .requiredOption('--name <name>', "the first manager's name")
     .action(
-      act(async (session, flags: { dir: string; name: string }) =>
+      withSession(async (session, flags: { dir: string; name: string }) =>
         (await import('./data/rebuild-here.js')).foundFromStdin(session, flags),
       ),
     )
@@ -67,7 +67,7 @@ export function addServerCommands(program: Command, act: Act): void {
     .option('--advertise <address>', 'address that other servers use to reach this one')
     .addOption(routedOption())
     .addOption(formatOption())
-  withSettings(withPlan(local), up).action(act(install))
+  withSettings(withPlan(local), up).action(withSession(install))
 }
 
 /** A command that reaches the servers of a context. */

@@ -3,7 +3,7 @@ import { Argument, type Command, Option } from 'commander'
 import { messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { printStream } from '../print/print-stream.js'
 import { type Frame, type Sort, type Subject, sorted, sorts, subjects, topLines } from '../print/top-view.js'
@@ -22,7 +22,7 @@ const refreshMs = 2_000
 const unaskedTasksMax = 1_000
 const [home, eraseLine, eraseBelow] = ['\x1b[H', '\x1b[K', '\x1b[J']
 
-export function addTopCommand(program: Command, act: Act): void {
+export function addTopCommand(program: Command, withSession: WithSession): void {
   addSharedOptions(
     program.command('top').description('show resource usage of nodes, services and tasks; updates live in a terminal'),
   )
@@ -32,7 +32,7 @@ export function addTopCommand(program: Command, act: Act): void {
     .addOption(new Option('--sort <by>', 'column to sort by').choices(sorts).default('cpu'))
     .option('--once', 'print once instead of updating live')
     .addOption(allNamespacesOption())
-    .action(act(top))
+    .action(withSession(top))
 }
 
 async function top(session: Session, what: Subject | undefined, flags: TopFlags): Promise<ExitCode> {

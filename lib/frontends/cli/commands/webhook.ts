@@ -2,19 +2,19 @@ import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { decodeText } from '../../../base/text/decode-text.js'
 import type { Webhook } from '../../../protocol/contract/insight/problems.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { addSharedOptions, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
 
-export function addWebhookCommands(program: Command, act: Act): void {
+export function addWebhookCommands(program: Command, withSession: WithSession): void {
   const webhook = program.command('webhook').description('manage the webhook that is notified when problems open and resolve')
   const add = (usage: string, description: string): Command => addSharedOptions(webhook.command(usage).description(description))
   add('set <url>', 'set the webhook URL; use - to read it from stdin')
     .option('--secret-stdin', 'sign messages with a secret read from stdin (after the URL, if both are read from stdin)')
-    .action(act(set))
-  add('show', 'show the webhook URL and the last delivery error').action(act(show))
-  add('test', 'send a test message; exits 1 if the receiver does not accept it').action(act(test))
-  add('rm', 'remove the webhook').action(act(remove))
+    .action(withSession(set))
+  add('show', 'show the webhook URL and the last delivery error').action(withSession(show))
+  add('test', 'send a test message; exits 1 if the receiver does not accept it').action(withSession(test))
+  add('rm', 'remove the webhook').action(withSession(remove))
 }
 
 async function set(session: Session, input: string, flags: { readonly secretStdin?: true }): Promise<ExitCode> {

@@ -137,17 +137,17 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, print, ending
   }
   // A good update that began during a bad one would inherit its command.
   let isRolling = false
-  const roll = async (what: string, act: () => Promise<string>): Promise<void> => {
+  const roll = async (what: string, action: () => Promise<string>): Promise<void> => {
     if (isRolling) return print('a rollout is in progress: wait for it to finish')
     isRolling = true
     print(`rolling out ${what}`)
     try {
-      print(await act())
+      print(await action())
     } finally {
       isRolling = false
     }
   }
-  const acts: Record<string, (cluster: DemoCluster) => Promise<void>> = {
+  const actions: Record<string, (cluster: DemoCluster) => Promise<void>> = {
     k: async () => {
       const leader = scene.nodes.find((node) => node.leader)
       const peer = fleet.peers.find(({ name }) => name === leader?.name)
@@ -176,10 +176,10 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, print, ending
   keyboard.on('data', (text: string) => {
     for (const key of text) {
       if (key === 'q' || key === '\u0003') return ending.abort()
-      const act = acts[key]
-      if (act === undefined || ending.signal.aborted) continue
+      const action = actions[key]
+      if (action === undefined || ending.signal.aborted) continue
       if (scene.cluster === undefined) print('please wait: the cluster is bootstrapping')
-      else act(scene.cluster).catch((error: unknown) => print(messageOf(error)))
+      else action(scene.cluster).catch((error: unknown) => print(messageOf(error)))
     }
   })
   keyboard.resume()

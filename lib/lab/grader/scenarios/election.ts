@@ -48,7 +48,7 @@ export const electionScenarios: readonly Scenario[] = [
       d.install(a)
       const [heartbeat] = addressedTo(d.wake(a), voters)
       d.elect(b, voters)
-      if (heartbeat !== undefined) d.act({ kind: 'pester', message: heartbeat.name })
+      if (heartbeat !== undefined) d.perform({ kind: 'pester', message: heartbeat.name })
     },
   },
   {
@@ -60,8 +60,8 @@ export const electionScenarios: readonly Scenario[] = [
       for (const request of addressedTo(d.campaign(a), voters)) d.deliver(request)
       if (hopeless === undefined) return
       const [rejection] = d.deliver(hopeless)
-      d.act({ kind: 'pester', message: hopeless.name })
-      if (rejection !== undefined) d.act({ kind: 'pester', message: rejection.name })
+      d.perform({ kind: 'pester', message: hopeless.name })
+      if (rejection !== undefined) d.perform({ kind: 'pester', message: rejection.name })
     },
   },
   {
@@ -137,7 +137,7 @@ export const electionScenarios: readonly Scenario[] = [
       const [first] = [d.campaign(a), d.campaign(voters[0])]
       for (const request of first) d.exchange(request)
       d.install(a)
-      for (const { name } of addressedTo(d.sim.messages, [a]).slice(0, 24)) d.act({ kind: 'disturb', message: name })
+      for (const { name } of addressedTo(d.sim.messages, [a]).slice(0, 24)) d.perform({ kind: 'disturb', message: name })
     },
   },
 ]

@@ -26,21 +26,21 @@ export function randomFaults(stage: Stage): Scenario {
           else if (message !== undefined) d.deliver(message, crash())
         }
       }
-      const act = (kind: 'wake' | 'submit' | 'snapshot', server: number): void => {
+      const action = (kind: 'wake' | 'submit' | 'snapshot', server: number): void => {
         const point = crash()
-        d.act({ kind, server, ...(point && { crash: point }) })
+        d.perform({ kind, server, ...(point && { crash: point }) })
       }
       const moves: (readonly [from: Stage, weight: number, move: (id: number) => unknown])[] = [
         ['election', 2, (id) => d.elect(id, d.majorityWith(id))],
         ['election', 1, (id) => d.flow(id, someBut(id), { exchangesMax: 1 + below(random, 6) })],
-        ['election', has('replication') ? 1 : 3, (id) => act('wake', id)],
+        ['election', has('replication') ? 1 : 3, (id) => action('wake', id)],
         ['election', 2, () => heartbeat(mostlyLeader())],
         ['election', 4, () => deliverSome(() => d.pending().slice(-12))],
         ['election', 3, () => deliverSome(() => sim.messages.slice(d.chance(0.5) ? -40 : 0))],
-        ['replication', 4, () => act('submit', mostlyLeader())],
+        ['replication', 4, () => action('submit', mostlyLeader())],
         ['replication', 4, () => commitWith(d, leader())],
         ['persistence', 2, (id) => (d.chance(0.3) ? d.examine(id) : d.restart(id))],
-        ['snapshots', 4, (id) => act('snapshot', d.chance(0.5) ? leader() : id)],
+        ['snapshots', 4, (id) => action('snapshot', d.chance(0.5) ? leader() : id)],
       ]
       const deck = moves.flatMap(([from, weight, move]) => (has(from) ? Array.from({ length: weight }, () => move) : []))
       if (has('replication')) d.install(anyServer())

@@ -126,7 +126,7 @@ export const replicationScenarios: readonly Scenario[] = [
       d.loseAll()
       const request = addressedTo(d.wake(b), [a]).at(-1)
       if (request !== undefined && earlier !== undefined && d.round % 3 < 2) {
-        d.act({ kind: 'deliver', message: request.name, entriesOf: earlier.name })
+        d.perform({ kind: 'deliver', message: request.name, entriesOf: earlier.name })
         d.wait(a, Math.ceil(d.sim.options.timeoutMs / 2)) // it may apply entries from a timer
       }
       d.flow(b, [a], { only: ({ from }) => from === b })

@@ -153,11 +153,11 @@ export const snapshotScenarios: readonly Scenario[] = [
       for (const request of addressedTo(d.campaign(voters[0]), [b])) d.deliver(request)
       if (d.round < 8) learnFromReply(d, a, b)
       if (stale === undefined) return
-      d.act({ kind: 'pester', message: stale.name })
+      d.perform({ kind: 'pester', message: stale.name })
       d.install(voters[0])
       d.commit(voters[0], d.allBut(voters[0]))
       d.install(b)
-      d.act({ kind: 'disturb', message: stale.name })
+      d.perform({ kind: 'disturb', message: stale.name })
     },
   },
   {

@@ -138,11 +138,11 @@ export function ClusterControls({ player }: Props) {
         <Button isOff={leader === undefined} onUse={() => player.crashLeader()}>
           Crash leader
         </Button>
-        <Button isOff={leader === undefined} onUse={() => player.act('add')}>
+        <Button isOff={leader === undefined} onUse={() => player.perform('add')}>
           Add server
         </Button>
-        <Button onUse={() => player.act('heal')}>Heal lines</Button>
-        <Switch isOn={areTimersHeld} onUse={() => player.act(areTimersHeld ? 'release' : 'hold')}>
+        <Button onUse={() => player.perform('heal')}>Heal lines</Button>
+        <Switch isOn={areTimersHeld} onUse={() => player.perform(areTimersHeld ? 'release' : 'hold')}>
           Hold timers
         </Switch>
       </div>
@@ -158,7 +158,7 @@ export function ServerControls({ player }: Props) {
   const [isDown, isVoter] = [power !== 'up', conf.voters.includes(id)]
   const cannotCampaign = isDown || !isVoter || role === 'leader'
   const action = (verb: ScriptVerb, isOff = false) => (
-    <Button isOff={isOff || !player.allows(verb)} onUse={() => player.act(verb, id)}>
+    <Button isOff={isOff || !player.allows(verb)} onUse={() => player.perform(verb, id)}>
       {actionLabels[verb]}
     </Button>
   )
@@ -169,7 +169,7 @@ export function ServerControls({ player }: Props) {
       <Button
         key={other}
         kind={state === 'open' ? '' : 'bad'}
-        onUse={() => player.act(isOut ? 'block' : isIn ? 'cut' : 'mend', id, other)}
+        onUse={() => player.perform(isOut ? 'block' : isIn ? 'cut' : 'mend', id, other)}
       >
         S{other}: {state}
       </Button>

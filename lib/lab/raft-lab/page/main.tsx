@@ -69,7 +69,7 @@ const shortcuts: Record<string, () => void> = {
   arrowright: () => player.step('forward'),
   p: () => player.propose(),
   k: () => player.crashLeader(),
-  h: () => player.act('heal'),
+  h: () => player.perform('heal'),
   f: () => player.fork(),
   r: () => player.contrast(),
   m: () => player.present(),

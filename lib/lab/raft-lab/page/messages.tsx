@@ -86,9 +86,9 @@ export function OpenedMessage({ player }: Props) {
         {kinds[message.type]?.[2](message)} Due at {seconds(dueMs)}.
       </p>
       <div class="row">
-        <Button onUse={() => player.act('drop', id)}>Drop</Button>
-        <Button onUse={() => player.act('delay', id)}>Delay</Button>
-        <Button onUse={() => player.act('double', id)}>Double</Button>
+        <Button onUse={() => player.perform('drop', id)}>Drop</Button>
+        <Button onUse={() => player.perform('delay', id)}>Delay</Button>
+        <Button onUse={() => player.perform('double', id)}>Double</Button>
       </div>
     </section>
   )

@@ -219,7 +219,7 @@ export class Player {
     return this.challenge?.verbs.includes(verb) ?? true
   }
 
-  act(verb: ScriptVerb, ...args: number[]): void {
+  perform(verb: ScriptVerb, ...args: number[]): void {
     if (!this.allows(verb)) {
       this.#tell(`The challenge does not allow the action "${verb}".`)
       return
@@ -227,18 +227,19 @@ export class Player {
     this.notice = ''
     this.epilogue = 0
     if (this.timeline.upcoming.length > 0) this.fork()
-    if (!this.timeline.act(verb, ...args)) this.notice = `A run holds at most ${actionsMax} actions. Go back or start a new run.`
+    if (!this.timeline.perform(verb, ...args))
+      this.notice = `A run holds at most ${actionsMax} actions. Go back or start a new run.`
     this.save()
   }
 
   propose(): void {
-    this.act('propose', (this.timeline.cluster.leader ?? this.server).id)
+    this.perform('propose', (this.timeline.cluster.leader ?? this.server).id)
   }
 
   crashLeader(): void {
     const { leader } = this.timeline.cluster
     if (leader === undefined) this.#tell('There is no leader to crash.')
-    else this.act('crash', leader.id)
+    else this.perform('crash', leader.id)
   }
 
   selectServer(id: number): void {

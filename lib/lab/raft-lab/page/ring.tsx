@@ -157,15 +157,16 @@ function Disc({ player, flight, places }: Props & { flight: Flight; places: read
 function applyDrag(player: Player, locations: readonly Place[], start: Point, end: Point): void {
   const { network } = player.timeline.cluster
   const [from, to] = [start, end].map((point) => locations.find((location) => distance(location, point) <= serverRadius)?.id)
-  if (from !== undefined && to !== undefined && from !== to) player.act(network.isBlocked(from, to) ? 'mend' : 'block', from, to)
+  if (from !== undefined && to !== undefined && from !== to)
+    player.perform(network.isBlocked(from, to) ? 'mend' : 'block', from, to)
   else if (from !== undefined) player.selectServer(from)
   else if (distance(start, end) >= dragMin) {
     const crossed = pairsOf(locations).filter(([a, b]) => crosses(a, b, start, end))
     const areAllCut = crossed.every(([a, b]) => network.isBlocked(a.id, b.id) && network.isBlocked(b.id, a.id))
     const group = locations.filter((location) => side(start, end, location) > 0).map(({ id }) => id)
     // A stroke through the whole ring is one partition, and so counts as one action in a challenge.
-    if (!areAllCut && crossed.length === group.length * (locations.length - group.length)) player.act('split', ...group)
-    else for (const [a, b] of crossed) player.act(areAllCut ? 'mend' : 'cut', a.id, b.id)
+    if (!areAllCut && crossed.length === group.length * (locations.length - group.length)) player.perform('split', ...group)
+    else for (const [a, b] of crossed) player.perform(areAllCut ? 'mend' : 'cut', a.id, b.id)
   }
 }
 

@@ -8,14 +8,14 @@ const staggerMs = 40
 export class SuccessionTurns {
   readonly #succession: Succession
   readonly #clock: Clock
-  readonly #act: (turn: () => void) => void
+  readonly #runGuarded: (turn: () => void) => void
   #cancelTurn: (() => void) | undefined
 
-  /** @param act Runs the turn when its timer fires. */
-  constructor(node: SuccessionCore, clock: Clock, act: (turn: () => void) => void) {
+  /** @param runGuarded Runs the turn when its timer fires. */
+  constructor(node: SuccessionCore, clock: Clock, runGuarded: (turn: () => void) => void) {
     this.#succession = new Succession(node)
     this.#clock = clock
-    this.#act = act
+    this.#runGuarded = runGuarded
   }
 
   /** Reports that the process of `id` is dead. May be called repeatedly. */
@@ -23,7 +23,7 @@ export class SuccessionTurns {
     const turn = this.#succession.dead(id)
     if (turn === undefined) return
     this.#cancelTurn = this.#clock.after(turn * staggerMs, () => {
-      this.#act(() => this.#succession.turn())
+      this.#runGuarded(() => this.#succession.turn())
     })
   }
 

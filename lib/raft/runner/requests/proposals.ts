@@ -55,12 +55,12 @@ export class Proposal {
   }
 
   /** Sets or replaces the handler of the caller's abort signal. */
-  onAbort(act: () => void): void {
+  onAbort(callback: () => void): void {
     const { signal } = this.#options
     if (signal === undefined) return
     if (this.#onAbort !== undefined) signal.removeEventListener('abort', this.#onAbort)
-    this.#onAbort = act
-    signal.addEventListener('abort', act, { once: true })
+    this.#onAbort = callback
+    signal.addEventListener('abort', callback, { once: true })
   }
 
   resolve(value: unknown): void {

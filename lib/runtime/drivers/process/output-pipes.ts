@@ -77,8 +77,8 @@ export function openPipes([out, error]: PipePaths): readonly [OutputPipe, Output
 export class PipeSource extends Socket {
   #onEnd: (() => void) | undefined
 
-  whenEnded(act: () => void): void {
-    this.#onEnd = act
+  whenEnded(callback: () => void): void {
+    this.#onEnd = callback
   }
 
   override push(chunk: unknown, encoding?: BufferEncoding): boolean {

@@ -10,9 +10,9 @@ const view = (voters: readonly number[], ...reachable: number[]) => ({
   reachable: new Set(reachable),
   votersWanted: undefined,
 })
-const rejection = (act: () => void): unknown => {
+const rejection = (action: () => void): unknown => {
   try {
-    act()
+    action()
     return undefined
   } catch (error) {
     return error

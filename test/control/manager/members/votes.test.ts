@@ -121,10 +121,12 @@ t.test('no step costs the majority, removes a node that can return, or undercuts
   for (let round = 0; round < 20_000; round++) {
     const info = [['up', ...some(below(random, 7))].join(' '), some(below(random, 3)).join(' ')] as const
     const view = viewOf(...info, pick(random, [undefined, 3, 5]), random() < 0.3)
-    const [act, id] = planned(view).split(' ')
+    const [action, id] = planned(view).split(' ')
     const target = view.managers[Number(id) - 1]
     if (target === undefined) continue
-    const after = view.managers.filter((each) => (each === target ? act === 'promote' : view.conf.voters.includes(each.raftId)))
+    const after = view.managers.filter((each) =>
+      each === target ? action === 'promote' : view.conf.voters.includes(each.raftId),
+    )
     const isRight = {
       remove: target.isEphemeral && !target.isResponsive && view.conf.learners.includes(target.raftId),
       promote: target.isResponsive && target.isCaughtUp && !target.isStopping,
@@ -132,8 +134,8 @@ t.test('no step costs the majority, removes a node that can return, or undercuts
         after.filter(({ isResponsive }) => isResponsive).length * 2 > after.length &&
         (target.isStopping || !target.isResponsive) &&
         (after.length >= (view.floor ?? Number.POSITIVE_INFINITY) || target.isEphemeral),
-    }[act as string]
-    if (isRight !== true) wrong.push(`${info.join(' | ')}: ${act} ${id}`)
+    }[action as string]
+    if (isRight !== true) wrong.push(`${info.join(' | ')}: ${action} ${id}`)
   }
   t.strictSame(wrong.slice(0, 5), [])
 })

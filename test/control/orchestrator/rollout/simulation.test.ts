@@ -51,7 +51,7 @@ const plain = {
   events: fc.array(
     fc.record({
       afterMs: fc.constantFrom(0, 150, 1_000, 5_250, 12_000, 70_000),
-      act: fc.constantFrom(
+      action: fc.constantFrom(
         'deploy',
         'deploy',
         'deploy',
@@ -97,7 +97,7 @@ const canaryStories = fc.record({
       plain.events.map(([first]) => first as NonNullable<typeof first>),
       fc.record({
         afterMs: fc.constantFrom(150, 1_000, 5_250, 12_000, 70_000),
-        act: fc.constantFrom('deploy', 'deploy', 'deploy', 'promote', 'abort'),
+        action: fc.constantFrom('deploy', 'deploy', 'deploy', 'promote', 'abort'),
         command: fc.constantFrom('v2', 'v3', 'faulty', 'unready', 'wavers'),
         which: fc.nat(2),
       }),
@@ -157,7 +157,7 @@ class Simulation {
       this.#recordRunning()
       this.#insist(this.#opsOf(event))
       this.#checkClaims(was)
-      if (was.rollout?.phase === 'paused' && /scale|zero|label/.test(event.act))
+      if (was.rollout?.phase === 'paused' && /scale|zero|label/.test(event.action))
         assert.equal(this.service.rollout?.phase, 'paused', 'labels and replicas resume no rollout')
       this.#run(event.afterMs)
     }
@@ -177,12 +177,12 @@ class Simulation {
     return this
   }
 
-  #opsOf({ act, command, which }: Story['events'][number]): readonly Op[] {
+  #opsOf({ action, command, which }: Story['events'][number]): readonly Op[] {
     const { tables } = this.managers
     const { id, spec, rollout } = this.service
     const node = [...tables.nodes()][which]
     assert(node)
-    switch (act) {
+    switch (action) {
       case 'deploy':
         return [
           { op: 'service.update', id, spec: this.#sim.specFor(command) },
@@ -191,9 +191,9 @@ class Simulation {
       case 'scale':
       case 'zero':
       case 'label': {
-        const mode = { replicas: act === 'zero' ? 0 : this.#story.replicas + which }
+        const mode = { replicas: action === 'zero' ? 0 : this.#story.replicas + which }
         const next =
-          act === 'label' || this.#story.isGlobal ? { ...spec, labels: { at: String(this.#changes++) } } : { ...spec, mode }
+          action === 'label' || this.#story.isGlobal ? { ...spec, labels: { at: String(this.#changes++) } } : { ...spec, mode }
         return isDeepStrictEqual(next, spec) ? [] : [{ op: 'service.update', id, spec: next }, ...newDeploy(tables, id, next)]
       }
       case 'promote':
@@ -221,9 +221,9 @@ class Simulation {
         return [{ op: 'node.update', id: node.id, availability: 'active' }]
       case 'down':
       case 'up':
-        return [{ op: 'node.status', id: node.id, state: act === 'up' ? 'ready' : 'down', message: act }]
+        return [{ op: 'node.status', id: node.id, state: action === 'up' ? 'ready' : 'down', message: action }]
       default:
-        return isUnderWay(rollout) || rollout?.phase === 'paused' ? [{ op: 'rollout.steer', id, action: act }] : []
+        return isUnderWay(rollout) || rollout?.phase === 'paused' ? [{ op: 'rollout.steer', id, action }] : []
     }
   }
 

@@ -132,8 +132,8 @@ function play(seed: number): readonly string[] {
     () => tables.service(tool) && attempt({ op: 'service.remove', id: tool }),
     () => attempt({ op: 'transfer.abandon', id: `m${serial - 1}`, as: 'cancelled', reason: '' }),
   ]
-  const turn = (act: () => unknown): void => {
-    act()
+  const turn = (action: () => unknown): void => {
+    action()
     write()
     cluster.nowMs += 300
     for (const [name, count] of truth)
@@ -150,8 +150,8 @@ function play(seed: number): readonly string[] {
     !cluster.tasks(db).some((task) => runs(task) && !isTerminal(task.observed))
   for (let round = 0; isOpen(); round++) {
     assert(round < 200, 'the move never ends, or leaves data behind')
-    for (const act of progress) {
-      turn(act)
+    for (const action of progress) {
+      turn(action)
       while (late.length > 0) turn(() => late.shift()?.())
     }
   }

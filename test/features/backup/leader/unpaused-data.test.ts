@@ -21,7 +21,7 @@ async function omissionsOf(script: string, checkCode: number, { cluster } = clus
     store: { view: () => cluster.tables, submit: async ([op]: readonly Op[]) => cluster.apply(op as Op) },
     engines: {
       ask: async (_node: string, call: keyof typeof responses) => responses[call],
-      within: (_ms: number, act: (overdue: AbortSignal) => unknown) => act(signal),
+      within: (_ms: number, action: (overdue: AbortSignal) => unknown) => action(signal),
     },
     async *askTask(_node: string, _task: string, { backupKey }: { readonly backupKey?: string }) {
       if (backupKey !== undefined) yield { type: 'output', stream: 'stdout', data: Buffer.from('rows') }

@@ -5,7 +5,7 @@ import { memoryTarget } from './support.js'
 
 t.test('parallel uploads report each outage once', async (t) => {
   let [failures, reports] = [0, 0]
-  const clock = { ...systemClock, after: (_ms: number, act: () => void) => systemClock.after(0, act) }
+  const clock = { ...systemClock, after: (_ms: number, action: () => void) => systemClock.after(0, action) }
   const put = async () => {
     if (failures-- > 0) throw targetOutage('memory:', 'it is down')
   }

@@ -74,6 +74,6 @@ export function write(
       yield* typeof volume === 'function' ? volume() : groupOf(name, volume)
     },
   } as unknown as ControlCaller
-  const clock = { ...systemClock, after: (_ms: number, act: () => void) => systemClock.after(0, act) }
+  const clock = { ...systemClock, after: (_ms: number, action: () => void) => systemClock.after(0, action) }
   return writeRun({ caller, clock, target, key, signal: new AbortController().signal, ...deps })
 }

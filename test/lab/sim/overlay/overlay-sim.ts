@@ -70,7 +70,7 @@ interface SimMember {
 type SimEvent =
   | { readonly type: 'timer'; readonly member: SimMember; readonly epoch: number }
   | { readonly type: 'arrive'; readonly member: SimMember; readonly packet: Packet; readonly lane: Lane }
-  | { readonly type: 'act'; readonly act: () => void }
+  | { readonly type: 'act'; readonly callback: () => void }
 
 /** A membership event as one member observed it. */
 export interface SimObservation {
@@ -167,9 +167,9 @@ export class OverlaySim {
     this.#watchers.push(watcher)
   }
 
-  /** Runs `act` after `delayMs` of virtual time. */
-  after(delayMs: number, act: () => void): void {
-    this.#queue.after(delayMs, { type: 'act', act })
+  /** Runs `callback` after `delayMs` of virtual time. */
+  after(delayMs: number, callback: () => void): void {
+    this.#queue.after(delayMs, { type: 'act', callback })
   }
 
   run(durationMs: number): void {
@@ -257,10 +257,10 @@ export class OverlaySim {
     this.#at(index).isHidden = true
   }
 
-  /** Runs `act` on a member's core and carries out the effects. */
-  command(index: number, act: (core: SwimCore, nowMs: number) => readonly Effect[]): void {
+  /** Runs `callback` on a member's core and carries out the effects. */
+  command(index: number, callback: (core: SwimCore, nowMs: number) => readonly Effect[]): void {
     const member = this.#at(index)
-    this.#carry(member, act(member.core, this.nowMs))
+    this.#carry(member, callback(member.core, this.nowMs))
   }
 
   /** Links two members that do not know each other yet, as in a join. */
@@ -303,7 +303,7 @@ export class OverlaySim {
   #happen(event: SimEvent): void {
     switch (event.type) {
       case 'act':
-        event.act()
+        event.callback()
         return
       case 'timer': {
         const { member } = event

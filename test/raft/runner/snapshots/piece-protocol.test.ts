@@ -184,9 +184,9 @@ t.test('requests and answers are read as they were written, and any flipped bit 
 
 t.test('mutated requests and answers are refused with a code, or read; never worse', (t) => {
   let rejected = 0
-  const read = (act: () => unknown): void => {
+  const read = (action: () => unknown): void => {
     try {
-      act()
+      action()
     } catch (error) {
       if (!['ERR_SKEIN_BAD_MESSAGE', 'ERR_SKEIN_WIRE_VERSION'].includes((error as { code: string }).code)) throw error
       rejected++

@@ -191,7 +191,7 @@ interface Host {
 }
 
 async function startHost(
-  t: { teardown(act: () => unknown): void },
+  t: { teardown(action: () => unknown): void },
   input: { dir?: string; commands: string[][]; secrets?: Record<string, string> },
 ): Promise<Host> {
   const child = spawn(process.execPath, [host, JSON.stringify(input)], { stdio: ['ignore', 'pipe', 'inherit'], detached: true })

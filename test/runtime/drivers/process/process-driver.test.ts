@@ -389,7 +389,7 @@ t.test('an empty process group is not alive', async (t) => {
 })
 
 async function started(
-  t: { teardown(act: () => unknown): void },
+  t: { teardown(action: () => unknown): void },
   spec: Partial<Assigned['spec']>,
   driver: RuntimeDriver = processDriver(),
 ): Promise<{ unit: Unit }> {
@@ -402,7 +402,7 @@ async function started(
   return { unit }
 }
 
-async function outputOf(t: { teardown(act: () => unknown): void }, spec: Partial<Assigned['spec']>): Promise<string[]> {
+async function outputOf(t: { teardown(action: () => unknown): void }, spec: Partial<Assigned['spec']>): Promise<string[]> {
   const { unit } = await started(t, spec)
   await unit.wait()
   return texts(unit)

@@ -53,7 +53,7 @@ async function lineOf(unit: Unit): Promise<string> {
   throw new Error('the task ended without a line')
 }
 
-function opened(t: { teardown(act: () => unknown): void }, dir?: string): RuntimeDriver {
+function opened(t: { teardown(action: () => unknown): void }, dir?: string): RuntimeDriver {
   const driver = processDriver(dir === undefined ? {} : { dir })
   t.teardown(() => driver.close?.())
   return driver
@@ -370,7 +370,7 @@ function tasksOf(dir: string): Promise<unknown[]> {
   return findMarked('SKEIN_SECRETS', dir)
 }
 
-async function startHost(t: { teardown(act: () => unknown): void }, dir?: string) {
+async function startHost(t: { teardown(action: () => unknown): void }, dir?: string) {
   const input = JSON.stringify({ dir, commands: [waiting], secrets: { password: 'hunter2' } })
   const child = spawn(process.execPath, [host, input], { stdio: ['ignore', 'pipe', 'inherit'], detached: true })
   const ended = once(child, 'exit')

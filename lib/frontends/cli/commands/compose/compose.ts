@@ -1,7 +1,7 @@
 /** `skein compose`: Docker Compose's commands. They find the project and translate flags; the library does the work. */
 
 import type { Command } from 'commander'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import { addContainerCommands } from './containers.js'
 import { addRemovalCommands } from './down.js'
 import { addImageCommands } from './images.js'
@@ -13,17 +13,17 @@ import { addRunCommand } from './run.js'
 import { addComposeStopCommands } from './stop.js'
 import { addUpCommand } from './up.js'
 
-export function addComposeCommands(program: Command, act: Act): void {
+export function addComposeCommands(program: Command, withSession: WithSession): void {
   const compose = program.command('compose').description("run Docker Compose's commands on the cluster (preview)")
   addSharedOptions(addProjectOptions(compose))
-  addUpCommand(compose, act)
-  addRemovalCommands(compose, act)
-  addImageCommands(compose, act)
-  addListCommands(compose, act)
-  addInspectCommands(compose, act)
-  addConfigCommand(compose, act)
-  addComposeStopCommands(compose, act)
-  addContainerCommands(compose, act)
-  addLogsCommand(compose, act)
-  addRunCommand(compose, act)
+  addUpCommand(compose, withSession)
+  addRemovalCommands(compose, withSession)
+  addImageCommands(compose, withSession)
+  addListCommands(compose, withSession)
+  addInspectCommands(compose, withSession)
+  addConfigCommand(compose, withSession)
+  addComposeStopCommands(compose, withSession)
+  addContainerCommands(compose, withSession)
+  addLogsCommand(compose, withSession)
+  addRunCommand(compose, withSession)
 }

@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { membersNamed } from '../../../../model/stacks/members.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import type { ExitCode } from '../../exit-codes.js'
 import { count, gathered, pairOf } from '../../flags.js'
 import type { Session } from '../../session.js'
@@ -25,15 +25,15 @@ interface IndexFlag {
   readonly index?: number
 }
 
-export function addContainerCommands(compose: Command, act: Act): void {
+export function addContainerCommands(compose: Command, withSession: WithSession): void {
   addCommandOptions(addSharedOptions(compose.command('exec <service> <command...>')), 'has no effect')
     .description('run a command in a running container of a service, and exit with its exit code')
     .option('--index <n>', 'the replica to use (default: the first)', count)
-    .action(act(exec))
+    .action(withSession(exec))
   addCopyOptions(addSharedOptions(compose.command('cp <source> <destination>')))
     .description('copy files to or from SERVICE:PATH; - is a tar archive on stdin or stdout')
     .option('--index <n>', 'the replica to use, if the service has several', count)
-    .action(act(copyOfService))
+    .action(withSession(copyOfService))
 }
 
 /** As in Compose, every word after the service belongs to the command. @param ttyHelp What `-t` does. */

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { isSkeinError } from '../../../../base/errors.js'
 import { declaredVolumesOf } from '../../../../model/stacks/members.js'
 import type { RemoveStackOptions } from '../../../../protocol/contract/stacks.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { Session } from '../../session.js'
 import { removeStacks } from '../stacks/stack-remove.js'
@@ -22,20 +22,20 @@ interface RmFlags {
   readonly yes?: boolean
 }
 
-export function addRemovalCommands(compose: Command, act: Act): void {
+export function addRemovalCommands(compose: Command, withSession: WithSession): void {
   addSharedOptions(compose.command('down [service...]'))
     .description('remove services and networks; the history, images, secrets and configs stay for the next up')
     .option('-v, --volumes', 'also delete the named volumes, except external ones, and the history')
     .option('--remove-orphans', 'also remove services that are no longer in the Compose files')
     .addOption(yesOption())
-    .action(act(down))
+    .action(withSession(down))
   addSharedOptions(compose.command('rm [service...]'))
     .description('remove stopped services; named volumes stay')
     .option('-s, --stop', 'also remove running services')
     .option('-f, --force', 'do not prompt for confirmation')
     .option('-v, --volumes', 'has no effect; anonymous volumes are always retired')
     .addOption(yesOption())
-    .action(act(rm))
+    .action(withSession(rm))
 }
 
 async function down(session: Session, refs: readonly string[], flags: DownFlags): Promise<ExitCode> {

@@ -1,22 +1,22 @@
 /** `skein compose pull` and `skein compose build`. */
 import type { Command } from 'commander'
 import type { PreparedImage } from '../../../../protocol/contract/stacks.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { Session } from '../../session.js'
 import { shownStackCall } from '../stacks/stack-progress.js'
 import { readProject } from './project.js'
 
-export function addImageCommands(compose: Command, act: Act): void {
+export function addImageCommands(compose: Command, withSession: WithSession): void {
   addSharedOptions(compose.command('pull [service...]'))
     .description('look up the newest images for the next skein compose up; nothing restarts')
     .option('--ignore-buildable', 'has no effect; images that are built are always skipped')
-    .action(act(pull))
+    .action(withSession(pull))
   addSharedOptions(compose.command('build [service...]'))
     .description('build images for the next skein compose up; nothing restarts')
     .option('--pull', 'look for newer base images')
     .option('--no-cache', 'run every step again')
-    .action(act(build))
+    .action(withSession(build))
 }
 
 async function pull(session: Session, named: readonly string[]): Promise<ExitCode> {

@@ -5,7 +5,7 @@ import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { pause } from '../../../../base/pause.js'
 import { memory } from '../../../../base/text/size-text.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { count } from '../../flags.js'
 import type { Column } from '../../print/print.js'
@@ -20,21 +20,21 @@ interface PortFlags {
 
 const statsPauseMs = 1_000
 
-export function addInspectCommands(compose: Command, act: Act): void {
+export function addInspectCommands(compose: Command, withSession: WithSession): void {
   addSharedOptions(compose.command('port'))
     .description("print the address and port at which a container's port is published")
     .argument('<service>')
     .argument('<port>', 'the port in the container', count)
     .option('--index <n>', 'the replica to use (default: the first)', count)
     .option('--protocol <name>', 'tcp or udp', 'tcp')
-    .action(act(port))
+    .action(withSession(port))
   addSharedOptions(compose.command('images [service...]'))
     .description("list the images of the project's containers")
-    .action(act(images))
+    .action(withSession(images))
   addSharedOptions(compose.command('stats [service...]'))
     .description("show CPU, memory, network and disk usage of the project's containers until Ctrl-C")
     .option('--no-stream', 'print one measurement and exit')
-    .action(act(stats))
+    .action(withSession(stats))
 }
 
 export async function printContainerIds(

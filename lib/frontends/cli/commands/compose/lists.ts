@@ -6,7 +6,7 @@ import { isTerminal } from '../../../../model/tasks/task.js'
 import { formatClaim } from '../../../../model/traffic/port.js'
 import type { Service } from '../../../../protocol/contract/service-state.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { Session } from '../../session.js'
 import { inSlotOrder, taskColumns } from '../services/task.js'
@@ -14,18 +14,18 @@ import { listStacks } from '../stacks/stack.js'
 import { readDeployed } from './deployed.js'
 import { printContainerIds } from './inspect.js'
 
-export function addListCommands(compose: Command, act: Act): void {
+export function addListCommands(compose: Command, withSession: WithSession): void {
   addSharedOptions(compose.command('ps [service...]'))
     .description("list the project's running tasks, or with -q the engine's ids of their containers")
     .option('-a, --all', 'also list the last task of each replica that has stopped')
     .option('--services', 'print only the names of their services')
-    .action(act(ps))
+    .action(withSession(ps))
   addSharedOptions(compose.command('ls').description('list stacks'))
     .addOption(new Option('-a, --all').hideHelp())
-    .action(act(listStacks))
+    .action(withSession(listStacks))
   addSharedOptions(compose.command('version').description("print skein's version"))
     .option('--short', 'print only the number')
-    .action(act(version))
+    .action(withSession(version))
 }
 
 async function ps(

@@ -1,15 +1,15 @@
 /** `skein compose logs`. */
 import type { Command } from 'commander'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import type { Session } from '../../session.js'
 import { addStackLogOptions, printStackLogs, type StackLogFlags } from '../stacks/stack-logs.js'
 import { projectName } from './project.js'
 
-export function addLogsCommand(compose: Command, act: Act): void {
+export function addLogsCommand(compose: Command, withSession: WithSession): void {
   addStackLogOptions(addSharedOptions(compose.command('logs [service...]')))
     .description("show the logs of the project's services")
     .action(
-      act(async (session: Session, services: readonly string[], flags: StackLogFlags) =>
+      withSession(async (session: Session, services: readonly string[], flags: StackLogFlags) =>
         printStackLogs(session, await projectName(session), services, flags),
       ),
     )

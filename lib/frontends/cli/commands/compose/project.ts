@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { isSkeinError } from '../../../../base/errors.js'
 import type { Stack, StackOutline } from '../../../../model/stacks/loaded-stack.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { gathered } from '../../flags.js'
 import type { Session } from '../../session.js'
@@ -33,12 +33,12 @@ export function addProjectOptions(compose: Command): Command {
     .addOption(readingOption())
 }
 
-export function addConfigCommand(compose: Command, act: Act): void {
+export function addConfigCommand(compose: Command, withSession: WithSession): void {
   addSharedOptions(compose.command('config'))
     .description('print the merged Compose file, or with -q only check it')
     .option('--services', 'print only the names of the services')
     .option('--images', 'print only the image of each service')
-    .action(act(printProject))
+    .action(withSession(printProject))
 }
 
 /** Reads the project's files and prints their notes. @param named Services whose profiles are enabled. */

@@ -1,6 +1,6 @@
 /** `skein compose run`. */
 import type { Command } from 'commander'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import type { ExitCode } from '../../exit-codes.js'
 import { gathered } from '../../flags.js'
 import { parseCommandLine } from '../../service-spec/setting.js'
@@ -17,14 +17,14 @@ interface RunFlags extends CommandFlags {
   readonly volume?: readonly string[]
 }
 
-export function addRunCommand(compose: Command, act: Act): void {
+export function addRunCommand(compose: Command, withSession: WithSession): void {
   addCommandOptions(addSharedOptions(compose.command('run <service> [command...]')), 'allocate a TTY')
     .description('run a one-off command in a new container of a service, and exit with its exit code')
     .option('--rm', 'has no effect; the container is always removed')
     .option('--no-deps', 'do not start the services that it depends on')
     .option('--entrypoint <command>', "replace the image's entrypoint", (text) => (text === '' ? [] : parseCommandLine(text)))
     .option('-v, --volume <[source:]target[:ro]>', 'mount a volume or a path; may be repeated', gathered)
-    .action(act(run))
+    .action(withSession(run))
 }
 
 async function run(session: Session, service: string, command: readonly string[], flags: RunFlags): Promise<ExitCode> {

@@ -3,27 +3,29 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { membersNamed } from '../../../../model/stacks/members.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { Session } from '../../session.js'
 import { changeServices, type StopCommand, stopCommands } from '../stacks/stack-stop.js'
 import { projectName, readProject } from './project.js'
 import { confirmRemote, yesOption } from './remote.js'
 
-export function addComposeStopCommands(compose: Command, act: Act): void {
+export function addComposeStopCommands(compose: Command, withSession: WithSession): void {
   const add = (subcommand: StopCommand): Command =>
     addSharedOptions(compose.command(`${subcommand} [service...]`).description(stopCommands[subcommand].help))
   rejectingGracePeriod(add('stop'))
     .addOption(yesOption())
     .action(
-      act((session, services: readonly string[], flags: { readonly yes?: boolean }) => change(session, 'stop', services, flags)),
+      withSession((session, services: readonly string[], flags: { readonly yes?: boolean }) =>
+        change(session, 'stop', services, flags),
+      ),
     )
   add('start')
     .option('--wait', 'has no effect; start always waits until the services are running')
-    .action(act((session, services: readonly string[]) => change(session, 'start', services)))
+    .action(withSession((session, services: readonly string[]) => change(session, 'start', services)))
   rejectingGracePeriod(add('restart'))
     .option('--no-deps', 'has no effect; only the named services restart')
-    .action(act((session, services: readonly string[]) => change(session, 'restart', services)))
+    .action(withSession((session, services: readonly string[]) => change(session, 'restart', services)))
 }
 
 /** After the subcommand, Compose's `--timeout` is a grace period in seconds. skein's own time limit goes before the subcommand. */

@@ -3,7 +3,7 @@
 import { type Command, Option } from 'commander'
 import type { Stack } from '../../../../model/stacks/loaded-stack.js'
 import { membersNamed } from '../../../../model/stacks/members.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import type { ExitCode } from '../../exit-codes.js'
 import type { Session } from '../../session.js'
 import { showDeploy } from '../stacks/stack-deploy.js'
@@ -23,7 +23,7 @@ interface UpFlags {
   readonly yes?: boolean
 }
 
-export function addUpCommand(compose: Command, act: Act): void {
+export function addUpCommand(compose: Command, withSession: WithSession): void {
   addSharedOptions(compose.command('up [service...]'))
     .description('deploy and start services, keeping the images that they have, and follow their logs')
     .option('-d, --detach', 'exit once the services are running, instead of following their logs')
@@ -37,7 +37,7 @@ export function addUpCommand(compose: Command, act: Act): void {
     .addOption(new Option('--pull <policy>', 'with always, look up each tag again').choices(['always', 'missing', 'policy']))
     .addOption(new Option('--quiet-pull').hideHelp())
     .addOption(yesOption())
-    .action(act(up))
+    .action(withSession(up))
 }
 
 async function up(session: Session, named: readonly string[], flags: UpFlags): Promise<ExitCode> {

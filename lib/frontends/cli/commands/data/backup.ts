@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { memory } from '../../../../base/text/size-text.js'
 import { invalidOption } from '../../../../model/options.js'
 import type { RestoredCluster } from '../../../../peer/offline/restore.js'
-import { type Act, addSharedOptions, formatOption } from '../../command.js'
+import { addSharedOptions, formatOption, type WithSession } from '../../command.js'
 import type { CliDeps } from '../../deps.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { noPassphrase, passphraseOf } from '../../passphrase.js'
@@ -13,7 +13,7 @@ import { dataDir, passphraseIn, type Session } from '../../session.js'
 import { addOffSiteCommands, backUpTo, backupTargetHelp } from './backups.js'
 import { skipJobsFlag } from './rebuild.js'
 
-export function addBackupCommands(program: Command, act: Act): void {
+export function addBackupCommands(program: Command, withSession: WithSession): void {
   const passphrase = 'reads the passphrase from SKEIN_PASSPHRASE or the first line of stdin'
   addSharedOptions(
     program
@@ -23,8 +23,8 @@ export function addBackupCommands(program: Command, act: Act): void {
       .option('--images', 'include images stored in the cluster')
       .option('--to <url>', `write an off-site backup, including images and all bound volumes, to ${backupTargetHelp}`)
       .option('--pin', 'with --to: keep the backup until you unpin it; otherwise retention may delete it'),
-  ).action(act(backup))
-  addOffSiteCommands(program, act)
+  ).action(withSession(backup))
+  addOffSiteCommands(program, withSession)
   program
     .command('restore')
     .description(`restore a backup as a new cluster by creating the data directory of its first manager; ${passphrase}`)
@@ -33,7 +33,7 @@ export function addBackupCommands(program: Command, act: Act): void {
     .option('--name <name>', 'name of the first manager; reuse a node name from the old cluster to inherit its labels')
     .option(...skipJobsFlag)
     .addOption(formatOption())
-    .action(act(restore))
+    .action(withSession(restore))
 }
 
 async function backup(

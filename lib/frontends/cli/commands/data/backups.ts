@@ -7,7 +7,7 @@ import { invalidOption } from '../../../../model/options.js'
 import { modeLabels } from '../../../../model/stacks/stack-mode.js'
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
 import type { BackupPlan, BackupRun, BackupTarget, LeftOut, StoredRun } from '../../../../protocol/contract/data/off-site.js'
-import { type Act, addSharedOptions, formatOption } from '../../command.js'
+import { addSharedOptions, formatOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { count } from '../../flags.js'
 import { passphraseOf } from '../../passphrase.js'
@@ -26,7 +26,7 @@ interface ScheduleFlags {
 
 export const backupTargetHelp = 's3://bucket/prefix (using the AWS_* environment variables) or file:///path'
 
-export function addOffSiteCommands(program: Command, act: Act): void {
+export function addOffSiteCommands(program: Command, withSession: WithSession): void {
   const backups = program
     .command('backups')
     .description('manage encrypted off-site backups of the cluster state and all bound volumes')
@@ -41,21 +41,23 @@ export function addOffSiteCommands(program: Command, act: Act): void {
     .option('--keep-weekly <count>', `number of weekly backups to retain (default ${keep.weekly})`, count)
     .option('--prune', 'delete backups that the --keep rules do not retain (default)')
     .option('--no-prune', 'never delete backups; use this if the credentials lack delete permission')
-    .action(act(schedule))
-  add('resume', 'resume scheduled backups on a restored cluster').action(act(resume))
-  add('unschedule', 'remove the backup schedule and its credentials; existing backups are retained').action(act(unschedule))
+    .action(withSession(schedule))
+  add('resume', 'resume scheduled backups on a restored cluster').action(withSession(resume))
+  add('unschedule', 'remove the backup schedule and its credentials; existing backups are retained').action(
+    withSession(unschedule),
+  )
   add('ls', 'list off-site backups, newest first')
     .argument('[url]', 'backup location, read without a cluster (default: the leader lists the scheduled location)')
-    .action(act(list))
-  add('pin <run>', 'keep a backup in the scheduled location until you unpin it').action(act(pin))
-  add('unpin <run>', 'let retention delete a pinned backup').action(act(unpin))
+    .action(withSession(list))
+  add('pin <run>', 'keep a backup in the scheduled location until you unpin it').action(withSession(pin))
+  add('unpin <run>', 'let retention delete a pinned backup').action(withSession(unpin))
   backups
     .command('verify')
     .description('read a whole backup and verify its integrity; requires the passphrase, but no cluster')
     .argument('<url>', backupTargetHelp)
     .option('--run <name>', 'backup name from skein backups ls (default: the newest that includes all volumes)')
     .addOption(formatOption())
-    .action(act(verify))
+    .action(withSession(verify))
 }
 
 export async function backUpTo(session: Session, url: string, flags: { readonly pin?: true }): Promise<ExitCode> {

@@ -1,26 +1,26 @@
 import type { Command } from 'commander'
 import { memory } from '../../../../base/text/size-text.js'
 import type { StoredImage } from '../../../../protocol/contract/data/stored-images.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { age, type Column } from '../../print/print.js'
 import { transferView } from '../../print/transfer-view.js'
 import type { Session } from '../../session.js'
 import { removeEach } from '../remove-each.js'
 
-export function addImageCommands(program: Command, act: Act): void {
+export function addImageCommands(program: Command, withSession: WithSession): void {
   const image = program.command('image').description('manage images stored in the cluster')
   const add = (usage: string, description: string): Command => addSharedOptions(image.command(usage).description(description))
   add('push', 'upload an image from the local Docker engine to the cluster; only missing layers are uploaded')
     .argument('<image>', 'image name and tag, used both locally and in the cluster')
     .option('--docker <socket>', 'Docker socket (default: DOCKER_HOST, or a standard location)')
     .option('--platform <platform>', 'platform of the image, if the nodes can only run it under emulation')
-    .action(act(push))
-  add('ls', 'list pushed and built images').addOption(allNamespacesOption()).action(act(list))
+    .action(withSession(push))
+  add('ls', 'list pushed and built images').addOption(allNamespacesOption()).action(withSession(list))
   add('rm', 'remove image tags; layers are retained while a service version uses them')
     .argument('<image...>', 'image names with tags')
     .option('--force', 'remove the image even if a service uses it')
-    .action(act(remove))
+    .action(withSession(remove))
 }
 
 async function push(

@@ -7,7 +7,7 @@ import type { Call } from '../../../../protocol/contract/call.js'
 import type { Cluster } from '../../../../protocol/contract/cluster.js'
 import type { Config, PayloadSpec, Secret } from '../../../../protocol/contract/data/payloads.js'
 import type { Filter, List } from '../../../../protocol/contract/objects.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { pair } from '../../flags.js'
 import { type Column, createdColumn, labelsColumn } from '../../print/print.js'
@@ -51,30 +51,34 @@ const configResource: PayloadResource<Config> = {
   columns: [{ head: 'BYTES', text: ({ sizeBytes }) => String(sizeBytes) }],
 }
 
-export function addPayloadCommands(program: Command, act: Act): void {
-  addResourceCommands(program, act, secretResource)
-  addResourceCommands(program, act, configResource)
+export function addPayloadCommands(program: Command, withSession: WithSession): void {
+  addResourceCommands(program, withSession, secretResource)
+  addResourceCommands(program, withSession, configResource)
 }
 
-function addResourceCommands<Shown extends Secret | Config>(program: Command, act: Act, resource: PayloadResource<Shown>): void {
+function addResourceCommands<Shown extends Secret | Config>(
+  program: Command,
+  withSession: WithSession,
+  resource: PayloadResource<Shown>,
+): void {
   const command = program.command(resource.kind).description(resource.description)
   const add = (usage: string, description: string): Command => addSharedOptions(command.command(usage).description(description))
   // The value is never an argument, because it would appear in the shell history and the process list.
   add('create <name> [file]', `create a ${resource.kind} from a file, or from stdin if the file is - or omitted`)
     .option('--label <key=value>', `set a label on the ${resource.kind}; may be repeated`, pair)
     .action(
-      act((session: Session, name: string, file: string | undefined, options: CreateOptions) =>
+      withSession((session: Session, name: string, file: string | undefined, options: CreateOptions) =>
         create(session, resource, { name, file, ...options }),
       ),
     )
   add('ls', resource.listHelp)
     .addOption(allNamespacesOption())
-    .action(act((session: Session) => list(session, resource)))
+    .action(withSession((session: Session) => list(session, resource)))
   add(`inspect <${resource.kind}>`, resource.inspectHelp).action(
-    act((session: Session, ref: string) => inspect(session, resource, ref)),
+    withSession((session: Session, ref: string) => inspect(session, resource, ref)),
   )
   add(`rm <${resource.kind}...>`, `remove unused ${resource.kind}s`).action(
-    act((session: Session, refs: readonly string[]) => remove(session, resource, refs)),
+    withSession((session: Session, refs: readonly string[]) => remove(session, resource, refs)),
   )
 }
 

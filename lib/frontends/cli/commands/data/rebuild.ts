@@ -8,7 +8,7 @@ import { invalidOption } from '../../../../model/options.js'
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../../../model/tenants/namespace-flag.js'
 import type { RebuildEvent, VolumePlacement } from '../../../../protocol/contract/data/rebuild.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import type { CliDeps } from '../../deps.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { amountText } from '../../print/transfer-progress.js'
@@ -82,16 +82,16 @@ export function rebuildPrinter({ clock }: CliDeps, print: (line: string) => void
   }
 }
 
-export function addRehearsalCommands(program: Command, act: Act): void {
+export function addRehearsalCommands(program: Command, withSession: WithSession): void {
   const group = program.command('rehearsal').description('manage a test restore (a cluster restored with --rehearse)')
   addSharedOptions(
     group.command('start <service...>').description('start the given services so that you can check their data'),
-  ).action(act(start))
+  ).action(withSession(start))
   addSharedOptions(
     group
       .command('end')
       .description('finish the test restore and start all services, schedules, ACME and the webhook; stop the old cluster first'),
-  ).action(act(end))
+  ).action(withSession(end))
 }
 
 async function start(session: Session, services: readonly string[]): Promise<ExitCode> {

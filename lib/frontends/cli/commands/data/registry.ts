@@ -2,12 +2,12 @@ import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { decodeText } from '../../../../base/text/decode-text.js'
 import type { Registry } from '../../../../protocol/contract/data/images.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { age, type Column, printable } from '../../print/print.js'
 import type { Session } from '../../session.js'
 
-export function addRegistryCommands(program: Command, act: Act): void {
+export function addRegistryCommands(program: Command, withSession: WithSession): void {
   const registry = program.command('registry').description('manage credentials for private image registries')
   const add = (usage: string, description: string): Command => addSharedOptions(registry.command(usage).description(description))
   const host = ['[registry]', 'registry host and port', 'docker.io'] as const
@@ -16,11 +16,11 @@ export function addRegistryCommands(program: Command, act: Act): void {
     .requiredOption('-u, --username <name>', 'registry user name')
     .option('--password-stdin', 'read the password or token from stdin (the default)')
     .option('-p, --password <password>', 'registry password; visible to other users of this machine')
-    .action(act(login))
+    .action(withSession(login))
   add('logout', 'log out of a registry and delete its credentials')
     .argument(...host)
-    .action(act(logout))
-  add('ls', 'list registry credentials, without passwords').addOption(allNamespacesOption()).action(act(list))
+    .action(withSession(logout))
+  add('ls', 'list registry credentials, without passwords').addOption(allNamespacesOption()).action(withSession(list))
 }
 
 async function login(

@@ -13,7 +13,7 @@ import { invalidOption } from '../../../../model/options.js'
 import { withNamespaceFlag } from '../../../../model/tenants/namespace-flag.js'
 import type { SpareCopy, TransferCall, VolumeTransfer } from '../../../../protocol/contract/data/transfers.js'
 import type { Volumes } from '../../../../protocol/contract/data/volumes.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { passphraseOf } from '../../passphrase.js'
 import { rejectTerminal, writeBytes } from '../../print/byte-output.js'
@@ -24,7 +24,7 @@ import { removeEach } from '../remove-each.js'
 import { targetAt } from './backups.js'
 import { withVolumeName } from './volume-name.js'
 
-export function addTransferCommands(volume: Command, act: Act): void {
+export function addTransferCommands(volume: Command, withSession: WithSession): void {
   const add = (usage: string, description: string, parent = volume): Command =>
     addSharedOptions(parent.command(usage).description(description))
   const detach = ['-d, --detach', 'exit immediately instead of waiting for completion'] as const
@@ -35,11 +35,11 @@ export function addTransferCommands(volume: Command, act: Act): void {
     .addOption(new Option('--cancel', 'cancel the move, snapshot or restore in progress').conflicts(['to', 'back']))
     .addOption(new Option('--back', 'switch back to the data that a move retained on the source node').conflicts('to'))
     .option(...detach)
-    .action(act(withVolumeName(move)))
+    .action(withSession(withVolumeName(move)))
   add('transfers', 'list volume moves, snapshot transfers and restores')
     .alias('moves')
     .addOption(allNamespacesOption())
-    .action(act(transfers))
+    .action(withSession(transfers))
   const snapshot = volume.command('snapshot').description('manage volume snapshots; a snapshot is a full copy of the data')
   const withOlderName = (name: string, older: string, args: string, description: string): readonly Command[] => [
     add(`${name} ${args}`, description, snapshot),
@@ -55,7 +55,7 @@ export function addTransferCommands(volume: Command, act: Act): void {
       .option(...to)
       .option('--pin', 'keep the snapshot until you unpin or remove it; otherwise retention deletes it')
       .option(...detach)
-      .action(act(withVolumeName(copy)))
+      .action(withSession(withVolumeName(copy)))
   for (const command of withOlderName(
     'ls',
     'copies',
@@ -65,10 +65,11 @@ export function addTransferCommands(volume: Command, act: Act): void {
     command
       .option('--retired', "list the retired volumes of images' VOLUMEs and anonymous volumes instead")
       .addOption(allNamespacesOption())
-      .action(act(withVolumeName(copies)))
-  for (const command of withOlderName('rm', 'discard', '<snapshot...>', 'remove snapshots by ID')) command.action(act(discard))
-  add('pin <snapshot>', 'keep a snapshot until you unpin or remove it', snapshot).action(act(pin))
-  add('unpin <snapshot>', 'let retention delete a pinned snapshot', snapshot).action(act(unpin))
+      .action(withSession(withVolumeName(copies)))
+  for (const command of withOlderName('rm', 'discard', '<snapshot...>', 'remove snapshots by ID'))
+    command.action(withSession(discard))
+  add('pin <snapshot>', 'keep a snapshot until you unpin or remove it', snapshot).action(withSession(pin))
+  add('unpin <snapshot>', 'let retention delete a pinned snapshot', snapshot).action(withSession(unpin))
   add('restore <volume>', 'restore a volume from a snapshot or an off-site backup, and start its tasks')
     .addOption(
       new Option('--from <url>', 'off-site backup location; reads the passphrase from SKEIN_PASSPHRASE or stdin').conflicts([
@@ -82,18 +83,18 @@ export function addTransferCommands(volume: Command, act: Act): void {
     .option(...to)
     .option(...force)
     .option(...detach)
-    .action(act(withVolumeName(restore)))
+    .action(withSession(withVolumeName(restore)))
   add('export <volume> [file]', 'export a volume as a tar archive to stdout or a file')
     .option('-o, --output <file>', 'output file, instead of the argument')
     .option('--copy <id>', 'export the snapshot or retired volume with this ID, or `newest`')
     .addOption(new Option('--live', 'export while tasks are writing, without taking a snapshot first').conflicts('copy'))
-    .action(act(withVolumeName(exportArchive)))
+    .action(withSession(withVolumeName(exportArchive)))
   add('import <volume> [file]', 'import a tar archive into a volume from stdin or a file')
     .option(...to)
     .option(...force)
     .option('--outside-links', 'allow symbolic links that point outside the archive')
     .option('-d, --detach', 'exit as soon as the upload finishes')
-    .action(act(withVolumeName(importArchive)))
+    .action(withSession(withVolumeName(importArchive)))
 }
 
 interface Flags {

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { memory } from '../../../../base/text/size-text.js'
 import { ageText } from '../../../../model/data/transfer.js'
 import type { Volume } from '../../../../protocol/contract/data/volumes.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { Column } from '../../print/print.js'
 import type { Session } from '../../session.js'
@@ -10,21 +10,21 @@ import { removeEach } from '../remove-each.js'
 import { withVolumeName } from './volume-name.js'
 import { addTransferCommands } from './volume-transfers.js'
 
-export function addVolumeCommands(program: Command, act: Act): void {
+export function addVolumeCommands(program: Command, withSession: WithSession): void {
   const volume = program.command('volume').description('manage volumes and their snapshots')
   const add = (usage: string, description: string): Command => addSharedOptions(volume.command(usage).description(description))
   add('ls', 'list volumes')
     .option('--loose', "also list images' own VOLUMEs and anonymous volumes")
     .addOption(allNamespacesOption())
-    .action(act(list))
-  add('inspect <volume>', 'show details of a volume as JSON').action(act(withVolumeName(inspect)))
+    .action(withSession(list))
+  add('inspect <volume>', 'show details of a volume as JSON').action(withSession(withVolumeName(inspect)))
   add('bind <volume> <node>', 'bind a volume to the node that has its data')
     .option('--empty', 'start with an empty volume if the node does not have the data')
-    .action(act(withVolumeName(bind)))
+    .action(withSession(withVolumeName(bind)))
   add('rm <volume...>', 'remove unused volumes and delete their data; an unbound volume is deleted on every node')
     .option('-f, --force', 'remove a volume even if its node is down or removed; its services restart with an empty volume')
-    .action(act(remove))
-  addTransferCommands(volume, act)
+    .action(withSession(remove))
+  addTransferCommands(volume, withSession)
 }
 
 const columnsAt = (wallMs: number): readonly Column<Volume>[] => [

@@ -2,26 +2,28 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import type { PastRun, Service } from '../../../../protocol/contract/service-state.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { type Column, durationText } from '../../print/print.js'
 import type { Session } from '../../session.js'
 import { type WaitOptions, waitFor } from './service-wait.js'
 
-export function addJobCommands(program: Command, act: Act): void {
+export function addJobCommands(program: Command, withSession: WithSession): void {
   const job = program.command('job').description('manage jobs: services that run to completion, once or on a schedule')
   const add = (usage: string, description: string): Command => addSharedOptions(job.command(usage).description(description))
-  add('ls', 'list the jobs with their state, last success and next run').addOption(allNamespacesOption()).action(act(list))
-  add('runs <job>', 'list recent runs of a job, newest first').action(act(listRuns))
+  add('ls', 'list the jobs with their state, last success and next run')
+    .addOption(allNamespacesOption())
+    .action(withSession(list))
+  add('runs <job>', 'list recent runs of a job, newest first').action(withSession(listRuns))
   add('run <job>', 'run a job now, replacing any run in progress, and wait for the result')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
     .option('--if-idle', 'if a run is in progress, wait for it instead of replacing it')
-    .action(act(runNow))
+    .action(withSession(runNow))
   add('suspend <job>', 'suspend the schedule of a job; a run in progress continues').action(
-    act((session, ref: string) => setSuspended(session, ref, { suspended: true })),
+    withSession((session, ref: string) => setSuspended(session, ref, { suspended: true })),
   )
   add('resume <job>', 'resume the schedule of a job from its next scheduled time').action(
-    act((session, ref: string) => setSuspended(session, ref, { suspended: false })),
+    withSession((session, ref: string) => setSuspended(session, ref, { suspended: false })),
   )
 }
 

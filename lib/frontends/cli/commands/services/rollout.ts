@@ -6,30 +6,30 @@ import { canaryDefaults } from '../../../../model/tasks/canary.js'
 import { trafficText } from '../../../../model/tasks/canary-traffic.js'
 import type { ServiceVersion } from '../../../../protocol/contract/rollouts.js'
 import type { Canary, Service } from '../../../../protocol/contract/service-state.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { age, type Column, printable } from '../../print/print.js'
 import { reportRollback } from '../../print/rollback-report.js'
 import type { Session } from '../../session.js'
 import { showWait, type WaitOptions, waitFor } from './service-wait.js'
 
-export function addRolloutCommands(program: Command, act: Act): void {
+export function addRolloutCommands(program: Command, withSession: WithSession): void {
   const rollout = program.command('rollout').description('manage rolling updates and canary deployments')
   const add = (usage: string, description: string): Command => addSharedOptions(rollout.command(usage).description(description))
   add('status <service>', 'show the phase, progress, deadline and reason of a rollout')
     .option('--wait', 'wait for the rollout to finish, with the same exit codes as skein service update')
-    .action(act(status))
-  add('history <service>', 'list the service versions that you can roll back to').action(act(history))
-  add('pause <service>', 'pause a rollout').action(act(pause))
+    .action(withSession(status))
+  add('history <service>', 'list the service versions that you can roll back to').action(withSession(history))
+  add('pause <service>', 'pause a rollout').action(withSession(pause))
   add('resume <service>', 'resume a paused rollout and wait for it to finish')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
-    .action(act(resume))
+    .action(withSession(resume))
   add('promote <service>', 'promote a canary to all replicas and wait for the rollout to finish')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
-    .action(act(promote))
+    .action(withSession(promote))
   add('abort <service>', 'abort an update or canary, and wait for the rollback to the last good version')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
-    .action(act(abort))
+    .action(withSession(abort))
 }
 
 export async function rollBack(

@@ -3,7 +3,7 @@ import type { Command, OptionValues } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
 import type { Service } from '../../../../protocol/contract/service-state.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { autoscalePrefix, autoscaleSettings } from '../../service-spec/autoscale-settings.js'
 import { changeSpec, valueAt } from '../../service-spec/change.js'
@@ -12,14 +12,14 @@ import type { FlagContext } from '../../service-spec/setting.js'
 import type { Session } from '../../session.js'
 import { type WaitOptions, waitFor } from './service-wait.js'
 
-export function addAutoscaleCommand(service: Command, act: Act, surroundings: FlagContext): void {
+export function addAutoscaleCommand(service: Command, withSession: WithSession, surroundings: FlagContext): void {
   const command = service
     .command('autoscale <service>')
     .description('configure autoscaling; without options, show the last scaling decision')
   addAutoscaleOptions(command, surroundings)
     .option('--off', 'disable autoscaling and keep the current number of replicas')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
-  addSharedOptions(command).action(act(autoscale))
+  addSharedOptions(command).action(withSession(autoscale))
 }
 
 async function autoscale(session: Session, ref: string, options: OptionValues & WaitOptions): Promise<ExitCode> {

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { abortable } from '../../../../base/async/abort.js'
 import type { JobRun, JobStreams } from '../../../../protocol/contract/jobs.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import { addCommandRunner } from '../../command-runner.js'
 import { type ExitCode, exitCodeOf, exitCodes } from '../../exit-codes.js'
 import { pair } from '../../flags.js'
@@ -19,14 +19,14 @@ interface RunFlags {
 /** A task that has not started after this long is explained on stderr. */
 const explainAfterMs = 3_000
 
-export function addServiceRun(service: Command, act: Act): void {
+export function addServiceRun(service: Command, withSession: WithSession): void {
   const command = addCommandRunner(service, 'run', '<service> <command...>')
     .usage('[flags] <service> -- <command...>')
     .description('run a one-off command in a new task of a service, and exit with its exit code')
     .option('-e, --env <KEY=VALUE>', 'set an environment variable for this command; may be repeated', pair)
     .option('-i, --interactive', 'pass stdin to the command, and print its output byte for byte')
     .option('-t, --tty', 'allocate a TTY; on a terminal, also pass stdin')
-  addSharedOptions(command).action(act(runOnce))
+  addSharedOptions(command).action(withSession(runOnce))
 }
 
 async function runOnce(session: Session, ref: string, command: readonly string[], flags: RunFlags): Promise<ExitCode> {

@@ -1,19 +1,23 @@
 /** `skein service stop` and `start`. */
 import type { Command } from 'commander'
 import type { Service } from '../../../../protocol/contract/service-state.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { Session } from '../../session.js'
 import { showWait, type WaitOptions, waitFor } from './service-wait.js'
 
-export function addServiceStopCommands(service: Command, act: Act): void {
+export function addServiceStopCommands(service: Command, withSession: WithSession): void {
   const add = (usage: string, description: string): Command =>
     addSharedOptions(service.command(usage).description(description)).option(
       '-d, --detach',
       'exit immediately instead of waiting for completion',
     )
-  add('stop <service...>', 'stop services and wait for their processes to exit; specs, data and routes stay').action(act(stop))
-  add('start <service...>', 'start stopped services and their dependencies, and wait until they are running').action(act(start))
+  add('stop <service...>', 'stop services and wait for their processes to exit; specs, data and routes stay').action(
+    withSession(stop),
+  )
+  add('start <service...>', 'start stopped services and their dependencies, and wait until they are running').action(
+    withSession(start),
+  )
 }
 
 /** All stops are stored before the first wait, so that an offline node leaves no service running. */

@@ -9,7 +9,7 @@ import type { Node } from '../../../../protocol/contract/nodes.js'
 import type { Service } from '../../../../protocol/contract/service-state.js'
 import type { Services } from '../../../../protocol/contract/services.js'
 import type { NamedGoal } from '../../../../protocol/contract/waiting.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { addCommandRunner } from '../../command-runner.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { count, planVersion } from '../../flags.js'
@@ -34,7 +34,7 @@ import { UpdateCommand, updateService } from './service-update.js'
 import { type ChangeKind, type WaitOptions, waitFor } from './service-wait.js'
 import { inSlotOrder, taskColumns } from './task.js'
 
-export function addServiceCommands(program: Command, act: Act, surroundings: FlagContext): void {
+export function addServiceCommands(program: Command, withSession: WithSession, surroundings: FlagContext): void {
   const service = program.command('service').description('manage services')
   const add = (usage: string, description: string): Command => addSharedOptions(service.command(usage).description(description))
   const create = service.command('create').description('create a service and wait until it is running')
@@ -43,7 +43,7 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Fla
     addSpecOptions(create, surroundings).option('-d, --detach', 'exit immediately instead of waiting for the service to run'),
   )
     .passThroughOptions()
-    .action(act(createService))
+    .action(withSession(createService))
   const run = addCommandRunner(program, 'run', '<image> [command...]').description(
     'run an image as a service, and print its address',
   )
@@ -52,7 +52,7 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Fla
     'exit immediately instead of waiting for the service to run',
   )
   run.options.find(({ long }) => long === '--image')?.hideHelp()
-  addSharedOptions(run).action(act(runImage))
+  addSharedOptions(run).action(withSession(runImage))
   const update = new UpdateCommand('update').description('update a service and wait for the rolling update to finish')
   service.addCommand(update.copyInheritedSettings(service))
   update
@@ -65,41 +65,41 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Fla
     .option('--if-version <version>', 'fail if the service has changed since the plan that printed this version', planVersion)
   addSharedOptions(update.option('-d, --detach', 'exit immediately instead of waiting for the service to run'))
     .addHelpText('after', replaceHelp)
-    .action(act(updateService))
-  addServiceRun(service, act)
-  addHoldCommands(service, act)
-  add('ls', 'list services').addOption(allNamespacesOption()).action(act(list))
-  add('ps <service>', 'list the tasks of a service, newest attempt first').action(act(ps))
-  add('inspect <service>', 'show details of a service as JSON').action(act(inspect))
-  add('endpoints <service>', "list the addresses of a service's running tasks").action(act(endpoints))
+    .action(withSession(updateService))
+  addServiceRun(service, withSession)
+  addHoldCommands(service, withSession)
+  add('ls', 'list services').addOption(allNamespacesOption()).action(withSession(list))
+  add('ps <service>', 'list the tasks of a service, newest attempt first').action(withSession(ps))
+  add('inspect <service>', 'show details of a service as JSON').action(withSession(inspect))
+  add('endpoints <service>', "list the addresses of a service's running tasks").action(withSession(endpoints))
   add('scale <service=n...>', 'set the number of replicas, and wait for tasks to start or stop')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
-    .action(act(scale))
-  addServiceStopCommands(service, act)
-  addAutoscaleCommand(service, act, surroundings)
+    .action(withSession(scale))
+  addServiceStopCommands(service, withSession)
+  addAutoscaleCommand(service, withSession, surroundings)
   add(
     'restart <service...>',
     'restart all tasks one by one, including those out of restart attempts, or run a job now; waits for completion',
   )
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
-    .action(act(restart))
+    .action(withSession(restart))
   add(
     'rebalance [service...]',
     'spread tasks evenly across nodes with the fewest moves, and wait for completion (default: all services)',
   )
     .option('--plan', 'show which tasks would move (dry run)')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
-    .action(act(rebalanceServices))
+    .action(withSession(rebalanceServices))
   add('rollback <service>', 'roll back a service to an earlier version and wait for completion')
     .option('--to <version>', 'a version from skein rollout history (default: the last good one)', count)
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
-    .action(act(rollBack))
+    .action(withSession(rollBack))
   add('rm <service...>', 'remove services and wait for their processes to exit')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
-    .action(act(remove))
+    .action(withSession(remove))
   addLogOptions(add('logs <service>', 'show the logs of a service'))
     .option('--access', 'show the HTTP access log of its routes instead, one JSON object per line')
-    .action(act(logs))
+    .action(withSession(logs))
 }
 
 const replaceHelp = `

@@ -7,7 +7,7 @@ import { isContainer } from '../../../../model/nodes/driver-abilities.js'
 import type { UnitStats } from '../../../../model/tasks/task-io.js'
 import type { Cluster } from '../../../../protocol/contract/cluster.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import { addCommandRunner } from '../../command-runner.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { pair as variable } from '../../flags.js'
@@ -29,7 +29,7 @@ type Row = UnitStats & Pick<Task, 'id' | 'name' | 'nodeName'>
 /** A measurement takes two seconds. More of them at once would run into a link's limit on open streams. */
 const measurementsMax = 32
 
-export function addTaskAccessCommands(task: Command, act: Act): void {
+export function addTaskAccessCommands(task: Command, withSession: WithSession): void {
   addSharedOptions(addCommandRunner(task, 'exec', '<task> <command...>'))
     .description('run a command in a running task and exit with its exit code; put skein options before the command')
     .option('-i, --interactive', 'pass stdin to the command (default: on if a TTY is allocated)')
@@ -38,13 +38,13 @@ export function addTaskAccessCommands(task: Command, act: Act): void {
     .option('-u, --user <user>', "run as this user or UID, optionally with :GROUP (default: the task's user; containers only)")
     .option('-e, --env <KEY=VALUE>', 'set an environment variable for this command; may be repeated', variable)
     .option('-w, --workdir <dir>', "absolute working directory of the command (default: the task's)")
-    .action(act(exec))
+    .action(withSession(exec))
   addCopyOptions(addSharedOptions(task.command('cp <source> <destination>')))
     .description('copy files to or from TASK:PATH in a running container; - is a tar archive on stdin or stdout')
-    .action(act(copyOfTask))
+    .action(withSession(copyOfTask))
   addSharedOptions(task.command('stats [task...]'))
     .description('show CPU, memory, network and disk usage of tasks or services (default: all)')
-    .action(act(stats))
+    .action(withSession(stats))
 }
 
 async function exec(session: Session, ref: string, command: readonly string[], flags: ExecFlags): Promise<ExitCode> {

@@ -2,27 +2,27 @@ import type { Command } from 'commander'
 import { isFailing } from '../../../../model/spec/health.js'
 import type { TaskState } from '../../../../model/tasks/task.js'
 import type { Task, Why } from '../../../../protocol/contract/tasks.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { age, type Column, printable } from '../../print/print.js'
 import type { Session } from '../../session.js'
 import { addLogOptions, clusterForLogs, type LogFlags, logOptions, printLogs } from './logs.js'
 import { addTaskAccessCommands } from './task-access.js'
 
-export function addTaskCommands(program: Command, act: Act): void {
+export function addTaskCommands(program: Command, withSession: WithSession): void {
   const task = program.command('task').description('manage tasks: the containers and processes that run service replicas')
   const add = (usage: string, description: string): Command => addSharedOptions(task.command(usage).description(description))
   add('ls', 'list tasks')
     .addOption(allNamespacesOption())
     .option('--service <service>', 'only list tasks of this service')
     .option('--node <node>', 'only list tasks on this node')
-    .action(act(list))
+    .action(withSession(list))
   add('why <task>', "explain the state and placement of a task, or of a service's first task that has a problem").action(
-    act(explainTask),
+    withSession(explainTask),
   )
-  add('inspect <task>', 'show details of a task as JSON').action(act(inspect))
-  addLogOptions(add('logs <task>', 'show the logs of a task')).action(act(logs))
-  addTaskAccessCommands(task, act)
+  add('inspect <task>', 'show details of a task as JSON').action(withSession(inspect))
+  addLogOptions(add('logs <task>', 'show the logs of a task')).action(withSession(logs))
+  addTaskAccessCommands(task, withSession)
 }
 
 const failed: ReadonlySet<TaskState> = new Set(['failed', 'rejected', 'orphaned'])

@@ -1,7 +1,7 @@
 /** `skein stack stop`, `start` and `restart`. `skein compose` has the same actions. */
 import type { Command } from 'commander'
 import type { ServiceOutcome, ServiceWaitEvent } from '../../../../protocol/contract/waiting.js'
-import { type Act, addSharedOptions } from '../../command.js'
+import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { shownCall } from '../../print/progress.js'
 import { failureWith } from '../../print/service-outcomes.js'
@@ -16,12 +16,12 @@ export const stopCommands = {
 } as const
 export type StopCommand = keyof typeof stopCommands
 
-export function addStackStopCommands(stack: Command, act: Act): void {
+export function addStackStopCommands(stack: Command, withSession: WithSession): void {
   for (const subcommand of Object.keys(stopCommands) as StopCommand[])
     addSharedOptions(stack.command(`${subcommand} <stack> [service...]`).description(stopCommands[subcommand].help))
       .option('-d, --detach', 'exit after the last change instead of waiting for completion')
       .action(
-        act((session, name: string, services: readonly string[], flags: WaitOptions) =>
+        withSession((session, name: string, services: readonly string[], flags: WaitOptions) =>
           changeServices(session, subcommand, name, services, flags),
         ),
       )

@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander'
 import { stackModes } from '../../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
-import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
+import { addSharedOptions, allNamespacesOption, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { count, gathered, planVersion } from '../../flags.js'
 import { planExitCodeHelp } from '../../print/plan-text.js'
@@ -20,25 +20,27 @@ import { removeStacks } from './stack-remove.js'
 import { servicesOf } from './stack-services.js'
 import { addStackStopCommands } from './stack-stop.js'
 
-export function addStackCommands(program: Command, act: Act): void {
+export function addStackCommands(program: Command, withSession: WithSession): void {
   const stack = program.command('stack').description('manage stacks: groups of services deployed from Compose files')
   const add = (usage: string, description: string): Command => addSharedOptions(stack.command(usage).description(description))
   const yes = ['-y, --yes', 'has no effect; only skein deploy prompts for confirmation'] as const
   const named = add('deploy <stack>', 'deploy or update a stack, and wait until its services are running')
   addDeployOptions(addFileOptions(named, 'required'))
     .option(...yes)
-    .action(act(deploy))
+    .action(withSession(deploy))
   const found = program
     .command('deploy [stack]')
     .description('deploy compose.yaml after showing the changes and asking for confirmation')
   addDeployOptions(addFileOptions(addSharedOptions(found), 'found'))
     .option('-y, --yes', 'do not prompt for confirmation')
     .action(
-      act((session, name: string | undefined, flags: DeployFlags) => deploy(session, name, { ...flags, isConfirming: true })),
+      withSession((session, name: string | undefined, flags: DeployFlags) =>
+        deploy(session, name, { ...flags, isConfirming: true }),
+      ),
     )
   addFileOptions(add('config [stack]', 'print the merged Compose file, or the service specs with --format json'), 'found')
     .addOption(modeOption())
-    .action(act(printConfig))
+    .action(withSession(printConfig))
   addFileOptions(add('plan [stack]', 'show what a deploy would start, stop and move (dry run)'), 'found')
     .addOption(modeOption())
     .option('--service <name>', 'plan a deploy with --service; may be repeated', gathered)
@@ -48,15 +50,15 @@ export function addStackCommands(program: Command, act: Act): void {
     .option('--start', 'plan a deploy with --start')
     .option('--share-volumes', 'plan a deploy with --share-volumes')
     .option('--exit-code', planExitCodeHelp)
-    .action(act(planStack))
+    .action(withSession(planStack))
   addFileOptions(add('export [stack]', 'export a Compose file or a running stack as Kubernetes manifests (preview)'), 'found')
     .requiredOption('--kubernetes', 'export in Kubernetes format')
     .option('--registry <prefix>', 'registry that you will push built images to, such as ghcr.io/team')
-    .action(act(printExport))
-  add('history <stack>', 'list the releases of a stack: who deployed what, when, and the result').action(act(history))
+    .action(withSession(printExport))
+  add('history <stack>', 'list the releases of a stack: who deployed what, when, and the result').action(withSession(history))
   add('follow <stack>', 'wait for a release started by any client, with the same exit codes as skein stack deploy')
     .option('--release <number>', 'a release from skein stack history (default: the newest)', count)
-    .action(act(followStack))
+    .action(withSession(followStack))
   add(
     'rollback <stack>',
     'roll back a stack to an earlier release, including images, secrets and configs, and wait for completion',
@@ -72,22 +74,22 @@ export function addStackCommands(program: Command, act: Act): void {
     .option('--if-version <version>', 'fail if the stack has changed since the plan that printed this version', planVersion)
     .option('-d, --detach', 'exit immediately instead of waiting for the services to run')
     .option(...yes)
-    .action(act(rollBackStack))
+    .action(withSession(rollBackStack))
   add('move <stack>', 'move a stack in Compose mode to another node, with its volumes and project files')
     .requiredOption('--to <node>', 'destination node')
     .option('-f, --force', 'move the stack even if a host path or a project file stays behind or differs')
     .option('-d, --detach', 'exit once the move has begun instead of waiting for the services to run')
-    .action(act(moveStack))
-  addStackStopCommands(stack, act)
-  addStackLogOptions(add('logs <stack> [service...]', "show the logs of a stack's services")).action(act(printStackLogs))
-  add('ls', 'list stacks').addOption(allNamespacesOption()).action(act(listStacks))
-  add('ps <stack>', 'list the tasks of a stack').action(act(ps))
-  add('services <stack>', 'list the services of a stack').action(act(services))
+    .action(withSession(moveStack))
+  addStackStopCommands(stack, withSession)
+  addStackLogOptions(add('logs <stack> [service...]', "show the logs of a stack's services")).action(withSession(printStackLogs))
+  add('ls', 'list stacks').addOption(allNamespacesOption()).action(withSession(listStacks))
+  add('ps <stack>', 'list the tasks of a stack').action(withSession(ps))
+  add('services <stack>', 'list the services of a stack').action(withSession(services))
   add('rm <stack...>', 'remove stacks with their services, secrets, configs and networks, and wait for their processes to exit')
     .option('-d, --detach', 'exit immediately instead of waiting for the processes to exit')
     .option('-v, --volumes', "also delete the stack's named volumes, except external ones")
     .option(...yes)
-    .action(act(remove))
+    .action(withSession(remove))
 }
 
 function addDeployOptions(command: Command): Command {

@@ -113,17 +113,17 @@ export class JobIndex {
     }
   }
 
-  #list(job: JobRecord, act: 'add' | 'delete'): void {
-    const by = act === 'add' ? 1 : -1
+  #list(job: JobRecord, action: 'add' | 'delete'): void {
+    const by = action === 'add' ? 1 : -1
     const isSuspect = job.tries.losses >= suspectLosses
     const state = listedState(job)
-    this.#states[state][act](job)
+    this.#states[state][action](job)
     if (job.tries.reservation !== undefined) this.#reserved += by
-    if (isRevoked(job)) this.#revoked[act](job)
-    if (job.hold?.group) listUnder(this.#revokedByGroup, job.hold.group, job, act)
-    if (job.group !== '' && job.tries.lostTurn !== undefined) listUnder(this.#lostByGroup, job.group, job, act)
-    if (job.state === 'waiting') (isSuspect ? this.#suspects : this.#ready)[act](job)
-    if (job.group !== '' && !isFinished(job)) this.#grouped[act](job)
+    if (isRevoked(job)) this.#revoked[action](job)
+    if (job.hold?.group) listUnder(this.#revokedByGroup, job.hold.group, job, action)
+    if (job.group !== '' && job.tries.lostTurn !== undefined) listUnder(this.#lostByGroup, job.group, job, action)
+    if (job.state === 'waiting') (isSuspect ? this.#suspects : this.#ready)[action](job)
+    if (job.group !== '' && !isFinished(job)) this.#grouped[action](job)
     const bytes = by * bytesOf(job)
     this.#sizeBytes += bytes
     if (state === 'completed' || state === 'cancelled') this.#spentBytes += bytes
@@ -134,8 +134,8 @@ export class JobIndex {
   }
 }
 
-function listUnder(jobs: Map<string, JobRecord>, group: string, job: JobRecord, act: 'add' | 'delete'): void {
-  if (act === 'add') jobs.set(group, job)
+function listUnder(jobs: Map<string, JobRecord>, group: string, job: JobRecord, action: 'add' | 'delete'): void {
+  if (action === 'add') jobs.set(group, job)
   else if (jobs.get(group) === job) jobs.delete(group)
 }
 

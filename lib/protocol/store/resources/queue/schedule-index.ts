@@ -68,14 +68,14 @@ export class ScheduleIndex {
     if (schedule !== undefined) this.#list(schedule, 'add')
   }
 
-  #list(schedule: JobScheduleRecord, act: 'add' | 'delete'): void {
-    const by = act === 'add' ? 1 : -1
+  #list(schedule: JobScheduleRecord, action: 'add' | 'delete'): void {
+    const by = action === 'add' ? 1 : -1
     const ofQueue = this.#ofQueues.get(schedule.queue) ?? { count: 0, delayed: new Set(), skipping: new Set() }
-    this.#byWake[act](schedule)
-    this.#byLatestPlan[act](schedule)
+    this.#byWake[action](schedule)
+    this.#byLatestPlan[action](schedule)
     this.#ofNamespaces.add(namespaceOfKey(schedule.queue), by)
-    if (schedule.delay !== undefined) ofQueue.delayed[act](schedule)
-    if ((schedule.skippedInRow ?? 0) > 1) ofQueue.skipping[act](schedule)
+    if (schedule.delay !== undefined) ofQueue.delayed[action](schedule)
+    if ((schedule.skippedInRow ?? 0) > 1) ofQueue.skipping[action](schedule)
     ofQueue.count += by
     if (ofQueue.count === 0) this.#ofQueues.delete(schedule.queue)
     else this.#ofQueues.set(schedule.queue, ofQueue)

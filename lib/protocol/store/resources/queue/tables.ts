@@ -150,9 +150,9 @@ export class QueueTables {
     for (const observer of this.#observers) observer(queue, id, job, was)
   }
 
-  #reserve({ lease }: Reservation, job: JobRecord, act: 'add' | 'delete'): void {
+  #reserve({ lease }: Reservation, job: JobRecord, action: 'add' | 'delete'): void {
     const jobs = this.#reserved.get(lease) ?? new Set()
-    jobs[act](job)
+    jobs[action](job)
     if (jobs.size === 0) this.#reserved.delete(lease)
     else this.#reserved.set(lease, jobs)
   }

@@ -70,9 +70,9 @@ export class Http2Client {
     this.#idleTimer = this.#whenIdle(this.#deps.limits.lingerMs, () => this.#socket.destroy())
   }
 
-  #whenIdle(ms: number, act: () => void): NodeJS.Timeout {
+  #whenIdle(ms: number, callback: () => void): NodeJS.Timeout {
     clearTimeout(this.#idleTimer)
-    return setTimeout(() => this.#open === 0 && act(), ms).unref()
+    return setTimeout(() => this.#open === 0 && callback(), ms).unref()
   }
 
   #begin(stream: http2.ServerHttp2Stream, fields: http2.IncomingHttpHeaders): void {

@@ -18,14 +18,16 @@ function setUp(lines: Readonly<Record<string, AsyncIterable<Line> | Error>>, fir
   const sources: LogSources = {
     store: {
       view: () => ({ node: (id: string) => ({ name: id.toUpperCase() }), taskById: () => tasks[0] }) as never,
-      onChange: (act) => {
-        listener = () => act([], 0)
+      onChange: (action) => {
+        listener = () => action([], 0)
         return () => {
           listener = () => undefined
         }
       },
     },
-    clock: Object.assign(Object.create(systemClock), { after: (_ms: number, act: () => void) => systemClock.after(0, act) }),
+    clock: Object.assign(Object.create(systemClock), {
+      after: (_ms: number, action: () => void) => systemClock.after(0, action),
+    }),
     tasks: () => tasks,
     open: (_node, id) => {
       const found = lines[id]

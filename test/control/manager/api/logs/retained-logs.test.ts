@@ -23,9 +23,9 @@ async function read(request: Partial<LogRequest>): Promise<string[]> {
     store: { view: () => view, onChange: () => () => {} },
     clock: {
       wallMs: () => 50,
-      after(_delayMs: number, act: () => void) {
+      after(_delayMs: number, action: () => void) {
         let isCancelled = false
-        void setImmediate().then(() => isCancelled || act())
+        void setImmediate().then(() => isCancelled || action())
         return () => {
           isCancelled = true
         }

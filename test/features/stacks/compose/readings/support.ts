@@ -16,7 +16,7 @@ export interface Project {
 }
 
 /** A directory outside the repository, so that no file above it is found. */
-export function scratchOf(t: { teardown(act: () => void): void }): string {
+export function scratchOf(t: { teardown(action: () => void): void }): string {
   const dir = realpathSync(mkdtempSync(join(tmpdir(), 'skein-readings-')))
   t.teardown(() => rmSync(dir, { recursive: true }))
   return dir
