@@ -7,12 +7,12 @@ import { readChaosArguments, usage } from '../test/chaos/arguments.js'
 import { failuresOf, formatJson, formatText } from '../test/chaos/report.js'
 import { runChaos } from '../test/chaos/run.js'
 
-const asked = readChaosArguments(process.argv.slice(2))
-if ('error' in asked) {
-  process.stderr.write(`${asked.error}\n${usage}\n`)
+const args = readChaosArguments(process.argv.slice(2))
+if ('error' in args) {
+  process.stderr.write(`${args.error}\n${usage}\n`)
   process.exitCode = 2
 } else {
-  const { seed, minutes, historyFile, format, only } = asked
+  const { seed, minutes, historyFile, format, only } = args
   process.stderr.write(`seed ${seed}, ${minutes} minutes, history in ${historyFile}\n`)
   try {
     const print = (message: string): void => void process.stderr.write(`${message}\n`)

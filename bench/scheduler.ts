@@ -29,14 +29,14 @@ async function createInWaves(client: Client, name: string, replicas: number): Pr
   const signal = AbortSignal.timeout(Number(values['setup-seconds']) * 1_000)
   const call = { deadlineMs: 120_000 }
   await create(client, name, 0)
-  let asked = 0
+  let requested = 0
   await until(async () => {
     const { running } = await client.services.get(name, call)
     if (running === replicas) return true
     if (signal.aborted) throw new Error(`only ${running} of ${replicas} tasks run; raise --setup-seconds or lower --tasks`)
-    if (asked < replicas && asked - running <= waveTasks / 2) {
-      asked = Math.min(replicas, asked + waveTasks)
-      await client.services.scale(name, asked, call)
+    if (requested < replicas && requested - running <= waveTasks / 2) {
+      requested = Math.min(replicas, requested + waveTasks)
+      await client.services.scale(name, requested, call)
     }
     return false
   }, 100)

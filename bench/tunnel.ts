@@ -30,8 +30,8 @@ const chunk = randomBytes(64 * 1024)
 
 const workloads: readonly Workload[] = [
   { name: 'new streams, 32 at once', unit: 'stream', run: (open, isOver) => together(32, () => openMany(open, isOver)) },
-  { name: 'requests, one at a time', unit: 'request', run: askMany },
-  { name: 'requests, 64 streams', unit: 'request', run: (open, isOver) => together(64, () => askMany(open, isOver)) },
+  { name: 'requests, one at a time', unit: 'request', run: requestMany },
+  { name: 'requests, 64 streams', unit: 'request', run: (open, isOver) => together(64, () => requestMany(open, isOver)) },
   { name: 'bulk, one stream', unit: 'MiB', run: sendMuch },
 ]
 
@@ -45,7 +45,7 @@ async function openMany(open: Open, isOver: () => boolean): Promise<number> {
   return count
 }
 
-async function askMany(open: Open, isOver: () => boolean): Promise<number> {
+async function requestMany(open: Open, isOver: () => boolean): Promise<number> {
   const stream = await open('echo')
   let bytes = 0
   stream.on('data', ({ length }: Buffer) => {
@@ -144,7 +144,7 @@ for (const workload of workloads) {
     return toTell(`${workload.name}: ${figure}`, ours, theirs, better)
   }
   rows.push(
-    workload.run === askMany
+    workload.run === requestMany
       ? row('mean latency, µs', 'less', ({ perSecond }) => 1e6 / perSecond)
       : row(`${workload.unit}/s`, 'more', ({ perSecond }) => perSecond),
     row(`CPU, µs/${workload.unit}`, 'less', ({ cpuMicros }) => cpuMicros),

@@ -97,7 +97,7 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exi
 
 const layers = options.layers.filter((layer) => layer !== 'conformance' || existsSync(join(conformance, 'testdata')))
 if (layers.length < options.layers.length) console.error(`no etcd scripts at ${conformance}: the layer conformance is left out`)
-const asked = table.filter(isAsked)
+const asked = table.filter(isRequested)
 /** The timeout for a mutant, derived from the slowest unmodified run. */
 let hangMs = HANG_MIN_MS
 const checked = new Map()
@@ -143,7 +143,7 @@ function whole(name, text, from) {
   throw new Error(`--${name}: expected a whole number from ${from}, got ${text}`)
 }
 
-function isAsked({ name, short, folder }) {
+function isRequested({ name, short, folder }) {
   return (
     layersOf({ folder }).length > 0 &&
     (!options.short || short) &&

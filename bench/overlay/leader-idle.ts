@@ -37,20 +37,21 @@ async function idleIn(dir: string, figure: string): Promise<Row[]> {
   }
   try {
     const founder = begin()
-    await founder.ask({ type: 'start', count: 1, dir: join(dir, 'manager-1'), join: undefined })
+    await founder.request({ type: 'start', count: 1, dir: join(dir, 'manager-1'), join: undefined })
     const managers = [founder]
     for (const number of [2, 3]) {
       const manager = begin()
-      const invitation = (await founder.ask({ type: 'invite', role: 'manager' })) as string
-      await manager.ask({ type: 'start', count: 1, dir: join(dir, `manager-${number}`), join: invitation })
+      const invitation = (await founder.request({ type: 'invite', role: 'manager' })) as string
+      await manager.request({ type: 'start', count: 1, dir: join(dir, `manager-${number}`), join: invitation })
       managers.push(manager)
     }
-    const invitation = (await founder.ask({ type: 'invite', role: 'worker' })) as string
+    const invitation = (await founder.request({ type: 'invite', role: 'worker' })) as string
     const workers = Array.from({ length: workersTotal / workersPerProcess }, begin)
-    for (const worker of workers) await worker.ask({ type: 'start', count: workersPerProcess, dir: undefined, join: invitation })
-    await founder.ask({ type: 'serve', replicas: workersTotal })
+    for (const worker of workers)
+      await worker.request({ type: 'start', count: workersPerProcess, dir: undefined, join: invitation })
+    await founder.request({ type: 'serve', replicas: workersTotal })
     await pause(settleMs)
-    const leads = await Promise.all(managers.map((manager) => manager.ask({ type: 'leads' })))
+    const leads = await Promise.all(managers.map((manager) => manager.request({ type: 'leads' })))
     const spent = await spentIn(measureMs, all)
     const ready = await founder.readyNodes()
     if (ready !== managers.length + workersTotal) throw new Error(`only ${ready} nodes are ready`)
@@ -75,7 +76,7 @@ async function idleIn(dir: string, figure: string): Promise<Row[]> {
 
 async function spentIn(forMs: number, processes: readonly PeerProcess[]): Promise<Spent[]> {
   const sent = (): Promise<SentBytes[]> =>
-    Promise.all(processes.map(async (each) => (await each.ask({ type: 'sent' })) as SentBytes))
+    Promise.all(processes.map(async (each) => (await each.request({ type: 'sent' })) as SentBytes))
   // Answering this query costs CPU, so keep it outside the measured interval.
   const sentBefore = await sent()
   const cpuMsBefore = processes.map((each) => each.cpuMs())

@@ -33,7 +33,7 @@ export class PeerProcess {
     this.child.once('exit', () => running.delete(this.child))
   }
 
-  async ask(order: IdleOrder): Promise<unknown> {
+  async request(order: IdleOrder): Promise<unknown> {
     const tag = this.#nextTag++
     this.child.send({ tag, order })
     return new Promise((resolve, reject) => {
@@ -58,7 +58,7 @@ export class PeerProcess {
 
   /** Counts ready nodes according to the process's first peer, which is a manager. */
   async readyNodes(): Promise<number> {
-    const states = (await this.ask({ type: 'nodes' })) as string[]
+    const states = (await this.request({ type: 'nodes' })) as string[]
     return states.filter((state) => state === 'ready').length
   }
 

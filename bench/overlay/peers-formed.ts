@@ -9,7 +9,7 @@ import { PeerProcess } from './peer-process.js'
 import { withScratch } from './scratch.js'
 
 /** Polling interval, long enough not to burden the manager. */
-const askEveryMs = 250
+const pollEveryMs = 250
 const withinMs = 600_000
 
 /** Two for each processor: a start waits for the manager's signature and for its links as often as for a processor. */
@@ -30,10 +30,10 @@ async function formIn(dir: string, peers: number): Promise<Row[]> {
   try {
     const beganMs = performance.now()
     const manager = begin()
-    await manager.ask({ type: 'start', count: 1, dir: join(dir, 'manager'), join: undefined })
-    const invitation = (await manager.ask({ type: 'invite', role: 'worker' })) as string
+    await manager.request({ type: 'start', count: 1, dir: join(dir, 'manager'), join: undefined })
+    const invitation = (await manager.request({ type: 'invite', role: 'worker' })) as string
     const starters = Array.from({ length: startsMax }, async () => {
-      while (all.length < peers) await begin().ask({ type: 'start', count: 1, dir: undefined, join: invitation })
+      while (all.length < peers) await begin().request({ type: 'start', count: 1, dir: undefined, join: invitation })
     })
     await Promise.all(starters)
     await untilReady(manager, peers, beganMs + withinMs)
@@ -54,6 +54,6 @@ async function untilReady(manager: PeerProcess, peers: number, endMs: number): P
     const ready = await manager.readyNodes()
     if (ready === peers) return
     if (performance.now() > endMs) throw new Error(`only ${ready} of ${peers} peers are ready after ${withinMs / 1000} s`)
-    await pause(askEveryMs)
+    await pause(pollEveryMs)
   }
 }

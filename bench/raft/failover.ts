@@ -5,7 +5,7 @@ import { SkeinTarget } from './skein-target.js'
 import { type Target, valueBytes } from './target.js'
 
 /** Every live peer is asked this often, without waiting for earlier answers: the first acknowledgement ends the clock. */
-const askEveryMs = 5
+const pollEveryMs = 5
 const giveUpMs = 30_000
 /** Pause between failovers, so that links and timers settle in either system. */
 export const calmMs = 3500
@@ -46,7 +46,7 @@ async function timeToWrite(targets: readonly Target[], lose: () => Promise<void>
   return await new Promise((resolve, reject) => {
     const value = Buffer.alloc(valueBytes, 'v')
     const lostMs = performance.now()
-    const ask = (): void => {
+    const sendRequest = (): void => {
       if (performance.now() - lostMs > giveUpMs)
         finish(() => reject(new Error(`no write for ${giveUpMs / 1000} s after the leader was lost`)))
       for (const target of targets) {
@@ -55,12 +55,12 @@ async function timeToWrite(targets: readonly Target[], lose: () => Promise<void>
         })
       }
     }
-    const timer = setInterval(ask, askEveryMs)
+    const timer = setInterval(sendRequest, pollEveryMs)
     const finish = (settle: () => void): void => {
       clearInterval(timer)
       settle()
     }
-    ask()
+    sendRequest()
   })
 }
 

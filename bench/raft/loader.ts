@@ -37,7 +37,7 @@ async function run({ rival, address, kind, clients, warmUpMs, countMs }: Load): 
   const latencies: number[] = []
   let failed = 0
   let state: 'warming' | 'counting' | 'over' = 'warming'
-  const ask = (target: Target): void => {
+  const sendRequest = (target: Target): void => {
     if (state === 'over') return
     const sentMs = performance.now()
     const key = `key-${Math.floor(Math.random() * keys)}`
@@ -46,13 +46,13 @@ async function run({ rival, address, kind, clients, warmUpMs, countMs }: Load): 
         if (ok) latencies.push(performance.now() - sentMs)
         else failed++
       }
-      if (ok) ask(target)
-      else if (state !== 'over') setTimeout(ask, 10, target)
+      if (ok) sendRequest(target)
+      else if (state !== 'over') setTimeout(sendRequest, 10, target)
     }
     if (kind === 'put') target.put(key, value, done)
     else target.get(key, done)
   }
-  for (let client = 0; client < clients; client++) ask(targets[client % count] as Target)
+  for (let client = 0; client < clients; client++) sendRequest(targets[client % count] as Target)
   await new Promise((resolve) => setTimeout(resolve, warmUpMs))
   state = 'counting'
   tell({ type: 'counting' })

@@ -65,7 +65,7 @@ export class SkeinCluster implements Cluster {
 
   async status(member: Member): Promise<PeerStatus> {
     const tag = this.#nextTag++
-    const message = await this.#ask(member, { type: 'status', tag })
+    const message = await this.#sendRequest(member, { type: 'status', tag })
     return (message as Extract<PeerMessage, { type: 'status' }>).status
   }
 
@@ -76,18 +76,18 @@ export class SkeinCluster implements Cluster {
   /** Writes per second proposed inside the member's own process. */
   async propose(member: Member, inFlight: number, forMs: number): Promise<number> {
     const tag = this.#nextTag++
-    const message = await this.#ask(member, { type: 'propose', tag, inFlight, forMs })
+    const message = await this.#sendRequest(member, { type: 'propose', tag, inFlight, forMs })
     return (message as Extract<PeerMessage, { type: 'proposed' }>).perSecond
   }
 
   /** Grows the replicated state by `sizeBytes`. */
   async grow(leader: Member, sizeBytes: number): Promise<void> {
-    await this.#ask(leader, { type: 'grow', tag: this.#nextTag++, sizeBytes })
+    await this.#sendRequest(leader, { type: 'grow', tag: this.#nextTag++, sizeBytes })
   }
 
   /** Resolves once the member has taken a snapshot and compacted its log. */
   async snapshot(member: Member): Promise<void> {
-    await this.#ask(member, { type: 'snapshot', tag: this.#nextTag++ })
+    await this.#sendRequest(member, { type: 'snapshot', tag: this.#nextTag++ })
   }
 
   kill(member: Member): void {
@@ -149,7 +149,7 @@ export class SkeinCluster implements Cluster {
     child.send({ type: 'link', addresses } satisfies PeerOrder)
   }
 
-  #ask(member: Member, order: PeerOrder & { readonly tag: number }): Promise<PeerMessage> {
+  #sendRequest(member: Member, order: PeerOrder & { readonly tag: number }): Promise<PeerMessage> {
     const { child } = this.#running(member)
     return new Promise((resolve, reject) => {
       const gone = (): void => reject(new Error(`${member.name} ended`))

@@ -22,8 +22,8 @@ const network: NetworkView = {
   virtualAddressOf: (owner) => book.addressOf(owner),
   containerAddressOf: () => undefined,
 }
-const asker = { task: { id: 'task', service: 's0' }, networks: [network] }
-const resolve = (name: string) => resolveDnsName(name, asker, catalog) ?? { forwardTo: [] }
+const client = { task: { id: 'task', service: 's0' }, networks: [network] }
+const resolve = (name: string) => resolveDnsName(name, client, catalog) ?? { forwardTo: [] }
 
 const loopback = { protocol: 'udp', address: '127.0.0.1', port: 0 } as const
 const [dns, echo] = [await bindUdp(loopback), await bindUdp(loopback)]

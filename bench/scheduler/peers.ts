@@ -36,7 +36,7 @@ export class Peers implements AsyncDisposable {
 
   /** Managers first. */
   async read(): Promise<readonly Reading[]> {
-    return await Promise.all(this.#children.map((child) => ask<Reading>(child, 'read')))
+    return await Promise.all(this.#children.map((child) => sendRequest<Reading>(child, 'read')))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -48,7 +48,7 @@ export class Peers implements AsyncDisposable {
   #fork(options: PeerOptions): Promise<string> {
     const child = fork(file, { execArgv: ['--max-old-space-size=4096'] })
     this.#children.push(child)
-    return ask(child, { ...options, name: `p${this.#children.length}` })
+    return sendRequest(child, { ...options, name: `p${this.#children.length}` })
   }
 }
 
@@ -57,7 +57,7 @@ export async function until(holds: () => Promise<boolean>, everyMs = 20): Promis
   while (!(await holds())) await setTimeout(everyMs, undefined, { signal })
 }
 
-async function ask<Reply>(child: ChildProcess, question: string | object): Promise<Reply> {
+async function sendRequest<Reply>(child: ChildProcess, question: string | object): Promise<Reply> {
   child.send(question)
   return (await once(child, 'message', { signal: AbortSignal.timeout(120_000) }))[0]
 }

@@ -46,9 +46,9 @@ export function notifySafely<Args extends unknown[]>(
 }
 
 /** Calls a synchronous function whose result is optional. A throw or a promise gives a warning, and undefined. */
-export function askSafely<T>(name: string, ask: () => T): T | undefined {
+export function tryCallback<T>(name: string, callback: () => T): T | undefined {
   try {
-    const result = ask()
+    const result = callback()
     if (!dismissPromise(result, (error) => warnOfFailure(name, error))) return result
     warnAbout(name, 'returned a promise; make it synchronous')
   } catch (error) {

@@ -3,8 +3,8 @@
 import { type CompleteFeatures, type FeatureDeps, featureList } from '../control/manager/feature-list.js'
 import type { Manager } from '../control/manager/index.js'
 import type { AcmeOptions } from '../model/traffic/http-route.js'
-import type { AskPeerReport } from '../protocol/contract/insight/bug-report.js'
-import type { AskBlobStore } from '../protocol/contract/peers/blob-store.js'
+import type { PeerReportFetcher } from '../protocol/contract/insight/bug-report.js'
+import type { BlobStoreCaller } from '../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../protocol/contract/peers/bulk.js'
 import { autoscaleManager } from './autoscale/manager.js'
 import { backupManager } from './backup/manager.js'
@@ -29,8 +29,8 @@ import { volumesManager } from './volumes/manager.js'
 /** What the features need of their peer. */
 export interface ManagerSupplies {
   readonly acme: AcmeOptions | undefined
-  readonly askBlobStore: AskBlobStore
-  readonly askPeerReport: AskPeerReport
+  readonly callBlobStore: BlobStoreCaller
+  readonly fetchPeerReport: PeerReportFetcher
   readonly bulk: Bulk
   readonly machines: Pick<OwnMachines, 'get' | 'named'>
   readonly usageSources?: UsageSources

@@ -12,13 +12,13 @@ import type { UsageSources } from '../features/usage/usage-watch.js'
 import { levelOf } from '../model/level.js'
 import type { Triage } from '../overlay/swim/index.js'
 import type { LinkPool } from '../overlay/transport/index.js'
-import type { AskPeerReport } from '../protocol/contract/insight/bug-report.js'
+import type { PeerReportFetcher } from '../protocol/contract/insight/bug-report.js'
 import type { LogRequest, NodeLine } from '../protocol/contract/insight/logs.js'
-import type { AskBlobStore } from '../protocol/contract/peers/blob-store.js'
+import type { BlobStoreCaller } from '../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../protocol/contract/peers/bulk.js'
-import type { AskDial } from '../protocol/contract/peers/dials.js'
+import type { DialRequester } from '../protocol/contract/peers/dials.js'
 import type { TrustUpdate } from '../protocol/contract/peers/join.js'
-import type { AskTask } from '../protocol/contract/peers/task-access.js'
+import type { TaskCaller } from '../protocol/contract/peers/task-access.js'
 import { keyFile, noRecords } from '../protocol/security/index.js'
 import type { Ingress } from '../runtime/ingress/index.js'
 import { shared } from './directory/shared-storage.js'
@@ -30,7 +30,7 @@ import type { OwnKeys } from './keys/own-keys.js'
 import type { PeerGossip } from './membership/peer-gossip.js'
 import type { PeerMembership } from './membership/peer-membership.js'
 import type { ResolvedPeerOptions } from './options.js'
-import { engineSender, managerCalls, proxyAsker } from './rpc/manager-calls.js'
+import { engineSender, managerCalls, proxyCaller } from './rpc/manager-calls.js'
 
 /** A live host answers a connection attempt within this time. */
 const dialMs = 1_000
@@ -59,11 +59,11 @@ export interface ManagerPartDeps {
   leaderChanged(leader: string | undefined, term: number): void
   /** Called if the leader knows this node although this manager sees no leader. */
   unheard(): void
-  readonly askDial: AskDial
-  readonly askTask: AskTask
+  readonly requestDial: DialRequester
+  readonly callTask: TaskCaller
   readonly bulk: Bulk
-  readonly askBlobStore: AskBlobStore
-  readonly askPeerReport: AskPeerReport
+  readonly callBlobStore: BlobStoreCaller
+  readonly fetchPeerReport: PeerReportFetcher
   readonly usage: UsageSources
   ingress(): Ingress
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<NodeLine>
@@ -127,15 +127,15 @@ export class ManagerPart {
       watchEndpoints: (filter) => gossip.endpoints.watchAmong({ seesAll: true, withPorts: true }, filter?.signal),
       localLogs,
       duplicates: deps.duplicates,
-      askDial: deps.askDial,
-      askTask: deps.askTask,
+      requestDial: deps.requestDial,
+      callTask: deps.callTask,
       ...managerCalls(pool, clock),
       dial: (address) => deps.triage(address, dialMs),
-      askProxy: proxyAsker(pool, clock, node, deps.ingress),
+      callProxy: proxyCaller(pool, clock, node, deps.ingress),
       sendToEngine: engineSender(pool, clock, node, options.drivers),
     }
-    const { askBlobStore, askPeerReport, bulk, machines, usage: usageSources } = deps
-    const supplies = { acme: options.acme, askBlobStore, askPeerReport, bulk, machines, usageSources }
+    const { callBlobStore, fetchPeerReport, bulk, machines, usage: usageSources } = deps
+    const supplies = { acme: options.acme, callBlobStore, fetchPeerReport, bulk, machines, usageSources }
     return new ManagerPart(deps, await Manager.open(core, (manager) => managerFeatures(manager, supplies)))
   }
 

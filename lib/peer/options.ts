@@ -370,7 +370,7 @@ function isDriver(value: unknown): boolean {
  * Resolves the `passphrase` option.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if its function returns nothing, which would silently leave the keys unsealed
  */
-export async function askedPassphrase(
+export async function resolvePassphraseOption(
   passphrase: ResolvedPeerOptions['passphrase'],
   signal: AbortSignal,
 ): Promise<string | undefined> {
@@ -385,7 +385,7 @@ export async function askedPassphrase(
  * Resolves the `join` option. Its function may return nothing only on a restart; a new peer would found a cluster by accident.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
-export async function askedJoin(
+export async function resolveJoinOption(
   join: ResolvedPeerOptions['join'],
   comesBack: boolean,
   signal: AbortSignal,

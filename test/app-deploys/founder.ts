@@ -34,20 +34,20 @@ export class Founder {
         .map(String),
       sim.now,
     )
-    for (const address of this.#probes.addresses) this.#ask(address, { type: 'hello' })
+    for (const address of this.#probes.addresses) this.#request(address, { type: 'hello' })
     this.#carryOut(this.#core.tick(sim.now, this.#probes.mayBootstrap(sim.now)))
   }
 
-  asked(question: Question<Cluster>, reply: (response: PaxosResponse<Cluster>) => void): void {
-    const { answer, memory } = this.#core.asked(question, this.#probes.mayBootstrap(this.#host.sim.now))
+  handleRequest(question: Question<Cluster>, reply: (response: PaxosResponse<Cluster>) => void): void {
+    const { answer, memory } = this.#core.handleRequest(question, this.#probes.mayBootstrap(this.#host.sim.now))
     if (question.type === 'hello') reply(answer)
     else this.#save(memory, () => reply(answer))
   }
 
-  #ask(address: string, question: Question<Cluster>): void {
+  #request(address: string, question: Question<Cluster>): void {
     const [host, { sim }, id, call] = [this.#host, this.#host, Number(address), `${question.type} ${address}`]
     if (id === host.id) {
-      this.asked(question, (response) => this.#heard(host, response))
+      this.handleRequest(question, (response) => this.#heard(host, response))
       return
     }
     if (sim.now < (this.#calls.get(call) ?? 0)) return
@@ -66,7 +66,7 @@ export class Founder {
           this.#calls.delete(call)
           this.#heard(to, response)
         })
-      if (to.replica === undefined) to.founder?.asked(question, reply)
+      if (to.replica === undefined) to.founder?.handleRequest(question, reply)
       else reply({ type: 'decided', value: to.replica.cluster })
     })
   }
@@ -76,11 +76,11 @@ export class Founder {
     this.#carryOut(this.#core.heard(attendeeOf(from), response, from.sim.now))
   }
 
-  #carryOut({ memory, ask, make, outcome }: Effects<Cluster>): void {
+  #carryOut({ memory, request, make, outcome }: Effects<Cluster>): void {
     const { sim } = this.#host
     this.#save(memory, () => {
       if (this.#host.founder !== this) return
-      if (ask !== undefined) for (const { address } of ask.to) this.#ask(address, ask.question)
+      if (request !== undefined) for (const { address } of request.to) this.#request(address, request.question)
       if (outcome?.type === 'decided') this.#host.decided(outcome.value)
       if (make === undefined) return
       const disks = make.members.flatMap(({ id }) => sim.hosts.get(Number(id))?.disk ?? [])

@@ -55,7 +55,7 @@ export class Machines {
   readonly #janitor: ReturnType<typeof spawnJanitor>
   readonly #options: MachinesOptions
   /** Pending requests for a machine's table contents. */
-  readonly #askers = new Map<Machine, (tables: OwnTables | undefined) => void>()
+  readonly #completers = new Map<Machine, (tables: OwnTables | undefined) => void>()
   #closing = false
 
   private constructor(
@@ -139,7 +139,7 @@ export class Machines {
       createInterface({ input: child.stdout }).on('line', (line) => {
         const message = JSON.parse(line) as PeerProcessMessage
         if ('restored' in message) this.restored++
-        else if ('tables' in message) this.#askers.get(machine)?.(message.tables ?? undefined)
+        else if ('tables' in message) this.#completers.get(machine)?.(message.tables ?? undefined)
         else {
           machine.ready = message
           machine.joinString = undefined
@@ -147,7 +147,7 @@ export class Machines {
         }
       })
       child.once('exit', () => {
-        this.#askers.get(machine)?.(undefined)
+        this.#completers.get(machine)?.(undefined)
         resolve()
       })
     })
@@ -157,8 +157,8 @@ export class Machines {
   async tables(machine: Machine): Promise<OwnTables | undefined> {
     if (machine.process === undefined) return undefined
     return await new Promise((resolve) => {
-      this.#askers.set(machine, resolve)
-      this.#order(machine, { ask: 'tables' })
+      this.#completers.set(machine, resolve)
+      this.#order(machine, { request: 'tables' })
     })
   }
 

@@ -13,7 +13,7 @@ export interface Ready {
 }
 
 /** Lines on standard input. */
-export type Order = ClockJump | { readonly ask: 'tables' }
+export type Order = ClockJump | { readonly request: 'tables' }
 /** Lines on standard output. */
 export type PeerProcessMessage = Ready | { readonly restored: true } | { readonly tables: OwnTables | null }
 

@@ -170,7 +170,7 @@ t.test('each role may call exactly its methods, and learns and changes nothing o
   const tryMethod = async (method: AnyMethod, { role, caller }: (typeof tenants)[number]): Promise<void> => {
     const allowed = rightsOf(method)
     const may = Array.isArray(allowed) && allowed.includes(role)
-    const ask = async (ref: string, namespace?: string) => {
+    const request = async (ref: string, namespace?: string) => {
       const { code, text } = await attempt(caller, method, sampleOf(method, ref), namespace)
       // An error may repeat what the caller has sent.
       const learned = [ref, namespace ?? ref].reduce((rest, sent) => rest.replaceAll(sent, ''), text)
@@ -178,15 +178,15 @@ t.test('each role may call exactly its methods, and learns and changes nothing o
       if (role === viewer && text.includes('hush')) faults.add(`${method} shows a viewer a value`)
       return code
     }
-    const [own, ...abroad] = await Promise.all([ask('shop'), ask('rival', 'rival'), ask('olden', 'default')])
+    const [own, ...abroad] = await Promise.all([request('shop'), request('rival', 'rival'), request('olden', 'default')])
     if ((own === 'ERR_SKEIN_FORBIDDEN') === may) faults.add(`${method} as ${role}: ${own}`)
     if (abroad.some((code) => code !== 'ERR_SKEIN_FORBIDDEN')) faults.add(`${method} as ${role} in another namespace: ${abroad}`)
     if (!may) return
-    await ask('shop', '*')
+    await request('shop', '*')
     // The least role is enough here, because the others meet the same handler.
     if (role !== allowed[0]) return
     const likeNone = async (none: string, refs: readonly string[]) => {
-      const [expected, ...codes] = await Promise.all([none, ...refs].map((ref) => ask(ref)))
+      const [expected, ...codes] = await Promise.all([none, ...refs].map((ref) => request(ref)))
       if (codes.some((code) => code !== expected))
         faults.add(`${method} answers ${codes} for foreign objects, and ${expected} for none`)
     }

@@ -172,7 +172,7 @@ t.test('an argument of the wrong type is rejected by name, even in a local call 
     ['kv.put', () => peer.kv.put('k', undefined as unknown as string)],
     ['deadlineMs', () => peer.kv.put('k', 'v', { deadlineMs: Number.NaN })],
   ]
-  for (const [named, ask] of rejected) {
-    await t.rejects(ask(), { code: 'ERR_SKEIN_INVALID_OPTION', message: new RegExp(named) }, named)
+  for (const [named, request] of rejected) {
+    await t.rejects(request(), { code: 'ERR_SKEIN_INVALID_OPTION', message: new RegExp(named) }, named)
   }
 })

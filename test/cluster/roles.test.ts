@@ -22,21 +22,21 @@ async function managers(t: Teardown): Promise<{ readonly peers: Peer[]; readonly
 }
 
 /** Waits until exactly the named nodes have one of these Raft roles. */
-async function becomes(asked: Peer, names: string, roles: readonly (string | undefined)[]): Promise<void> {
+async function becomes(queried: Peer, names: string, roles: readonly (string | undefined)[]): Promise<void> {
   await eventually(`${names} ${roles.join(' or ')}`, async () => {
-    const { items } = await asked.nodes.list()
+    const { items } = await queried.nodes.list()
     const found = items.filter(({ raft }) => roles.includes(raft)).map(({ name }) => name)
     return found.sort().join() === names
   })
 }
 
 /** A service of one process on this node, which writes down its pid. */
-async function pinned(t: Teardown, asked: Peer, node: string): Promise<{ alive(): boolean }> {
+async function pinned(t: Teardown, queried: Peer, node: string): Promise<{ alive(): boolean }> {
   const file = join(freshDir(t), 'pids')
   const command = ['sh', '-c', `echo $$ >> ${file}; exec sleep 1000`]
   const spec = { name: `on-${node}`, task: { command }, placement: { constraints: [`node.name == ${node}`] } }
-  await asked.services.create(spec)
-  await eventually('it runs', async () => existsSync(file) && (await asked.services.get(spec.name)).running === 1)
+  await queried.services.create(spec)
+  await eventually('it runs', async () => existsSync(file) && (await queried.services.get(spec.name)).running === 1)
   const [pid] = pids(file)
   return {
     alive() {
@@ -129,32 +129,32 @@ t.test('a manager demoted while offline continues as a worker', { timeout: 180_0
   const { peers, dirs } = await managers(t)
   const at = peers.findLastIndex((peer) => !peer.leading)
   const [away, dir] = [peers[at] as Peer, dirs[at] as string]
-  const asked = peers.find((peer) => peer.leading) as Peer
+  const queried = peers.find((peer) => peer.leading) as Peer
   await away.stop()
-  await asked.nodes.demote(away.id)
-  await eventually('it is a worker on record', async () => (await asked.nodes.get(away.id)).role === 'worker')
+  await queried.nodes.demote(away.id)
+  await eventually('it is a worker on record', async () => (await queried.nodes.get(away.id)).role === 'worker')
   const back = await createPeer({ dir })
   t.teardown(() => back.stop())
   await eventually('it knows', async () => back.role === 'worker')
   await eventually('its raft directory is gone', async () => !existsSync(join(dir, 'raft')))
   t.notOk(existsSync(join(dir, 'raft')))
-  await eventually('its node is ready', async () => (await asked.nodes.get(away.id)).state === 'ready')
+  await eventually('its node is ready', async () => (await queried.nodes.get(away.id)).state === 'ready')
   await eventually('keys', () => back.kv.put('back', 'again'))
 })
 
 t.test('a node repeatedly demoted and promoted at once ends as a voter, and nothing is lost', { timeout: 180_000 }, async (t) => {
   const { peers } = await managers(t)
-  const asked = peers.find((peer) => peer.leading) as Peer
+  const queried = peers.find((peer) => peer.leading) as Peer
   const moved = peers.find((peer) => !peer.leading) as Peer
-  const task = await pinned(t, asked, moved.name)
+  const task = await pinned(t, queried, moved.name)
   for (let round = 0; round < 5; round++) {
-    await asked.kv.put('round', String(round))
-    await eventually('demoted', () => asked.nodes.demote(moved.id))
+    await queried.kv.put('round', String(round))
+    await eventually('demoted', () => queried.nodes.demote(moved.id))
     // Vary the timing: before the removal from Raft, after the record changes, and after the node notices.
-    for (let attempt = 0; attempt < round * 3; attempt++) await asked.nodes.get(moved.id)
-    await asked.nodes.promote(moved.id)
+    for (let attempt = 0; attempt < round * 3; attempt++) await queried.nodes.get(moved.id)
+    await queried.nodes.promote(moved.id)
   }
-  await becomes(asked, 'm1,m2,m3', ['leader', 'voter'])
+  await becomes(queried, 'm1,m2,m3', ['leader', 'voter'])
   await eventually('it knows', async () => moved.role === 'manager')
   const value = await eventually('it reads', async () => await moved.kv.get('round'))
   t.equal(Buffer.from(value.value).toString(), '4')
@@ -164,8 +164,8 @@ t.test('a node repeatedly demoted and promoted at once ends as a voter, and noth
 t.test('a demoted manager’s old key is good for nothing but a new certificate, at managers and at workers', async (t) => {
   const { peers, dirs } = await managers(t)
   const at = peers.findLastIndex((peer) => !peer.leading)
-  const [demoted, asked] = [peers[at] as Peer, peers.find((peer) => peer.leading) as Peer]
-  const worker = await startPeer(t, { name: 'w1', join: await asked.invite('worker') })
+  const [demoted, queried] = [peers[at] as Peer, peers.find((peer) => peer.leading) as Peer]
+  const worker = await startPeer(t, { name: 'w1', join: await queried.invite('worker') })
   await demoted.stop() // a second link under this id is refused while the node runs
   const old = await new KeyStore(dirs[at] as string).read(undefined)
   if (old?.certificate === undefined) throw new Error('it had a certificate')
@@ -181,19 +181,19 @@ t.test('a demoted manager’s old key is good for nothing but a new certificate,
     { clock: systemClock, random: Math.random },
   )
   t.teardown(() => thief.stop())
-  const ask = async (peer: Peer, method: string, params: unknown): Promise<unknown> => {
+  const request = async (peer: Peer, method: string, params: unknown): Promise<unknown> => {
     const link = await thief.dial(peer.address, { purpose: 'bulk' })
     return await link.call(method, params, { deadlineMs: 5_000 }).finally(() => link.close('asked'))
   }
   const envelope = { params: {}, requestId: 'r', deadlineMs: 1_000, forwarded: false }
-  await eventually('before, it may', () => ask(asked, 'control.nodes.list', envelope))
-  const held = await thief.dial(asked.address, { purpose: 'bulk' })
-  await asked.nodes.demote(demoted.id)
+  await eventually('before, it may', () => request(queried, 'control.nodes.list', envelope))
+  const held = await thief.dial(queried.address, { purpose: 'bulk' })
+  await queried.nodes.demote(demoted.id)
   const isRejected = (peer: Peer, method: string, params: unknown) => async () => {
-    const rejection = await ask(peer, method, params).catch((error: unknown) => error)
+    const rejection = await request(peer, method, params).catch((error: unknown) => error)
     return isSkeinError(rejection, 'ERR_SKEIN_FORBIDDEN') && rejection.detail.role === 'demoted'
   }
-  await eventually('managers refuse it', isRejected(asked, 'control.nodes.list', envelope))
+  await eventually('managers refuse it', isRejected(queried, 'control.nodes.list', envelope))
   await eventually('what it held before is closed', async () => !held.isUp)
   await eventually('workers refuse it', isRejected(worker, 'agent.logs', { task: 'x', request: { follow: false } }))
 })
@@ -255,7 +255,7 @@ t.test('a manager stopped in the middle of its demotion leaves no timer behind',
 t.test('a watch continues without a gap when its manager is demoted', async (t) => {
   const { peers } = await managers(t)
   const moved = peers.find((peer) => !peer.leading) as Peer
-  const asked = peers.find((peer) => peer.leading) as Peer
+  const queried = peers.find((peer) => peer.leading) as Peer
   const seen: string[] = []
   let hasBegun = false
   const stop = new AbortController()
@@ -266,12 +266,12 @@ t.test('a watch continues without a gap when its manager is demoted', async (t) 
     }
   })()
   await eventually('the watch has begun', async () => hasBegun)
-  await asked.kv.put('before', '1')
+  await queried.kv.put('before', '1')
   await eventually('it is seen', async () => seen.includes('before'))
-  await asked.nodes.demote(moved.id)
-  await asked.kv.put('during', '2')
+  await queried.nodes.demote(moved.id)
+  await queried.kv.put('during', '2')
   await eventually('it is a worker', async () => moved.role === 'worker')
-  await asked.kv.put('after', '3')
+  await queried.kv.put('after', '3')
   await eventually('all is seen', async () => seen.join() === 'before,during,after')
   stop.abort()
   await watching
@@ -279,17 +279,21 @@ t.test('a watch continues without a gap when its manager is demoted', async (t) 
 
 t.test('an operator whose only manager is demoted goes on with another one', async (t) => {
   const { peers } = await managers(t)
-  const asked = peers.find((peer) => peer.leading) as Peer
+  const queried = peers.find((peer) => peer.leading) as Peer
   const moved = peers.find((peer) => !peer.leading) as Peer
-  const { token } = parseJoinString(await asked.invite('manager'))
+  const { token } = parseJoinString(await queried.invite('manager'))
   const url = formatJoinString({ token, addresses: [moved.address] })
   await using operator = await connect(url)
-  await operator.nodes.label(asked.id, { round: '1' })
+  await operator.nodes.label(queried.id, { round: '1' })
   await operator.nodes.demote(moved.id)
   await eventually('it is a worker', async () => moved.role === 'worker')
-  t.match(await operator.nodes.label(asked.id, { round: '2' }), { labels: { round: '2' } })
+  t.match(await operator.nodes.label(queried.id, { round: '2' }), { labels: { round: '2' } })
   await using late = await connect(url)
-  t.match(await late.nodes.label(asked.id, { round: '3' }), { labels: { round: '3' } }, 'a client that connects later works too')
+  t.match(
+    await late.nodes.label(queried.id, { round: '3' }),
+    { labels: { round: '3' } },
+    'a client that connects later works too',
+  )
 })
 
 t.test('clients connect through a peer at every moment of its demotion and promotion', async (t) => {
@@ -335,8 +339,8 @@ t.test('an operator who reached a worker while the manager was away operates aga
   t.teardown(() => client.stop())
   await client.configs.create({ name: 'before', data: '1' })
   await manager.stop()
-  const asked = await client.services.list({}, { deadlineMs: 1_000 }).catch((error: unknown) => error)
-  t.type(asked, Error, 'only the worker is there')
+  const result = await client.services.list({}, { deadlineMs: 1_000 }).catch((error: unknown) => error)
+  t.type(result, Error, 'only the worker is there')
   await startPeer(t, { dir, listen: address })
   await client.configs.create({ name: 'after', data: '2' })
 })

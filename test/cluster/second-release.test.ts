@@ -126,11 +126,12 @@ t.test('a worker of 0.4.0 serves no guarded route, and no other spelling of its 
     { ...spec, name: 'web', routes: [...routes.slice(1), { host: 'b.test', sticky: true, path: '/b', stripPath: true }] },
     { wait: true },
   )
-  const ask = (node: string, target: string) => get(node, `http://${target.replace('/', `:${httpPort}/`)}`).catch(() => undefined)
+  const request = (node: string, target: string) =>
+    get(node, `http://${target.replace('/', `:${httpPort}/`)}`).catch(() => undefined)
   for (const node of ['127.0.0.1', '127.0.0.2'])
-    await eventually(`${node} serves the open host`, async () => (await ask(node, 'b.test/b/x'))?.seen.url === '/x')
+    await eventually(`${node} serves the open host`, async () => (await request(node, 'b.test/b/x'))?.seen.url === '/x')
   const responses = ['127.0.0.1', '127.0.0.2'].flatMap((node) =>
-    ['a.test/admin', 'a.test/ADMIN'].map((target) => ask(node, target)),
+    ['a.test/admin', 'a.test/ADMIN'].map((target) => request(node, target)),
   )
   t.same(
     (await Promise.all(responses)).map((response) => response?.status),

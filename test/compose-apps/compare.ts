@@ -52,18 +52,18 @@ export async function* differencesOf({ file, theirs, ours }: Compared, around: S
 }
 
 async function* ofTraffic(file: ComposeService, ours: Container, { project, all, host, outsider }: Surroundings) {
-  const ask = (address: string) => `/bin/busybox timeout 20 /bin/busybox wget -qO- http://${address}/cgi-bin/who`
+  const request = (address: string) => `/bin/busybox timeout 20 /bin/busybox wget -qO- http://${address}/cgi-bin/who`
   for (const other of all) {
     if (!other.ours?.State.Running || !Object.keys(other.file.networks ?? {}).some((name) => name in (file.networks ?? {})))
       continue
     for (const name of [other.name, other.file.container_name ?? `${project}-${other.name}-1`])
-      if (!(await shell(host, ask(`${name}:${probePort}`), ours)).startsWith(`${other.ours.Config.Hostname} `))
+      if (!(await shell(host, request(`${name}:${probePort}`), ours)).startsWith(`${other.ours.Config.Hostname} `))
         yield { text: `does not reach ${name}` }
   }
   const { published, host_ip: address } = firstTcpPort(file) ?? {}
   if (published === undefined) return
   const isLocal = address === '127.0.0.1'
-  const seen = await shell(isLocal ? host : outsider, ask(`${isLocal ? address : labAddress}:${published}`))
+  const seen = await shell(isLocal ? host : outsider, request(`${isLocal ? address : labAddress}:${published}`))
   if (seen === '') yield { text: `port ${published} does not answer` }
   else if (!isLocal && !seen.endsWith(` ${outsider.address}`)) yield { text: "does not see the client's address" }
 }

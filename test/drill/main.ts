@@ -4,15 +4,15 @@ import { type DrillArguments, readArguments, usage } from './arguments.js'
 import { drillObstacle, playReal } from './real.js'
 import { previousRelease } from './site/software.js'
 
-const asked = readOrExit()
-if (asked.isSimulated) {
+const args = readOrExit()
+if (args.isSimulated) {
   const { playSeeds } = await import('./seeds.js')
-  process.exit((await playSeeds(asked)) ? 0 : 1)
+  process.exit((await playSeeds(args)) ? 0 : 1)
 }
-const obstacle = drillObstacle() ?? upgradeObstacle(asked)
+const obstacle = drillObstacle() ?? upgradeObstacle(args)
 if (obstacle !== undefined) reject(`The drill cannot run here: ${obstacle}. \`--simulated\` needs only Node.`)
 // The end of this process ends the lab, and with it every process of the hosts.
-process.exit((await playReal(asked)) ? 0 : 1)
+process.exit((await playReal(args)) ? 0 : 1)
 
 function readOrExit(): DrillArguments {
   if (process.argv.includes('--help')) {

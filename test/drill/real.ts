@@ -23,14 +23,14 @@ export function drillObstacle(): string | undefined {
 }
 
 /** Runs the calling program again in a lab. There it resolves with whether all promises held. */
-export async function playReal(asked: DrillArguments): Promise<boolean> {
-  const { seed, steps, minutes, release: archive, asRoot } = asked
-  const engineDir = asked.engine ?? join(projectDir, 'node_modules', '.cache', 'skein-engine')
+export async function playReal(args: DrillArguments): Promise<boolean> {
+  const { seed, steps, minutes, release: archive, asRoot } = args
+  const engineDir = args.engine ?? join(projectDir, 'node_modules', '.cache', 'skein-engine')
   // Before the lab, which has no route to Debian's mirror.
   execFileSync(join(projectDir, 'scripts', 'unpack-engine.sh'), [engineDir], { stdio: 'inherit' })
   const site = new Site({ lab: isolate(), engineDir, archive, asRoot })
   const story = new Story(console.log)
-  const year = new Year(site, story, { builds: !asked.isPushed && archive === undefined })
+  const year = new Year(site, story, { builds: !args.isPushed && archive === undefined })
   story.tell(steps === undefined ? `seed ${seed}, ${minutes} minutes` : `${steps.length} given steps`)
   const failure = await year.play(steps?.values() ?? playable(seed), steps ? Infinity : minutes * 60_000).then(
     () => undefined,
@@ -45,10 +45,10 @@ export async function playReal(asked: DrillArguments): Promise<boolean> {
       : failure && `THE DRILL FAILED: ${failure.stack}`
   story.tell([...reportOf(year.judge)].join('\n'))
   story.tell(verdict ?? `all promises held: ${summary}`)
-  const replay = `npm run drill -- ${flagsOf(asked)}--steps '${year.played.map(formatStep).join('; ')}'`
+  const replay = `npm run drill -- ${flagsOf(args)}--steps '${year.played.map(formatStep).join('; ')}'`
   if (failure !== undefined) story.tell(`replay: ${replay}`)
   story.end()
-  const out = asked.out ?? (failure && mkdtempSync(join(tmpdir(), 'skein-drill-')))
+  const out = args.out ?? (failure && mkdtempSync(join(tmpdir(), 'skein-drill-')))
   if (out !== undefined) await keepLogs(site, story, out)
   return failure === undefined
 }

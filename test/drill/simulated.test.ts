@@ -91,13 +91,15 @@ t.test('a leader that admits any data breaks the promise of data, and the year s
 })
 
 t.test('a leader that skips the last pass of a move breaks the promise of data', async (t) => {
-  const { ask } = Engines.prototype
-  t.teardown(() => Object.assign(Engines.prototype, { ask }))
+  const { call: request } = Engines.prototype
+  t.teardown(() => Object.assign(Engines.prototype, { call: request }))
   let passes = 0
-  Engines.prototype.ask = async function (this: Engines, ...call: Parameters<typeof ask>) {
+  Engines.prototype.call = async function (this: Engines, ...call: Parameters<typeof request>) {
     if (call[1] === 'startPass' && ++passes > 1) return null
-    return call[1] === 'readPass' && passes > 1 ? { doneBytes: 0, totalBytes: 0, changedBytes: 0 } : await ask.apply(this, call)
-  } as typeof ask
+    return call[1] === 'readPass' && passes > 1
+      ? { doneBytes: 0, totalBytes: 0, changedBytes: 0 }
+      : await request.apply(this, call)
+  } as typeof request
   t.equal(await promiseBrokenBy('move db'), 'data')
 })
 

@@ -19,14 +19,14 @@ async function run(t: Teardown, args: readonly string[], env: NodeJS.ProcessEnv)
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (output += data))
   const end = (signal: NodeJS.Signals) => Promise.resolve(child.kill(signal)).then(() => exited)
   t.teardown(() => end('SIGKILL'))
-  const ask = async (method: string, path = '/') =>
+  const request = async (method: string, path = '/') =>
     (await (await fetch(`http://127.0.0.1:${port}${path}`, { method })).text()).trim()
   return {
     exited,
     end,
-    ask,
+    request,
     output: () => output,
-    listening: () => eventually('the app listens', () => ask('GET', '/live').then(() => true)),
+    listening: () => eventually('the app listens', () => request('GET', '/live').then(() => true)),
   }
 }
 
@@ -39,12 +39,12 @@ t.test('an order survives the loss of every instance', { timeout: 120_000 }, asy
 
   const old = await run(t, example, { SKEIN_CONNECT: key })
   await old.listening()
-  t.equal(await old.ask('POST'), 'order 1')
+  t.equal(await old.request('POST'), 'order 1')
   await old.end('SIGKILL')
 
   const next = await run(t, example, { SKEIN_CONNECT: key, NODE_ENV: 'development' })
-  await eventually('the first order ships', async () => (await next.ask('GET', '/1')) === 'shipped')
-  t.equal(await next.ask('POST'), 'order 2', 'a given key is used in development too')
+  await eventually('the first order ships', async () => (await next.request('GET', '/1')) === 'shipped')
+  t.equal(await next.request('POST'), 'order 2', 'a given key is used in development too')
   for (const line of ['order 2 has shipped', '2 orders so far']) await eventually(line, async () => next.output().includes(line))
   t.equal(await next.end('SIGTERM'), 0)
 })
@@ -56,7 +56,7 @@ for (const [args, variable, response] of [
   t.test(`without ${variable}, the app runs alone in development, and fails in production`, { timeout: 120_000 }, async (t) => {
     const alone = await run(t, args, { NODE_ENV: 'development' })
     await alone.listening()
-    t.equal(await alone.ask('POST'), response)
+    t.equal(await alone.request('POST'), response)
     t.equal(await alone.end('SIGTERM'), 0)
     const misconfigured = await run(t, args, { NODE_ENV: 'production', [variable]: '' })
     t.equal(await misconfigured.exited, 1)

@@ -17,24 +17,27 @@ t.test('a tenant signs up, deploys, reads its logs and leaves, and reaches nothi
   const server: Server = await createPlatform(key, { domain: 'paas.test', plan, leaveWithinMs: 0 })
   t.teardown(() => void server.close().closeAllConnections())
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  const ask = async (method: string, path: string, token = '', body?: string) => {
+  const request = async (method: string, path: string, token = '', body?: string) => {
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`
     const response = await fetch(url, { method, headers: { authorization: `Bearer ${token}` }, ...(body && { body }) })
     return { status: response.status, ...((await response.json()) as { token?: string; lines?: { text: string }[] }) }
   }
 
-  const { token, ...ada } = await ask('POST', '/tenants/ada')
+  const { token, ...ada } = await request('POST', '/tenants/ada')
   t.strictSame(ada, { status: 200, host: 'ada.paas.test' })
-  const { token: other } = await ask('POST', '/tenants/bob')
-  for (const name of ['ada', 'default']) t.match(await ask('POST', `/tenants/${name}`), { status: 409 })
-  for (const wrong of ['', `${token}x`]) t.match(await ask('GET', '/logs/web', wrong), { status: 401 })
+  const { token: other } = await request('POST', '/tenants/bob')
+  for (const name of ['ada', 'default']) t.match(await request('POST', `/tenants/${name}`), { status: 409 })
+  for (const wrong of ['', `${token}x`]) t.match(await request('GET', '/logs/web', wrong), { status: 401 })
 
   const file = (more: string) => `services: {web: {command: [sh, -c, "echo at $HOST; exec sleep 600"], ${more}}}`
-  t.match(await ask('PUT', '/app', token, file('env_file: package.json')), { status: 400 }, 'no file of the platform')
-  t.match(await ask('PUT', '/app', token, file('labels: {a: $PATH}')), { status: 400 }, 'no variable of the platform')
-  t.match(await ask('PUT', '/app', token, file('')), { status: 200, release: 1, services: ['app_web'] })
-  await eventually('the line arrives', async () => (await ask('GET', '/logs/web', token)).lines?.[0]?.text === 'at ada.paas.test')
-  t.match(await ask('GET', '/logs/web', other), { status: 404 })
+  t.match(await request('PUT', '/app', token, file('env_file: package.json')), { status: 400 }, 'no file of the platform')
+  t.match(await request('PUT', '/app', token, file('labels: {a: $PATH}')), { status: 400 }, 'no variable of the platform')
+  t.match(await request('PUT', '/app', token, file('')), { status: 200, release: 1, services: ['app_web'] })
+  await eventually(
+    'the line arrives',
+    async () => (await request('GET', '/logs/web', token)).lines?.[0]?.text === 'at ada.paas.test',
+  )
+  t.match(await request('GET', '/logs/web', other), { status: 404 })
 
   await peer.namespace('ada').kv.put('left', 'behind')
   const registry = createServer((_request, response) => response.end('{}'))
@@ -42,11 +45,11 @@ t.test('a tenant signs up, deploys, reads its logs and leaves, and reaches nothi
   await once(registry.listen(0, '127.0.0.1'), 'listening')
   const login = { registry: `127.0.0.1:${(registry.address() as AddressInfo).port}`, username: 'ada', password: 'secret' }
   await peer.namespace('ada').registries.login(login)
-  t.match(await ask('DELETE', '/account', token), { status: 202 }, 'the answer waits for no task')
+  t.match(await request('DELETE', '/account', token), { status: 202 }, 'the answer waits for no task')
   await eventually(
     'the sweep removes the namespace',
     async () => (await peer.namespaces.list({ name: 'ada' })).items.length === 0,
   )
-  t.match(await ask('GET', '/logs/web', token), { status: 401 })
-  t.match(await ask('GET', '/logs/web', other), { status: 404 }, 'the other tenant stays')
+  t.match(await request('GET', '/logs/web', token), { status: 401 })
+  t.match(await request('GET', '/logs/web', other), { status: 404 }, 'the other tenant stays')
 })

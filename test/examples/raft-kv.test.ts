@@ -118,15 +118,15 @@ async function get({ url }: Member, key: string): Promise<Response> {
   return await fetch(`${url}/keys/${key}`)
 }
 
-async function ok(asked: Promise<Response>): Promise<Response> {
-  const response = await asked
+async function ok(pending: Promise<Response>): Promise<Response> {
+  const response = await pending
   if (response.ok) return response
   throw new Error(`${response.status}: ${await response.text()}`)
 }
 
 /** Resolves to an error response. A broken connection does not count as a response. */
-async function rejected(asked: Promise<Response>): Promise<Response> {
-  const response = await asked
+async function rejected(pending: Promise<Response>): Promise<Response> {
+  const response = await pending
   if (response.status >= 500) return response
   throw new Error(`${response.status}`)
 }

@@ -23,24 +23,27 @@ async function startThree(t: Teardown, ...args: string[]) {
     t.teardown(() => end('SIGKILL'))
     const lines: string[] = []
     child.stdout.on('data', (data) => lines.push(String(data)))
-    const ask = async (path: string, init?: RequestInit): Promise<string> => {
+    const request = async (path: string, init?: RequestInit): Promise<string> => {
       const response = await fetch(`http://127.0.0.1:${ports[at]}${path}`, init)
       return `${response.status} ${await response.text()}`.trim()
     }
-    await eventually('the app listens', () => ask('/live'))
-    return { port: ports[at], ask, end, lines }
+    await eventually('the app listens', () => request('/live'))
+    return { port: ports[at], request, end, lines }
   }
   return await Promise.all([start(0), start(1), start(2)])
 }
 
 t.test('shared-cache: writes and expiry reach every copy, also after a kill', async (t) => {
   const [one, two, three] = await startThree(t, 'examples/shared-cache/server.mjs')
-  t.equal(await one.ask('/theme', { method: 'PUT', body: 'dark' }), '204')
-  for (const app of [two, three]) await eventually('the copy has it', async () => (await app.ask('/theme')) === '200 dark')
-  t.match(await one.ask('/theme?ttlMs=soon', { method: 'PUT', body: 'x' }), /^400 .*ttlMs/)
+  t.equal(await one.request('/theme', { method: 'PUT', body: 'dark' }), '204')
+  for (const app of [two, three]) await eventually('the copy has it', async () => (await app.request('/theme')) === '200 dark')
+  t.match(await one.request('/theme?ttlMs=soon', { method: 'PUT', body: 'x' }), /^400 .*ttlMs/)
   await one.end('SIGKILL')
-  await eventually('a write is taken', async () => (await two.ask('/theme?ttlMs=50', { method: 'PUT', body: 'light' })) === '204')
-  await eventually('it expires', async () => (await three.ask('/theme')) === '404')
+  await eventually(
+    'a write is taken',
+    async () => (await two.request('/theme?ttlMs=50', { method: 'PUT', body: 'light' })) === '204',
+  )
+  await eventually('it expires', async () => (await three.request('/theme')) === '404')
 })
 
 t.test('chat: a room spans the processes, and a killed server leaves the list', async (t) => {
@@ -56,7 +59,7 @@ t.test('chat: a room spans the processes, and a killed server leaves the list', 
   const [first, second, elsewhere] = await Promise.all([enter(two, 'lobby'), enter(three, 'lobby'), enter(three, 'attic')])
   first.socket.send('a')
   await eventually('both have it', async () => first.text() === 'a' && second.text() === 'a')
-  const isListed = async () => (await two.ask('/servers')).includes(`:${one.port}`)
+  const isListed = async () => (await two.request('/servers')).includes(`:${one.port}`)
   await eventually('the server is listed', isListed)
   await one.end('SIGKILL')
   await eventually('the server is gone', async () => !(await isListed()))
@@ -69,13 +72,13 @@ t.test('my-app.md: one counter, and a poller that moves on SIGTERM', async (t) =
   const code = /```js\n([\s\S]*?)```/.exec(page('guides/my-app'))?.[1] ?? ''
   t.ok(code.split('\n').length <= 40)
   const apps = await startThree(t, '--input-type=module', '--eval', code)
-  for (const [at, app] of apps.entries()) t.equal(await app.ask('/'), `200 visit ${at + 1}`)
+  for (const [at, app] of apps.entries()) t.equal(await app.request('/'), `200 visit ${at + 1}`)
   const poller = await eventually('a process polls', async () => apps.find(({ lines }) => lines.length > 0))
   // Clients keep asking until the process reports that it leaves, as those behind a balancer do.
   const responses: string[] = []
   const client = async () => {
-    do responses.push(await poller.ask('/'))
-    while ((await poller.ask('/ready')) === '200')
+    do responses.push(await poller.request('/'))
+    while ((await poller.request('/ready')) === '200')
   }
   const clients = Array.from({ length: 8 }, client)
   t.equal(await poller.end('SIGTERM'), 0)
@@ -85,10 +88,10 @@ t.test('my-app.md: one counter, and a poller that moves on SIGTERM', async (t) =
     [],
   )
   const next = await eventually('another polls', async () => apps.find((app) => app !== poller && app.lines.length > 0))
-  await eventually('it is ready', async () => (await next.ask('/ready')) === '200')
+  await eventually('it is ready', async () => (await next.request('/ready')) === '200')
   await apps.find((app) => app !== poller && app !== next)?.end('SIGKILL')
-  await eventually('without a quorum it is not ready', async () => (await next.ask('/ready')) === '503')
-  t.equal(await next.ask('/live'), '200')
+  await eventually('without a quorum it is not ready', async () => (await next.request('/ready')) === '503')
+  t.equal(await next.request('/live'), '200')
 })
 
 t.test('my-app.md: the server exits although a WebSocket is open', async (t) => {

@@ -24,7 +24,7 @@ Output:
 Operations: ${operationNames.join(', ')}
 Faults: ${faultNames.join(', ')}`
 
-export interface Asked {
+export interface PairsArguments {
   readonly cases: Iterable<Case>
   /** Set for triples, which have no end. */
   readonly minutes?: number
@@ -44,7 +44,7 @@ const options = {
 } as const
 
 /** @throws an error whose message is for the user */
-export function readArguments(args: readonly string[], cwd: string): Asked {
+export function readArguments(args: readonly string[], cwd: string): PairsArguments {
   const { values, tokens } = parseArgs({ args: [...args], options, tokens: true })
   const input = tokens.flatMap((token) => (token.kind === 'option' && token.name !== 'case' ? token.name : []))
   const repeated = input.find((name, at) => input.indexOf(name) < at)

@@ -34,8 +34,8 @@ export const exceptions: readonly Rule[] = [
     kinds: ['no-answer'],
     covers(anomaly, sim) {
       const { brokenStartMs, pausedUntilMs } = sim.ledger
-      const askedAtMs = sim.judge.progress.newest?.sinceMs ?? 0
-      const endMs = Math.max(brokenStartMs, pausedUntilMs, askedAtMs) + progressDeadlineMs + startMs
+      const requestedAtMs = sim.judge.progress.newest?.sinceMs ?? 0
+      const endMs = Math.max(brokenStartMs, pausedUntilMs, requestedAtMs) + progressDeadlineMs + startMs
       // A scale to one may keep the slot in which that version has started earlier.
       const isCause = Math.max(brokenStartMs, sim.outages.brokenAtMs) >= gapSinceMs(sim)
       return replacesLoneTask(anomaly, sim) && isCause && anomaly.sinceMs <= endMs
@@ -172,7 +172,7 @@ export const exceptions: readonly Rule[] = [
     covers: ({ sinceMs, version }, { ledger, judge }) =>
       version === undefined
         ? ledger.changedTasksAtMs > sinceMs
-        : judge.progress.askedAfter(sinceMs).some((later) => later.version === version),
+        : judge.progress.requestedAfter(sinceMs).some((later) => later.version === version),
   },
   {
     name: 'an old task remains on a failed host',

@@ -4,7 +4,7 @@ import { appendFileSync, mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { messageOf } from '../../lib/base/errors.js'
-import { type Asked, readArguments, usage } from './arguments.js'
+import { type PairsArguments, readArguments, usage } from './arguments.js'
 import { formatCase } from './case.js'
 import { play } from './play.js'
 import { Report } from './report.js'
@@ -14,12 +14,12 @@ const progressEvery = 250
 
 if (process.argv.includes('--help')) console.log(usage)
 else {
-  const asked = readOrExit()
-  if (asked.output === 'list') console.log([...asked.cases].map(formatCase).join('\n'))
-  else await playAll(asked)
+  const args = readOrExit()
+  if (args.output === 'list') console.log([...args.cases].map(formatCase).join('\n'))
+  else await playAll(args)
 }
 
-function readOrExit(): Asked {
+function readOrExit(): PairsArguments {
   try {
     // npm changes the directory, and says where it was called.
     return readArguments(process.argv.slice(2), process.env.INIT_CWD ?? '.')
@@ -29,7 +29,7 @@ function readOrExit(): Asked {
   }
 }
 
-async function playAll({ cases, minutes, output }: Asked): Promise<void> {
+async function playAll({ cases, minutes, output }: PairsArguments): Promise<void> {
   const [report, beganMs] = [new Report(), performance.now()]
   let file: string | undefined
   for (const testCase of cases) {

@@ -23,10 +23,10 @@ t.test('SWIM §3.1: a member pings one member in a period, and asks k others whe
   while (of(sent, 'ping').length === 0) sent = one.pass(1)
   t.equal(of(sent, 'ping').length, 1)
   const later = one.pass(options.pingTimeoutMaxMs)
-  const asked = of(later, 'ping-req')
-  t.equal(asked.length, 3)
-  t.equal(new Set(asked.map(({ to }) => to)).size, 3, 'three different ones')
-  t.ok(asked.every(({ message, to }) => message.target === sent[0]?.to && to !== sent[0]?.to))
+  const requests = of(later, 'ping-req')
+  t.equal(requests.length, 3)
+  t.equal(new Set(requests.map(({ to }) => to)).size, 3, 'three different ones')
+  t.ok(requests.every(({ message, to }) => message.target === sent[0]?.to && to !== sent[0]?.to))
 })
 
 t.test('SWIM §3.1: a timely ack ends the probe', async (t) => {
@@ -139,9 +139,9 @@ t.test('Lifeguard §IV-A: a relay without an ack sends a nack after 80 % of the 
 
 t.test('Lifeguard §IV-A: with all nacks in, a failed probe is not held against the prober', async (t) => {
   const one = new Lonely(10)
-  let asked: ReturnType<typeof of<'ping-req'>> = []
-  while (asked.length === 0) asked = of(one.pass(1), 'ping-req')
-  for (const { to, message } of asked) one.receive(Number(to), { type: 'nack', seq: message.seq })
+  let requests: ReturnType<typeof of<'ping-req'>> = []
+  while (requests.length === 0) requests = of(one.pass(1), 'ping-req')
+  for (const { to, message } of requests) one.receive(Number(to), { type: 'nack', seq: message.seq })
   one.pass(600)
   t.equal(one.core.healthScore, 0)
   t.equal(one.core.members().filter(({ state }) => state === 'suspect').length, 1)

@@ -7,10 +7,10 @@ import type { ControlCaller, Params, Result } from '../../lib/protocol/contract/
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 /** A fake watch that reports the version it was resumed from, then stays idle until aborted. */
-function source(name: string, asked: string[], version: number): ControlCaller {
+function source(name: string, requests: string[], version: number): ControlCaller {
   return {
     async *stream(_method: 'watch', params: Params<'watch'>, signal: AbortSignal): AsyncGenerator<Result<'watch'>> {
-      asked.push(`${name} from ${params.since ?? 'now'}`)
+      requests.push(`${name} from ${params.since ?? 'now'}`)
       yield { type: 'mark', version }
       await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))
     },
@@ -19,9 +19,9 @@ function source(name: string, asked: string[], version: number): ControlCaller {
 
 t.test('a watch resumes when its peer is promoted, cut off and demoted', async (t) => {
   const clock = new ManualClock()
-  const asked: string[] = []
+  const requests: string[] = []
   const state = { isManager: false, isCutOff: false }
-  const control = source('itself', asked, 2)
+  const control = source('itself', requests, 2)
   const own: OwnManager = {
     control,
     get isCutOff() {
@@ -29,7 +29,7 @@ t.test('a watch resumes when its peer is promoted, cut off and demoted', async (
     },
   }
   const stopping = new AbortController()
-  const relay = source('others', asked, 1)
+  const relay = source('others', requests, 1)
   const caller = new OwnCaller({ clock, manager: () => (state.isManager ? own : undefined), relay, stopping: stopping.signal })
   const seen: number[] = []
   const over = (async () => {
@@ -45,7 +45,7 @@ t.test('a watch resumes when its peer is promoted, cut off and demoted', async (
   await then({ isCutOff: true })
   await then({ isCutOff: false })
   await then({ isManager: false })
-  t.same(asked, ['others from now', 'itself from 1', 'others from 2', 'itself from 1', 'others from 2'])
+  t.same(requests, ['others from now', 'itself from 1', 'others from 2', 'itself from 1', 'others from 2'])
   t.same(seen, [1, 2, 1, 2, 1])
   stopping.abort()
   await over
@@ -58,11 +58,11 @@ t.test('a call that its peer began as a manager ends as it would over a link', a
   const rejected = new SkeinError('ERR_SKEIN_NO_QUORUM', 'made for this test', { voters: 3, reachable: 1 })
   const head = { requestId: 'r-1', deadlineMs: 1_000 }
   const outcome = async (first: SkeinError, then: SkeinError | number, isStopping = false): Promise<unknown> => {
-    const asked: string[] = []
+    const requests: string[] = []
     const respondingWith = (response: unknown): ControlCaller =>
       ({
         call: async (_method: string, _params: unknown, { requestId }: typeof head) => {
-          asked.push(requestId)
+          requests.push(requestId)
           if (response instanceof Error) throw response
           return response
         },
@@ -76,7 +76,7 @@ t.test('a call that its peer began as a manager ends as it would over a link', a
     const response = await caller
       .call('kv.put', { key: 'k', value: Buffer.from('v') }, head)
       .catch((error: SkeinError) => error.code)
-    return [response, asked.length]
+    return [response, requests.length]
   }
   t.same(await outcome(stopped, 7), [7, 2], 'it was demoted: another manager is asked')
   t.same(await outcome(left, 7), [7, 2], 'under the same request id that is safe')

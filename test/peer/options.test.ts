@@ -4,7 +4,7 @@ import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
 import { createPeer } from '../../lib/index.js'
 import { checkNodeName } from '../../lib/model/nodes/check-node.js'
-import { askedJoin, type PeerOptions, resolvePeerOptions } from '../../lib/peer/options.js'
+import { type PeerOptions, resolveJoinOption, resolvePeerOptions } from '../../lib/peer/options.js'
 import { inlineDriver } from '../../lib/runtime/drivers/index.js'
 
 const resolve = (options: unknown) => resolvePeerOptions(options as PeerOptions, 'my host', seededRandom(1))
@@ -81,8 +81,8 @@ t.test('a passphrase function that returns nothing is refused, so that keys are 
 t.test('a function that gives no join string founds no cluster by accident; a peer that comes back needs none', async (t) => {
   const { signal } = new AbortController()
   const empty = (async () => undefined) as unknown as () => Promise<string>
-  await t.rejects(askedJoin(empty, false, signal), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'join' } })
-  t.equal(await askedJoin(empty, true, signal), undefined)
-  t.equal(await askedJoin(async () => 'skein://x', false, signal), 'skein://x')
-  t.equal(await askedJoin(undefined, false, signal), undefined)
+  await t.rejects(resolveJoinOption(empty, false, signal), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'join' } })
+  t.equal(await resolveJoinOption(empty, true, signal), undefined)
+  t.equal(await resolveJoinOption(async () => 'skein://x', false, signal), 'skein://x')
+  t.equal(await resolveJoinOption(undefined, false, signal), undefined)
 })

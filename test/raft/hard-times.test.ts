@@ -151,17 +151,17 @@ t.test('retrying a command with an undecodable result stops no peer', async (t) 
 
 t.test('a stalled snapshot iterator does not block shutdown', async (t) => {
   const { open } = town(t)
-  const asked = deferred()
+  const requested = deferred()
   const snapshot = async function* () {
     yield Buffer.of(1)
-    asked.resolve()
+    requested.resolve()
     await new Promise<never>(() => undefined)
   }
   const peer = await open(1, { bootstrap: [1], stateMachine: machine({ snapshot }) })
   peer.start()
   await until(() => peer.status().role === 'leader')
   const taken = t.rejects(peer.snapshot(), { code: 'ERR_SKEIN_STOPPED' })
-  await asked.promise
+  await requested.promise
   await peer.stop()
   await taken
 })
@@ -206,13 +206,13 @@ t.test('a snapshot requested during an install completes', async (t) => {
   const leader = await open(1, { bootstrap: [1], files: new MemoryFiles(), trailingEntries: 0 })
   leader.start()
   await until(() => leader.status().role === 'leader')
-  const asked = deferred()
+  const requests = deferred()
   let isHeld = false
   const slow = machine({
     snapshot: () => [Buffer.of(1)],
     restore: async (chunks) => {
       for await (const _ of chunks);
-      if (isHeld) await asked.promise
+      if (isHeld) await requests.promise
     },
   })
   const learner = await open(2, { files: new MemoryFiles(), trailingEntries: 0, stateMachine: slow })
@@ -227,7 +227,7 @@ t.test('a snapshot requested during an install completes', async (t) => {
   cut.delete(2)
   await until(() => learner.status().commitIndex > learner.status().appliedIndex)
   const taken = learner.snapshot()
-  asked.resolve()
+  requests.resolve()
   t.ok((await taken) > 0)
 })
 
@@ -239,10 +239,10 @@ t.test('nothing of a snapshot is under way once a peer has stopped', async (t) =
   peer.start()
   await until(() => peer.status().role === 'leader')
   await peer.apply(1)
-  const asked = t.rejects(peer.snapshot(), { code: 'ERR_SKEIN_STOPPED' })
+  const pending = t.rejects(peer.snapshot(), { code: 'ERR_SKEIN_STOPPED' })
   await sleep(10)
   await peer.stop()
-  await asked
+  await pending
   t.same(
     readdirSync(join(dir, 'snapshots')).filter((name) => name.includes('tmp')),
     [],

@@ -5,10 +5,15 @@ import { systemClock } from '../../lib/base/system.js'
 import { Raft } from '../../lib/raft/index.js'
 import { SumMachine } from './raft-group.js'
 
-export type Ask =
+export type LeasePeerRequest =
   | { readonly type: 'frame'; readonly from: number; readonly frame: string }
-  | { readonly type: 'add'; readonly ask: number; readonly add: number }
-  | { readonly type: 'read'; readonly ask: number; readonly consistency: 'lease' | 'linearizable'; readonly deadlineMs: number }
+  | { readonly type: 'add'; readonly requestId: number; readonly add: number }
+  | {
+      readonly type: 'read'
+      readonly requestId: number
+      readonly consistency: 'lease' | 'linearizable'
+      readonly deadlineMs: number
+    }
   /** Blocks the event loop, which delays later messages. */
   | { readonly type: 'stall'; readonly stallMs: number }
 
@@ -17,7 +22,7 @@ export type Tell =
   | { readonly type: 'role'; readonly leader: number; readonly term: number; readonly isLeader: boolean }
   | {
       readonly type: 'answer'
-      readonly ask: number
+      readonly requestId: number
       readonly value?: number
       readonly code?: string
       readonly term: number
@@ -64,26 +69,26 @@ raft.observe((event) => {
   if (event.type === 'role') tell({ type: 'role', leader: event.leader, term: event.term, isLeader: event.role === 'leader' })
 })
 
-async function respond(ask: number, work: Promise<number>): Promise<void> {
+async function respond(requestId: number, work: Promise<number>): Promise<void> {
   const outcome = await work.then(
     (value) => ({ value }),
     (error: unknown) => ({ code: error instanceof SkeinError ? error.code : String(error) }),
   )
-  tell({ type: 'answer', ask, ...outcome, term: raft.status().term, readsByLease: raft.metrics().readsByLease })
+  tell({ type: 'answer', requestId, ...outcome, term: raft.status().term, readsByLease: raft.metrics().readsByLease })
 }
 
-process.on('message', (message: Ask) => {
+process.on('message', (message: LeasePeerRequest) => {
   switch (message.type) {
     case 'frame':
       raft.receive(message.from, Buffer.from(message.frame, 'base64'))
       return
     case 'add':
-      void respond(message.ask, raft.apply({ add: message.add }))
+      void respond(message.requestId, raft.apply({ add: message.add }))
       return
     case 'read': {
-      const { ask, consistency, deadlineMs } = message
+      const { requestId, consistency, deadlineMs } = message
       void respond(
-        ask,
+        requestId,
         raft.read(() => machine.sum, { consistency, deadlineMs }),
       )
       return

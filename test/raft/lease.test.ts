@@ -7,13 +7,13 @@ import { Group } from './raft-group.js'
 async function sleepThrough(t: Test, clockName: 'honest' | 'dreaming') {
   const processes = new Processes(t, clockName)
   const old = await processes.leader()
-  await processes.ask(old.id, { type: 'add', add: 1 })
+  await processes.request(old.id, { type: 'add', add: 1 })
   const before = await processes.leased(old.id)
   processes.signal(old.id, 'SIGSTOP')
   processes.cut(old.id)
   const next = await processes.leader(old.term)
-  const written = await processes.ask(next.id, { type: 'add', add: 10 })
-  const pending = processes.ask(old.id, { type: 'read', consistency: 'lease', deadlineMs: 1_000 })
+  const written = await processes.request(next.id, { type: 'add', add: 10 })
+  const pending = processes.request(old.id, { type: 'read', consistency: 'lease', deadlineMs: 1_000 })
   processes.signal(old.id, 'SIGCONT')
   return { processes, old, before, written, pending: await pending }
 }
@@ -27,7 +27,7 @@ t.test(
     t.equal(pending.code, 'ERR_SKEIN_NO_QUORUM')
     t.equal(pending.readsByLease, before.readsByLease, 'not by its lease')
     processes.heal()
-    const after = await processes.ask(old.id, { type: 'read', consistency: 'lease', deadlineMs: 20_000 })
+    const after = await processes.request(old.id, { type: 'read', consistency: 'lease', deadlineMs: 20_000 })
     t.equal(after.value, 11)
   },
 )
@@ -43,13 +43,13 @@ t.test(
   async (t) => {
     const processes = new Processes(t, 'honest')
     const old = await processes.leader()
-    await processes.ask(old.id, { type: 'add', add: 1 })
+    await processes.request(old.id, { type: 'add', add: 1 })
     const before = await processes.leased(old.id)
     // Messages that reach the leader from now on queue behind the stall.
     processes.send(old.id, { type: 'stall', stallMs: 4_000 })
-    const pending = processes.ask(old.id, { type: 'read', consistency: 'lease', deadlineMs: 20_000 })
+    const pending = processes.request(old.id, { type: 'read', consistency: 'lease', deadlineMs: 20_000 })
     const next = await processes.leader(old.term)
-    const written = await processes.ask(next.id, { type: 'add', add: 10 })
+    const written = await processes.request(next.id, { type: 'add', add: 10 })
     t.equal(written.value, 11)
     const response = await pending
     t.equal(response.readsByLease, before.readsByLease, 'not by its lease')

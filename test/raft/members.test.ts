@@ -4,7 +4,12 @@ import { type MembersView, planMember } from '../../lib/raft/members.js'
 /** A view in which the first `responsive` voters are reachable. */
 function view(voters: readonly number[], responsive: number, self = 1): MembersView {
   const conf = { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
-  return { self, conf, progress: new Map(), reachable: (asked) => asked.filter((id) => voters.indexOf(id) < responsive).length }
+  return {
+    self,
+    conf,
+    progress: new Map(),
+    reachable: (requested) => requested.filter((id) => voters.indexOf(id) < responsive).length,
+  }
 }
 
 t.test('a voter is added only if the reachable voters remain a majority', async (t) => {

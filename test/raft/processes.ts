@@ -3,11 +3,15 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
-import type { Ask, Tell } from './lease-peer.js'
+import type { LeasePeerRequest, Tell } from './lease-peer.js'
 
 export type PeerResponse = Extract<Tell, { type: 'answer' }>
 type Role = Extract<Tell, { type: 'role' }>
-type Unasked = Ask extends infer One ? (One extends { ask: number } ? Omit<One, 'ask'> : never) : never
+type RequestWithoutId = LeasePeerRequest extends infer One
+  ? One extends { requestId: number }
+    ? Omit<One, 'requestId'>
+    : never
+  : never
 
 const program = fileURLToPath(new URL('lease-peer.js', import.meta.url))
 export const ids = [1, 2, 3]
@@ -19,7 +23,7 @@ export class Processes {
   readonly #waiting = new Set<() => void>()
   readonly #responses = new Map<number, (response: PeerResponse) => void>()
   readonly #cut = new Set<number>()
-  #asked = 0
+  #requests = 0
 
   constructor(t: Test, clockName: 'honest' | 'dreaming') {
     for (const id of ids) {
@@ -30,16 +34,16 @@ export class Processes {
     t.teardown(() => this.#end())
   }
 
-  send(id: number, message: Ask): void {
+  send(id: number, message: LeasePeerRequest): void {
     // Messages to an exited process are dropped and never answered.
     this.#children.get(id)?.send(message, () => {})
   }
 
-  ask(id: number, message: Unasked): Promise<PeerResponse> {
-    const ask = ++this.#asked
+  request(id: number, message: RequestWithoutId): Promise<PeerResponse> {
+    const requestId = ++this.#requests
     const { promise, resolve } = deferred<PeerResponse>()
-    this.#responses.set(ask, resolve)
-    this.send(id, { ...message, ask } as Ask)
+    this.#responses.set(requestId, resolve)
+    this.send(id, { ...message, requestId } as LeasePeerRequest)
     return promise
   }
 
@@ -69,7 +73,7 @@ export class Processes {
   /** Repeats a read until the leader serves it from its lease. */
   async leased(id: number): Promise<PeerResponse> {
     for (;;) {
-      const response = await this.ask(id, { type: 'read', consistency: 'lease', deadlineMs: 5_000 })
+      const response = await this.request(id, { type: 'read', consistency: 'lease', deadlineMs: 5_000 })
       if (response.readsByLease > 0) return response
     }
   }
@@ -77,7 +81,7 @@ export class Processes {
   #heard(id: number, message: Tell): void {
     if (message.type === 'frame') {
       if (!this.#cut.has(id) && !this.#cut.has(message.to)) this.send(message.to, { ...message, from: id })
-    } else if (message.type === 'answer') this.#responses.get(message.ask)?.(message)
+    } else if (message.type === 'answer') this.#responses.get(message.requestId)?.(message)
     else {
       this.#roles.set(id, message)
       for (const check of [...this.#waiting]) check()

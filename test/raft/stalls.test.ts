@@ -7,18 +7,18 @@ for (const how of ['busy', 'stopped'] as const) {
     const processes = new Processes(t, 'honest')
     const leader = await processes.leader()
     const sleeper = ids.find((id) => id !== leader.id) as number
-    const before = await processes.ask(sleeper, { type: 'read', consistency: 'linearizable', deadlineMs: 20_000 })
+    const before = await processes.request(sleeper, { type: 'read', consistency: 'linearizable', deadlineMs: 20_000 })
     if (how === 'busy') processes.send(sleeper, { type: 'stall', stallMs: 5_000 })
     else processes.signal(sleeper, 'SIGSTOP')
     // Half a second is an election timeout here. The others go on meanwhile, one write after the other.
     const until = performance.now() + 5_000
     let sum = 0
-    while (performance.now() < until) sum = (await processes.ask(leader.id, { type: 'add', add: 1 })).value ?? 0
+    while (performance.now() < until) sum = (await processes.request(leader.id, { type: 'add', add: 1 })).value ?? 0
     if (how === 'stopped') processes.signal(sleeper, 'SIGCONT')
-    const after = await processes.ask(sleeper, { type: 'read', consistency: 'linearizable', deadlineMs: 20_000 })
+    const after = await processes.request(sleeper, { type: 'read', consistency: 'linearizable', deadlineMs: 20_000 })
     t.equal(after.value, sum)
     t.equal(after.term, before.term)
-    const still = await processes.ask(leader.id, { type: 'add', add: 1 })
+    const still = await processes.request(leader.id, { type: 'add', add: 1 })
     t.match(still, { value: sum + 1, term: before.term })
   })
 }

@@ -12,7 +12,7 @@ const [db, app] = ['db0000000000', 'app000000000']
 type TaskShape = Partial<CatalogTask> & { slot?: number; hostname?: string; isHeld?: true }
 
 /** The task at index N has the address 10.1.0.N+1. */
-function ask(name: string, from: string, shapes: readonly TaskShape[], service: Partial<CatalogService> = {}, isRouted = true) {
+function query(name: string, from: string, shapes: readonly TaskShape[], service: Partial<CatalogService> = {}, isRouted = true) {
   const common = { networks: [{ id: 'net', name: 'shop_net' }], ports: [], stack: 'shop' }
   const services = [
     { id: db, name: 'shop_db', hostname: 'db-#', ...common, ...service },
@@ -47,7 +47,7 @@ const [ready, starting, draining] = [{}, { state: 'starting' }, { state: 'draini
 const withheld = { ...starting, isWithheld: true }
 const sleeps = { isAlwaysProxied: true, wakeTimeoutMs: 1 } as const
 
-const cases: readonly (readonly [what: string, question: Parameters<typeof ask>, answer: string | undefined])[] = [
+const cases: readonly (readonly [what: string, question: Parameters<typeof query>, answer: string | undefined])[] = [
   ['others see the ready tasks', ['tasks.db', app, [ready, starting, draining, ready]], '1,4'],
   ['and the starting ones if none is ready', ['tasks.db', app, [starting, starting, { ...starting, isHeld: true }]], '1,2'],
   ['members see starting tasks too', ['tasks.db', db, [ready, starting, draining]], '1,2'],
@@ -79,7 +79,7 @@ const cases: readonly (readonly [what: string, question: Parameters<typeof ask>,
 ]
 
 t.test('the table of answers', async (t) => {
-  for (const [what, question, expected] of cases) t.equal(ask(...question), expected, what)
+  for (const [what, question, expected] of cases) t.equal(query(...question), expected, what)
 })
 
 t.test('a reverse answer is a valid message', async (t) => {

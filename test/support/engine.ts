@@ -291,12 +291,12 @@ function newDir(): string {
   return mkdtempSync('/run/lab/')
 }
 
-/** Starts a server that logs to `dir/log`, and waits until `ask` succeeds. The server does not keep the test alive. */
+/** Starts a server that logs to `dir/log`, and waits until `check` succeeds. The server does not keep the test alive. */
 async function serve(
   machine: Machine,
   dir: string,
   [command = '', ...args]: readonly string[],
-  ask: () => Promise<unknown>,
+  check: () => Promise<unknown>,
 ): Promise<ChildProcess> {
   const log = openSync(join(dir, 'log'), 'a')
   const server = machine.spawn(command, args, { stdio: ['ignore', log, log] })
@@ -304,7 +304,7 @@ async function serve(
   server.unref()
   await eventually(`${command} answers`, () => {
     if (server.exitCode !== null) throw new Error(`${command} ended: ${readFileSync(join(dir, 'log'), 'utf8').slice(-2000)}`)
-    return ask().then(
+    return check().then(
       () => true,
       () => false,
     )

@@ -6,12 +6,12 @@ export const patienceMs = 60_000
 
 /** Returns a function that polls until its condition holds. It throws after a minute of `clock`, with the last error or answer. */
 export function eventuallyBy(clock: Clock) {
-  return async <T>(what: string, ask: () => Promise<T>): Promise<NonNullable<T>> => {
+  return async <T>(what: string, check: () => Promise<T>): Promise<NonNullable<T>> => {
     const beganMs = clock.now()
     let last: unknown
     while (clock.now() < beganMs + patienceMs) {
       try {
-        const result = await ask()
+        const result = await check()
         if (result) return result
         last = result
       } catch (error) {

@@ -41,7 +41,7 @@ export async function exchange(socket: Socket, bytes: Buffer | string): Promise<
 }
 
 /** One whole request on a new connection. Returns the id of the task that served it. */
-export async function ask(host: string, port: number): Promise<string> {
+export async function requestTcp(host: string, port: number): Promise<string> {
   const { task, socket } = await greet(host, port)
   const response = String(await exchange(socket, 'hello'))
   if (response !== 'hello') throw new Error(`task ${task} answered "${response}"`)
@@ -49,7 +49,7 @@ export async function ask(host: string, port: number): Promise<string> {
 }
 
 /** Sends each text as a datagram from one socket, and returns the answers as [task, text]. */
-export async function askUdp(host: string, port: number, texts: readonly string[]): Promise<string[][]> {
+export async function requestUdp(host: string, port: number, texts: readonly string[]): Promise<string[][]> {
   const socket = createSocket('udp4')
   const responses: string[][] = []
   try {

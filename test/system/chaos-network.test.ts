@@ -26,9 +26,9 @@ t.test(
     const [host = '', port] = network.listen(0).split(':')
 
     // From the other namespace: exits 0 for an echo, 3 when nothing came for a while.
-    const ask = `const c=require('net').connect(${port},'${host}',()=>c.write('x'));c.on('data',()=>process.exit(0));c.on('error',()=>process.exit(2));setTimeout(()=>process.exit(3),1500)`
+    const script = `const c=require('net').connect(${port},'${host}',()=>c.write('x'));c.on('data',()=>process.exit(0));c.on('error',()=>process.exit(2));setTimeout(()=>process.exit(3),1500)`
     const echoed = async (): Promise<number> => {
-      const [command, args] = network.command(1, process.execPath, ['-e', ask])
+      const [command, args] = network.command(1, process.execPath, ['-e', script])
       const [code] = (await once(spawn(command, args, { stdio: 'inherit' }), 'exit')) as [number]
       return code
     }

@@ -17,13 +17,13 @@ const offers = {
 }
 
 /** zsh has `compadd` only inside its line editor. */
-const askers = {
+const completers = {
   bash: 'read -ra COMP_WORDS <<< "$LINE."; COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); COMP_WORDS[-1]=${LINE##* }; _skein; echo "${COMPREPLY[@]}"',
   zsh: 'words=("${(@s: :)LINE}"); CURRENT=$#words; compadd() { shift; print -r -- ${(M)@:#$words[-1]*} }; $_comps[skein]',
   fish: 'complete --do-complete "$LINE" | string match -- (string split " " $LINE)[-1]"*"; true',
 }
 
-for (const [shell, ask] of Object.entries(askers)) {
+for (const [shell, request] of Object.entries(completers)) {
   const skip = spawnSync(shell, ['--version']).error !== undefined && `not installed: ${shell}`
   t.test(`${shell} completes commands, flags and values`, { skip }, async (t) => {
     const deps = fakeDeps()
@@ -31,7 +31,7 @@ for (const [shell, ask] of Object.entries(askers)) {
     const dir = t.testdir({ script: deps.out() })
     for (const [LINE, expected] of Object.entries(offers)) {
       const env = { PATH: '/usr/bin:/bin', HOME: dir, LINE }
-      const output = execFileSync(shell, ['-c', `source ./script; ${ask}`], { cwd: dir, env, encoding: 'utf8' })
+      const output = execFileSync(shell, ['-c', `source ./script; ${request}`], { cwd: dir, env, encoding: 'utf8' })
       t.same(output.match(/\S+/g)?.sort() ?? [], expected, LINE)
     }
   })

@@ -30,7 +30,7 @@ class Client {
   }
 
   /** Uses a new connection, so that the Service chooses a pod each time. */
-  async ask(method: 'GET' | 'POST'): Promise<number> {
+  async request(method: 'GET' | 'POST'): Promise<number> {
     const [response] = await once(
       request(this.#url, { method, agent: false, signal: AbortSignal.timeout(40_000) }).end(),
       'response',
@@ -51,7 +51,7 @@ class Client {
 
   async #count(): Promise<void> {
     for (; !this.#isStopped; await sleep(200)) {
-      await this.ask('POST').then(
+      await this.request('POST').then(
         (count) => this.counts.push(count),
         (error) => this.failures.push(error.message),
       )
@@ -91,7 +91,7 @@ async function walk(t: Test, kind: 'statefulset' | 'deployment'): Promise<void> 
 
   try {
     pods = await settled(namespace, 3)
-    await eventually('the Service has its pods', async () => (await client.ask('GET').catch(() => undefined)) === 0)
+    await eventually('the Service has its pods', async () => (await client.request('GET').catch(() => undefined)) === 0)
     await eventually('the budget allows one eviction', async () => {
       return (await namespace.api('GET', 'policy/v1/poddisruptionbudgets/counter')).status.disruptionsAllowed === 1
     })

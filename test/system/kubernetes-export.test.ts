@@ -51,14 +51,14 @@ t.test('the shop runs under kubectl apply', slow, async (t) => {
     ),
   )
   const shop = `http://${(await ns.api('GET', 'services/web')).spec.clusterIP}`
-  const ask = (path: string, init?: RequestInit) =>
+  const request = (path: string, init?: RequestInit) =>
     fetch(shop + path, { ...init, signal: AbortSignal.timeout(5_000) }).catch(() => undefined)
   for (const path of ['/api/orders/1', '/api/carts/1']) {
-    await eventually(`${path} is stored`, async () => (await ask(path, { method: 'PUT', body: '{"item":"Tea"}' }))?.ok)
-    const response = await eventually(`${path} is read`, () => ask(path).then((each) => each?.ok && each.json()))
+    await eventually(`${path} is stored`, async () => (await request(path, { method: 'PUT', body: '{"item":"Tea"}' }))?.ok)
+    const response = await eventually(`${path} is read`, () => request(path).then((each) => each?.ok && each.json()))
     t.same(response, { id: '1', item: 'Tea' }, `${path} passes through nginx and the app`)
   }
-  t.match(await (await ask('/'))?.text(), '<h1>Shop</h1>', 'the page comes from its ConfigMap')
+  t.match(await (await request('/'))?.text(), '<h1>Shop</h1>', 'the page comes from its ConfigMap')
 
   const { spec } = (await ns.api('GET', 'batch/v1/cronjobs/report')).spec.jobTemplate
   await ns.api('POST', 'batch/v1/jobs', { metadata: { name: 'now' }, spec })

@@ -129,8 +129,8 @@ t.test("neither tenant reaches the other's database, by name or by address", nee
   const [southDb] = await addressesOf(one, 'south', 'shop_db')
   t.strictSame(await reachedBy(admin, 'ledger', ['10.99.0.1 8099', 'shop_db 5432', `${southDb} 5432`]), ['10.99.0.1 8099'])
   t.strictSame((await admin.volumes.list()).items, [])
-  for (const asker of [north, admin])
-    t.match(await asker.why('http://north.test/'), { steps: [{}, {}, { text: /goes to service shop_web/ }] })
+  for (const client of [north, admin])
+    t.match(await client.why('http://north.test/'), { steps: [{}, {}, { text: /goes to service shop_web/ }] })
   t.notMatch(JSON.stringify((await north.why('http://south.test/')).steps), /shop_web/)
 })
 

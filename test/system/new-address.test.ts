@@ -27,7 +27,7 @@ t.test(
     for (const machine of others) await machines.startFirst(machine, invite)
 
     /** Connect as the CLI on that machine would. */
-    const ask = async (machine: (typeof others)[number]) => {
+    const request = async (machine: (typeof others)[number]) => {
       const { url } = JSON.parse(await readFile(join(machine.dir, 'control.json'), 'utf8')) as { url: string }
       return await connect(url)
     }
@@ -41,7 +41,7 @@ t.test(
       moved.set(name, `${next}:7946`)
     }
     await until('the records have the new addresses', async () => {
-      await using cluster = await ask(first)
+      await using cluster = await request(first)
       const { items } = await cluster.nodes.list({ deadlineMs: 2_000 }).catch(() => ({ items: [] }))
       return items.filter(({ name, address }) => moved.get(name) === address).length === others.length
     })
@@ -52,7 +52,7 @@ t.test(
     await machines.kill(first)
     for (const machine of others) {
       await until(`${machine.name} serves`, async () => {
-        await using cluster = await ask(machine)
+        await using cluster = await request(machine)
         return await cluster.kv.put(machine.name, 'x', { deadlineMs: 5_000 }).then(
           () => true,
           () => false,

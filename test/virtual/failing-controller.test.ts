@@ -29,8 +29,8 @@ for (const [title, error, expected] of [
   ["a failing engine is not a keeper's fault", new SkeinError('ERR_SKEIN_PRECONDITION', 'silent', { what: 'engine' }), []],
 ] as const)
   t.test(title, async (t) => {
-    const { nodes, ask } = Engines.prototype
-    t.teardown(() => void Object.assign(Engines.prototype, { nodes, ask }))
+    const { nodes, call } = Engines.prototype
+    t.teardown(() => void Object.assign(Engines.prototype, { nodes, call }))
     // No node of a virtual cluster has an engine, so the test names them all.
     const { view } = Store.prototype
     t.teardown(() => void Object.assign(Store.prototype, { view }))
@@ -38,7 +38,7 @@ for (const [title, error, expected] of [
       Engines.prototype.nodes = () => [...view.call(this).nodes()]
       return view.call(this)
     }
-    Engines.prototype.ask = () => Promise.reject(error)
+    Engines.prototype.call = () => Promise.reject(error)
     const { client } = await startCluster(t, { managers: 1 })
     await pass(90_000)
     const ids = (await client.problems()).items.map(({ id }) => id)

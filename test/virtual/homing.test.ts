@@ -15,11 +15,11 @@ t.test('a worker returns to its restarted manager without losing its session or 
 
   const weight = ({ id }: Peer): string => createHash('sha256').update(`${worker.id} ${id}`).digest('hex')
   const home = managers.reduce((one, other) => (weight(other) < weight(one) ? other : one))
-  const asked = managers.find((manager) => manager !== home) as Peer
+  const queried = managers.find((manager) => manager !== home) as Peer
   const task = { driver: 'process', command: ['sleep', '600'] }
-  await asked.services.create({ name: 'stay', mode: { replicas: 1 }, task })
+  await queried.services.create({ name: 'stay', mode: { replicas: 1 }, task })
   const running = async (): Promise<readonly string[]> => {
-    const { items } = await asked.tasks.list({ service: 'stay' })
+    const { items } = await queried.tasks.list({ service: 'stay' })
     return items.flatMap(({ id, observed }) => (observed === 'running' ? [id] : []))
   }
   await eventually('it runs', async () => (await running()).length === 1)
@@ -27,7 +27,7 @@ t.test('a worker returns to its restarted manager without losing its session or 
   const states: string[] = []
   const over = new AbortController()
   const watched = (async () => {
-    for await (const change of asked.watch({ kinds: ['node'], signal: over.signal }))
+    for await (const change of queried.watch({ kinds: ['node'], signal: over.signal }))
       if (change.type === 'set' && change.object.id === worker.id) states.push((change.object as { state?: string }).state ?? '')
   })()
 
@@ -37,13 +37,13 @@ t.test('a worker returns to its restarted manager without losing its session or 
   const back = await startPeer(t, dirs[managers.indexOf(home)] ?? first)
   t.equal(back.address, home.address)
   const moves = (): unknown => worker.metrics().skein_session_moves_total
-  await eventually('all three are in touch', async () => (await asked.clusterStatus()).quorum.reachable === 3)
+  await eventually('all three are in touch', async () => (await queried.clusterStatus()).quorum.reachable === 3)
   t.equal(moves(), 0, 'nothing is hurried')
   await pass(settleMs + spreadMs)
   await eventually('it went home', async () => moves() === 1)
   await eventually('where it stays', async () => worker.metrics().skein_session_away === 0)
 
-  await asked.services.scale('stay', 3)
+  await queried.services.scale('stay', 3)
   await eventually('new tasks reach it there', async () => (await running()).length === 3)
   t.ok((await running()).includes(before[0] as string), 'the same task runs on')
   t.notOk(states.includes('down'), states.join())

@@ -22,8 +22,8 @@ export function accessOver({ call, caller, warn }: Calls): AccessKeys {
       const { secret, fingerprint } = made
       const params = readParams('access.create', { name, role, fingerprint, ...(expiresInMs !== undefined && { expiresInMs }) })
       try {
-        const asked = namespace === undefined ? caller : callerIn(namespace, caller)
-        const { created, anchor, addresses } = await asked.call('access.create', params, head)
+        const scoped = namespace === undefined ? caller : callerIn(namespace, caller)
+        const { created, anchor, addresses } = await scoped.call('access.create', params, head)
         unsettled.delete(head.requestId)
         const caution = warningOf(created)
         return { ...created, key: formatAccessString({ anchor, secret, addresses }), ...(caution && { warning: caution }) }

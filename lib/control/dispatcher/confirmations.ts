@@ -15,7 +15,7 @@ export interface ConfirmationsDeps {
 }
 
 /** The most dials per broken link. One is not enough, because a dying process closes its links just before its listening port. */
-const asksMax = 3
+const attemptsMax = 3
 /** The most concurrent dials. A failed switch can end a thousand links at once. */
 const dialsMax = 64
 
@@ -23,7 +23,7 @@ const dialsMax = 64
 export class Confirmations {
   readonly #deps: ConfirmationsDeps
   /** The nodes being checked, each with a function that cancels its timer. */
-  readonly #asking = new Map<string, () => void>()
+  readonly #pending = new Map<string, () => void>()
   readonly #queue: (() => void)[] = []
   #dialling = 0
 
@@ -31,20 +31,20 @@ export class Confirmations {
     this.#deps = deps
   }
 
-  /** Dials the node after `delayMs`, and again while the connection is accepted, up to `asksMax` times. */
-  ask(node: string, delayMs: number): void {
-    if (!this.#asking.has(node)) this.#later(node, delayMs, 1)
+  /** Dials the node after `delayMs`, and again while the connection is accepted, up to `attemptsMax` times. */
+  confirm(node: string, delayMs: number): void {
+    if (!this.#pending.has(node)) this.#later(node, delayMs, 1)
   }
 
   /** Cancels the check, because the node has made contact or was forgotten. */
   drop(node: string): void {
-    this.#asking.get(node)?.()
-    this.#asking.delete(node)
+    this.#pending.get(node)?.()
+    this.#pending.delete(node)
   }
 
   end(): void {
-    for (const cancel of this.#asking.values()) cancel()
-    this.#asking.clear()
+    for (const cancel of this.#pending.values()) cancel()
+    this.#pending.clear()
     this.#queue.length = 0
   }
 
@@ -54,7 +54,7 @@ export class Confirmations {
       this.#next()
     })
     const mine = (): void => cancel()
-    this.#asking.set(node, mine)
+    this.#pending.set(node, mine)
   }
 
   #next(): void {
@@ -67,15 +67,15 @@ export class Confirmations {
 
   async #dial(node: string, mine: () => void, delayMs: number, nth: number): Promise<void> {
     const address = this.#deps.address(node)
-    if (this.#asking.get(node) !== mine) return
-    if (address === undefined || address === '') return void this.#asking.delete(node)
+    if (this.#pending.get(node) !== mine) return
+    if (address === undefined || address === '') return void this.#pending.delete(node)
     this.#dialling++
     const found = await this.#deps.dial(address)
     this.#dialling--
     this.#next()
-    if (this.#asking.get(node) !== mine) return
-    this.#asking.delete(node)
+    if (this.#pending.get(node) !== mine) return
+    this.#pending.delete(node)
     if (found === 'refused') this.#deps.refused(node)
-    else if (found === 'accepting' && nth < asksMax) this.#later(node, delayMs, nth + 1)
+    else if (found === 'accepting' && nth < attemptsMax) this.#later(node, delayMs, nth + 1)
   }
 }

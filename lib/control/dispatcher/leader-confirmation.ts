@@ -15,7 +15,7 @@ export interface LeaderConfirmationDeps {
 export class LeaderConfirmation {
   readonly #deps: LeaderConfirmationDeps
   #confirmed: Moment | undefined
-  #isAsking = false
+  #isPending = false
   #cancel: (() => void) | undefined
 
   constructor(deps: LeaderConfirmationDeps) {
@@ -23,8 +23,8 @@ export class LeaderConfirmation {
   }
 
   begin(periodMs: number): void {
-    this.#cancel = everyShared(this.#deps.clock, periodMs, () => void this.#ask())
-    void this.#ask()
+    this.#cancel = everyShared(this.#deps.clock, periodMs, () => void this.#confirm())
+    void this.#confirm()
   }
 
   end(): void {
@@ -37,9 +37,9 @@ export class LeaderConfirmation {
   }
 
   /** One round at a time. */
-  async #ask(): Promise<void> {
-    if (this.#isAsking) return
-    this.#isAsking = true
+  async #confirm(): Promise<void> {
+    if (this.#isPending) return
+    this.#isPending = true
     // Use the start of the round. Leadership may already be lost by the time the replies arrive.
     const began = momentOf(this.#deps.clock)
     try {
@@ -48,7 +48,7 @@ export class LeaderConfirmation {
     } catch {
       // There is no quorum, or the term has ended. Keep the previous confirmation.
     } finally {
-      this.#isAsking = false
+      this.#isPending = false
     }
   }
 }

@@ -94,7 +94,7 @@ export class NodeWatch {
     sessions.linkDown(node, evidence, clock.now())
     const ended = sessions.signs(node)?.ended
     const waitMs = ended && !ended.isConfirmed ? provenDeadMs(ended.evidence, settings()) : undefined
-    if (waitMs !== undefined) this.#confirmations?.ask(node, waitMs / 2)
+    if (waitMs !== undefined) this.#confirmations?.confirm(node, waitMs / 2)
     this.soon()
   }
 

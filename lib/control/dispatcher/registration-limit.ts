@@ -35,7 +35,7 @@ export class RegistrationLimit {
   }
 
   /** Returns undefined if admitted, else the retry delay in milliseconds. Attempts beyond `perNodeMax` consume no tokens. */
-  ask(nowMs: number, node?: string): number | undefined {
+  tryAdmit(nowMs: number, node?: string): number | undefined {
     if (node !== undefined) {
       const recent = this.#recent.get(node)
       const its = recent !== undefined && nowMs - recent.sinceMs < 1_000 ? recent : { sinceMs: nowMs, count: 0 }

@@ -203,7 +203,7 @@ export class Term {
     await this.#rejectUnknownNode(node)
     const checked = checkNodeDescription(description)
     const { clock } = this.#deps
-    const retryAfterMs = this.#admission.ask(clock.now(), node)
+    const retryAfterMs = this.#admission.tryAdmit(clock.now(), node)
     if (retryAfterMs !== undefined) {
       // A registration attempt shows that the node is alive, so waiting for admission does not count as silence.
       this.#sessions.heard(node, clock.now())
@@ -280,11 +280,11 @@ export class Term {
     this.#sendWithheld(node, session)
     const usualMs = beatPeriodMs(this.#deps.settings(), this.#deps.random)
     // Below level 8 the heartbeat may pass a manager that refuses the field.
-    const asks = levelOf(this.#deps.store.view().cluster) >= 8
+    const wantsObservation = levelOf(this.#deps.store.view().cluster) >= 8
     const heartbeatMs = this.watermarks.beat(node, this.#leaderMs(), usualMs, observation)
     const observe = this.watermarks.isAwaited(node) ? 'fresh' : 'recent'
     const ledAgoMs = this.#confirmation?.agoMs()
-    return { heartbeatMs, ...(ledAgoMs !== undefined && { ledAgoMs }), ...(asks && { observe }) }
+    return { heartbeatMs, ...(ledAgoMs !== undefined && { ledAgoMs }), ...(wantsObservation && { observe }) }
   }
 
   /** A heartbeat after the full list shows that the session has carried the list. */

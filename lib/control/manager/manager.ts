@@ -526,7 +526,7 @@ export class Manager<Offers extends Hooks = Hooks> {
       links: this.links,
       writer: writerOf(store),
       engines: new Engines(() => store.view(), o.clock, o.sendToEngine),
-      proxies: new Proxies(() => store.view(), o.clock, o.askProxy),
+      proxies: new Proxies(() => store.view(), o.clock, o.callProxy),
       survey: this.survey,
       features: () => this.#features,
       control: () => this.control,

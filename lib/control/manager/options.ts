@@ -10,8 +10,8 @@ import type { Params } from '../../protocol/contract/control.js'
 import type { NodeLine } from '../../protocol/contract/insight/logs.js'
 import type { Endpoints } from '../../protocol/contract/networks.js'
 import type { NodeLoad } from '../../protocol/contract/nodes.js'
-import type { AskDial } from '../../protocol/contract/peers/dials.js'
-import type { AskProxy } from '../../protocol/contract/peers/proxy.js'
+import type { DialRequester } from '../../protocol/contract/peers/dials.js'
+import type { ProxyCaller } from '../../protocol/contract/peers/proxy.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import type { Rows, TaskRow } from '../../protocol/contract/peers/worker-rows.js'
 import type { RaftRunnerOptions } from '../../raft/runner/index.js'
@@ -84,7 +84,7 @@ export interface ManagerOptions extends Pick<ControlDeps, 'endpoints' | 'forward
   readonly remoteLogs: ControlDeps['agentLogs']
   /** What the peer's latest probes of its join addresses found. */
   readonly duplicates?: () => readonly Duplicate[]
-  readonly askDial: AskDial
-  readonly askProxy: AskProxy
-  readonly askTask?: ControlDeps['askTask']
+  readonly requestDial: DialRequester
+  readonly callProxy: ProxyCaller
+  readonly callTask?: ControlDeps['callTask']
 }

@@ -40,7 +40,11 @@ export function isRetired(node: Node): boolean {
 }
 
 /** Calls `judge` only for a node that responds. */
-export function askNode({ view, isSilent }: ProblemContext, id: string, judge: (node: Node) => ProblemOutcome): ProblemOutcome {
+export function nodeOutcome(
+  { view, isSilent }: ProblemContext,
+  id: string,
+  judge: (node: Node) => ProblemOutcome,
+): ProblemOutcome {
   const node = view.node(id)
   if (node === undefined) return closed('the node was removed')
   if (isRetired(node))
@@ -49,7 +53,7 @@ export function askNode({ view, isSilent }: ProblemContext, id: string, judge: (
 }
 
 /** Calls `judge` only for a service that exists and is not switched off. A sleeping service still has to serve. */
-export function askService(
+export function serviceOutcome(
   { view }: ProblemContext,
   id: string,
   judge: (shown: Shown, service: Service) => ProblemOutcome,

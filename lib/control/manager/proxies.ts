@@ -3,7 +3,7 @@ import { abortable } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Node } from '../../model/nodes/node.js'
-import type { AskProxy, ProxyRequest, ProxyResponse } from '../../protocol/contract/peers/proxy.js'
+import type { ProxyCaller, ProxyRequest, ProxyResponse } from '../../protocol/contract/peers/proxy.js'
 import type { View } from '../../protocol/store/view.js'
 
 /** `isUnknown`: the node gave no response, and `problem` says why. */
@@ -32,15 +32,15 @@ const responseSchema = v.object({
 export class Proxies {
   readonly #view: () => View
   readonly #clock: Clock
-  readonly #send: AskProxy
+  readonly #send: ProxyCaller
 
-  constructor(view: () => View, clock: Clock, send: AskProxy) {
+  constructor(view: () => View, clock: Clock, send: ProxyCaller) {
     this.#view = view
     this.#clock = clock
     this.#send = send
   }
 
-  async ask(node: Node, request: ProxyRequest): Promise<NodeProxyResponse> {
+  async call(node: Node, request: ProxyRequest): Promise<NodeProxyResponse> {
     if (node.state === 'down') return { node, problem: 'it is down' }
     const overdue = new AbortController()
     const { signal } = overdue
@@ -54,8 +54,8 @@ export class Proxies {
     }
   }
 
-  askAll(request: ProxyRequest): Promise<readonly NodeProxyResponse[]> {
-    return Promise.all([...this.#view().nodes()].map((node) => this.ask(node, request)))
+  callAll(request: ProxyRequest): Promise<readonly NodeProxyResponse[]> {
+    return Promise.all([...this.#view().nodes()].map((node) => this.call(node, request)))
   }
 }
 

@@ -19,7 +19,7 @@ import type { UsageWatch } from '../usage/usage-watch.js'
 
 interface AutoscalerDeps extends ControllerDeps {
   readonly store: ControllerDeps['store'] & Pick<Store, 'time'>
-  readonly proxies: Pick<Proxies, 'askAll'>
+  readonly proxies: Pick<Proxies, 'callAll'>
   readonly usage: Pick<UsageWatch, 'of' | 'unreported'>
   reports(): Reports | undefined
 }
@@ -28,9 +28,9 @@ interface Followed {
   history?: History
   maySleep: boolean
   /** The service cannot have been idle for long enough before this time. */
-  askAtMs: number
+  nextRequestAtMs: number
   /** The service's version at the last question. A later spec may have a shorter `downAfterMs`. */
-  askedVersion?: number
+  queriedVersion?: number
   /** A command for the service is under way. */
   isWriting: boolean
 }
@@ -59,7 +59,7 @@ export class Autoscaler {
   round({ view }: Round): Next {
     const services = [...view.services()].filter(({ autoscaled }) => autoscaled !== undefined)
     this.#followed = new Map(
-      services.map(({ id }) => [id, this.#followed.get(id) ?? { maySleep: false, askAtMs: 0, isWriting: false }]),
+      services.map(({ id }) => [id, this.#followed.get(id) ?? { maySleep: false, nextRequestAtMs: 0, isWriting: false }]),
     )
     if (services.length === 0) return undefined
     this.#decide(services)
@@ -84,7 +84,8 @@ export class Autoscaler {
         write(countOp(service, replicas, reason, obstacle))
       else if (maySleep && hasOnlyJobs(scalable.autoscale, view.spec(service.id, service.specVersion)?.ports))
         write(countOp(service, 0, `asleep after ${downAfterMsOf(service) / 1_000} s without a job`))
-      else if (maySleep && (nowMs >= followed.askAtMs || followed.askedVersion !== service.version)) sleepy.push(service)
+      else if (maySleep && (nowMs >= followed.nextRequestAtMs || followed.queriedVersion !== service.version))
+        sleepy.push(service)
     }
     if (sleepy.length > 0) this.loop.spawn('sleep', () => abortable(this.#putToSleep(sleepy), this.loop.signal, 'sleep'))
   }
@@ -109,7 +110,7 @@ export class Autoscaler {
   async #idleOf(services: readonly Service[], holdMs: number): Promise<readonly Service[]> {
     if (services.length === 0) return []
     const { clock, proxies } = this.#deps
-    const all = await proxies.askAll({ type: 'idle', services: services.map(({ id }) => id), holdMs })
+    const all = await proxies.callAll({ type: 'idle', services: services.map(({ id }) => id), holdMs })
     const responses = all.filter(({ node }) => node.state !== 'down')
     return services.filter((service, at) => {
       const followed = this.#followed.get(service.id)
@@ -117,7 +118,7 @@ export class Autoscaler {
       const downAfterMs = downAfterMsOf(service)
       // A node that does not respond may have a client, so it counts as busy.
       const idleMs = responses.reduce((least, response) => Math.min(least, response.idleMs?.[at] ?? 0), downAfterMs)
-      Object.assign(followed, { askAtMs: clock.now() + downAfterMs - idleMs, askedVersion: service.version })
+      Object.assign(followed, { nextRequestAtMs: clock.now() + downAfterMs - idleMs, queriedVersion: service.version })
       return idleMs === downAfterMs && followed.maySleep
     })
   }

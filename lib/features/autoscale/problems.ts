@@ -1,7 +1,7 @@
 /** Finds the autoscalers that cannot do their work. Pure. */
 
 import { type Found, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
-import { askService, closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
+import { closed, type ProblemOutcome, recovered, serviceOutcome, unknown } from '../../control/manager/problem-outcome.js'
 import type { ScalingObstacle } from '../../model/spec/autoscale.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
@@ -49,7 +49,7 @@ function ofAutoscaler(service: Service): Found | undefined {
 }
 
 function endOfAutoscaler(context: ProblemContext, id: string): ProblemOutcome {
-  return askService(context, id, ({ spec, asleep, running }) => {
+  return serviceOutcome(context, id, ({ spec, asleep, running }) => {
     if (!spec.autoscale) return closed('autoscaling was switched off')
     if (asleep) return closed('the service has gone to sleep')
     return running > 0 ? recovered : unknown('no task runs', tasksProblemId(id))

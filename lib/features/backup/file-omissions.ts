@@ -5,10 +5,10 @@ import { qualifiedName } from '../../model/tenants/namespace.js'
 import type { BackupOptions } from '../../protocol/contract/data/backup.js'
 
 /** The file is complete by now, so it must not wait long for these responses. */
-const askWithinMs = 15_000
+const requestTimeoutMs = 15_000
 
 export async function omissionsOfFile({ call }: Calls, { images, signal }: BackupOptions): Promise<readonly string[]> {
-  const o = { signal, deadlineMs: askWithinMs }
+  const o = { signal, deadlineMs: requestTimeoutMs }
   // A cluster of an older release refuses some of these calls.
   const [status, plan, stored] = await Promise.all([
     call('backups.status', {}, o).catch(() => undefined),

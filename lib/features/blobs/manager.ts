@@ -6,7 +6,7 @@ import { blobHandlers } from './leader/handlers.js'
 import { blobProblems } from './problems.js'
 
 /** Stored files and layers, with two copies of each. */
-export function blobsManager(deps: FeatureDeps & Pick<BlobDeps, 'askBlobStore' | 'bulk'>) {
+export function blobsManager(deps: FeatureDeps & Pick<BlobDeps, 'callBlobStore' | 'bulk'>) {
   const blobs = termSlot<BlobController>(deps)
   return managerFeature({
     handlers: blobHandlers({ ...deps, blobController: blobs.get }, deps.writer),

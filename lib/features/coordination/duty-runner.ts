@@ -240,7 +240,7 @@ export class DutyRunner {
     }
     const [over, unlisten] = [deferred(), whenAborted(signal, () => claim.lost(signal.reason))]
     try {
-      await claim.ask({ ...wanted, ifFree: false })
+      await claim.request({ ...wanted, ifFree: false })
       report?.('accepted')
       this.#queued.resolve()
       const grant = await claim.grant

@@ -22,7 +22,7 @@ export interface ClaimListener {
 /** What the leases of one process share. */
 export interface Shared {
   /** Limits the requests for claims in flight. */
-  readonly asks: Semaphore
+  readonly claimRequests: Semaphore
   /** Limits the other writes, so that a release never waits behind a burst of requests. */
   readonly others: Semaphore
 }
@@ -61,7 +61,7 @@ export class HeldLease {
 
   /** True if a request for a claim would wait behind others of this process. */
   get isCrowded(): boolean {
-    return !this.#shared.asks.hasCapacity
+    return !this.#shared.claimRequests.hasCapacity
   }
 
   get signal(): AbortSignal {
@@ -123,8 +123,8 @@ export class HeldLease {
    * Like `call`, in a queue of its own, so that a burst of claims does not hold up releases.
    * @param beforeSending Called when the claim has waited for its turn. It throws to cancel the claim.
    */
-  ask(claim: Params<'claims.ask'>, beforeSending: () => void): Promise<Result<'claims.ask'>> {
-    return this.#shared.asks.pass(() => {
+  requestClaim(claim: Params<'claims.ask'>, beforeSending: () => void): Promise<Result<'claims.ask'>> {
+    return this.#shared.claimRequests.pass(() => {
       this.#throwIfEnded('claims.ask')
       beforeSending()
       return this.#write('claims.ask', claim)

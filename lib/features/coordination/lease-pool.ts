@@ -25,7 +25,7 @@ export class LeasePool {
   readonly #open = new Set<HeldLease>()
   readonly #closed = new AbortController()
   readonly #shared: Shared = {
-    asks: new Semaphore(writesAtOnce),
+    claimRequests: new Semaphore(writesAtOnce),
     others: new Semaphore(writesAtOnce),
   }
   #lastInOrder: Promise<HeldLease> | undefined

@@ -64,8 +64,8 @@ export async function acquireLock(
       // A call without a time limit waits out a burst. If the cluster is silent meanwhile, the end of the lease ends the wait.
       const isPatient = claim.lease.isCrowded && waitMs === Number.POSITIVE_INFINITY
       if (isPatient) cancelTimer?.()
-      const asked = claim.ask({ name, kind: 'lock', ifFree: clock.now() >= endMs }, isPatient ? awaitResponse : undefined)
-      await abortable(asked, givenUp.signal, label)
+      const pending = claim.request({ name, kind: 'lock', ifFree: clock.now() >= endMs }, isPatient ? awaitResponse : undefined)
+      await abortable(pending, givenUp.signal, label)
       limit(
         Math.ceil(endMs - clock.now()),
         waitMs,

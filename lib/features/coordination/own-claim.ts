@@ -22,7 +22,7 @@ export class OwnClaim implements ClaimListener {
   #yielding: AbortController | undefined
   #shouldYield = false
   readonly #grant = deferred<Grant | undefined>()
-  #asked: Promise<'queued' | 'refused'> = Promise.resolve('refused')
+  #pending: Promise<'queued' | 'refused'> = Promise.resolve('refused')
   #released: Promise<void> | undefined
 
   constructor(lease: HeldLease, ticket: string) {
@@ -44,15 +44,15 @@ export class OwnClaim implements ClaimListener {
   }
 
   /** Resolves once the claim is in the queue or has ended. @throws {SkeinError} the cluster's rejection */
-  async ask(request: Wanted & { readonly ifFree: boolean }, onSent?: () => void): Promise<void> {
+  async request(request: Wanted & { readonly ifFree: boolean }, onSent?: () => void): Promise<void> {
     const { lease, ticket } = this
     if (!lease.isLive()) return this.lost(lease.signal.reason)
     lease.claims.set(ticket, this)
-    const response = lease.ask({ ...request, ticket, lease: lease.id }, () => {
+    const response = lease.requestClaim({ ...request, ticket, lease: lease.id }, () => {
       this.#ended.signal.throwIfAborted()
       onSent?.()
     })
-    this.#asked = response.then(
+    this.#pending = response.then(
       () => 'queued',
       () => 'refused',
     )
@@ -92,7 +92,7 @@ export class OwnClaim implements ClaimListener {
   /** Never rejects. Idempotent. */
   release(reason: unknown): Promise<void> {
     this.lost(reason)
-    this.#released ??= this.#asked.then(async (state) => {
+    this.#released ??= this.#pending.then(async (state) => {
       if (state === 'queued') await this.lease.drop(this.ticket)
       this.lease.claims.delete(this.ticket)
     })

@@ -25,6 +25,6 @@ export async function checkLogin(
   const node = engines.nodes().find(({ role }) => role === 'manager' || rejection.isUntrusted)
   if (node === undefined) return rejection
   // A node that cannot be asked adds nothing to the leader's own reason.
-  const second = await engines.ask(node.id, 'checkLogin', { registry, credentials }, withinMs).catch(() => rejection)
+  const second = await engines.call(node.id, 'checkLogin', { registry, credentials }, withinMs).catch(() => rejection)
   return second?.type === 'unreachable' ? rejection : (second ?? undefined)
 }

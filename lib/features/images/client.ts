@@ -82,11 +82,11 @@ async function buildImage(calls: Calls, spec: BuildSpec, o: BuildOptions = {}): 
   const { openContext } = await import('./index.js')
   const { dockerfile, registries, pieces } = await openContext(spec)
   const step = { ...signalOf(o), deadlineMs: stepMs }
-  const { node: asked, level = 1 } = await call('status', {}, step)
+  const { node: queried, level = 1 } = await call('status', {}, step)
   const { nodeName, ...build } = await call(
     'builds.start',
     {
-      node: asked,
+      node: queried,
       registries,
       settings: { ...settings, dockerfile } as Params<'builds.start'>['settings'],
       ...(level >= blobsLevel && { store: true }),

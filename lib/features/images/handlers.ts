@@ -56,7 +56,7 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Hand
       if (tasks.length > 0) await submit([{ op: 'tasks.progress', tasks, ...status }], context)
       return null
     },
-    'builds.start': async ({ node: asked, settings, registries, store: mayStore }, { requestId, deadlineMs, namespace }) => {
+    'builds.start': async ({ node: requested, settings, registries, store: mayStore }, { requestId, deadlineMs, namespace }) => {
       const owner = scopedIn(store.view(), namespace)
       rejectClosedBuild(store.view(), namespace, settings)
       const { registry, namesRegistry, digest } = parseImage(settings.image, 'image')
@@ -67,7 +67,7 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Hand
         const credentials = credentialsFor(deps, each, namespace)
         return credentials === undefined ? [] : [[each, credentials] as const]
       })
-      const node = builderOf(engines.nodes([], undefined, owner), asked)
+      const node = builderOf(engines.nodes([], undefined, owner), requested)
       const build = idFrom(requestId)
       const last = lastBuild(store.view(), namespace, settings.image)
       const isStored = mayStore && !push && nodeLevelOf(node) >= blobsLevel
@@ -80,14 +80,14 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Hand
         ...(isStored && { store: { ...(last && { last }) } }),
         ...(owner.namespace === undefined && { helped: [...registries, ...(push ? [registry] : [])] }),
       }
-      await engines.ask(node.id, 'startBuild', order, deadlineMs)
+      await engines.call(node.id, 'startBuild', order, deadlineMs)
       return { build, node: node.id, nodeName: node.name }
     },
     'builds.feed': ({ node, ...params }, context) =>
-      engines.ask(node, 'feedBuild', ofBuild(params, context), context.deadlineMs, context.signal),
+      engines.call(node, 'feedBuild', ofBuild(params, context), context.deadlineMs, context.signal),
     'builds.read': ({ node, ...params }, context) =>
-      engines.ask(node, 'readBuild', ofBuild(params, context), context.deadlineMs, context.signal),
-    'builds.end': ({ node, ...params }, context) => engines.ask(node, 'endBuild', ofBuild(params, context), context.deadlineMs),
+      engines.call(node, 'readBuild', ofBuild(params, context), context.deadlineMs, context.signal),
+    'builds.end': ({ node, ...params }, context) => engines.call(node, 'endBuild', ofBuild(params, context), context.deadlineMs),
     'registries.login': async ({ registry, ...credentials }, context) => {
       const id = parseRegistry(registry)
       const { username, password } = credentials
@@ -135,8 +135,8 @@ function tasksAwaiting(view: View, node: string, image: string, namespace: strin
 }
 
 /** If the node that was asked has no engine, the first active node with an engine builds. */
-function builderOf(nodes: readonly Node[], asked: string): Node {
-  const node = nodes.find(({ id }) => id === asked) ?? nodes.find(({ availability }) => availability === 'active')
+function builderOf(nodes: readonly Node[], requested: string): Node {
+  const node = nodes.find(({ id }) => id === requested) ?? nodes.find(({ availability }) => availability === 'active')
   if (node !== undefined) return node
   const message = 'no ready node has a Docker engine to build with; start a peer on a machine that runs one'
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'engine', reason: 'engine-failed' })

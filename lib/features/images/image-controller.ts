@@ -59,7 +59,7 @@ export function imageController(deps: ControlDeps): Controller {
       if (list !== sent || waitedMs === idleMs) clean.clear()
       sent = list
       const due = nodes.filter(({ id }) => !clean.has(id))
-      for (const { node, response } of await engines.askAll(due, 'pruneImages', wanted, pruneWithinMs, signal))
+      for (const { node, response } of await engines.callAll(due, 'pruneImages', wanted, pruneWithinMs, signal))
         if (response.isDone) clean.add(node.id)
       return { againMs: due.every(({ id }) => clean.has(id)) ? idleMs : Math.min(idleMs, 2 * waitedMs) }
     },

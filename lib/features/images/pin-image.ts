@@ -34,7 +34,7 @@ import { storedPin } from './stored-pin.js'
 export type ImageDeps = Pick<ControlDeps, 'store' | 'engines' | 'openSecret' | 'clock' | 'logger'>
 
 /** Bounds the calls per deploy and the size of a `localImage`. */
-const enginesAskedMax = 64
+const enginesQueriedMax = 64
 /** How long the registry may take, depending on what the cluster could offer instead. */
 const registryMs = { nothing: 20_000, pulled: 5_000, homemade: 1_500 }
 /** The rest of a call's deadline is left for writing the spec. */
@@ -71,15 +71,15 @@ export async function findImagePin(
   const endMs = clock.now() + deadlineMs * shareOfDeadline
   const owner = scopedIn(store.view(), namespace)
   const suitable = engines.nodes(spec.placement?.constraints, driver, owner)
-  const asked = (suitable.length > 0 ? suitable : engines.nodes([], driver, owner)).slice(0, enginesAskedMax)
-  const found = await engines.askAll(asked, 'findImage', { image, ...owner }, lookUpMs)
+  const targets = (suitable.length > 0 ? suitable : engines.nodes([], driver, owner)).slice(0, enginesQueriedMax)
+  const found = await engines.callAll(targets, 'findImage', { image, ...owner }, lookUpMs)
   const known = lastDeployed(store.view(), image, spec.name, namespace)
   // A remote system may have its own way to the registry, which the leader lacks.
   const hasCopy = can.remote || known !== undefined || found.some(({ response }) => response.id !== undefined)
   const local = new Map(found.map(({ node, response }) => [node.name, response]))
   const withinMs = registryMs[isHomemade(local) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
-  const { holdings, response } = await askAbout(image, local, (reference) =>
-    askRegistry(
+  const { holdings, response } = await lookUpImage(image, local, (reference) =>
+    queryRegistry(
       deps,
       namespace,
       reference,
@@ -92,7 +92,8 @@ export async function findImagePin(
   const usable = suitable.length > 0 ? holdings : withoutStandIns(image, holdings, was)
   const pin = choosePin(image, response, withoutDigests(usable, rebuilt), was, known?.digest)
   const pinned = { ...spec, task: { ...task, ...pin } }
-  if (response?.type === 'found' || (response === undefined && (pin !== undefined || asked.length === 0))) return { spec: pinned }
+  if (response?.type === 'found' || (response === undefined && (pin !== undefined || targets.length === 0)))
+    return { spec: pinned }
   const reason =
     response === undefined
       ? 'no engine responds'
@@ -120,9 +121,9 @@ export async function findLocalPin(deps: ImageDeps, spec: ServiceSpec, { namespa
   const [{ engines, store }, { image }] = [deps, spec.task]
   if (image === undefined || isPinned(spec.task)) return spec
   const owner = scopedIn(store.view(), namespace)
-  const nodes = engines.nodes(spec.placement?.constraints, driverOf(spec.task), owner).slice(0, enginesAskedMax)
+  const nodes = engines.nodes(spec.placement?.constraints, driverOf(spec.task), owner).slice(0, enginesQueriedMax)
   if (storedPin(store.view(), namespace, spec.task, nodes) !== undefined) return spec
-  const found = await engines.askAll(nodes, 'findImage', { image, ...owner }, lookUpMs)
+  const found = await engines.callAll(nodes, 'findImage', { image, ...owner }, lookUpMs)
   const digest = sharedDigest(found.map(({ response }) => response))
   if (digest === undefined) return spec
   const pinned = `${image}@${digest}`
@@ -130,26 +131,26 @@ export async function findLocalPin(deps: ImageDeps, spec: ServiceSpec, { namespa
   const holdings = new Map(found.map(({ node, response }) => [node.name, response]))
   const needsProof = was?.image !== pinned && unprovenDigests(holdings).length > 0
   // An image that was built here has a digest too in containerd's store. The usual look-up tells how to pin it.
-  const proof = needsProof ? await askRegistry(deps, namespace, pinned, nodes, registryMs.pulled) : undefined
+  const proof = needsProof ? await queryRegistry(deps, namespace, pinned, nodes, registryMs.pulled) : undefined
   return needsProof && proof?.type !== 'found' ? spec : { ...spec, task: { ...spec.task, image: pinned } }
 }
 
 /** A stranger's image of the same name on Docker Hub must not replace an image that was built here. */
-async function askAbout(
+async function lookUpImage(
   image: string,
   local: Holdings,
-  ask: (reference: string) => Promise<RegistryAnswer | undefined>,
+  lookUp: (reference: string) => Promise<RegistryAnswer | undefined>,
 ): Promise<{ readonly holdings: Holdings; readonly response: RegistryAnswer | undefined }> {
-  if (parseImage(image).namesRegistry) return { holdings: local, response: await ask(image) }
+  if (parseImage(image).namesRegistry) return { holdings: local, response: await lookUp(image) }
   // An image came from Docker Hub if the Hub has its digest.
   const digests = unprovenDigests(local)
-  const proofs = await Promise.all(digests.map((digest) => ask(`${image}@${digest}`)))
+  const proofs = await Promise.all(digests.map((digest) => lookUp(`${image}@${digest}`)))
   const holdings = withoutDigests(
     local,
     digests.filter((_, at) => proofs[at]?.type === 'missing' || proofs[at]?.type === 'denied'),
   )
   if (isHomemade(holdings)) return { holdings, response: undefined }
-  return { holdings, response: proofs.find((proof) => proof?.type === 'unreachable') ?? (await ask(image)) }
+  return { holdings, response: proofs.find((proof) => proof?.type === 'unreachable') ?? (await lookUp(image)) }
 }
 
 /** Looks in the namespace's services, the latest first, and then in their earlier versions. The named service leads both parts. */
@@ -177,7 +178,7 @@ function lastDeployed(view: View, image: string, name: string, namespace: string
  * Prefers an engine, which knows the operator's certificates and proxies. Undefined if there is no way to ask yet.
  * @param nodes The next one is asked if an engine goes away or is slow. 'leader' for a driver that has no engine to wait for.
  */
-async function askRegistry(
+async function queryRegistry(
   deps: ImageDeps,
   namespace: string,
   image: string,
@@ -191,22 +192,22 @@ async function askRegistry(
   const credentials = credentialsFor(deps, reference.registry, namespace)
   if (node !== undefined && (credentials === undefined || node.role === 'manager')) {
     const params = { image, isHelped: namespace === defaultNamespace, ...(credentials && { credentials }) }
-    const asked = engines.ask(node.id, 'askRegistry', params, withinMs)
-    const own = asked.catch((error: unknown) => ({ type: 'unreachable', why: messageOf(error) }) as const)
+    const pending = engines.call(node.id, 'askRegistry', params, withinMs)
+    const own = pending.catch((error: unknown) => ({ type: 'unreachable', why: messageOf(error) }) as const)
     const hasEnded = await settlesWithin(own, clock, withinMs / 4)
     if (
       others.length === 0 ||
       (hasEnded &&
-        (await asked.then(
+        (await pending.then(
           () => true,
           () => false,
         )))
     )
       return await own
     // A slow registry looks like an unresponsive node, so the first request stays open and only two more engines are asked.
-    const next = askRegistry(deps, namespace, image, hasEnded ? others : others.slice(0, 2), Math.max(1, endMs - clock.now()))
-    const reached = next.then((response) => (response?.type === 'found' ? response : asked.catch(() => response)))
-    return await Promise.race([asked.catch(() => reached), reached])
+    const next = queryRegistry(deps, namespace, image, hasEnded ? others : others.slice(0, 2), Math.max(1, endMs - clock.now()))
+    const reached = next.then((response) => (response?.type === 'found' ? response : pending.catch(() => response)))
+    return await Promise.race([pending.catch(() => reached), reached])
   }
   if (nodes !== 'leader' && credentials === undefined && !isLoopbackRegistry(reference.registry)) return undefined
   const { lookUpTag } = await import('./index.js')
@@ -219,7 +220,7 @@ async function askRegistry(
 export async function isInsecure(engines: Engines, registry: string): Promise<boolean> {
   if (registry === dockerHub) return false
   if (isLoopbackRegistry(registry)) return true
-  const responses = await engines.askAll(engines.nodes().slice(0, enginesAskedMax), 'isInsecure', { registry }, lookUpMs)
+  const responses = await engines.callAll(engines.nodes().slice(0, enginesQueriedMax), 'isInsecure', { registry }, lookUpMs)
   return responses.length > 0 && responses.every(({ response }) => response)
 }
 

@@ -60,7 +60,7 @@ export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Wri
       }),
     'builds.send': async ({ node, build, digest, offset, length }, { namespace, deadlineMs, signal }) => {
       const part = { build: scopeOf(scopedIn(store.view(), namespace)) + build, digest, offset, length }
-      const data = length === 0 ? new Uint8Array() : await engines.ask(node, 'readBuilt', part, deadlineMs, signal)
+      const data = length === 0 ? new Uint8Array() : await engines.call(node, 'readBuilt', part, deadlineMs, signal)
       return await deps.blobController().uploads.write(namespace, digest, offset, data)
     },
   }

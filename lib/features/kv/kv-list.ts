@@ -12,7 +12,7 @@ type Page = Result<'kv.list'>
 export function keyList(
   prefix: string,
   o: KeyListOptions | undefined,
-  ask: (params: Params<'kv.list'>, head: CallHead) => Promise<Page>,
+  fetchPage: (params: Params<'kv.list'>, head: CallHead) => Promise<Page>,
 ): KeyList {
   const head = () => headOf('kv.list', o, ['limit', 'start', 'after'])
   head()
@@ -29,7 +29,7 @@ export function keyList(
       ...(start !== undefined && { start }),
       ...(Number.isFinite(left) && { limit: left }),
     }
-    return ask(params, head())
+    return fetchPage(params, head())
   }
   let first: Promise<Page> | undefined
   const firstPage = (): Promise<Page> => {

@@ -31,7 +31,7 @@ export class CatchUp {
   }
 
   /** Call whenever the copy finds that it needs a checkpoint. */
-  ask(ended: AbortSignal): void {
+  request(ended: AbortSignal): void {
     if (this.#deps.hasCallers()) this.#idle?.abort()
     if (!this.#isRunning) void this.#run(ended)
   }

@@ -204,7 +204,7 @@ export class Copy {
       else {
         if (step.type === 'halt') this.#waiters.failAll(this.#haltError(step))
         else this.#waiters.releaseUpTo(step.index)
-        if (step.type === 'wait') this.#catchUp.ask(source.ended)
+        if (step.type === 'wait') this.#catchUp.request(source.ended)
         break
       }
     }

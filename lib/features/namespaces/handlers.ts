@@ -41,7 +41,7 @@ export function namespaceHandlers(
         labels: checkLabels(labels),
         settings,
       } as const
-      const responses = await engines.askAll(engines.nodes(), 'listVolumes', {}, lookUpMs / 2)
+      const responses = await engines.callAll(engines.nodes(), 'listVolumes', {}, lookUpMs / 2)
       // If the name is taken, the command is refused, or is a repetition.
       const adopted = adopt === undefined || view().namespace(name) !== undefined ? [] : adoptOps(view(), responses, name, adopt)
       await submit([create, ...adopted], context)

@@ -15,7 +15,7 @@ import { awaitedNodes, isDataAbandoned, nextPurgeOps, volumeHolders } from './pu
 interface PurgeDeps extends ControllerDeps {
   readonly store: Store
   readonly control: Pick<ControlServer, 'carryOut'>
-  readonly engines: Pick<Engines, 'ask' | 'askAll' | 'nodes'>
+  readonly engines: Pick<Engines, 'call' | 'callAll' | 'nodes'>
 }
 
 /** Between two checks of tasks that are stopping. After an error the pause doubles, because each attempt asks every engine. */
@@ -74,9 +74,9 @@ export class PurgeController {
   async #removeSlotVolumes({ id, name: namespace }: NamespaceRef): Promise<void> {
     const [{ engines }, { signal }] = [this.#deps, this.loop]
     const scope = scopeOf({ namespace, namespaceId: id })
-    for (const { node, response } of await engines.askAll(engines.nodes(), 'listSlotVolumes', {}, listWithinMs, signal))
+    for (const { node, response } of await engines.callAll(engines.nodes(), 'listSlotVolumes', {}, listWithinMs, signal))
       for (const { name } of response)
-        if (name.startsWith(scope)) await engines.ask(node.id, 'removeVolume', { name }, removeWithinMs, signal)
+        if (name.startsWith(scope)) await engines.call(node.id, 'removeVolume', { name }, removeWithinMs, signal)
   }
 
   /** A volume that cannot be deleted yet does not keep the others. */
@@ -89,7 +89,7 @@ export class PurgeController {
     // The list of volumes leaves out an engine that does not respond.
     const holders = volumeHolders(store.view(), namespace.name, store.time.now())
     const results = await Promise.allSettled(
-      holders.map(({ id }) => engines.ask(id, 'listVolumes', {}, listWithinMs, this.loop.signal)),
+      holders.map(({ id }) => engines.call(id, 'listVolumes', {}, listWithinMs, this.loop.signal)),
     )
     const failures: unknown[] = results.flatMap((response) => (response.status === 'rejected' ? response.reason : []))
     for (const { name, node = '' } of (await control.carryOut('volumes.list', {}, head())).items) {

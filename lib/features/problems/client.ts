@@ -27,7 +27,7 @@ export function problemsClient(deps: ClientDeps): Pick<Cluster, 'problems' | 'we
       remove: async (o) => void (await call('webhook.remove', {}, o)),
     },
     async problems(o) {
-      const askedAt = new Date(clock.wallMs())
+      const requestedAt = new Date(clock.wallMs())
       try {
         const list = await call('problems.list', {}, o, { name: 'problems' })
         silentSince = undefined
@@ -35,7 +35,7 @@ export function problemsClient(deps: ClientDeps): Pick<Cluster, 'problems' | 'we
         return list
       } catch (error) {
         if (!isOneOf(error, silences) || caller.stopping?.aborted) throw error
-        silentSince ??= askedAt
+        silentSince ??= requestedAt
         return { items: [unreachable(error, silentSince)], omitted: 0, stale: true, ...(asOf && { asOf }) }
       }
     },

@@ -7,7 +7,7 @@ import { idFrom } from '../../control/manager/api/object-id.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { webhookId } from '../../model/problem.js'
 import { allNamespaces } from '../../model/tenants/namespace.js'
-import type { AskPeerReport, bugReportMethods } from '../../protocol/contract/insight/bug-report.js'
+import type { bugReportMethods, PeerReportFetcher } from '../../protocol/contract/insight/bug-report.js'
 import type { ProblemList, problemMethods, Webhook } from '../../protocol/contract/insight/problems.js'
 import { homeOf } from '../../protocol/contract/principal.js'
 import { findNode } from '../../protocol/store/queries.js'
@@ -30,7 +30,7 @@ export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Han
   return {
     'problems.list': async ({ own }, context) => {
       const { principal, namespace, isClusterWide } = context
-      const ofLeader = own ? undefined : await askLeader(deps, context)
+      const ofLeader = own ? undefined : await callLeader(deps, context)
       if (ofLeader !== undefined) return ofLeader
       // A worker and its apps live in `default`, but may list the nodes.
       const seesCluster = principal.key?.namespace === undefined && (isClusterWide === true || homeOf(principal) !== undefined)
@@ -54,17 +54,20 @@ export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Han
   }
 }
 
-export function reportHandlers({ store, node }: FeatureDeps, ask: AskPeerReport): Handlers<keyof typeof bugReportMethods> {
+export function reportHandlers(
+  { store, node }: FeatureDeps,
+  fetchReport: PeerReportFetcher,
+): Handlers<keyof typeof bugReportMethods> {
   return {
     'nodes.report': async ({ ref }) => {
       const { id, address } = ref === undefined ? { id: node, address: '' } : findNode(store.view(), ref)
-      return await ask(id, address)
+      return await fetchReport(id, address)
     },
   }
 }
 
 /** Only the leader knows why tasks wait. Undefined if this manager has to respond. */
-async function askLeader(deps: FeatureDeps, context: CallContext): Promise<ProblemList | undefined> {
+async function callLeader(deps: FeatureDeps, context: CallContext): Promise<ProblemList | undefined> {
   const { clock, node, leaderNode } = deps
   const { requestId, principal, namespace, isClusterWide, signal } = context
   const endMs = clock.now() + Math.min(context.deadlineMs / 2, elections * deps.electionMs)

@@ -15,7 +15,7 @@ import type { UsageWatch } from '../usage/usage-watch.js'
 export interface ListenerDeps {
   readonly clock: Pick<Clock, 'wallMs'>
   readonly store: { view(): View }
-  readonly proxies: Pick<Proxies, 'ask'>
+  readonly proxies: Pick<Proxies, 'call'>
   readonly usage: Pick<UsageWatch, 'lastRequests'>
 }
 
@@ -66,7 +66,7 @@ export class ListenerWatch {
     const responses: NodeProxyResponse[] = []
     const isAccepted = (): boolean => responses.some(({ problem }) => problem === undefined)
     this.#probing.add(id)
-    for (const task of tasks.slice(0, probesMax.tasks)) if (!isAccepted()) responses.push(...(await this.#ask(view, task)))
+    for (const task of tasks.slice(0, probesMax.tasks)) if (!isAccepted()) responses.push(...(await this.#sendProbe(view, task)))
     this.#probing.delete(id)
     const [before, atMs, why] = [this.of(id), this.#deps.clock.wallMs(), responses[0]?.problem]
     if (isAccepted()) this.#results.set(id, { state: 'accepted', atMs })
@@ -74,10 +74,10 @@ export class ListenerWatch {
     else this.#results.set(id, { state: 'refused', atMs, why, sinceMs: before.state === 'refused' ? before.sinceMs : atMs })
   }
 
-  async #ask(view: View, task: Task): Promise<readonly NodeProxyResponse[]> {
+  async #sendProbe(view: View, task: Task): Promise<readonly NodeProxyResponse[]> {
     const [node, ports] = [view.node(task.node ?? ''), visitedPorts(view.spec(task.service, task.specVersion))]
     if (node === undefined || node.state === 'down' || isFailing(task)) return []
-    return await Promise.all(ports.map((port) => this.#deps.proxies.ask(node, { type: 'probe', task: taskId(task), port })))
+    return await Promise.all(ports.map((port) => this.#deps.proxies.call(node, { type: 'probe', task: taskId(task), port })))
   }
 }
 

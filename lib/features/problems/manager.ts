@@ -1,5 +1,5 @@
 import { managerFeature } from '../../control/manager/feature.js'
-import type { AskPeerReport } from '../../protocol/contract/insight/bug-report.js'
+import type { PeerReportFetcher } from '../../protocol/contract/insight/bug-report.js'
 import type { CollectorDeps } from './collector.js'
 import { recordFailovers } from './failovers.js'
 import { problemHandlers, reportHandlers } from './handlers.js'
@@ -7,12 +7,12 @@ import { ProblemMonitor } from './monitor.js'
 import { coreProblems } from './of-core.js'
 
 /** The list of all features' problems, and its webhook. Every manager looks for problems. */
-export function problemsManager(deps: CollectorDeps & { readonly askPeerReport: AskPeerReport }) {
+export function problemsManager(deps: CollectorDeps & { readonly fetchPeerReport: PeerReportFetcher }) {
   const monitor = new ProblemMonitor(deps)
   const { collector } = monitor
   deps.observeLeader((leader) => collector.leaderIs(leader))
   return managerFeature({
-    handlers: { ...problemHandlers(deps, monitor), ...reportHandlers(deps, deps.askPeerReport) },
+    handlers: { ...problemHandlers(deps, monitor), ...reportHandlers(deps, deps.fetchPeerReport) },
     problems: coreProblems,
     offers: {
       unrecordedSilence: () => collector.unrecordedSilence(),

@@ -11,7 +11,7 @@ import { type CollectorDeps, ProblemCollector } from './collector.js'
 import type { Reporter } from './webhook/reporter.js'
 
 const checkIntervalMs = { withWebhook: 1_000, without: 10_000 } as const
-const askMs = 1_000
+const requestTimeoutMs = 1_000
 /** A check starts two containers. So a host with findings is checked again after the age of those findings, within these bounds. */
 const recheckMs = { least: 30_000, most: 3_600_000 } as const
 const checkDeadlineMs = 60_000
@@ -151,8 +151,9 @@ export class ProblemMonitor {
     const { store, node: self, forward } = this.#deps
     const isSilent = this.collector.unrecordedSilence()
     const others = [...store.view().nodes()].filter((node) => node.role === 'manager' && node.id !== self && !isSilent?.(node))
-    const head = { requestId: makeId(systemRandom), deadlineMs: askMs, signal: this.#stopping.signal }
-    const ask = async (id: string) => [id, await forward(id, 'webhook.alarm', {}, head).catch((): AlarmState => 'none')] as const
-    return new Map(await Promise.all(others.map(({ id }) => ask(id))))
+    const head = { requestId: makeId(systemRandom), deadlineMs: requestTimeoutMs, signal: this.#stopping.signal }
+    const sendRequest = async (id: string) =>
+      [id, await forward(id, 'webhook.alarm', {}, head).catch((): AlarmState => 'none')] as const
+    return new Map(await Promise.all(others.map(({ id }) => sendRequest(id))))
   }
 }

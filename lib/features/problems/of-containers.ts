@@ -1,7 +1,7 @@
 /** Finds the containers of Compose mode that their slots no longer use, although nobody has replaced them. Pure. */
 
 import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { askNode, closed, type Ending } from '../../control/manager/problem-outcome.js'
+import { closed, type Ending, nodeOutcome } from '../../control/manager/problem-outcome.js'
 import type { SetAsideContainer } from '../../model/nodes/set-aside.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 
@@ -39,4 +39,4 @@ export function* findSetAsideContainers({ view }: ProblemContext): Generator<Fou
 }
 
 export const endOfSetAsideContainer: Ending = (context, id) =>
-  askNode(context, id.split('/')[0] ?? '', () => closed('the container is gone'))
+  nodeOutcome(context, id.split('/')[0] ?? '', () => closed('the container is gone'))

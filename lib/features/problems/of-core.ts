@@ -1,7 +1,7 @@
 /** The problems that belong to no other feature: of the quorum, nodes, services, controllers and the webhook. Pure. */
 
 import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { askNode, closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
+import { closed, nodeOutcome, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { describeDuplicates } from '../../model/nodes/duplicates.js'
 import { endOfSetAsideContainer, findSetAsideContainers } from './of-containers.js'
 import { endOfCrashes } from './of-crashes.js'
@@ -46,7 +46,7 @@ export const coreProblems = {
     memory: () => recovered,
     accessKey: endOfExpiringKey,
     node: (context: ProblemContext, id: string) =>
-      askNode(context, id, ({ name, isStalled }) =>
+      nodeOutcome(context, id, ({ name, isStalled }) =>
         isStalled ? unknown(`${name} has not reported a finished write`) : recovered,
       ),
     duplicate: () => closed('the other side no longer responds at the join addresses'),

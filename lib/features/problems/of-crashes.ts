@@ -1,7 +1,7 @@
 /** Finds slow crash loops, such as a memory leak causes: the task runs nearly all the time, but keeps dying. Pure. */
 
 import { counted, crashOf, type Found, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
-import { askService, closed, type Ending, recovered } from '../../control/manager/problem-outcome.js'
+import { closed, type Ending, recovered, serviceOutcome } from '../../control/manager/problem-outcome.js'
 import { isCurrent } from '../../control/orchestrator/index.js'
 import { span } from '../../model/nodes/host-measures.js'
 import type { Service } from '../../model/spec/service.js'
@@ -38,7 +38,7 @@ export function ofCrashes({ view, nowMs }: ProblemContext, service: Service): Fo
 }
 
 export const endOfCrashes: Ending = (context, id) =>
-  askService(context, id, (_, service) =>
+  serviceOutcome(context, id, (_, service) =>
     crashesBySlot(context.view, service, context.nowMs).some((crashes) => crashes.some((task) => !isCurrent(context.view, task)))
       ? closed('the service was updated or restarted')
       : recovered,

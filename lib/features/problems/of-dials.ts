@@ -1,7 +1,7 @@
 /** Finds the nodes that must be dialled and cannot be. Pure. */
 
 import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { askNode, closed, type Ending, recovered, unknown } from '../../control/manager/problem-outcome.js'
+import { closed, type Ending, nodeOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { nodeLevelOf } from '../../model/level.js'
 import { closedRemedy, dialLevel } from '../../model/nodes/dials.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -33,7 +33,7 @@ export function* findDials(context: ProblemContext): Generator<Found> {
 }
 
 export const endOfDial: Ending = (context, id) =>
-  askNode(context, id, (node) => {
+  nodeOutcome(context, id, (node) => {
     const dial = context.dialOf(id)
     if (dial !== undefined && dial.fault === undefined) return recovered
     return mustBeDialled(node) ? unknown('its address has not been tried again') : closed('the worker opens its tunnels itself')

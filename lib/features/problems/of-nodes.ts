@@ -2,10 +2,10 @@
 
 import { type Found, joined, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
 import {
-  askNode,
   closed,
   headOf,
   isRetired,
+  nodeOutcome,
   type ProblemOutcome,
   recovered,
   unknown,
@@ -220,7 +220,7 @@ export function* findHosts(context: ProblemContext, troubled: ReadonlyMap<string
 
 export function endOfHost(context: ProblemContext, subject: string): ProblemOutcome {
   const [id, check] = headOf(subject)
-  return askNode(context, id, ({ name, role }) => {
+  return nodeOutcome(context, id, ({ name, role }) => {
     // Only a check without findings deletes the record.
     if (check === 'check') return recovered
     if (check === 'log' && role !== 'manager') return closed(`${name} is no longer a manager`)

@@ -1,7 +1,7 @@
 /** Finds overloaded nodes and frequent elections. Their kind is `host`, which clients of earlier releases know. Pure. */
 
 import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
-import { askNode, closed, type Ending, recovered, unknown } from '../../control/manager/problem-outcome.js'
+import { closed, type Ending, nodeOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { limits, span } from '../../model/nodes/host-measures.js'
 import { describeLag, isLagging, lagLimitMs, lagRemedy, overloadRemedy } from '../../model/nodes/overload.js'
 import { recentFailovers } from './failovers.js'
@@ -32,7 +32,7 @@ export function* findLag({ view, load: loadOf, isSilent }: ProblemContext): Gene
 
 /** Recovery needs half the limit, so that a lag near the limit does not flap. */
 export const endOfLag: Ending = (context, id) =>
-  askNode(context, id, ({ name }) => {
+  nodeOutcome(context, id, ({ name }) => {
     const load = context.load(id)
     if (load === undefined) return unknown(`${name} has not reported its load`)
     if (load.sustainedLagMs === undefined) return closed(`the release of ${name} does not report its lag`)

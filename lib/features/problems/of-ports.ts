@@ -3,13 +3,13 @@
 import { presentService } from '../../control/manager/api/present/present.js'
 import { type Found, joined, type ProblemContext } from '../../control/manager/problem-context.js'
 import {
-  askNode,
-  askService,
   closed,
   headOf,
   isSwitchedOff,
+  nodeOutcome,
   type ProblemOutcome,
   recovered,
+  serviceOutcome,
   unknown,
 } from '../../control/manager/problem-outcome.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
@@ -64,7 +64,7 @@ export function* findPorts(context: ProblemContext): Generator<Found> {
 
 export function endOfPorts(context: ProblemContext, subject: string): ProblemOutcome {
   const [{ view, load }, [id, name]] = [context, headOf(subject)]
-  return askNode(context, id, (node) => {
+  return nodeOutcome(context, id, (node) => {
     const ports = load(id)?.closedPorts
     const entry = entryFor(name, ports)
     if (entry?.isIntended) return closed(entry.why)
@@ -122,7 +122,7 @@ export function ofListener({ listeningOf }: ProblemContext, shown: Shown): Found
 }
 
 export function endOfListener(context: ProblemContext, id: string, sinceMs: number): ProblemOutcome {
-  return askService(context, id, (_, service) => {
+  return serviceOutcome(context, id, (_, service) => {
     const { state, atMs } = context.listeningOf(id)
     if (state === 'accepted' && context.wallMs - atMs <= context.nowMs - sinceMs) return recovered
     if (!isWatched(context.view, service)) return closed('its ports are no longer checked')
@@ -131,7 +131,7 @@ export function endOfListener(context: ProblemContext, id: string, sinceMs: numb
 }
 
 export function endOfReach(context: ProblemContext, id: string): ProblemOutcome {
-  return askService(context, id, (shown) => {
+  return serviceOutcome(context, id, (shown) => {
     const [names, all] = [entrancesOf(shown), reports(context)]
     if (names.length === 0) return closed('the service no longer has a route or a published port')
     const isOpen = (name: string): boolean => all.some(({ ports }) => ports !== undefined && !entryFor(name, ports))

@@ -2,7 +2,7 @@
 
 import { presentService } from '../../control/manager/api/present/present.js'
 import { crashOf, type Found, joined, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
-import { askService, closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
+import { closed, type ProblemOutcome, recovered, serviceOutcome, unknown } from '../../control/manager/problem-outcome.js'
 import { gateOf } from '../../control/orchestrator/start-conditions.js'
 import { isOneOff } from '../../model/spec/one-off.js'
 import { resolveDependency } from '../../model/spec/order.js'
@@ -112,7 +112,7 @@ function ofRollout(
 }
 
 export function endOfRollout(context: ProblemContext, id: string): ProblemOutcome {
-  return askService(context, id, ({ gate, rollout, portCheck, running, job, asleep }, service) => {
+  return serviceOutcome(context, id, ({ gate, rollout, portCheck, running, job, asleep }, service) => {
     if (gate !== undefined) return unknown('the new version waits to start')
     if (service.rollout?.rollback !== undefined) return closed('the update was rolled back to the earlier version')
     if (rollout?.phase === 'paused') return closed('the rollout was paused on request')
@@ -176,7 +176,7 @@ function ofJob({ view }: ProblemContext, service: Service, { name, job, gate, wh
 }
 
 export function endOfJob(context: ProblemContext, id: string, sinceMs: number): ProblemOutcome {
-  return askService(context, id, ({ job }, { succeededAtMs = 0 }) => {
+  return serviceOutcome(context, id, ({ job }, { succeededAtMs = 0 }) => {
     if (job?.state === 'succeeded' || succeededAtMs > sinceMs) return recovered
     return job === undefined ? closed('the service is no longer a job') : unknown('no run has succeeded since', `rollout/${id}`)
   })

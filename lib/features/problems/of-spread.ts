@@ -1,7 +1,7 @@
 /** Finds the services whose replicas have all ended up on one node, although another could take some. Pure. */
 
 import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { askService, closed, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
+import { closed, type ProblemOutcome, recovered, serviceOutcome } from '../../control/manager/problem-outcome.js'
 import { obstacleOf } from '../../control/orchestrator/rebalance/obstacles.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import { Mover } from '../../scheduler/index.js'
@@ -36,7 +36,7 @@ export function* findLostSpread({ view, nowMs }: ProblemContext): Generator<Foun
 }
 
 export function endOfLostSpread(context: ProblemContext, id: string): ProblemOutcome {
-  return askService(context, id, () =>
+  return serviceOutcome(context, id, () =>
     context.view.runningOfService(id).size > 1 ? recovered : closed('its replicas cannot be spread now'),
   )
 }

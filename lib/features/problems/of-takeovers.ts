@@ -1,7 +1,7 @@
 /** Finds the services that a deploy has stopped for a successor, and that no deploy is going to start or remove. Pure. */
 
 import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { askService, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
+import { type ProblemOutcome, recovered, serviceOutcome } from '../../control/manager/problem-outcome.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import { isSetAside } from '../../model/traffic/handover.js'
@@ -31,5 +31,5 @@ export function* findTakeovers({ view }: ProblemContext): Generator<Found> {
 }
 
 export function endOfTakeover(context: ProblemContext, id: string): ProblemOutcome {
-  return askService(context, id, () => recovered)
+  return serviceOutcome(context, id, () => recovered)
 }

@@ -9,7 +9,7 @@ import {
   type ProblemContext,
   tasksProblemId,
 } from '../../control/manager/problem-context.js'
-import { askService, closed, type ProblemOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
+import { closed, type ProblemOutcome, recovered, serviceOutcome, unknown } from '../../control/manager/problem-outcome.js'
 import { lacksDocker, noDockerAdvice } from '../../model/nodes/no-docker.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Service } from '../../model/spec/service.js'
@@ -118,7 +118,7 @@ function ofOutage({ view }: ProblemContext, service: Service, { id, name, job, g
 }
 
 export function endOfTasks(context: ProblemContext, id: string): ProblemOutcome {
-  return askService(context, id, ({ asleep, job, desired, running, ready = running }, service) => {
+  return serviceOutcome(context, id, ({ asleep, job, desired, running, ready = running }, service) => {
     if (asleep) return closed('the service has gone to sleep')
     if (job?.state === 'succeeded') return recovered
     if (job !== undefined && job.state !== 'running') return closed('the run has ended without success')

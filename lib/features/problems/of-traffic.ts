@@ -2,11 +2,11 @@
 
 import { type Found, nodeProblemId, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
 import {
-  askService,
   closed,
   isSwitchedOff,
   type ProblemOutcome,
   recovered,
+  serviceOutcome,
   unknown,
   unknownMsMax,
 } from '../../control/manager/problem-outcome.js'
@@ -80,7 +80,7 @@ function lastErrors({ lastRequestsOf, wallMs }: ProblemContext, shown: Shown) {
 }
 
 export function endOfErrors(context: ProblemContext, id: string): ProblemOutcome {
-  return askService(context, id, (shown) => {
+  return serviceOutcome(context, id, (shown) => {
     const [{ requests, errors }, last] = [context.requestsOf(id), context.lastRequestsOf(id)]
     const isLow = Math.round(errors) <= shareOfErrors.warning * requests
     // A busy site may never have a moment without any error.

@@ -1,7 +1,7 @@
 /** Finds the pairs of nodes that cannot reach each other on a routed network. Pure. */
 
 import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
-import { askNode, closed, type Ending, headOf, recovered, unknown } from '../../control/manager/problem-outcome.js'
+import { closed, type Ending, headOf, nodeOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { isInUse } from '../../model/routed/allocate.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
@@ -35,8 +35,8 @@ export const endOfTunnel: Ending = (context, pair) => {
   const runsOn = (network: string, node: string): boolean => view.routedAddresses(network, node).some(isInUse)
   const isShared = view.routedNetworks().some(({ id }) => runsOn(id, one) && runsOn(id, other))
   if (!isShared) return closed('the nodes no longer run tasks on the same routed network')
-  return askNode(context, one, () =>
-    askNode(context, other, () =>
+  return nodeOutcome(context, one, () =>
+    nodeOutcome(context, other, () =>
       hears(one, other) && hears(other, one) ? recovered : unknown('the nodes have not reported since'),
     ),
   )

@@ -13,12 +13,12 @@ export interface Choice {
 
 const retentionMs = 600_000
 /** Long enough to take the jobs that need the lease. Any other job that is taken meanwhile moves later after a partition. */
-const askedMs = 1_000
+const requestedMs = 1_000
 
 export class LeaseChoice {
   readonly #own: LeaseTerms
   readonly #mayBlock: boolean
-  #askedTtlMs: number | undefined
+  #requestedTtlMs: number | undefined
   #retained = { ttlMs: 0, untilMs: Number.NEGATIVE_INFINITY }
   #rejectedUntilMs = Number.NEGATIVE_INFINITY
 
@@ -29,8 +29,8 @@ export class LeaseChoice {
   }
 
   /** The next job needs a lease this long. */
-  asked(ttlMs: number): void {
-    this.#askedTtlMs = ttlMs
+  requestTtl(ttlMs: number): void {
+    this.#requestedTtlMs = ttlMs
   }
 
   /** The event loop was blocked for longer than a lease of `ttlMs`. */
@@ -45,11 +45,12 @@ export class LeaseChoice {
   }
 
   next(nowMs: number): Choice {
-    const [terms, askedTtlMs, retained] = [this.#own, this.#askedTtlMs, this.#retained]
+    const [terms, requestedTtlMs, retained] = [this.#own, this.#requestedTtlMs, this.#retained]
     const [mayBlock, wasBlocked] = [this.#mayBlock, this.#mayBlock && nowMs < retained.untilMs]
-    this.#askedTtlMs = undefined
+    this.#requestedTtlMs = undefined
     if (nowMs < this.#rejectedUntilMs) return { terms, mayBlock: false, wasBlocked, forMs: this.#rejectedUntilMs - nowMs }
-    if (askedTtlMs !== undefined) return { terms: { ...terms, ttlMs: askedTtlMs }, mayBlock, wasBlocked, forMs: askedMs }
+    if (requestedTtlMs !== undefined)
+      return { terms: { ...terms, ttlMs: requestedTtlMs }, mayBlock, wasBlocked, forMs: requestedMs }
     if (wasBlocked) return { terms: { ...terms, ttlMs: retained.ttlMs }, mayBlock, wasBlocked, forMs: retained.untilMs - nowMs }
     return { terms, mayBlock, wasBlocked }
   }

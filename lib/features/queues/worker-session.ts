@@ -233,7 +233,8 @@ export class WorkerSession {
 
   readonly #roundTrip = (): Promise<unknown> => {
     const { caller, clock, random, queue } = this.#deps
-    const ask = async () => await caller.call('queues.get', { queue }, { requestId: makeId(random), deadlineMs: roundTripMs })
-    return settlesWithin(ask(), clock, roundTripMs)
+    const sendRequest = async () =>
+      await caller.call('queues.get', { queue }, { requestId: makeId(random), deadlineMs: roundTripMs })
+    return settlesWithin(sendRequest(), clock, roundTripMs)
   }
 }

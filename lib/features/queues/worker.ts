@@ -140,7 +140,7 @@ export class Worker {
     }
     const receive = (notice: WorkerNotice): void => {
       if (typeof notice === 'object' && notice.leaseMs !== undefined && session.mayBlock && session.free > 0) {
-        this.#choice.asked(notice.leaseMs)
+        this.#choice.requestTtl(notice.leaseMs)
         retire()
       }
       session.receive(notice)

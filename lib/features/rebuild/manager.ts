@@ -46,8 +46,8 @@ async function machinesOf({ store, engines }: FeatureDeps): Promise<ReadonlyMap<
   const sources = [...new Set(lostBindings(store.view()).map(({ name }) => sourceOf(name)))]
   const nodes = sources.length === 0 ? [] : engines.nodes()
   const [inspections, surveys] = await Promise.all([
-    engines.askAll(nodes, 'inspectData', { sources }, 5 * lookUpMs),
-    engines.askAll(nodes, 'surveyData', { places: [] }, surveyWithinMs),
+    engines.callAll(nodes, 'inspectData', { sources }, 5 * lookUpMs),
+    engines.callAll(nodes, 'surveyData', { places: [] }, surveyWithinMs),
   ])
   return new Map(
     inspections.map(({ node, response }) => {

@@ -64,7 +64,7 @@ export class AcmeController {
   /** The hosts that are due but wait for their namespace's budget, with that namespace. */
   readonly #spentOf = new Map<string, string>()
   /** The hosts whose renewal a user has asked for. */
-  readonly #asked = new Set<string>()
+  readonly #requested = new Set<string>()
   /** The hosts whose certificate's authority this leader has checked. */
   readonly #checked = new Set<string>()
   #ordering: string | undefined
@@ -89,7 +89,7 @@ export class AcmeController {
   }
 
   isRenewing(host: string): boolean {
-    return this.#asked.has(host) || this.#ordering === host
+    return this.#requested.has(host) || this.#ordering === host
   }
 
   /** Orders the host's certificate in the next round, even if it is not due. Returns the reason if that is not possible. */
@@ -102,7 +102,7 @@ export class AcmeController {
     if (namespace !== undefined && this.#allowedMs(namespace) > nowMs) return quotaMessage(namespace)
     const lack = lackOf(this.#deps.acme, host)
     if (lack !== undefined) return lack
-    this.#asked.add(host)
+    this.#requested.add(host)
     this.loop.wake()
     return undefined
   }
@@ -113,7 +113,7 @@ export class AcmeController {
     await this.loop.submit(this.#interimEnds())
     const hosts = this.#hosts()
     for (const host of this.#failures.keys()) if (!hosts.has(host)) this.#failures.delete(host)
-    for (const host of this.#asked) if (!hosts.has(host)) this.#asked.delete(host)
+    for (const host of this.#requested) if (!hosts.has(host)) this.#requested.delete(host)
     for (const host of hosts.keys()) this.#warnOfOtherAuthority(host)
     await this.#removeRecord()
     // An order may take minutes, so a namespace gets one in each round.
@@ -126,7 +126,7 @@ export class AcmeController {
       this.#ordering = host
       await this.#renew(host)
       this.#ordering = undefined
-      this.#asked.delete(host)
+      this.#requested.delete(host)
       await this.#removeRecord()
     }
     return { againMs: Math.max(pollMs, this.#planNext() - clock.wallMs()) }
@@ -185,7 +185,7 @@ export class AcmeController {
   /** A new version of the service ends the pause, so that a user who has mended the cause need not wait for a day. */
   #dueMs(host: string): number {
     const failure = this.#failures.get(host)
-    if (this.#asked.has(host)) return 0
+    if (this.#requested.has(host)) return 0
     if (failure === undefined) return renewalMs(this.#read(host))
     return Math.max(failure.notBeforeMs, failure.versions === this.#versionsOf(host) ? failure.retryAtMs : 0)
   }
@@ -239,7 +239,7 @@ export class AcmeController {
       signal.throwIfAborted()
       if (isWildcard(host)) return await this.#addRecord(challengeRecord(host, answer), signal)
       for (let round = 1; ; round++, await wait()) {
-        const responses = await proxies.askAll({ type: 'challenge', host, token, answer })
+        const responses = await proxies.callAll({ type: 'challenge', host, token, answer })
         const verdict = judgeChallenge(responses, this.#deps.node, round)
         if (verdict === 'published') return
         if (verdict === 'failed') throw new Error(`no node can answer the challenge: ${listProblems(responses)}`)

@@ -23,7 +23,7 @@ import type { Store } from '../../protocol/store/store.js'
 
 interface CanaryWatchDeps extends ControllerDeps {
   readonly store: ControllerDeps['store'] & Pick<Store, 'time'>
-  readonly proxies: Pick<Proxies, 'askAll'>
+  readonly proxies: Pick<Proxies, 'callAll'>
   /** Called after each round whose counts may end a canary. */
   replan(): void
 }
@@ -67,8 +67,8 @@ export class CanaryWatch {
   /** A node that does not respond keeps its last counts. */
   async #count(services: readonly Service[]): Promise<Map<string, Counted>> {
     const { store, proxies } = this.#deps
-    const askedAtMs = store.time.now()
-    const responses = (await proxies.askAll({ type: 'canaries' })).map(({ node, canaries = [] }) => ({
+    const requestedAtMs = store.time.now()
+    const responses = (await proxies.callAll({ type: 'canaries' })).map(({ node, canaries = [] }) => ({
       node,
       byService: new Map(canaries.map((report) => [report.service, report])),
     }))
@@ -82,7 +82,7 @@ export class CanaryWatch {
       const [canary, old] = [sumOf(reports.values(), 'canary'), sumOf(reports.values(), 'old')]
       const earlierMs = last?.traffic.period === period ? last.traffic.faultAtMs : undefined
       const fault = hasFault(service, { canary, old }) && { faultAtMs: earlierMs ?? store.time.now() }
-      return [service.id, { reports, traffic: { period, askedAtMs, canary, old, ...fault } }]
+      return [service.id, { reports, traffic: { period, requestedAtMs, canary, old, ...fault } }]
     })
     return new Map(counted)
   }
@@ -97,7 +97,7 @@ function isDecisive(service: Service, traffic: Traffic | undefined): boolean {
   const canary = openCanaryOf(service)
   if (canary === undefined || traffic === undefined) return false
   const atMs = promotionAtMs(service, canary) ?? Number.POSITIVE_INFINITY
-  return traffic.askedAtMs >= atMs || traffic.faultAtMs !== undefined
+  return traffic.requestedAtMs >= atMs || traffic.faultAtMs !== undefined
 }
 
 function hasFault(service: Service, counts: VersionCounts): boolean {

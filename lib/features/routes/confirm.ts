@@ -10,7 +10,7 @@ import { hasNodeReason } from '../../model/nodes/node-status.js'
 import { routesDigest } from '../../model/traffic/routes-digest.js'
 
 export type ConfirmDeps = Pick<ControlDeps, 'clock' | 'catalogEntry'> & {
-  readonly proxies: Pick<ControlDeps['proxies'], 'ask'>
+  readonly proxies: Pick<ControlDeps['proxies'], 'call'>
   node(id: string): Node | undefined
 }
 
@@ -31,7 +31,7 @@ export async function confirmRoutes(
       if (node === undefined || !canConfirm(node)) break
       // Another deploy may change the routes meanwhile, and no proxy would ever confirm the old ones.
       const wanted = services.map((service) => ({ id: service, digest: routesDigest(deps.catalogEntry(service)) }))
-      const response = await deps.proxies.ask(node, { type: 'routes', services: wanted })
+      const response = await deps.proxies.call(node, { type: 'routes', services: wanted })
       if (response.problem === undefined) break
       open.set(id, response)
       await pause(deps.clock, pauseMs, over.signal)

@@ -30,7 +30,7 @@ export function routeHandlers(
         const message = `service ${spec.name} has no routes or ports, so there are no requests to hold`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'hold', reason: 'not-applicable' })
       }
-      const responses = await proxies.askAll({ type: 'hold', service: id, forMs })
+      const responses = await proxies.callAll({ type: 'hold', service: id, forMs })
       const missed = responses.filter(({ node, problem }) => problem !== undefined && node.state !== 'down')
       return { service: spec.name, unconfirmed: missed.map(({ node }) => node.name) }
     },

@@ -40,9 +40,9 @@ function judgeRateLimit(view: View, limit: RateLimit): PathStep {
   )
 }
 
-function judgeForwardAuth(view: View, asker: Service, url: URL): PathStep {
+function judgeForwardAuth(view: View, requester: Service, url: URL): PathStep {
   if (isOutside(url)) return step(`forward auth asks ${url.origin} about each request; that server is not checked here`)
-  const service = findService(view, asker, url.hostname)
+  const service = findService(view, requester, url.hostname)
   if (service === undefined)
     return step(`forward auth asks ${url.hostname}, and no service has that name; requests get 503`, 'broken')
   const message = `forward auth asks service ${service.spec.name}`
@@ -55,13 +55,13 @@ function judgeForwardAuth(view: View, asker: Service, url: URL): PathStep {
 }
 
 /** In the order in which a proxy looks: in the asker's stack, by full name, and on the asker's networks. */
-function findService(view: View, asker: Service, name: string): Service | undefined {
-  const all = [...view.servicesIn(namespaceOf(asker))]
+function findService(view: View, requester: Service, name: string): Service | undefined {
+  const all = [...view.servicesIn(namespaceOf(requester))]
   const named = (wanted: string) => all.find(({ spec }) => spec.name.toLowerCase() === wanted.toLowerCase())
   const networksOf = ({ spec }: Service): readonly string[] => (spec.task.networks?.length ? spec.task.networks : ['default'])
   const isNeighbour = (other: Service): boolean => {
     const { name: own, labels, task } = other.spec
-    const shared = networksOf(other).filter((each) => networksOf(asker).includes(each))
+    const shared = networksOf(other).filter((each) => networksOf(requester).includes(each))
     const aliases = Object.entries(task.container?.aliases ?? {}).flatMap(([network, names]) =>
       shared.includes(network) ? names : [],
     )
@@ -69,7 +69,7 @@ function findService(view: View, asker: Service, name: string): Service | undefi
     return isShortName || aliases.some((alias) => alias.toLowerCase() === name)
   }
   return (
-    named(`${asker.spec.labels?.[stackLabel] ?? ''}_${name}`) ??
+    named(`${requester.spec.labels?.[stackLabel] ?? ''}_${name}`) ??
     named(name.split('.').reverse().join('_')) ??
     all.find(isNeighbour)
   )

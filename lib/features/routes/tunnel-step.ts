@@ -10,7 +10,7 @@ import type { TaskPort } from '../../model/traffic/port.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
 
 export interface TunnelDeps {
-  readonly proxies: Pick<Proxies, 'ask'>
+  readonly proxies: Pick<Proxies, 'call'>
   /** True if a dial of the node has failed. */
   isUndiallable(node: string): boolean
   load(node: string): Load | undefined
@@ -29,13 +29,13 @@ export async function tunnelSteps(
   const isClosed = ({ id, address }: Node): boolean => address === '' || isUndiallable(id)
   const some = (nodes: readonly Node[]) => nodes.toSorted((a, b) => Number(isClosed(b)) - Number(isClosed(a))).slice(0, nodesMax)
   const taskOn = new Map(tasks.map(({ node, task }) => [node, task]))
-  const ask = async (from: Node, to: Node): Promise<NodeProxyResponse> => {
+  const sendProbe = async (from: Node, to: Node): Promise<NodeProxyResponse> => {
     if (from.id === to.id) return { node: from }
     if (nodeLevelOf(from) < dialLevel) return { node: from, problem: 'it runs an older release', isUnknown: true }
-    return await proxies.ask(from, { type: 'tunnel', task: taskOn.get(to) ?? '', port })
+    return await proxies.call(from, { type: 'tunnel', task: taskOn.get(to) ?? '', port })
   }
   const ways = await Promise.all(
-    some(entries).flatMap((from) => some([...taskOn.keys()]).map(async (to) => ({ ...(await ask(from, to)), to }))),
+    some(entries).flatMap((from) => some([...taskOn.keys()]).map(async (to) => ({ ...(await sendProbe(from, to)), to }))),
   )
   const failed = ways.filter(({ problem, isUnknown }) => problem !== undefined && !isUnknown)
   const named = failed.length > 0 ? failed : ways.filter(({ isUnknown }) => isUnknown)

@@ -33,7 +33,7 @@ import { type TunnelDeps, tunnelSteps } from './tunnel-step.js'
 export interface WalkDeps extends CertificateDeps, TunnelDeps {
   /** Routes, ports and services that the caller may not see count as missing. */
   readonly visibility: Visibility
-  readonly proxies: Pick<Proxies, 'ask' | 'askAll'>
+  readonly proxies: Pick<Proxies, 'call' | 'callAll'>
   /** Waking a service is a write, so it needs a leader. */
   readonly hasLeader: boolean
   acmeFailure(host: string): string | undefined
@@ -73,8 +73,13 @@ export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: read
     ]
 
   const published = publishedBackend(view, seen, port)
-  const asked = await proxies.askAll({ type: 'listener', scheme, port, ...(published && { service: published.service.id }) })
-  const responses = visibility.namespace === defaultNamespace ? asked : asked.map(withoutHolder)
+  const allResponses = await proxies.callAll({
+    type: 'listener',
+    scheme,
+    port,
+    ...(published && { service: published.service.id }),
+  })
+  const responses = visibility.namespace === defaultNamespace ? allResponses : allResponses.map(withoutHolder)
   const reached = responses.filter((response) => addresses.some((address) => isAt(response, address)))
   const doors = reached.length > 0 ? reached : responses
   const entries = doors.flatMap(({ node, problem }) => (problem === undefined ? node : []))
@@ -217,11 +222,11 @@ async function walkTasks(deps: WalkDeps, { service, port }: Backend, entries: re
       latest === undefined ? (presentMode(view, service).why ?? 'it has no tasks; scale it up') : await explain(latest)
     return [found('healthy task', 'broken', `service ${service.spec.name} has no healthy task: ${reason}`)]
   }
-  const probes = healthy.slice(0, probedTasksMax).map(({ task, node }) => proxies.ask(node, { type: 'probe', task, port }))
+  const probes = healthy.slice(0, probedTasksMax).map(({ task, node }) => proxies.call(node, { type: 'probe', task, port }))
   const responses = await Promise.all(probes)
   const accepting = healthy.filter((_, at) => responses[at]?.problem === undefined)
   // After a wait for a silent node, a third round of questions would miss the call's deadline.
-  const asked = responses.some(({ isUnknown }) => isUnknown) ? [] : entries
+  const targets = responses.some(({ isUnknown }) => isUnknown) ? [] : entries
   const errors = accepting.length === 0 ? undefined : deps.errorsOf(service.id)
   const has = `service ${service.spec.name} has ${healthy.length}`
   return [
@@ -229,7 +234,7 @@ async function walkTasks(deps: WalkDeps, { service, port }: Backend, entries: re
       ? found('healthy task', 'ok', has)
       : found('healthy task', 'warning', `${has}, and ${alsoUnready.length + 1} not ready: ${await explain(unready)}`),
     markUnknown(judgeProbes(responses), responses),
-    ...(await tunnelSteps(deps, asked, accepting, port)),
+    ...(await tunnelSteps(deps, targets, accepting, port)),
     ...(errors === undefined ? [] : [found('answer', 'warning', `${errors}; see skein status`)]),
   ]
 }

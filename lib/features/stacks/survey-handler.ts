@@ -17,17 +17,17 @@ import type { View } from '../../protocol/store/view.js'
 
 export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof typeof surveyMethods> {
   return {
-    'stacks.survey': async (asked, { namespace }) => {
+    'stacks.survey': async (request, { namespace }) => {
       const isDefault = namespace === defaultNamespace
       const may = (group: SettingGroup): boolean => isDefault || isAllowed(group, store.view().namespace(namespace)?.allow)
-      const networks = may('foreign-networks') ? asked.networks : []
-      const sources = asked.sources.filter((source) => (isPath(source) ? may('host-paths') : isDefault))
+      const networks = may('foreign-networks') ? request.networks : []
+      const sources = request.sources.filter((source) => (isPath(source) ? may('host-paths') : isDefault))
       const [hosts, inspections] = await Promise.all([
-        engines.askAll(engines.nodes(), 'surveyHost', {}, lookUpMs),
-        engines.askAll(sources.length === 0 ? [] : engines.nodes(), 'inspectData', { sources }, lookUpMs),
+        engines.callAll(engines.nodes(), 'surveyHost', {}, lookUpMs),
+        engines.callAll(sources.length === 0 ? [] : engines.nodes(), 'inspectData', { sources }, lookUpMs),
       ])
-      const runs = lastRunsOf(store.view(), namespace, asked.stack)
-      const of = { stack: asked.stack, ...inNamespace(namespace) }
+      const runs = lastRunsOf(store.view(), namespace, request.stack)
+      const of = { stack: request.stack, ...inNamespace(namespace) }
       const home =
         stacksMayMove(store.view()) && membersOf(store.view(), of).length > 0 ? stackNodeOf(store.view(), of) : undefined
       const items = Array.from(store.view().nodes(), ({ id, name }): HostSurvey => {
@@ -35,7 +35,7 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
         const found = inspections.find(({ node }) => node.id === id)?.response
         return {
           node: id,
-          ...(host && { isCaller: host.machines.includes(asked.machine) }),
+          ...(host && { isCaller: host.machines.includes(request.machine) }),
           networks: networks.filter((name) => host?.networks.includes(name)),
           present: sources.filter((_, at) => found?.[at]?.state === 'present'),
           ...(home?.node === name && { awaited: home.awaited }),

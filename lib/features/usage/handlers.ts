@@ -105,7 +105,7 @@ async function tasksOf(deps: Deps, filter: { service?: string; node?: string }, 
     const names = { id, name, ...inNamespace(task.namespace), service: task.service, node: on }
     return { names: { ...names, nodeName: view.node(on)?.name ?? on }, isCounted: record && isProxied(view, record) }
   })
-  const responses = await askNodes(deps, new Set(tasks.map((task) => task.service)), items)
+  const responses = await queryNodes(deps, new Set(tasks.map((task) => task.service)), items)
   const [own, traffic] = [new Map<string, TaskUsageRow>(), new Map<string, Traffic>()]
   for (const [from, rows] of responses) {
     if (rows === undefined) unreported.push(from)
@@ -128,21 +128,21 @@ async function tasksOf(deps: Deps, filter: { service?: string; node?: string }, 
 }
 
 /** Asks the nodes that run the tasks, and those that pass requests to their services. */
-async function askNodes(
+async function queryNodes(
   { usage, store, clock }: Deps,
   services: ReadonlySet<string>,
   tasks: readonly { readonly names: Pick<TaskUsage, 'node' | 'service'> }[],
 ): Promise<readonly (readonly [node: string, rows: readonly TaskUsageRow[] | undefined])[]> {
-  const asked = new Map<string, Set<string>>()
+  const targets = new Map<string, Set<string>>()
   const passing = usage.rows().filter(({ service, row }) => row.traffic !== undefined && services.has(service))
   for (const { node, service } of [...tasks.map(({ names }) => names), ...passing])
-    if (store.view().node(node)?.state !== 'down') asked.set(node, (asked.get(node) ?? new Set<string>()).add(service))
+    if (store.view().node(node)?.state !== 'down') targets.set(node, (targets.get(node) ?? new Set<string>()).add(service))
   const [inTurn, endMs] = [limited(nodesAtOnce), clock.now() + responseTimeoutMs]
-  const ask = (node: string, ids: ReadonlySet<string>) =>
-    usage.ask(node, { type: 'tasks', services: [...ids] }, Math.max(1, endMs - clock.now()), (response) =>
+  const queryNode = (node: string, ids: ReadonlySet<string>) =>
+    usage.call(node, { type: 'tasks', services: [...ids] }, Math.max(1, endMs - clock.now()), (response) =>
       read(readTaskUsageRows, response),
     )
-  return await Promise.all([...asked].map(async ([node, ids]) => [node, await inTurn(() => ask(node, ids))] as const))
+  return await Promise.all([...targets].map(async ([node, ids]) => [node, await inTurn(() => queryNode(node, ids))] as const))
 }
 
 const { compare } = new Intl.Collator('en', { numeric: true })
@@ -160,7 +160,7 @@ async function historyOf(deps: Deps, of: { service?: string; stack?: string; nod
     ({ id }) => own.length < steps.length && id !== deps.node && usage.isReported(id),
   )
   const theirs = await Promise.all(
-    others.map(({ id }) => usage.ask(id, request, responseTimeoutMs / 2, (response) => response as readonly HourEntry[])),
+    others.map(({ id }) => usage.call(id, request, responseTimeoutMs / 2, (response) => response as readonly HourEntry[])),
   )
   const figures = new Map([...theirs.flatMap((entries) => entries ?? []), ...own])
   return { stepMs, points: steps.map((step) => ({ at: new Date(step * stepMs), ...figures.get(step) })), stale: false }

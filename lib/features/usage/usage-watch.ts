@@ -5,7 +5,7 @@ import type { Node } from '../../model/nodes/node.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { addKnown, addRows, addTraffic, known, noTraffic, totalOf, type UsageOf, type UsageRow } from '../../model/tasks/usage.js'
 import type { NodeLoad } from '../../protocol/contract/nodes.js'
-import type { AskUsage, MeterRow, ObservedRows, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
+import type { MeterRow, ObservedRows, UsageCaller, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
 import type { View } from '../../protocol/store/view.js'
 import { hostFigures, isProxied, ownerOf, rounded, trafficFigures } from './figures.js'
 import { type Figures, Series, SeriesTable, stepMs, stepsRetained, sumFigures } from './hour.js'
@@ -15,7 +15,7 @@ import { type FreshRow, type Integral, UsageTable } from './usage-table.js'
 export interface UsageSources {
   readonly rows: ObservedRows<UsageRow>
   readonly meters: ObservedRows<MeterRow>
-  readonly ask: AskUsage
+  readonly call: UsageCaller
   /** Ends the steps of the hour. It need not be exact. */
   readonly chores: Pick<Clock, 'every'>
 }
@@ -139,9 +139,9 @@ export class UsageWatch {
   }
 
   /** Resolves with undefined if the node does not respond. */
-  async ask<T>(node: string, request: UsageRequest, deadlineMs: number, read: (response: unknown) => T): Promise<T | undefined> {
+  async call<T>(node: string, request: UsageRequest, deadlineMs: number, read: (response: unknown) => T): Promise<T | undefined> {
     try {
-      return read(await this.#deps.usage?.ask(node, request, deadlineMs))
+      return read(await this.#deps.usage?.call(node, request, deadlineMs))
     } catch {
       return undefined // callers name such a node, or do without it
     }

@@ -28,9 +28,9 @@ export async function changedData(
     if (!binding?.hasData || binding.awaits || home === undefined || activeTransferOf(view, [name])) return false
     const tasks = [...view.tasksOfNode(home.node)]
     if (tasks.some((task) => !isTerminal(task.observed) && boundVolumesOfTask(view, task).includes(name))) return false
-    const asked = engines.nodes().filter(({ id }) => id === home.node)
+    const targets = engines.nodes().filter(({ id }) => id === home.node)
     const [inspection] =
-      (await engines.askAll(asked, 'inspectData', { sources: [sourceOf(name)] }, 2 * lookUpMs))[0]?.response ?? []
+      (await engines.callAll(targets, 'inspectData', { sources: [sourceOf(name)] }, 2 * lookUpMs))[0]?.response ?? []
     return (
       inspection !== undefined &&
       judgeData({ binding, isWritten: false, here: { ...home, inspection }, others: [], mayMove: false }).type === 'wait'

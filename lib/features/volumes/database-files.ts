@@ -27,8 +27,8 @@ export async function hasDatabaseFiles({ store, engines }: Deps, nodeId: string,
   // A node can search a volume, but not a host directory. Without a response, the deploy still warns.
   const search = { names: [source], depth: 'fresh' } as const
   const [inspections, searched] = await Promise.all([
-    engines.ask(node.id, 'lookAtData', { places }, inspectTimeoutMs).catch(() => []),
-    isPath(source) ? [] : engines.ask(node.id, 'lookAtVolumes', search, inspectTimeoutMs).catch(() => []),
+    engines.call(node.id, 'lookAtData', { places }, inspectTimeoutMs).catch(() => []),
+    isPath(source) ? [] : engines.call(node.id, 'lookAtVolumes', search, inspectTimeoutMs).catch(() => []),
   ])
   return inspections.some(({ top }) => top?.holds === 'one-file') || searched.some(({ database }) => database !== undefined)
 }

@@ -31,8 +31,8 @@ export async function rejectOfflineNodes(
     }),
     ...withEngines.map(({ id, name }) => ({ node: id, nodeName: name, what: "a global service's volume" })),
   ]
-  const asked = engines.nodes().filter(({ id }) => homes.some(({ node }) => node === id))
-  const responded = new Set((await engines.askAll(asked, 'listVolumes', {}, 2 * lookUpMs)).map(({ node }) => node.id))
+  const targets = engines.nodes().filter(({ id }) => homes.some(({ node }) => node === id))
+  const responded = new Set((await engines.callAll(targets, 'listVolumes', {}, 2 * lookUpMs)).map(({ node }) => node.id))
   const lines = homes.flatMap(({ node, nodeName, what }) =>
     responded.has(node) ? [] : `${what} is on ${nodeName}, which is offline`,
   )

@@ -43,7 +43,7 @@ export async function fatesOf(
     const needsSize = here.some(({ fate }) => fate.fate === 'retired')
     const question = { names: here.map(({ unsure }) => unsure?.volume ?? ''), depth: needsSize ? 'full' : 'fresh' } as const
     const withinMs = needsSize ? measureWithinMs : lookUpMs
-    const [response] = await engines.askAll(here.length === 0 ? [] : [node], 'lookAtVolumes', question, withinMs)
+    const [response] = await engines.callAll(here.length === 0 ? [] : [node], 'lookAtVolumes', question, withinMs)
     return here.map((each, index) => [each, response?.response[index]] as const)
   })
   const inspections = new Map((await Promise.all(inspectionsByNode)).flat())

@@ -162,7 +162,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
             : retainedFilesOps(view(), task, node, report)
       if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
       // A copy that stays behind does no harm.
-      if (released !== undefined) await deps.engines.askAll([node], 'removeVolume', { name: released.volume }, listWithinMs)
+      if (released !== undefined) await deps.engines.callAll([node], 'removeVolume', { name: released.volume }, listWithinMs)
       return null
     },
     'volumes.admit': async (params, context) => {
@@ -247,7 +247,7 @@ async function isLost({ store, engines }: VolumeDeps, { name, node, services, co
   // A slow engine must not cost a running task its binding.
   if ([...view.tasksOfNode(node)].some((task) => task.observed === 'running' && boundVolumesOfTask(view, task).includes(name)))
     return false
-  return (await engines.askAll([record], 'listVolumes', {}, listWithinMs / 2)).length === 0
+  return (await engines.callAll([record], 'listVolumes', {}, listWithinMs / 2)).length === 0
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION */
@@ -264,7 +264,7 @@ async function bindingFor(
     const message = `the ${describeData(name)} belongs to a global service, which has its own data on each node; mount a named volume instead`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume', reason: 'not-applicable' })
   }
-  const [inspection] = await engines.ask(node, 'inspectData', { sources: [sourceOf(name)] }, listWithinMs)
+  const [inspection] = await engines.call(node, 'inspectData', { sources: [sourceOf(name)] }, listWithinMs)
   const bind = { op: 'volume.bind', name, node, hasData: true } as const
   if (inspection === undefined || inspection.state === 'missing') {
     if (empty) return { ...bind, awaits: 'creation' }
@@ -297,7 +297,7 @@ async function deleteData(
   if (isPath(source) || (isPath(name) && [...view.volumes()].some((other) => isShared(other.name)))) return
   const nodes = node === undefined ? copies.map((copy) => copy.node) : [node]
   const restore = await withdrawBinding(view, submit, name, context)
-  await Promise.all(nodes.map((each) => engines.ask(each, 'removeVolume', { name: source }, context.deadlineMs))).catch(
+  await Promise.all(nodes.map((each) => engines.call(each, 'removeVolume', { name: source }, context.deadlineMs))).catch(
     async (error: unknown) => {
       await restore()
       throw error
@@ -318,7 +318,7 @@ function noSuchVolume(binding: string, ref = unscopedData(binding)): SkeinError<
 /** Leaves out the engines' volumes that neither the cluster nor one that it was restored from has created or adopted. */
 async function listVolumes({ store, engines, clock }: VolumeDeps): Promise<readonly Volume[]> {
   const knownBefore = knownCopies(store.view())
-  const responses = await engines.askAll(engines.nodes(), 'listVolumes', {}, listWithinMs)
+  const responses = await engines.callAll(engines.nodes(), 'listVolumes', {}, listWithinMs)
   const view = store.view()
   const known = new Set([...knownBefore, ...knownCopies(view)])
   const copies = new Map<string, VolumeCopy[]>([...view.volumes(), ...view.automaticVolumes()].map(({ name }) => [name, []]))

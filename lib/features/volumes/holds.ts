@@ -84,7 +84,7 @@ export class VolumeHolds {
       const entry = { list, againAtMs: clock.now() + repeatMs }
       this.#told.set(node.id, entry)
       const turn = Promise.resolve(before).then(async () => {
-        const responses = await engines.askAll([node], 'holdVolumes', { names }, lookUpMs, signal)
+        const responses = await engines.callAll([node], 'holdVolumes', { names }, lookUpMs, signal)
         if (responses.length > 0 && names.length === 0) entry.againAtMs = Number.POSITIVE_INFINITY
         if (this.#turns.get(node.id) === turn) this.#turns.delete(node.id)
       })

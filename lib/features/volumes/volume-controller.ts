@@ -48,7 +48,7 @@ async function markData(engines: Engines, node: string, { view, signal, submit }
   const due = unmarked.filter(({ name, hasData, awaits }) => (hasData && awaits !== 'creation') || starting.has(name))
   if (due.length === 0) return true
   const sources = due.map(({ name }) => sourceOf(name))
-  const inspections = await engines.ask(node, 'inspectData', { sources }, lookUpMs, signal)
+  const inspections = await engines.call(node, 'inspectData', { sources }, lookUpMs, signal)
   const ops = due.flatMap(({ name }, index): Op[] => {
     const inspection = inspections[index]
     const mark = inspection?.state === 'present' ? inspection.mark : isPath(name) && running.has(name) ? unseenMark : undefined

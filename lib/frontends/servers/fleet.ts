@@ -77,11 +77,11 @@ export async function openServers(targets: readonly string[], o: SshOptions) {
   const [prompting, inTurn] = [limited(1), limited(16)]
   const open = async (target: string): Promise<Server> => {
     const shell = await openShell(target, { ...o, mayPrompt: false }).catch((error: unknown) => {
-      const mayAsk =
+      const canPrompt =
         o.mayPrompt &&
         isSkeinError(error, 'ERR_SKEIN_SERVER') &&
         ['refused-key', 'unknown-host-key'].includes(error.detail.reason)
-      return mayAsk ? prompting(() => openShell(target, o)) : Promise.reject(error)
+      return canPrompt ? prompting(() => openShell(target, o)) : Promise.reject(error)
     })
     opened.push(shell)
     return { shell, info: await inspect(shell) }

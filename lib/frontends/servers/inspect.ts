@@ -110,18 +110,21 @@ const hostQuestions = {
 /** @throws {SkeinError} ERR_SKEIN_SERVER, ERR_SKEIN_UNREACHABLE */
 export async function inspect(shell: Shell): Promise<ServerInfo> {
   const { target } = shell
-  const host = await ask(shell, hostQuestions)
+  const host = await query(shell, hostQuestions)
   const hostname = host.hostname.trim()
   const found = chooseUnit(target, host.units)
   const name = found?.name ?? 'skein.service'
   const envFiles = [...new Set(found?.envFiles.filter((path) => path !== paths.firstStart))]
   const written = [paths.command, paths.env, paths.unit(name), paths.dropIn(name), paths.wireGuardModule, paths.wireGuardSockets]
-  const files = await ask(shell, Object.fromEntries([...written, ...envFiles].map((path) => [path, commandText(['cat', path])])))
+  const files = await query(
+    shell,
+    Object.fromEntries([...written, ...envFiles].map((path) => [path, commandText(['cat', path])])),
+  )
   const env = { ...found?.env, ...readEnv(envFiles.map((path) => files[path]).join('\n')) }
   const flags = expand(found?.flags ?? [], hostname, env)
   const dir = flagValue(flags, 'dir') ?? env.SKEIN_DIR ?? (found === undefined ? paths.dir : '')
   if (!dir.startsWith('/')) throw serverError(target, 'unit', `${name} names no absolute directory; add --dir to its ExecStart`)
-  const peer = await ask(shell, {
+  const peer = await query(shell, {
     identity: commandText(['cat', `${dir}/identity.json`]),
     free: `for path in ${commandText([paths.versions, dir])}; do until [ -e "$path" ]; do path=$(dirname "$path"); done; stat -fc '%a %S' "$path"; done`,
     manual: found === undefined || host.current.trim() !== '' ? '' : manualQuestion(found.program, env.PATH),
@@ -170,7 +173,7 @@ export async function inspect(shell: Shell): Promise<ServerInfo> {
 }
 
 /** Runs each command, and returns its stdout. A command that fails gives what it has printed. */
-async function ask<Name extends string>(shell: Shell, questions: Record<Name, string>): Promise<Record<Name, string>> {
+async function query<Name extends string>(shell: Shell, questions: Record<Name, string>): Promise<Record<Name, string>> {
   const script = Object.values(questions).map((command) => `(${command || ':'}\n) </dev/null 2>/dev/null; printf '\\0'`)
   const responses = (await shell.run(`set +e\n${script.join('\n')}`)).split('\0')
   return Object.fromEntries(Object.keys(questions).map((name, at) => [name, responses[at] ?? ''])) as Record<Name, string>

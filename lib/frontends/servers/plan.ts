@@ -133,8 +133,8 @@ function* notesOf(
   if (start === 'restart' && isManager(work) && managers < 3)
     yield 'with fewer than three managers, writes pause while one restarts'
   if (work.isNew && !info.isDebian) yield `${info.target} is neither Debian nor Ubuntu; skein is untested there`
-  const asked = chosen[info.target]?.address
-  if (!work.isNew && asked !== undefined && asked !== address?.host && asked !== info.identity?.address)
+  const requested = chosen[info.target]?.address
+  if (!work.isNew && requested !== undefined && requested !== address?.host && requested !== info.identity?.address)
     yield `${info.target} has joined already, and keeps its address; --advertise in its unit changes that`
 }
 

@@ -26,10 +26,10 @@ export type Founding = Awaited<ReturnType<typeof openFounding>>
  * @internal
  */
 export async function openFounding(o: RestoreServersOptions, servers: readonly Server[], signal: AbortSignal | undefined) {
-  const { rehearse: isRehearsal = false, skipCompletedJobs, onProgress, run: asked, ...source } = o
+  const { rehearse: isRehearsal = false, skipCompletedJobs, onProgress, run: requested, ...source } = o
   rejectNonBooleans('addServers', { rehearse: isRehearsal, skipCompletedJobs })
-  const earlier = await earlierRun(servers, { url: source.url, run: asked, isRehearsal, skipCompletedJobs })
-  const run = await openSource('addServers: restore', { ...source, run: earlier ?? asked, signal }, systemClock)
+  const earlier = await earlierRun(servers, { url: source.url, run: requested, isRehearsal, skipCompletedJobs })
+  const run = await openSource('addServers: restore', { ...source, run: earlier ?? requested, signal }, systemClock)
   return {
     summary: `${earlier ? 'resume the' : 'bootstrap a new cluster as a'} ${isRehearsal ? 'test restore' : 'restore'} of the backup ${run.name}`,
     notes: [
@@ -56,13 +56,13 @@ export async function openFounding(o: RestoreServersOptions, servers: readonly S
   }
 }
 
-async function earlierRun(servers: readonly Server[], asked: RunRequest): Promise<string | undefined> {
+async function earlierRun(servers: readonly Server[], requested: RunRequest): Promise<string | undefined> {
   const members = servers.filter(({ info }) => info.identity?.cluster)
   const read = ({ shell, info }: Server) =>
     shell.run('cat "$1" 2>/dev/null || true', { args: [`${info.dir}/${restoreMarkerFile}`] })
   const [text] = (await Promise.all(members.map(read))).filter(Boolean)
   const marker = text === undefined ? undefined : (JSON.parse(text) as RunRequest)
-  const difference = marker && differenceOf(marker, asked)
+  const difference = marker && differenceOf(marker, requested)
   if (members[0] === undefined || (marker !== undefined && difference === undefined)) return marker?.run
   const { target, dir, identity } = members[0].info
   const message = `${dir} belongs to the cluster ${identity?.cluster}${difference ? `, which was restored ${difference}` : ''}; restore onto other servers, or empty this one with skein server rm --purge`

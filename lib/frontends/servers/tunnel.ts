@@ -85,11 +85,11 @@ class SshTransport implements Transport {
     } catch (failures) {
       let { errors } = failures as AggregateError
       // Only one ssh can use the terminal, so questions wait until no server has admitted us without them.
-      const asking = targets[errors.findIndex((error) => ['refused-key', 'unknown-host-key'].includes(reasonOf(error)))]
-      if (asking !== undefined && this.#ssh.mayPrompt) {
-        const outcome = await through(asking, true, signal).catch((error: Error) => error)
+      const needsPrompt = targets[errors.findIndex((error) => ['refused-key', 'unknown-host-key'].includes(reasonOf(error)))]
+      if (needsPrompt !== undefined && this.#ssh.mayPrompt) {
+        const outcome = await through(needsPrompt, true, signal).catch((error: Error) => error)
         if (!(outcome instanceof Error)) return outcome
-        errors = errors.with(targets.indexOf(asking), outcome)
+        errors = errors.with(targets.indexOf(needsPrompt), outcome)
       }
       this.#failure = { error: combined(errors), untilMs: systemClock.now() + sameFailureMs }
       throw this.#failure.error

@@ -253,10 +253,10 @@ export class Director {
     const { judge } = this.sim
     // A reply with a later term would end the pre-vote, and two candidates would never share a term.
     const notAhead = this.allBut(id).filter((other) => judge.of(other).term <= judge.of(id).term)
-    const asked = notAhead.length + 1 >= judge.majority ? notAhead : this.allBut(id)
+    const targets = notAhead.length + 1 >= judge.majority ? notAhead : this.allBut(id)
     this.loseAll()
     this.wake(id)
-    this.flow(id, asked, { only: ({ rpc }) => rpc.kind === 'other', until: () => this.pending(isBallot).length > 0 })
+    this.flow(id, targets, { only: ({ rpc }) => rpc.kind === 'other', until: () => this.pending(isBallot).length > 0 })
     return this.pending(isBallot)
   }
 }

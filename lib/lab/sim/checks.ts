@@ -217,7 +217,7 @@ export class Checks {
     this.#sameConfig(view, snapshot.index, snapshot.confState)
   }
 
-  readAsked(request: number): void {
+  readRequested(request: number): void {
     this.#reads.set(request, this.#lastCommitted)
   }
 

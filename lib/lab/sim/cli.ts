@@ -16,7 +16,7 @@ export interface CliOutput {
   readonly complain: (line: string) => void
 }
 
-interface Asked {
+interface SimArguments {
   readonly seeds: number
   readonly from: number
   readonly seed: number | undefined
@@ -29,17 +29,17 @@ interface Asked {
  * the exit code: 0 on success, 1 on a violation, 2 for bad arguments.
  */
 export function runCli(argv: readonly string[], { print, complain }: CliOutput, hooks: SimHooks = {}): number {
-  let asked: Asked
+  let args: SimArguments
   try {
-    asked = readArguments(argv, hooks)
+    args = readArguments(argv, hooks)
   } catch (error) {
     complain(`${messageOf(error)}\n${usage}`)
     return 2
   }
-  return asked.seed === undefined ? runMany(asked, print) : runOne(asked.seed, asked, print)
+  return args.seed === undefined ? runMany(args, print) : runOne(args.seed, args, print)
 }
 
-function runMany({ seeds, from, run }: Asked, print: CliOutput['print']): number {
+function runMany({ seeds, from, run }: SimArguments, print: CliOutput['print']): number {
   let events = 0
   for (let seed = from; seed < from + seeds; seed++) {
     const verdict = simulate({ ...run, seed })
@@ -56,7 +56,7 @@ function runMany({ seeds, from, run }: Asked, print: CliOutput['print']): number
   return 0
 }
 
-function runOne(seed: number, { isTraced, run }: Asked, print: CliOutput['print']): number {
+function runOne(seed: number, { isTraced, run }: SimArguments, print: CliOutput['print']): number {
   const verdict = simulate({ ...run, seed, ...(isTraced ? { trace: print } : {}) })
   print(describe(verdict))
   return verdict.outcome === 'held' ? 0 : 1
@@ -70,7 +70,7 @@ function describe(verdict: Verdict): string {
   return `seed ${seed} step ${step} ${check} (${claims[check]}): ${message}${stack}`
 }
 
-function readArguments(argv: readonly string[], hooks: SimHooks): Asked {
+function readArguments(argv: readonly string[], hooks: SimHooks): SimArguments {
   const { values } = parseArgs({
     args: [...argv],
     options: {

@@ -294,7 +294,7 @@ export class RaftSim implements SimContext, SimGroup {
         node.turn()
         return
       case 'lease-read':
-        this.checks.readAsked(event.request)
+        this.checks.readRequested(event.request)
         node.readByLease(event.request)
     }
   }

@@ -66,7 +66,7 @@ export class Workload {
       }
       case 'read': {
         const request = ++this.#lastRead
-        group.checks.readAsked(request)
+        group.checks.readRequested(request)
         node.drive((core) => core.readIndex(numberToBytes(request, 4)))
         return
       }

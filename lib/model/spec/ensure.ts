@@ -63,8 +63,8 @@ export function ignoredSpecWarnings(
   inputSpec: ServiceSpec,
   { spec, ensured }: Pick<Service, 'spec' | 'ensured'>,
 ): readonly string[] {
-  const [asked, running] = [declaredReplicas(inputSpec), declaredReplicas(spec)]
-  const hasOtherCount = asked !== undefined && asked !== running && running === ensured?.replicas
+  const [requested, running] = [declaredReplicas(inputSpec), declaredReplicas(spec)]
+  const hasOtherCount = requested !== undefined && requested !== running && running === ensured?.replicas
   if (!hasOtherCount && shapesOf(unsuspended(spec)).includes(shapeOf(unsuspended(inputSpec)))) return []
   return [
     `services.ensure changed nothing: ${spec.name} has had this spec before, and now has another; to return to it, call services.update('${spec.name}', () => spec)`,

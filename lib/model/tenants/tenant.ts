@@ -50,7 +50,7 @@ export function* guardedIn(value: unknown, rows: TenantRows, at = ''): Generator
   if (typeof value !== 'object' || value === null) return
   for (const [name, field] of Object.entries(value)) {
     const { tenant, fields } = (Object.hasOwn(rows, name) && rows[name]) || {}
-    if (field === undefined || (typeof tenant === 'string' && asksNothing(field))) continue
+    if (field === undefined || (typeof tenant === 'string' && requestsNothing(field))) continue
     const path = at === '' ? name : `${at}.${name}`
     const group = typeof tenant === 'function' ? tenant(field as never) : (tenant ?? 'all')
     if (group !== true) yield { path, group }
@@ -58,7 +58,7 @@ export function* guardedIn(value: unknown, rows: TenantRows, at = ''): Generator
   }
 }
 
-function asksNothing(value: unknown): boolean {
+function requestsNothing(value: unknown): boolean {
   return value === false || (Array.isArray(value) && value.length === 0)
 }
 

@@ -5,9 +5,9 @@ interface Entry {
   addresses: readonly string[]
   /** Index of the address to try next while no address has responded. */
   turn: number
-  askedMs: number
+  requestedMs: number
   /** A lookup is in progress. */
-  isAsking: boolean
+  isPending: boolean
 }
 
 /** Cache lifetimes of successful and of failed lookups. */
@@ -51,10 +51,10 @@ export class HostAddresses {
   /** Returns an address of the host that sent a packet recently, or else each address in turn. Undefined while unresolved. */
   find(host: string): string | undefined {
     const entry = this.#entries.get(host)
-    const ageMs = entry === undefined ? Number.POSITIVE_INFINITY : this.#nowMs() - entry.askedMs
+    const ageMs = entry === undefined ? Number.POSITIVE_INFINITY : this.#nowMs() - entry.requestedMs
     const isStale = ageMs > (entry === undefined || entry.addresses.length === 0 ? unknownMs : knownMs)
     const address = entry && this.#oneOf(entry)
-    if (isStale && entry?.isAsking !== true && this.#underWay < lookupsMax) void this.#ask(host, entry)
+    if (isStale && entry?.isPending !== true && this.#underWay < lookupsMax) void this.#lookUp(host, entry)
     return address
   }
 
@@ -67,8 +67,13 @@ export class HostAddresses {
   }
 
   /** Never rejects. */
-  async #ask(host: string, known: Entry | undefined): Promise<void> {
-    const entry: Entry = { addresses: known?.addresses ?? [], turn: known?.turn ?? 0, askedMs: this.#nowMs(), isAsking: true }
+  async #lookUp(host: string, known: Entry | undefined): Promise<void> {
+    const entry: Entry = {
+      addresses: known?.addresses ?? [],
+      turn: known?.turn ?? 0,
+      requestedMs: this.#nowMs(),
+      isPending: true,
+    }
     this.#entries.delete(host)
     this.#entries.set(host, entry)
     const [oldest] = this.#entries.keys()
@@ -80,6 +85,6 @@ export class HostAddresses {
       // Keep the cached addresses: a resolver outage does not mean that they changed.
     }
     this.#underWay--
-    entry.isAsking = false
+    entry.isPending = false
   }
 }

@@ -76,20 +76,20 @@ export class Comparison {
       .filter((summary) => rights.mayHear(from, summary) && isAhead(summary, holdings.standOf(summary.owner)))
       .map(({ owner }) => owner)
     if (rights.part === 'reader' && range.of !== 'listed') behind.push(...this.#unknownTo(theirs, range))
-    return behind.length === 0 ? rows : [...rows, this.asking(behind)]
+    return behind.length === 0 ? rows : [...rows, this.requestFor(behind)]
   }
 
   /** Requests all rows of these owners that are newer than the local versions. */
-  asking(owners: Iterable<string>): GossipMessage {
+  requestFor(owners: Iterable<string>): GossipMessage {
     const { holdings } = this.#deps
     const stands = [...new Set(owners)].map((owner) => ({ owner, ...holdings.standOf(owner) }))
     return this.#digestOf({ of: 'listed' }, 'is-answer', stands)
   }
 
   /** Requests the rest of a truncated reply. The rest of a listed range is not remembered, so a new comparison finds it. */
-  askingMore(to: string, range: Range, told: readonly string[]): GossipMessage {
+  requestForRest(to: string, range: Range, told: readonly string[]): GossipMessage {
     // A node that sent only its own rows may be an author, and authors ignore bucket hashes.
-    if (told.every((owner) => owner === to)) return this.asking(told)
+    if (told.every((owner) => owner === to)) return this.requestFor(told)
     return range.of === 'listed' || this.#isCrowded ? this.#buckets() : this.#digest(to, range, 'is-answer')
   }
 

@@ -116,7 +116,7 @@ export class Space {
   /** Nodes to compare with at the next tick. */
   readonly #greeted = new Set<string>()
   /** Owners whose missing rows were requested since the last comparison. */
-  readonly #gapsAsked = new Set<string>()
+  readonly #gapsRequested = new Set<string>()
   /** Owners that readers hold and this holder does not, with the latest epoch named. */
   #claims = new Map<string, number>()
   /** When refused owners were last checked for expiry. */
@@ -333,7 +333,7 @@ export class Space {
         this.#owed = [...this.#readers]
       }
       this.#dueMs = nowMs + this.#delayMs()
-      this.#gapsAsked.clear()
+      this.#gapsRequested.clear()
       this.#calm++
       const to = this.#partners.some((partner) => this.#greeted.has(partner)) ? undefined : pick(this.#random, this.#partners)
       if (to !== undefined) this.#greeted.add(to)
@@ -491,12 +491,12 @@ export class Space {
       const isCut = push && delta.to < delta.max && keyspace.summary.max < delta.max
       // Request a gap only once. Every push shows the same gap until the reply arrives.
       if (applied === 'gap' || isCut) {
-        if (this.#gapsAsked.has(delta.owner)) this.#fallBehind()
+        if (this.#gapsRequested.has(delta.owner)) this.#fallBehind()
         else gaps.push(delta.owner)
       }
       if (applied !== 'news') continue
       // Readers request only once between comparisons, because an owner may write faster than all readers can be served.
-      if (!isCut && this.#rights.part === 'holder') this.#gapsAsked.delete(delta.owner)
+      if (!isCut && this.#rights.part === 'holder') this.#gapsRequested.delete(delta.owner)
       rows += delta.rows.length
       updates.push({ keyspace, before: before.epoch === delta.epoch ? before.max : 0 })
     }
@@ -504,10 +504,12 @@ export class Space {
     if (!push && rows > relayRowsMax) this.#fallBehind()
     else if (this.#rights.part === 'holder') for (const { keyspace, before } of updates) this.#heat(keyspace, before)
     if (updates.length > 0) this.#stir()
-    for (const owner of gaps) this.#gapsAsked.add(owner)
-    const responses = gaps.length === 0 ? [] : [this.#comparison.asking(gaps)]
+    for (const owner of gaps) this.#gapsRequested.add(owner)
+    const responses = gaps.length === 0 ? [] : [this.#comparison.requestFor(gaps)]
     // If no delta was accepted, asking for more would fetch the same rows again.
-    return more === undefined || heard.length === 0 ? responses : [...responses, this.#comparison.askingMore(from, more, heard)]
+    return more === undefined || heard.length === 0
+      ? responses
+      : [...responses, this.#comparison.requestForRest(from, more, heard)]
   }
 
   /**

@@ -24,7 +24,7 @@ const quietMs = 70
 /** Rate limit for sync rounds after a burst of updates. */
 const [roundsMax, roundsPerSecond] = [6, 1]
 /** Members asked per round. A single member may lack the same records as we do. */
-const askedAtOnce = 2
+const requestsAtOnce = 2
 /** Records one pull brings; the next synchronisation brings more. */
 const pullMax = 4096
 const idsPerPull = 128
@@ -33,7 +33,7 @@ const pulledMax = 4096
 /** Replies of up to this many records, about one packet, are always sent. */
 const smallResponse = 8
 /** Limits on open sync requests: members tracked, time to reply, and full-table replies accepted per member. */
-const [askedMax, owedMs, owedMax] = [32, 10_000, 4]
+const [requestsMax, owedMs, owedMax] = [32, 10_000, 4]
 /** How long finished rumours are resent to members whose digest differs. */
 const remindMs = 60_000
 
@@ -44,7 +44,7 @@ const remindMs = 60_000
 export class Sync {
   readonly #local: Local
   readonly #settleOpposite: (verdict: Brief) => boolean
-  #askedMs = Number.NEGATIVE_INFINITY
+  #requestedMs = Number.NEGATIVE_INFINITY
   #isWaiting = false
   /** Until when incoming updates may postpone a sync. Undefined while the digests match. */
   #patientUntilMs: number | undefined
@@ -59,7 +59,7 @@ export class Sync {
   readonly #pulledMs = new Map<NodeId, number>()
   readonly #responseBudget = new SyncBudget()
   /** Members recently sent a sync request, oldest first. `owed` is how many full tables of briefs each may still send. */
-  readonly #asked = new Map<NodeId, { atMs: number; owed: number }>()
+  readonly #requested = new Map<NodeId, { atMs: number; owed: number }>()
 
   /** @param settleOpposite handles a member that is dead in one table and alive in the other. Returns false to sync as usual. */
   constructor(local: Local, settleOpposite: (verdict: Brief) => boolean) {
@@ -82,7 +82,7 @@ export class Sync {
     }
     this.#patientUntilMs ??= nowMs + patienceMs * (1 + this.#local.random())
     this.#remind(from)
-    if (!this.#isWaiting && nowMs - this.#askedMs >= pauseMs) this.#settle(from, table.digest)
+    if (!this.#isWaiting && nowMs - this.#requestedMs >= pauseMs) this.#settle(from, table.digest)
   }
 
   /** Resends recently finished rumours, which saves a sync if the member missed them. Skipped while other rumours are active. */
@@ -105,29 +105,29 @@ export class Sync {
       // The wait is bounded: after thousands of members restart, rumours trickle in for a minute without filling the gaps.
       if (table.digest !== digest && nowMs < (this.#patientUntilMs ?? Number.POSITIVE_INFINITY)) return
       this.#patientUntilMs = undefined
-      this.ask(from)
+      this.requestSync(from)
       // Any of a sync's four datagrams may be lost. Fall back to a neighbour, whose link is reliable.
-      if (!this.#local.links.has(from)) this.#askNeighbour(digest)
+      if (!this.#local.links.has(from)) this.#syncWithNeighbour(digest)
     })
   }
 
-  #askNeighbour(digest: number): void {
+  #syncWithNeighbour(digest: number): void {
     this.#local.after(responseMs, () => {
       if (this.#local.table.digest !== digest) return
       const neighbour = pick(this.#local.random, [...this.#local.links])
-      if (neighbour !== undefined) this.ask(neighbour)
+      if (neighbour !== undefined) this.requestSync(neighbour)
     })
   }
 
   /** Sends a sync request, with our own record attached. */
-  ask(to: NodeId): void {
+  requestSync(to: NodeId): void {
     const { table, self, nowMs } = this.#local
-    this.#askedMs = nowMs
+    this.#requestedMs = nowMs
     const owed = Math.min(owedMax, this.#owedBy(to) + 1)
-    this.#asked.delete(to)
-    this.#asked.set(to, { atMs: nowMs, owed })
-    const [oldest] = this.#asked.keys()
-    if (this.#asked.size > askedMax && oldest !== undefined) this.#asked.delete(oldest)
+    this.#requested.delete(to)
+    this.#requested.set(to, { atMs: nowMs, owed })
+    const [oldest] = this.#requested.keys()
+    if (this.#requested.size > requestsMax && oldest !== undefined) this.#requested.delete(oldest)
     const count = Math.min(bucketCount, 2 ** Math.ceil(Math.log2(Math.max(1, table.positionCount / 4))))
     this.#local.send(to, { type: 'sync', buckets: foldBuckets(table.buckets, count) }, { lane: this.#lane(to), records: [self] })
   }
@@ -172,22 +172,22 @@ export class Sync {
     // Do not pull unknown members that are dead or have left. Their tombstones would return each time they expired.
     if (known < briefs.length)
       for (const brief of briefs) if (isHere(brief) && table.get(brief.id) === undefined) wanted.push(brief.id)
-    const asked = wanted.slice(0, pullMax)
-    for (let at = 0; at < asked.length; at += idsPerPull) this.#pull(from, asked.slice(at, at + idsPerPull))
+    const requested = wanted.slice(0, pullMax)
+    for (let at = 0; at < requested.length; at += idsPerPull) this.#pull(from, requested.slice(at, at + idsPerPull))
     this.#share(from, offered.slice(0, pullMax))
   }
 
   /** Accepts only as many briefs as we requested, so that a peer cannot force table scans. */
   #takesFrom(from: NodeId, share: number): boolean {
-    const asked = this.#asked.get(from)
-    if (asked === undefined || this.#owedBy(from) < share) return false
-    asked.owed -= share
+    const request = this.#requested.get(from)
+    if (request === undefined || this.#owedBy(from) < share) return false
+    request.owed -= share
     return true
   }
 
   #owedBy(id: NodeId): number {
-    const asked = this.#asked.get(id)
-    return asked === undefined || this.#local.nowMs - asked.atMs > owedMs ? 0 : asked.owed
+    const request = this.#requested.get(id)
+    return request === undefined || this.#local.nowMs - request.atMs > owedMs ? 0 : request.owed
   }
 
   /** While a partition heals, a dead-or-alive conflict is settled by probing the member concerned. */
@@ -247,7 +247,7 @@ export class Sync {
   }
 
   /** @param asked the table's digest at the previous round of sync requests */
-  #awaitQuiet(asked?: number): void {
+  #awaitQuiet(requested?: number): void {
     const { digest } = this.#local.table
     this.#local.after(quietMs, () => {
       const { table, nowMs } = this.#local
@@ -255,9 +255,9 @@ export class Sync {
         this.#awaitQuiet()
         return
       }
-      const others = digest !== asked && this.#rounds.take(nowMs) ? this.#local.someone(askedAtOnce, isHere) : []
+      const others = digest !== requested && this.#rounds.take(nowMs) ? this.#local.someone(requestsAtOnce, isHere) : []
       this.#isAwaitingQuiet = others.length > 0
-      for (const { id } of others) this.ask(id)
+      for (const { id } of others) this.requestSync(id)
       if (this.#isAwaitingQuiet) this.#awaitQuiet(digest)
     })
   }
@@ -267,7 +267,7 @@ export class Sync {
       this.#isHot = false
       const [other] = this.#changes > 0 ? this.#local.someone(1, isHere) : []
       this.#changes = 0
-      if (other !== undefined) this.ask(other.id)
+      if (other !== undefined) this.requestSync(other.id)
     })
   }
 

@@ -211,10 +211,10 @@ export class MemberTable {
 
   /** The records in the given buckets out of `count`, which may exceed `bucketCount`. */
   inBuckets(buckets: Iterable<number>, count: number): MemberRecord[] {
-    const asked = new Set(buckets)
-    if (count <= bucketCount) return this.#inEach(asked, count)
-    const coarse = new Set([...asked].map((bucket) => bucket % bucketCount))
-    return this.#inEach(coarse, bucketCount).filter(({ id }) => asked.has(bucketOf(id, count)))
+    const requested = new Set(buckets)
+    if (count <= bucketCount) return this.#inEach(requested, count)
+    const coarse = new Set([...requested].map((bucket) => bucket % bucketCount))
+    return this.#inEach(coarse, bucketCount).filter(({ id }) => requested.has(bucketOf(id, count)))
   }
 
   #inEach(buckets: Iterable<number>, count: number): MemberRecord[] {

@@ -49,7 +49,7 @@ export type Dial = 'at once' | 'unheard'
 
 /** A ping sent for someone else. */
 interface Errand {
-  readonly asker: NodeId
+  readonly requester: NodeId
   readonly seq: number
   readonly target: NodeId
   readonly nack: Timer
@@ -159,9 +159,9 @@ export class Prober {
 
   onPing(from: NodeId, seq: number, lane: Lane): void {
     const { table } = this.#local
-    const asker = table.get(from)
+    const requester = table.get(from)
     // Notify a suspected member so that it can refute (Lifeguard's buddy system).
-    const records = asker !== undefined && asker.state !== 'alive' ? [inShort(asker)] : []
+    const records = requester !== undefined && requester.state !== 'alive' ? [inShort(requester)] : []
     this.#local.send(from, { type: 'ack', seq, digest: table.digest, coordinate: this.coordinate }, { lane, records })
   }
 
@@ -196,21 +196,21 @@ export class Prober {
   }
 
   /** Pings a target for another member. Sends a nack if no ack arrives within 80% of the requester's remaining time. */
-  onPingReq(asker: NodeId, seq: number, target: NodeId, remainingMs: number): void {
+  onPingReq(requester: NodeId, seq: number, target: NodeId, remainingMs: number): void {
     const member = this.#local.table.get(target)
     if (member === undefined || this.#errands.size >= errandsMax) {
       // Always reply, because the requester treats a silent relay as a sign of a network fault.
-      this.#local.sendSurely(asker, { type: 'nack', seq })
+      this.#local.sendSurely(requester, { type: 'nack', seq })
       return
     }
     const leftMs = Math.min(remainingMs, this.#local.awareness.longest(this.#local.options.probeIntervalMs))
     const own = this.#nextSeq()
     const nack = this.#local.after(leftMs * 0.8, () => {
-      this.#local.sendSurely(asker, { type: 'nack', seq })
+      this.#local.sendSurely(requester, { type: 'nack', seq })
       // A late response still helps: the errand stays until the asker has given up.
       this.#local.after(leftMs * 0.2, () => this.#errands.delete(own))
     })
-    this.#errands.set(own, { asker, seq, target, nack })
+    this.#errands.set(own, { requester, seq, target, nack })
     this.#ping(member, own, this.#local.links.has(target) ? 'link' : undefined)
     if (this.#local.links.has(target) && this.#local.takesDatagrams(member)) this.#ping(member, own, 'datagram')
   }
@@ -396,12 +396,12 @@ export class Prober {
     this.#probed.delete(probe.id)
   }
 
-  #finishErrand(own: number, { asker, seq, target, nack }: Errand): void {
+  #finishErrand(own: number, { requester, seq, target, nack }: Errand): void {
     this.#local.timers.cancel(nack)
     this.#errands.delete(own)
     const member = this.#local.table.get(target)
     const records = member === undefined ? [] : [inShort(member)]
-    this.#local.sendSurely(asker, { type: 'heard', seq }, records)
+    this.#local.sendSurely(requester, { type: 'heard', seq }, records)
   }
 
   #datagramPassed(from: NodeId): void {

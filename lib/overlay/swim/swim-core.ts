@@ -252,7 +252,7 @@ export class SwimCore {
         // A seed, or someone who came in through us.
         const isNew = current === undefined || !isHere(current)
         if (table.size === 1 && dialledAt !== undefined) this.#awaitHost(peer)
-        else if (isNew || table.hereCount === 1 || !(this.#wasHeard || this.#isKnown)) this.#sync.ask(peer)
+        else if (isNew || table.hereCount === 1 || !(this.#wasHeard || this.#isKnown)) this.#sync.requestSync(peer)
         return
       }
       if (saw === 'closed' || saw === 'reset' || saw === 'expired') {
@@ -276,7 +276,7 @@ export class SwimCore {
   /** Sends sync requests to these members, over a link or to their known address. */
   join(nowMs: number, peers: readonly NodeId[]): Effect[] {
     return this.#at(nowMs, () => {
-      for (const peer of peers) this.#sync.ask(peer)
+      for (const peer of peers) this.#sync.requestSync(peer)
     })
   }
 
@@ -318,7 +318,7 @@ export class SwimCore {
   /** Waits for the seed to start the sync. If both sides started one, we would receive every record twice. */
   #awaitHost(peer: NodeId): void {
     this.#local.after(hostMs, () => {
-      if (this.#local.table.size === 1) this.#sync.ask(peer)
+      if (this.#local.table.size === 1) this.#sync.requestSync(peer)
     })
   }
 
@@ -461,7 +461,7 @@ export class SwimCore {
   #contactMembers(): void {
     this.#local.timers.cancel(this.#nextContact)
     if (this.#wasHeard || this.#ledger.isLeaving) return
-    for (const { id } of this.#local.someone(contactsAtOnce, isHere)) this.#sync.ask(id)
+    for (const { id } of this.#local.someone(contactsAtOnce, isHere)) this.#sync.requestSync(id)
     this.#nextContact = this.#local.after(contactMs * (1 + this.#local.random()), () => this.#contactMembers())
   }
 

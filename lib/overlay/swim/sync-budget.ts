@@ -34,17 +34,17 @@ export class SyncBudget {
   leftOpen = 0
 
   /** One reply may overdraw the budget by any amount. Otherwise a very large table could never be sent. */
-  mayRespond(asker: NodeId, nowMs: number): boolean {
+  mayRespond(requester: NodeId, nowMs: number): boolean {
     const hasPlenty = this.hasPlenty(nowMs)
     // A waiting requester keeps its start tag, and so stays ahead of later arrivals.
-    const begins = this.#waiting.get(asker) ?? this.#waitingBefore.get(asker) ?? this.#beginOf(asker)
+    const begins = this.#waiting.get(requester) ?? this.#waitingBefore.get(requester) ?? this.#beginOf(requester)
     if (hasPlenty || (this.#leftBytes > 0 && begins <= this.#firstWaiting())) {
-      const [waited, waitedBefore] = [this.#waiting.delete(asker), this.#waitingBefore.delete(asker)]
+      const [waited, waitedBefore] = [this.#waiting.delete(requester), this.#waitingBefore.delete(requester)]
       if (waited || waitedBefore) this.#first = undefined
       return true
     }
     if (this.#waiting.size < askersMax) {
-      this.#waiting.set(asker, begins)
+      this.#waiting.set(requester, begins)
       this.#first = Math.min(this.#firstWaiting(), begins)
     }
     this.leftOpen++
@@ -52,11 +52,11 @@ export class SyncBudget {
   }
 
   /** Charges a reply that `mayRespond` allowed. */
-  spend(asker: NodeId, sizeBytes: number): void {
+  spend(requester: NodeId, sizeBytes: number): void {
     this.#leftBytes = Math.max(-burstBytes, this.#leftBytes - sizeBytes)
-    const begins = this.#beginOf(asker)
+    const begins = this.#beginOf(requester)
     this.#clockBytes = begins
-    if (this.#ends.size < askersMax || this.#ends.has(asker)) this.#ends.set(asker, begins + sizeBytes)
+    if (this.#ends.size < askersMax || this.#ends.has(requester)) this.#ends.set(requester, begins + sizeBytes)
   }
 
   /** True while everybody is answered. */
@@ -78,11 +78,11 @@ export class SyncBudget {
     this.#waiting = new Map()
     this.#first = undefined
     this.#windowEndMs = nowMs + windowMs
-    for (const [asker, end] of this.#ends) if (end <= this.#clockBytes) this.#ends.delete(asker)
+    for (const [requester, end] of this.#ends) if (end <= this.#clockBytes) this.#ends.delete(requester)
   }
 
-  #beginOf(asker: NodeId): number {
-    return Math.max(this.#clockBytes, this.#ends.get(asker) ?? 0)
+  #beginOf(requester: NodeId): number {
+    return Math.max(this.#clockBytes, this.#ends.get(requester) ?? 0)
   }
 
   #firstWaiting(): number {

@@ -167,7 +167,7 @@ export class Rpc {
   readonly #deps: RpcDeps
   readonly #outgoing = new Map<number, Outgoing>()
   readonly #incoming = new Map<number, Incoming>()
-  readonly #asked = new CallBudget()
+  readonly #outgoingBudget = new CallBudget()
   readonly #served = new CallBudget()
   #incomingBytes = 0
   #nextId: number
@@ -227,7 +227,7 @@ export class Rpc {
     const { role } = this.#deps.link.identity
     const tally = { values: 0 }
     // A worker's reply to a control call may list every object in the cluster.
-    const isList = role === 'worker' && bytes.length > 1_000_000 && isResult(bytes) && this.#asksForLists
+    const isList = role === 'worker' && bytes.length > 1_000_000 && isResult(bytes) && this.#requestsLists
     const valuesMax = isList ? listValuesMax : valuesMaxOf(role)
     if (this.#rejectUnread(bytes, valuesMax)) return
     const message = decodeRpc(bytes, valuesMax, tally)
@@ -289,7 +289,7 @@ export class Rpc {
     return true
   }
 
-  get #asksForLists(): boolean {
+  get #requestsLists(): boolean {
     return [...this.#outgoing.values()].some(({ method }) => isControl(method))
   }
 
@@ -314,7 +314,8 @@ export class Rpc {
     const rejection = this.#deps.authorizeOutgoing(method)
     if (rejection !== undefined) throw rejection
     const lane = laneOf(method)
-    if (this.#asked.isFull(lane, this.#deps.link.identity.role)) throw tooMany(this.#asked.count(lane), 'awaiting an answer')
+    if (this.#outgoingBudget.isFull(lane, this.#deps.link.identity.role))
+      throw tooMany(this.#outgoingBudget.count(lane), 'awaiting an answer')
     // A deadline beyond the range of timers counts as no deadline.
     const deadlineMs = requestedMs === undefined || requestedMs > timerMaxMs ? undefined : Math.max(1, Math.ceil(requestedMs))
     const id = this.#nextId
@@ -343,7 +344,7 @@ export class Rpc {
     // Streams never await this promise, so prevent an unhandled rejection.
     if (mode !== 'call') outgoing.result.promise.catch(() => undefined)
     this.#outgoing.set(id, outgoing)
-    this.#asked.take(lane)
+    this.#outgoingBudget.take(lane)
     if (mode === 'stream' && methods.get(method)?.isBulk) outgoing.inlet?.widen()
     return outgoing
   }
@@ -373,7 +374,7 @@ export class Rpc {
     const call = this.#outgoing.get(id)
     if (call === undefined) return
     this.#outgoing.delete(id)
-    this.#asked.giveBack(call.lane)
+    this.#outgoingBudget.giveBack(call.lane)
     call.release()
     call.outlet?.release()
     if (error === undefined) call.result.resolve(value)

@@ -137,9 +137,9 @@ class WsListener implements Listener {
   }
 
   async bind(host: string, port: number): Promise<void> {
-    const asked = formatHostPort({ host, port })
+    const requested = formatHostPort({ host, port })
     await new Promise<void>((resolve, reject) => {
-      this.#server.once('error', (error) => reject(listenError(asked, error)))
+      this.#server.once('error', (error) => reject(listenError(requested, error)))
       // Without `exclusive`, workers of node:cluster (and pm2) share one socket, and a link could reach any of them.
       this.#server.listen({ host, port, exclusive: true }, resolve)
     })

@@ -87,7 +87,7 @@ export class Bootstrap {
   readonly #people = new Map<string, Person>()
   /** Current and past addresses of participants. */
   readonly #addresses = new Set<string>()
-  readonly #asking = new Set<string>()
+  readonly #pending = new Set<string>()
   readonly #probes = new Probes()
   /** The probes in progress, by address. */
   readonly #probing = new Map<string, Promise<void>>()
@@ -176,7 +176,7 @@ export class Bootstrap {
    * Handles `join.meet` during the founding.
    * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ALREADY_EXISTS
    */
-  async asked(input: unknown): Promise<MeetResponse> {
+  async handleRequest(input: unknown): Promise<MeetResponse> {
     const request = readMeetRequest(input)
     if (!secretsEqual(request.secret, this.#deps.token.secret)) throw wrongSecret()
     // Contact the sender even if its request is refused, so that both sides learn the reason.
@@ -188,7 +188,7 @@ export class Bootstrap {
     const isBallot = request.question.type !== 'hello'
     // The probes of a process that has just started are about to finish. Declining now would cost the proposer a round.
     if (isBallot && !this.#mayBootstrap) await settlesWithin(Promise.all(this.#probing.values()), this.#deps.clock, promptMs)
-    const { answer, memory } = this.#core.asked(request.question, this.#mayBootstrap)
+    const { answer, memory } = this.#core.handleRequest(request.question, this.#mayBootstrap)
     if (isBallot) await this.#save(memory)
     return { from: this.#deps.self, known: this.#known(), answer }
   }
@@ -233,7 +233,7 @@ export class Bootstrap {
 
   async #probe(address: string): Promise<void> {
     const { clock, triage } = this.#deps
-    const hello = this.#ask(address, { type: 'hello' })
+    const hello = this.#sendRequest(address, { type: 'hello' })
     if ((await settlesWithin(hello, clock, promptMs)) || this.#isOver) return
     const seen = await triage(address, unreachableMs - promptMs)
     this.#saw(address, seen === 'accepting' ? 'unresponsive' : seen === 'refused' ? 'closed' : 'unreachable')
@@ -261,12 +261,12 @@ export class Bootstrap {
   }
 
   /** Keeps at most one request of each type in flight to an address. The core retries. */
-  async #ask(address: string, question: Question<Uint8Array>): Promise<void> {
+  async #sendRequest(address: string, question: Question<Uint8Array>): Promise<void> {
     const { token, expect, self, signal, clock } = this.#deps
     const { callMs } = this.#core
-    const asking = `${question.type} ${address}`
-    if (this.#asking.has(asking)) return
-    this.#asking.add(asking)
+    const requestKey = `${question.type} ${address}`
+    if (this.#pending.has(requestKey)) return
+    this.#pending.add(requestKey)
     try {
       const link = await this.#pool.dial(address, { deadlineMs: callMs, purpose: 'bulk', signal })
       try {
@@ -292,7 +292,7 @@ export class Bootstrap {
     } catch (error) {
       this.#onRejected(address, error)
     } finally {
-      this.#asking.delete(asking)
+      this.#pending.delete(requestKey)
     }
   }
 
@@ -311,12 +311,12 @@ export class Bootstrap {
     this.#applyEffects(effects).catch((error: unknown) => this.#end.reject(error))
   }
 
-  async #applyEffects({ memory, ask, make, outcome }: Effects<Uint8Array>): Promise<void> {
+  async #applyEffects({ memory, request, make, outcome }: Effects<Uint8Array>): Promise<void> {
     await this.#save(memory)
-    for (const who of ask?.to ?? []) {
-      if (ask === undefined) break
-      if (who.id === this.#deps.self.id) this.#askSelf(who, ask.question).catch(this.#end.reject)
-      else void this.#ask(who.address, ask.question)
+    for (const who of request?.to ?? []) {
+      if (request === undefined) break
+      if (who.id === this.#deps.self.id) this.#callSelf(who, request.question).catch(this.#end.reject)
+      else void this.#sendRequest(who.address, request.question)
     }
     if (make !== undefined) {
       const value = await this.#make(make.members)
@@ -325,8 +325,8 @@ export class Bootstrap {
     if (outcome !== undefined) this.#end.resolve(outcome)
   }
 
-  async #askSelf(self: Attendee, question: Question<Uint8Array>): Promise<void> {
-    const { answer, memory } = this.#core.asked(question, this.#mayBootstrap)
+  async #callSelf(self: Attendee, question: Question<Uint8Array>): Promise<void> {
+    const { answer, memory } = this.#core.handleRequest(question, this.#mayBootstrap)
     await this.#save(memory)
     this.#carryOut(this.#core.heard(self, answer, this.#deps.clock.now()))
   }

@@ -51,7 +51,7 @@ export type Decision<V> = { readonly type: 'decided'; readonly value: V } | { re
 export interface Effects<V> {
   /** This and every earlier state must be durable before the other effects are carried out. */
   readonly memory?: FoundingMemory<V>
-  readonly ask?: { readonly to: readonly Attendee[]; readonly question: Question<V> }
+  readonly request?: { readonly to: readonly Attendee[]; readonly question: Question<V> }
   /** No acceptor in the quorum has a value. The runner builds one and calls `made`. */
   readonly make?: { readonly ballot: Ballot; readonly members: readonly Attendee[] }
   readonly outcome?: Decision<V>
@@ -119,7 +119,7 @@ export class FoundingCore<V> {
     if (!mayBootstrap) return {}
     const campaign = this.#campaign
     if (campaign !== undefined) {
-      if (nowMs < campaign.untilMs) return this.#askAgain(campaign)
+      if (nowMs < campaign.untilMs) return this.#resend(campaign)
       this.#timeoutMs = Math.min(2 * this.#timeoutMs, campaignMsMax)
       this.#giveUp(nowMs)
     }
@@ -140,11 +140,14 @@ export class FoundingCore<V> {
     }
     this.#campaign = begun
     // Persist the ballot before sending it, so that a restart cannot propose a second value under it.
-    return { memory: this.#remember({ ...this.#memory, promised: begun.ballot }), ...this.#askAgain(begun) }
+    return { memory: this.#remember({ ...this.#memory, promised: begun.ballot }), ...this.#resend(begun) }
   }
 
   /** Handles a request. The response may be sent only after `memory`, and every earlier one, is durable. */
-  asked(question: Question<V>, mayBootstrap = true): { readonly answer: PaxosResponse<V>; readonly memory?: FoundingMemory<V> } {
+  handleRequest(
+    question: Question<V>,
+    mayBootstrap = true,
+  ): { readonly answer: PaxosResponse<V>; readonly memory?: FoundingMemory<V> } {
     const outcome = this.outcome
     if (outcome !== undefined) return { answer: outcome }
     if (question.type === 'hello' || !mayBootstrap) return { answer: { type: 'present' } }
@@ -207,7 +210,7 @@ export class FoundingCore<V> {
   #propose(campaign: Campaign<V>, value: V): Effects<V> {
     campaign.phase = 'accepting'
     campaign.value = value
-    return this.#askAgain(campaign)
+    return this.#resend(campaign)
   }
 
   #accepted({ id }: Attendee, ballot: Ballot): Effects<V> {
@@ -223,11 +226,11 @@ export class FoundingCore<V> {
   }
 
   /** Sends the current request to participants that have not answered. Messages may be lost or duplicated. */
-  #askAgain({ ballot, phase, value, invited, promises, accepts }: Campaign<V>): Effects<V> {
+  #resend({ ballot, phase, value, invited, promises, accepts }: Campaign<V>): Effects<V> {
     if (phase === 'preparing')
-      return { ask: { to: invited.filter(({ id }) => !promises.has(id)), question: { type: 'prepare', ballot } } }
+      return { request: { to: invited.filter(({ id }) => !promises.has(id)), question: { type: 'prepare', ballot } } }
     if (phase === 'making' || value === undefined) return {}
-    return { ask: { to: invited.filter(({ id }) => !accepts.has(id)), question: { type: 'accept', ballot, value } } }
+    return { request: { to: invited.filter(({ id }) => !accepts.has(id)), question: { type: 'accept', ballot, value } } }
   }
 
   #giveUp(nowMs: number): void {

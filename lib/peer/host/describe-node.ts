@@ -1,5 +1,5 @@
 import { messageOf } from '../../base/errors.js'
-import { askSafely } from '../../base/user-code.js'
+import { tryCallback } from '../../base/user-code.js'
 import { ownSoftware } from '../../model/level.js'
 import type { GenericIds } from '../../model/nodes/generic.js'
 import type { DriverStatus, NodeDescription } from '../../model/nodes/node.js'
@@ -22,7 +22,7 @@ export async function describeNode(
   const { cpus, memoryBytes } = await (remote === undefined ? own : callDriver(remote, 'describe', describe, caller))
   const resources = { cpuNanos: Math.round(cpus * 1e9), memoryBytes }
   const statuses = drivers.flatMap((driver) => {
-    const status = driver.attach && askSafely(`driver ${driver.name}: status`, () => driver.status?.())
+    const status = driver.attach && tryCallback(`driver ${driver.name}: status`, () => driver.status?.())
     const warning = [probeTroubles.get(driver.name), status?.warning].filter(Boolean).join('; ')
     return status || warning ? [[driver.name, bounded({ ...status, warning })] as const] : []
   })

@@ -19,7 +19,7 @@ export interface OwnRecordDeps {
 }
 
 /** Longer than a normal start, which therefore never asks. */
-const askEveryMs = 5_000
+const pollEveryMs = 5_000
 
 /**
  * While a manager waits for a leader, periodically asks the other managers whether its node record still exists. Without a record
@@ -29,7 +29,7 @@ const askEveryMs = 5_000
 export async function ownRecordGone(deps: OwnRecordDeps): Promise<SkeinError | undefined> {
   const { node, clock, signal, pool, known } = deps
   for (;;) {
-    await pause(clock, askEveryMs, signal)
+    await pause(clock, pollEveryMs, signal)
     if (signal.aborted) return undefined
     for (const { identity } of pool.links) {
       // A demoted manager's response is not authoritative.
@@ -49,7 +49,7 @@ export async function ownRecordGone(deps: OwnRecordDeps): Promise<SkeinError | u
 /** Only a leader answers a forwarded read, after a quorum has confirmed it. So "not found" is never stale. */
 async function responseOf({ node, random, signal, forward }: OwnRecordDeps, manager: string): Promise<unknown> {
   try {
-    await forward(manager, 'nodes.get', { ref: node }, { requestId: makeId(random), deadlineMs: askEveryMs, signal })
+    await forward(manager, 'nodes.get', { ref: node }, { requestId: makeId(random), deadlineMs: pollEveryMs, signal })
     return undefined
   } catch (error) {
     return error // includes "not the leader" and "unreachable"; the caller tries the next manager

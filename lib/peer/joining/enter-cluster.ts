@@ -42,8 +42,8 @@ export class ClusterJoin {
   #meeting: Bootstrap | undefined
 
   /** Answers `join.meet`. */
-  async asked(question: unknown, own: OwnKeys): Promise<MeetResponse> {
-    return this.#meeting === undefined ? handleLateMeet(question, beginningOf(own)) : await this.#meeting.asked(question)
+  async handleRequest(question: unknown, own: OwnKeys): Promise<MeetResponse> {
+    return this.#meeting === undefined ? handleLateMeet(question, beginningOf(own)) : await this.#meeting.handleRequest(question)
   }
 
   /**

@@ -6,7 +6,7 @@
 
 import type { Clock } from '../../base/clock.js'
 import type { SkeinError } from '../../base/errors.js'
-import { isRejectionOf } from '../../control/client/connection/ask-managers.js'
+import { isRejectionOf } from '../../control/client/connection/call-managers.js'
 import { managersAsOf } from '../../control/client/connection/join-requests.js'
 import type { Seeds } from '../../control/client/connection/seeds.js'
 import type { Manager } from '../../control/manager/index.js'

@@ -4,7 +4,7 @@ import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
-import { isRejectionOf } from '../../control/client/connection/ask-managers.js'
+import { isRejectionOf } from '../../control/client/connection/call-managers.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 

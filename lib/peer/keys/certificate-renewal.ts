@@ -64,7 +64,7 @@ export class CertificateRenewer {
     this.#schedule()
   }
 
-  get #isAsked(): boolean {
+  get #isRequested(): boolean {
     return this.#reasons > this.#fulfilled
   }
 
@@ -87,9 +87,9 @@ export class CertificateRenewer {
     const { credentials, clock, random } = this.#deps
     const { certificate } = credentials
     if (certificate === undefined) return undefined
-    if (this.#isAsked && this.#failures === 0) return 0
+    if (this.#isRequested && this.#failures === 0) return 0
     if (this.#deps.isLockedOut?.()) return Math.min(1_000 * this.#failures, lockedOutRetryMs) * (0.5 + random() / 2)
-    if (credentials.isOfNewestRoot && !this.#isAsked)
+    if (credentials.isOfNewestRoot && !this.#isRequested)
       return renewalDelayMs(certificate, this.#chance, clock.wallMs(), this.#failures)
     if (this.#failures > 0) return Math.min(1_000 * 2 ** this.#failures, 60_000) * (0.5 + random() / 2)
     return random() * rotationSpreadMs
@@ -100,7 +100,7 @@ export class CertificateRenewer {
     const { certificate } = credentials
     if (certificate === undefined) return
     const isDue =
-      this.#isAsked || !credentials.isOfNewestRoot || renewalDelayMs(certificate, this.#chance, clock.wallMs(), 0) === 0
+      this.#isRequested || !credentials.isOfNewestRoot || renewalDelayMs(certificate, this.#chance, clock.wallMs(), 0) === 0
     if (!isDue) {
       this.#schedule()
       return
@@ -115,7 +115,7 @@ export class CertificateRenewer {
     const { credentials, clock, isLockedOut, mayBeCopy } = this.#deps
     const [{ certificate }, { own }] = [credentials, credentials.state]
     if (certificate === undefined || own === undefined) return await makeKeyPair()
-    const isRoutine = !this.#isAsked && credentials.isOfNewestRoot
+    const isRoutine = !this.#isRequested && credentials.isOfNewestRoot
     const keeps = isLockedOut?.() || (isRoutine && (mayBeCopy || !isKeyDue(certificate, clock.wallMs())))
     return keeps ? own.keys : await makeKeyPair()
   }

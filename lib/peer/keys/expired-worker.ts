@@ -32,24 +32,24 @@ export async function renewWithToken({
   token,
   transport,
   replaceKey,
-  ...asking
+  ...callOptions
 }: ExpiredWorker): Promise<RenewResponse> {
-  const { clock, random } = asking
+  const { clock, random } = callOptions
   const { role, root, secret } = token
   const { node: id, name, address } = self
   const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, () => clock.wallMs())
   const pool = clientPool(credentials, { clock, random, transport })
   const request = { id, role, secret, name, address, availability: 'active', labels: {}, isReturning: true } as const
-  const ask = async (more: object): Promise<RenewResponse> => ({
-    ...(await joinCluster({ ...asking, pool, keys, root, request: { ...request, ...more } })),
+  const sendRequest = async (more: object): Promise<RenewResponse> => ({
+    ...(await joinCluster({ ...callOptions, pool, keys, root, request: { ...request, ...more } })),
     was: 'newcomer',
   })
   try {
-    return await ask({})
+    return await sendRequest({})
   } catch (rejection) {
     if (!isSkeinError(rejection, 'ERR_SKEIN_ALREADY_EXISTS')) throw rejection
     // The key is not on record. An older manager rejects the certificate as an unknown field, so it is sent only now.
-    const response = await ask({ certificate }).catch((error: unknown) => {
+    const response = await sendRequest({ certificate }).catch((error: unknown) => {
       throw isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE') ? rejection : error
     })
     replaceKey()

@@ -6,8 +6,8 @@ import { makeId } from '../../base/ids.js'
 import { isReplaced } from '../../base/installation.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
-import { askManagers } from '../../control/client/connection/ask-managers.js'
-import { askCredential } from '../../control/client/connection/join-requests.js'
+import { callManagers } from '../../control/client/connection/call-managers.js'
+import { requestCredential } from '../../control/client/connection/join-requests.js'
 import type { Manager } from '../../control/manager/index.js'
 import type { Link, LinkPool } from '../../overlay/transport/index.js'
 import { type KeyRequest, type RenewResponse, readRenewResponse, type TrustUpdate } from '../../protocol/contract/peers/join.js'
@@ -226,13 +226,13 @@ export class KeyWork {
         this.#isKeyRejected = false
       })
     }
-    return await this.#askLeader(keys).catch((error: unknown) => {
+    return await this.#callLeader(keys).catch((error: unknown) => {
       this.#isKeyRejected ||= isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')
       throw error
     })
   }
 
-  async #askLeader(keys: KeyPair): Promise<RenewResponse> {
+  async #callLeader(keys: KeyPair): Promise<RenewResponse> {
     const { own, pool, clock, random, signal } = this.#deps
     const { node: id } = this.#deps.self()
     const prove = (binding: Uint8Array): KeyRequest => {
@@ -240,12 +240,12 @@ export class KeyWork {
       return { publicKey, proof: provePossession(keys, { purpose: 'renew', id, publicKey, binding }) }
     }
     const manager = this.#deps.manager()
-    const askItself = async (self: Manager): Promise<RenewResponse> => {
+    const callSelf = async (self: Manager): Promise<RenewResponse> => {
       const binding = randomBytes(bindingBytes) // a local call has no connection to bind to
       const key = own.credentials.certificate?.fingerprint ?? ''
       return await self.joining().renew({ node: id, role: 'manager', key }, prove(binding), binding)
     }
-    if (manager?.leading) return await askItself(manager)
+    if (manager?.leading) return await callSelf(manager)
     const known = this.#deps.managers().flatMap(({ node, address }) => (node === id ? [] : [address]))
     // All known managers may have been demoted, so include those that `ManagerRediscovery` has found since.
     const found = pool.links.flatMap(({ identity, dialledAt }) => (identity.role === 'manager' ? (dialledAt ?? []) : []))
@@ -255,20 +255,20 @@ export class KeyWork {
       const waiting = new AbortController()
       const cancel = clock.after(renewTimeoutMs, () => waiting.abort())
       await leads(manager, anySignal([signal, waiting.signal])).finally(cancel)
-      if (manager.leading) return await askItself(manager)
+      if (manager.leading) return await callSelf(manager)
     }
     if (addresses.length === 0) throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'no other manager is known', { address: 'none' })
     const over = new AbortController()
     const options = { pool, addresses, clock, random, node: id, what: 'renew', timeoutMs: renewTimeoutMs }
-    const asking = anySignal([signal, over.signal])
+    const requestSignal = anySignal([signal, over.signal])
     // If this manager becomes the leader, stop asking the others and renew locally.
-    if (manager !== undefined) void leads(manager, asking).then(() => over.abort())
+    if (manager !== undefined) void leads(manager, requestSignal).then(() => over.abort())
     try {
-      return await askManagers({ ...options, signal: asking }, async (link) =>
+      return await callManagers({ ...options, signal: requestSignal }, async (link) =>
         readRenewResponse(await link.call('join.renew', prove(link.binding), { deadlineMs: callMs })),
       )
     } catch (error) {
-      if (manager?.leading) return await askItself(manager)
+      if (manager?.leading) return await callSelf(manager)
       throw error
     } finally {
       over.abort()
@@ -287,7 +287,7 @@ export class KeyWork {
     const manager = this.#deps.manager()
     // A new manager cannot issue certificates until it has the cluster record.
     if (manager?.store.view().cluster === undefined) {
-      const { own, trust } = await askCredential(await this.#deps.managerLink(callMs), keys, undefined, random)
+      const { own, trust } = await requestCredential(await this.#deps.managerLink(callMs), keys, undefined, random)
       return { own, trust, addresses }
     }
     const { publicKey } = keys

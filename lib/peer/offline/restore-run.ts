@@ -60,14 +60,14 @@ export async function foundFromRun(state: AsyncIterable<Uint8Array>, founding: R
  * True if an earlier call has founded the directory. Otherwise removes what an interrupted call has left.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the directory holds anything else
  */
-export async function isFounded(dir: string, asked: RunRequest): Promise<boolean> {
+export async function isFounded(dir: string, requested: RunRequest): Promise<boolean> {
   // A marker that cannot be read proves nothing, so the directory then has to be empty.
   const marker = await readFile(join(dir, restoreMarkerFile), 'utf8')
     .then((text) => JSON.parse(text) as RestoreMarker)
     .catch(() => undefined)
   const identity = marker && (await readIdentity(stateDirAt(dir)))
   if (marker !== undefined && identity !== undefined && identity.cluster === (marker.cluster ?? identity.cluster)) {
-    const difference = differenceOf(marker, asked)
+    const difference = differenceOf(marker, requested)
     if (difference === undefined) return true
     const message = `dir ${dir}: its cluster was restored ${difference}; start it without --restore, or restore into a new directory. Nothing in it was changed`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'directory is not empty', reason: 'not-empty' })

@@ -3,7 +3,7 @@ import { type Clock, timerMaxMs } from '../../base/clock.js'
 import type { BlobStore } from '../../features/blobs/index.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import {
-  type AskBlobStore,
+  type BlobStoreCaller,
   blobReadSchema,
   blobRequestSchema,
   blobResponseSchema,
@@ -29,7 +29,7 @@ export function offerBlobStore(bulk: Bulk, blobStore: BlobStore): void {
   bulk.offer({ read: readCopy }, blobStoreTicket)
 }
 
-export function blobStoreAsker(self: string, blobStore: BlobStore, pool: LinkPool, clock: Clock): AskBlobStore {
+export function blobStoreCaller(self: string, blobStore: BlobStore, pool: LinkPool, clock: Clock): BlobStoreCaller {
   return async (node, request, signal) => {
     if (node === self) return await blobStore.handle(request, signal)
     const deadlineMs = request.type === 'copy' || request.type === 'verify' ? timerMaxMs : briefMs

@@ -63,7 +63,7 @@ export function engineSender(
   }
 }
 
-export function proxyAsker(pool: LinkPool, clock: Clock, self: string, ingress: () => Ingress): ManagerOptions['askProxy'] {
+export function proxyCaller(pool: LinkPool, clock: Clock, self: string, ingress: () => Ingress): ManagerOptions['callProxy'] {
   return async (to, request, signal) => {
     if (to === self) return await ingress().handleLeaderRequest(request)
     await linked(pool, clock, to, signal)

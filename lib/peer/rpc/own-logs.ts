@@ -81,11 +81,11 @@ async function* following(reading: Reading, request: LogRequest, head: StreamHea
   const position = new LogPosition(request)
   while (!signal.aborted) {
     const resumed = position.request()
-    const asked = (await isAlone(reading)) ? yield* withoutManager(reading, resumed, position) : resumed
+    const request = (await isAlone(reading)) ? yield* withoutManager(reading, resumed, position) : resumed
     const lost = new AbortController()
     const cancel = clock.every(dialMs, () => void isAlone(reading).then((isLost) => isLost && lost.abort()))
     try {
-      for await (const line of relay.stream('logs', asked, anySignal([signal, lost.signal]), head))
+      for await (const line of relay.stream('logs', request, anySignal([signal, lost.signal]), head))
         if (line.notice || position.isNew(line)) yield line
     } finally {
       cancel()
@@ -132,7 +132,7 @@ async function* withoutManager(
 async function read({ clock, agent, self, scope, signal }: Reading, request: LogRequest) {
   const node = { ...self(), state: 'ready' } as const
   const listed = (agent()?.loggedTasks() ?? []).map(({ id }) => ({ id, node: node.id }))
-  const agentLogs = (_: string, ...asked: Parameters<Agent['retainedLogs']>) => (agent() as Agent).retainedLogs(...asked)
+  const agentLogs = (_: string, ...request: Parameters<Agent['retainedLogs']>) => (agent() as Agent).retainedLogs(...request)
   const { lines, notices, responses } = await gatherLogs({ clock, agentLogs, nodes: [node], listed }, scope, request, signal)
   return { lines, notices, beganMs: responses[0]?.beganMs ?? clock.wallMs() }
 }

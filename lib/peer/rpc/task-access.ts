@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
-import { type AskTask, taskRequestSchema, taskResponseSchema } from '../../protocol/contract/peers/task-access.js'
+import { type TaskCaller, taskRequestSchema, taskResponseSchema } from '../../protocol/contract/peers/task-access.js'
 import type { Agent } from '../../runtime/agent/index.js'
 import { linked } from './manager-calls.js'
 import { read } from './read-parameters.js'
@@ -17,13 +17,13 @@ const responseValuesMax = 64
 export function taskHandler(agent: OwnAgent): RpcHandler {
   return (value, { signal }) => {
     const { task, request } = read(callSchema, value)
-    return accessOf(agent).ask(task, request, signal)
+    return accessOf(agent).handle(task, request, signal)
   }
 }
 
-export function taskAsker(self: string, agent: OwnAgent, pool: LinkPool, clock: Clock): AskTask {
+export function taskCaller(self: string, agent: OwnAgent, pool: LinkPool, clock: Clock): TaskCaller {
   return async function* (node, task, request, signal) {
-    if (node === self) return yield* accessOf(agent).ask(task, request, signal)
+    if (node === self) return yield* accessOf(agent).handle(task, request, signal)
     await linked(pool, clock, node, signal)
     for await (const response of pool.stream(node, 'agent.task', { task, request }, { signal, itemValuesMax: responseValuesMax }))
       yield read(taskResponseSchema, response)

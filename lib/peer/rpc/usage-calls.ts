@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import type { FullManager } from '../../features/manager-list.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
-import type { AskUsage, TaskUsageRow, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
+import type { TaskUsageRow, UsageCaller, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
 import { read } from './read-parameters.js'
 
 export interface OwnUsage {
@@ -23,7 +23,7 @@ export function handleUsageRequest(own: OwnUsage, value: unknown): unknown {
   return request.type === 'tasks' ? own.taskUsage(request.services) : (own.manager()?.offers.usage.hour(request) ?? [])
 }
 
-export function usageAsker(self: string, own: OwnUsage, pool: Pick<LinkPool, 'call'>): AskUsage {
+export function usageCaller(self: string, own: OwnUsage, pool: Pick<LinkPool, 'call'>): UsageCaller {
   return async (node, request, deadlineMs) =>
     node === self
       ? handleUsageRequest(own, request)

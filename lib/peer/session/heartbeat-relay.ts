@@ -96,11 +96,11 @@ export class BeatRelay {
     if (gathered === undefined) return
     this.#gathered.delete(leader)
     gathered.cancel()
-    void this.#ask(leader, gathered.beats)
+    void this.#sendRequest(leader, gathered.beats)
   }
 
   /** Never rejects. */
-  async #ask(leader: string, beats: readonly Beat[]): Promise<void> {
+  async #sendRequest(leader: string, beats: readonly Beat[]): Promise<void> {
     const nowMs = this.#deps.clock.now()
     const told = beats.map(({ node, session, heardMs, observation }) => ({
       node,

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import { isOneOf, messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
-import { askManagers } from '../../control/client/connection/ask-managers.js'
+import { callManagers } from '../../control/client/connection/call-managers.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { wireNameOf } from '../../protocol/contract/authorize.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -50,7 +50,7 @@ export async function removeOwnNode({ node, clock, random, pool, managers }: Lea
   const call = callEnvelope({ ref: node }, { requestId: makeId(random), deadlineMs: removeWithinMs }, 'direct')
   const addresses = managers.filter((each) => each.node !== node).map(({ address }) => address)
   try {
-    await askManagers(
+    await callManagers(
       { pool, node, addresses, what: 'leave', timeoutMs: removeWithinMs, clock, random, signal: undefined },
       (link) => link.call(wireNameOf('nodes.leave'), call, { deadlineMs: removeWithinMs }),
     )

@@ -22,7 +22,7 @@ const batchMax = 256
 export class CallChannel<Own, Other extends Methods<Other>> {
   readonly #port: MessagePort
   readonly #methods: Record<string, (argument: unknown, signal?: AbortSignal) => unknown> = {}
-  readonly #asked = new Map<number, Deferred<unknown>>()
+  readonly #pending = new Map<number, Deferred<unknown>>()
   readonly #serving = new Map<number, AbortController>()
   #batch: Message[] = []
   #lastId = 0
@@ -57,12 +57,12 @@ export class CallChannel<Own, Other extends Methods<Other>> {
     if (this.#closed !== undefined) throw this.#closed
     const [id, response] = [++this.#lastId, deferred<unknown>()]
     this.#send(['call', id, pack(argument, tally), method, signal === undefined ? 'none' : signal.aborted ? 'aborted' : 'live'])
-    this.#asked.set(id, response)
+    this.#pending.set(id, response)
     const unlisten = whenAborted(signal, () => this.#send(['abort', id, undefined]))
     try {
       return (await response.promise) as CallResult<Other[M]>
     } finally {
-      this.#asked.delete(id)
+      this.#pending.delete(id)
       unlisten()
     }
   }
@@ -75,7 +75,7 @@ export class CallChannel<Own, Other extends Methods<Other>> {
   /** Rejects all present and later calls. */
   close(error: Error): void {
     this.#closed ??= error
-    for (const response of this.#asked.values()) response.reject(error)
+    for (const response of this.#pending.values()) response.reject(error)
     this.#port.close()
   }
 
@@ -83,7 +83,7 @@ export class CallChannel<Own, Other extends Methods<Other>> {
     const [, id, value] = message
     if (message[0] === 'call') void this.#respond(id, message[3], value, message[4])
     else if (message[0] === 'abort') this.#serving.get(id)?.abort()
-    else this.#asked.get(id)?.[message[0]](unpack(value))
+    else this.#pending.get(id)?.[message[0]](unpack(value))
   }
 
   async #respond(id: number, method: string, argument: unknown, state: SignalState): Promise<void> {

@@ -13,7 +13,7 @@ const listedMax = 1_000
 
 export function remoteEndpoints(thread: Thread, caller: RemoteCaller, clients: ServiceClients): Endpoints {
   return {
-    list: (filter) => (thread.ended.aborted ? [] : thread.ask('endpoints', filter)),
+    list: (filter) => (thread.ended.aborted ? [] : thread.callSync('endpoints', filter)),
     watch: ({ signal, ...filter } = {}) =>
       caller.read(signal, (id, over) => caller.unlessStopped(thread.channel.call('watchEndpoints', { id, filter }, over))),
     pick: (service: string) => clients.pick(service),
@@ -37,15 +37,15 @@ export function remoteClients(thread: Thread): ServiceClients {
     clock: systemClock,
     random: systemRandom,
     refresh() {
-      ifChanged('catalog', () => catalog.apply(thread.ask('catalog')))
+      ifChanged('catalog', () => catalog.apply(thread.callSync('catalog')))
       ifChanged('endpoints', () => {
         listed.clear()
-        silentNodes = thread.ask('silentNodes')
+        silentNodes = thread.callSync('silentNodes')
       })
     },
     listed(service) {
       if (listed.size >= listedMax) listed.clear()
-      if (!listed.has(service) && !thread.ended.aborted) listed.set(service, thread.ask('endpoints', { service }))
+      if (!listed.has(service) && !thread.ended.aborted) listed.set(service, thread.callSync('endpoints', { service }))
       return listed.get(service) ?? []
     },
     silentNodes: () => silentNodes,

@@ -31,12 +31,12 @@ export function serve(): void {
 }
 
 function rereader({ channel }: Host): () => Promise<string> {
-  let asked: Promise<string | undefined> | undefined
+  let pending: Promise<string | undefined> | undefined
   let pinged: Promise<void> | undefined
   const ping = (): Promise<void> => (pinged ??= channel.tell('ping').finally(() => (pinged = undefined)))
   return async () => {
-    asked ??= channel.call('run', 'reread').finally(() => (asked = undefined))
-    const url = asked
+    pending ??= channel.call('run', 'reread').finally(() => (pending = undefined))
+    const url = pending
     while (!(await settlesWithin(url, systemClock, rereadMs)))
       if (!(await settlesWithin(ping(), systemClock, rereadMs))) throw new Error('the app is blocked')
     return (await url) as string

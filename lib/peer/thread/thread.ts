@@ -75,14 +75,14 @@ export class Thread {
   }
 
   /** Calls a synchronous method. @throws {SkeinError} its error, ERR_SKEIN_STOPPED, ERR_SKEIN_THREAD_FAILED */
-  ask<M extends keyof ThreadCalls>(method: M, argument?: Argument<ThreadCalls[M]>): CallResult<ThreadCalls[M]> {
-    const response = this.tryAsk(method, argument)
+  callSync<M extends keyof ThreadCalls>(method: M, argument?: Argument<ThreadCalls[M]>): CallResult<ThreadCalls[M]> {
+    const response = this.tryCallSync(method, argument)
     if (response !== undefined) return response.value
     throw this.ended.reason ?? new SkeinError('ERR_SKEIN_THREAD_FAILED', "skein's thread does not respond", { what: 'silent' })
   }
 
-  /** Like `ask`, but undefined if the thread has ended or is silent. */
-  tryAsk<M extends keyof ThreadCalls>(method: M, argument?: Argument<ThreadCalls[M]>, withinMs = responseMsMax) {
+  /** Like `callSync`, but undefined if the thread has ended or is silent. */
+  tryCallSync<M extends keyof ThreadCalls>(method: M, argument?: Argument<ThreadCalls[M]>, withinMs = responseMsMax) {
     const port = this.#ports.questions
     if (this.ended.aborted || !this.#awaitResponse(withinMs)) return undefined
     receiveMessageOnPort(port) // drops an answer that came too late
@@ -124,7 +124,7 @@ export class Thread {
   provesAlive(untilMs: number): boolean {
     const nowMs = systemClock.now()
     if (((nowMs - Atomics.load(this.cells, cell.beatMs)) | 0) < deathGraceMs / 2) return true
-    return this.tryAsk('ping', undefined, untilMs - nowMs) !== undefined
+    return this.tryCallSync('ping', undefined, untilMs - nowMs) !== undefined
   }
 
   /** Never rejects. Idempotent. */

@@ -130,13 +130,14 @@ class ThreadedPeer extends ClusterMembers implements Peer {
   }
   get dashboard(): Dashboard | undefined {
     const { dashboard } = this.#last.facts
-    return dashboard && { ...dashboard, link: (o) => this.#thread.ask('link', o) }
+    return dashboard && { ...dashboard, link: (o) => this.#thread.callSync('link', o) }
   }
 
   /** Health routes read these at each request. While the thread is busy, they get the last known values without a wait. */
   get #properties(): PeerProperties {
     const thread = this.#thread
-    const properties = this.#busySinceMs === undefined ? thread.tryAsk('facts', undefined, propertiesTimeoutMs)?.value : undefined
+    const properties =
+      this.#busySinceMs === undefined ? thread.tryCallSync('facts', undefined, propertiesTimeoutMs)?.value : undefined
     if (properties !== undefined) return this.#remember(properties)
     thread.catchUp()
     if (this.#busySinceMs === undefined) void this.#awaitProperties()
@@ -144,7 +145,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     if (!thread.ended.aborted && !isOverdue) return this.#last.facts
     // The response may only have been held up by a block of the app.
     const down = { ...this.#last.facts, leading: false, isReady: false, isLive: false, mayLead: false }
-    return thread.tryAsk('facts', undefined, propertiesTimeoutMs)?.value ?? down
+    return thread.tryCallSync('facts', undefined, propertiesTimeoutMs)?.value ?? down
   }
 
   async #awaitProperties(): Promise<void> {
@@ -177,16 +178,16 @@ class ThreadedPeer extends ClusterMembers implements Peer {
   /** A thread that has died left no last readings, and those of its start would report a healthy peer. */
   #read<What extends 'status' | 'metrics'>(what: What): Readings[What] {
     const { ended, failure } = this.#thread
-    return ended.aborted && failure === undefined ? this.#last[what] : (this.#thread.ask(what) as Readings[What])
+    return ended.aborted && failure === undefined ? this.#last[what] : (this.#thread.callSync(what) as Readings[What])
   }
 
   announce(name: string, addresses: Readonly<Record<string, string>>): Disposable {
-    this.#thread.ask('announce', [name, addresses])
+    this.#thread.callSync('announce', [name, addresses])
     const announcement = {
       [Symbol.dispose]: (): void => {
         if (this.#announced.get(name) !== announcement) return
         this.#announced.delete(name)
-        if (this.#thread.tryAsk('withdraw', name) === undefined) void this.#thread.channel.tell('withdraw', name)
+        if (this.#thread.tryCallSync('withdraw', name) === undefined) void this.#thread.channel.tell('withdraw', name)
       },
     }
     this.#announced.set(name, announcement)
@@ -197,7 +198,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     warnIfUnknown('on', event, this.#options.logger)
     this.#events.on(event, listener as never)
     if (event === 'stall') this.#sampleIfHeard()
-    else if (this.#thread.tryAsk('listen', event) === undefined) void this.#thread.channel.tell('listen', event)
+    else if (this.#thread.tryCallSync('listen', event) === undefined) void this.#thread.channel.tell('listen', event)
     return this
   }
 

@@ -18,7 +18,7 @@ import { checkSameCluster, rejectStandalone } from '../joining/verify-cluster.js
 import { isFinalRejection, renewWithToken } from '../keys/expired-worker.js'
 import { KeyWork } from '../keys/key-maintenance.js'
 import { OwnKeys } from '../keys/own-keys.js'
-import { askedJoin, askedPassphrase } from '../options.js'
+import { resolveJoinOption, resolvePassphraseOption } from '../options.js'
 import { throwIfStopping } from '../parts.js'
 import type { PeerState } from './peer-state.js'
 
@@ -30,11 +30,11 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
   const store = dir === undefined ? undefined : new KeyStore(dir)
   const { signal } = peer.stopping
   // The app's callbacks may be slow, so a stop aborts them: afterwards another peer may own the directory.
-  const secret = await askedPassphrase(passphrase, signal)
+  const secret = await resolvePassphraseOption(passphrase, signal)
   const keys = await store?.read(secret)
   if (secret !== undefined && store?.seals === false) await store.setPassphrase(secret)
   if (secret !== undefined && dir !== undefined) await removeOpenControlFile({ path: dir })
-  const joinString = await askedJoin(join, stored !== undefined, signal)
+  const joinString = await resolveJoinOption(join, stored !== undefined, signal)
   const input = joinString === undefined ? undefined : parseJoinString(joinString)
   peer.token = input?.token
   peer.seeds = input && new Seeds(input.addresses, systemLookup, peer.clock)

@@ -50,7 +50,7 @@ export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
     dial: (request) => handleDial(peer, request),
     engine: (request, signal) => callEngine(peer.options.drivers, request, signal),
     ingress: () => started(peer.ingress, 'ingress'),
-    meet: (question) => peer.clusterJoin.asked(question, peer.ownKeys()),
+    meet: (question) => peer.clusterJoin.handleRequest(question, peer.ownKeys()),
     localLogs: (task, request, signal) => localLogs(peer, task, request, signal),
   })
   if (peer.stored?.role === 'manager') repeatEarlyCalls(peer.handlers, peer.rolesBegun.signal)

@@ -15,7 +15,7 @@ export function ownReport(peer: PeerState): PeerReport {
 }
 
 /** A worker has links to some managers only, so the others dial it. */
-export async function askPeerReport(peer: PeerState, node: string, address: string): Promise<PeerReport> {
+export async function fetchPeerReport(peer: PeerState, node: string, address: string): Promise<PeerReport> {
   if (node === peer.id) return ownReport(peer)
   const open = peer.thePool().link(node)
   if (open === undefined && address === '') throw noLinkTo(node)

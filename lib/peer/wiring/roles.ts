@@ -20,14 +20,14 @@ import { freeDiskBytes } from '../host/system-info.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
 import { throwIfStopping } from '../parts.js'
 import { RoleChange } from '../role-change.js'
-import { blobStoreAsker } from '../rpc/blob-store-calls.js'
+import { blobStoreCaller } from '../rpc/blob-store-calls.js'
 import { handleDial } from '../rpc/dial-calls.js'
 import { dataHost, engineStoreHost, filesReporter } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
-import { taskAsker } from '../rpc/task-access.js'
+import { taskCaller } from '../rpc/task-access.js'
 import { SessionFinder } from '../session/session-finder.js'
 import { type PeerState, started } from './peer-state.js'
-import { askPeerReport } from './report.js'
+import { fetchPeerReport } from './report.js'
 import { startMeter, usageSources } from './usage.js'
 
 export async function startRoles(peer: PeerState, holders: Holders, events: AppEvents): Promise<void> {
@@ -70,10 +70,10 @@ export async function startRoles(peer: PeerState, holders: Holders, events: AppE
         ingress: () => started(peer.ingress, 'ingress'),
         bulk: peer.bulk,
         usage: usageSources(peer),
-        askDial: (request) => handleDial(peer, request),
-        askPeerReport: (node, address) => askPeerReport(peer, node, address),
-        askBlobStore: blobStoreAsker(peer.id, peer.theBlobStore(), pool, peer.clock),
-        askTask: taskAsker(peer.id, () => peer.agent, peer.thePool(), peer.clock),
+        requestDial: (request) => handleDial(peer, request),
+        fetchPeerReport: (node, address) => fetchPeerReport(peer, node, address),
+        callBlobStore: blobStoreCaller(peer.id, peer.theBlobStore(), pool, peer.clock),
+        callTask: taskCaller(peer.id, () => peer.agent, peer.thePool(), peer.clock),
         localLogs: (task, request, signal) => localLogs(peer, task, request, signal),
       })
     },

@@ -3,7 +3,7 @@
 import type { UsageSources } from '../../features/usage/usage-watch.js'
 import type { Agent } from '../../runtime/agent/index.js'
 import { NodeMeter } from '../../runtime/agent/usage/node-meter.js'
-import { type OwnUsage, usageAsker } from '../rpc/usage-calls.js'
+import { type OwnUsage, usageCaller } from '../rpc/usage-calls.js'
 import { type PeerState, started } from './peer-state.js'
 
 /** Measures until the peer stops. */
@@ -27,5 +27,5 @@ export function ownUsage(peer: PeerState): OwnUsage {
 }
 
 export function usageSources(peer: PeerState): UsageSources {
-  return { ...peer.theGossip().usage, ask: usageAsker(peer.id, ownUsage(peer), peer.thePool()), chores: peer.chores }
+  return { ...peer.theGossip().usage, call: usageCaller(peer.id, ownUsage(peer), peer.thePool()), chores: peer.chores }
 }

@@ -71,17 +71,17 @@ export function authorizeNode(
 }
 
 /**
- * Checks whether a caller with role `asker` may send this method to a peer with `role`. A worker is only sent methods that it may
+ * Checks whether a caller with role `callerRole` may send this method to a peer with `role`. A worker is only sent methods that it may
  * call anyway.
  * @returns The rejection, if any: ERR_SKEIN_NOT_LEADER redirects to a manager, ERR_SKEIN_FORBIDDEN is final.
  */
-export function authorizeOutgoing(role: LinkRole, method: string, asker: LinkRole): SkeinError | undefined {
+export function authorizeOutgoing(role: LinkRole, method: string, callerRole: LinkRole): SkeinError | undefined {
   if (role === 'manager') return undefined
-  const alsoAsks = methods.get(method)?.alsoAsks
-  if (alsoAsks === 'anybody' || (alsoAsks === 'workers' && role === 'worker')) return undefined
+  const alsoSentTo = methods.get(method)?.alsoSentTo
+  if (alsoSentTo === 'anybody' || (alsoSentTo === 'workers' && role === 'worker')) return undefined
   // A worker cannot check an access key, and would forward the call with its own rights.
-  if (role === 'worker' && isControl(method) && asker !== 'key') {
-    const own = authorize(asker, method)
+  if (role === 'worker' && isControl(method) && callerRole !== 'key') {
+    const own = authorize(callerRole, method)
     if (own instanceof SkeinError) return own
     const scope = authorize(role, method)
     if (scope instanceof SkeinError) return scope

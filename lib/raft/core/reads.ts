@@ -10,14 +10,14 @@ export function requestRead(raft: Server, request: Message): void {
     return
   }
   enqueue(raft, request)
-  askForConfirmation(raft)
+  requestConfirmation(raft)
 }
 
 /** Resumes the reads that waited for the first commit of the term. They share one heartbeat round. */
 export function releasePostponedReads(raft: Server): void {
   const requests = raft.reads.takePostponed()
   for (const request of requests) enqueue(raft, request)
-  if (requests.length > 0) askForConfirmation(raft)
+  if (requests.length > 0) requestConfirmation(raft)
 }
 
 function enqueue(raft: Server, request: Message): void {
@@ -26,7 +26,7 @@ function enqueue(raft: Server, request: Message): void {
   else raft.reads.add(committed, request)
 }
 
-function askForConfirmation(raft: Server): void {
+function requestConfirmation(raft: Server): void {
   raft.reads.ack(raft.id, raft.reads.lastPosition)
   respondToConfirmed(raft)
   if (raft.reads.lastPosition > 0) broadcastHeartbeat(raft)

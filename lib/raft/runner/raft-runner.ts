@@ -451,7 +451,7 @@ export class RaftRunner implements AsyncDisposable {
       let hasMore = false
       do {
         this.#proposer.flush()
-        this.#reader.ask()
+        this.#reader.startRound()
         while (this.#node.hasReady()) this.#route(this.#node.ready())
         this.#stragglers.check()
         // Send to the followers first. Their writes are on the critical path, and ours runs in parallel (thesis §10.2.1).
@@ -508,7 +508,7 @@ export class RaftRunner implements AsyncDisposable {
       this.#proposals.failAll('this peer lost its leadership')
       this.#outgoing.end()
     }
-    this.#reader.askAgain()
+    this.#reader.retry()
   }
 
   #deliver(responses: readonly Message[]): void {

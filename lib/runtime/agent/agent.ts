@@ -370,7 +370,7 @@ export class Agent implements AsyncDisposable {
         mayHurry = false
         continue
       }
-      const waitMs = askedToWaitMs(outcome.error)
+      const waitMs = requestedWaitMs(outcome.error)
       // Wait at least as long as the leader asked. The jitter spreads out workers that received the same delay.
       const delayMs = waitMs === undefined ? backoffMs(attempt++, reconnect, random) : waitMs * (1 + random() / 10)
       // The loop condition handles an abort.
@@ -432,7 +432,7 @@ function isUnknownNode(error: unknown, node: string): boolean {
 }
 
 /** The delay that a busy leader asked for, or undefined if it is missing or out of range. */
-function askedToWaitMs(error: unknown): number | undefined {
+function requestedWaitMs(error: unknown): number | undefined {
   if (!isSkeinError(error, 'ERR_SKEIN_BUSY')) return undefined
   const { retryAfterMs } = error.detail
   return typeof retryAfterMs === 'number' && retryAfterMs >= 0 && retryAfterMs <= waitMaxMs ? retryAfterMs : undefined

@@ -3,7 +3,7 @@
 import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
-import { askSafely } from '../../base/user-code.js'
+import { tryCallback } from '../../base/user-code.js'
 import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '../../model/spec/health.js'
 import type { Unit, UnitEnd } from '../drivers/driver.js'
 import { type ProbeTarget, probe } from './health-probe.js'
@@ -131,5 +131,5 @@ async function probeWithin(watch: HealthWatch, timeoutMs: number, signal: AbortS
 
 /** A faulty method must neither excuse every failed probe nor end the checks. */
 function wasPaused({ unit }: Pick<HealthWatch, 'unit'>, withinMs: number): boolean {
-  return Boolean(askSafely('unit.wasPausedWithin', () => unit.wasPausedWithin?.(withinMs)))
+  return Boolean(tryCallback('unit.wasPausedWithin', () => unit.wasPausedWithin?.(withinMs)))
 }

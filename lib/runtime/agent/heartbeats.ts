@@ -33,7 +33,7 @@ export async function beat(
   const failed = deferred<never>()
   let isOver = false
   let dueMs = 0
-  let isAsked = false
+  let isRequested = false
   const sendAfter = (periodMs: number): (() => void) => {
     dueMs = clock.now() + periodMs
     // An early heartbeat has as long for its reply as any other.
@@ -44,11 +44,11 @@ export async function beat(
     if (signal.aborted) return
     const sent = momentOf(clock)
     cancel = afterFairly(clock, timeoutMs, () => failed.reject(noResponseError('heartbeat', timeoutMs)))
-    const response = await api.beat(node, opened.session, undefined, isAsked ? worker.observer.observation() : undefined)
+    const response = await api.beat(node, opened.session, undefined, isRequested ? worker.observer.observation() : undefined)
     if (isOver || signal.aborted) return
     cancel()
     if (response.ledAgoMs !== undefined) worker.confirmContact(sent, response.ledAgoMs)
-    isAsked = response.observe !== undefined
+    isRequested = response.observe !== undefined
     if (response.observe !== undefined) worker.observer.replied(response.observe)
     cancel = sendAfter(response.heartbeatMs)
   }

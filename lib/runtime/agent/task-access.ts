@@ -35,7 +35,7 @@ export class TaskAccess {
   }
 
   /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_BUSY */
-  async *ask(task: string, request: TaskRequest, signal: AbortSignal): AsyncGenerator<TaskResponse, void> {
+  async *handle(task: string, request: TaskRequest, signal: AbortSignal): AsyncGenerator<TaskResponse, void> {
     try {
       if (request.type === 'input') await this.#feed(task, request)
       else if (request.type === 'stats')

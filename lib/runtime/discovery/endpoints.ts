@@ -35,7 +35,7 @@ export function endpointsOf(
   const found = new Map<string, Endpoint>()
   for (const row of rows) {
     const task = parseTaskId(row.task)
-    if (task === undefined || !isAskedFor(filter, task.service, row)) continue
+    if (task === undefined || !matchesFilter(filter, task.service, row)) continue
     const key = endpointKey(row.owner, row.task)
     const published = catalog?.service(task.service)?.ports.filter((port) => port.published !== undefined) ?? []
     const endpoint = catalog?.task(row.task)?.isWithheld
@@ -46,7 +46,7 @@ export function endpointsOf(
   return withoutFailing([...found.values()]).sort(byServiceAndSlot)
 }
 
-function isAskedFor({ service, network }: EndpointFilter, serviceId: string, row: CachedEndpointRow): boolean {
+function matchesFilter({ service, network }: EndpointFilter, serviceId: string, row: CachedEndpointRow): boolean {
   if (network !== undefined && row.network.name !== network) return false
   return service === undefined || service === serviceId || service === row.value.serviceName
 }

@@ -15,7 +15,7 @@ import { eventually, startPeer } from '../support.js'
 import { testHeldResponses } from './adapters/held-responses.js'
 import { limitedApp, testOtherUses, testRateLimit } from './adapters/rate-limit.js'
 import { handlerOf, sessionApps, testSessionIds, testSessions, visit } from './adapters/sessions.js'
-import { ask, socketServer, testSocketIo } from './adapters/socket-io.js'
+import { collectAcks, socketServer, testSocketIo } from './adapters/socket-io.js'
 import { serve, warnings } from './adapters/support.js'
 
 t.setTimeout(240_000)
@@ -54,7 +54,7 @@ await t.test('socket.io stops waiting for a server whose peer is gone', slow, as
   await eventually('both are listed', async () => (await a.names()).length === 2)
   await doomed.stop()
   t.strictSame(await a.names(), ['a'])
-  t.strictSame(await ask(a.io), ['a'])
+  t.strictSame(await collectAcks(a.io), ['a'])
 })
 
 await t.test('questions of socket.io that outlast an outage include the forgotten servers', slow, async (t) => {
@@ -70,8 +70,8 @@ await t.test('questions of socket.io that outlast an outage include the forgotte
   outage = ended.promise
   const early = [a.names(), a.io.serverSideEmitWithAck('who')].map((each) => each.catch(() => 'failed'))
   await a.counts(1)
-  const responses = Promise.all([a.names(), ask(a.io), a.io.serverSideEmitWithAck('who')])
-  t.strictSame(await ask(a.io.local), ['a'])
+  const responses = Promise.all([a.names(), collectAcks(a.io), a.io.serverSideEmitWithAck('who')])
+  t.strictSame(await collectAcks(a.io.local), ['a'])
   ended.resolve()
   t.strictSame(await responses, [['a', 'b'], ['a', 'b'], ['b']])
   for (const response of await Promise.all(early))

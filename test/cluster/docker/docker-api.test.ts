@@ -35,19 +35,19 @@ async function eventLines(t: Test, query: string) {
 }
 
 async function names(api: TestApi, path: string, filters: Record<string, string[]>): Promise<string[]> {
-  const { body } = await api.ask(`GET ${path}?${filtered(filters)}`)
+  const { body } = await api.request(`GET ${path}?${filtered(filters)}`)
   return body.map((each: { Name?: string; Spec: { Name: string } }) => each.Name ?? each.Spec.Name)
 }
 
 t.test('the cluster is an active swarm, whose own commands are refused with skein’s', async (t) => {
-  t.match(await api.ask('HEAD /_ping'), { status: 200, headers: { 'api-version': '1.50', swarm: 'active/manager' } })
-  for (const prefix of ['', '/v1.1', '/v1.99']) t.match((await api.ask(`GET ${prefix}/version`)).body, { ApiVersion: '1.50' })
-  const { Swarm } = (await api.ask('GET /info')).body
+  t.match(await api.request('HEAD /_ping'), { status: 200, headers: { 'api-version': '1.50', swarm: 'active/manager' } })
+  for (const prefix of ['', '/v1.1', '/v1.99']) t.match((await api.request(`GET ${prefix}/version`)).body, { ApiVersion: '1.50' })
+  const { Swarm } = (await api.request('GET /info')).body
   t.match(Swarm, { NodeID: peer.id, LocalNodeState: 'active', ControlAvailable: true, Managers: 1 })
-  const { TLSInfo } = (await api.ask('GET /nodes/m1')).body.Description
+  const { TLSInfo } = (await api.request('GET /nodes/m1')).body.Description
   t.strictSame(TLSInfo, Swarm.Cluster.TLSInfo)
   t.match(TLSInfo, { TrustRoot: /^-----BEGIN CERTIFICATE/, CertIssuerSubject: /^M/ })
-  t.strictSame((await api.ask('GET /swarm')).body.JoinTokens, {
+  t.strictSame((await api.request('GET /swarm')).body.JoinTokens, {
     Worker: await peer.invite('worker'),
     Manager: await peer.invite('manager'),
   })
@@ -60,14 +60,14 @@ t.test('the cluster is an active swarm, whose own commands are refused with skei
     'POST /images/create',
     'POST /volumes/create',
   ])
-    t.match(await api.ask(line), { status: /^(?:409|501|503)$/, body: { message: /`skein \w+/ } }, line)
+    t.match(await api.request(line), { status: /^(?:409|501|503)$/, body: { message: /`skein \w+/ } }, line)
 })
 
 t.test('a node is updated by its version, and removed once it is down', async (t) => {
   const worker = await startPeer(t, { join: await peer.invite('worker'), name: 'w1', dir: freshDir(t), labels: { old: '1' } })
   await eventually('a ready worker', async () => (await peer.nodes.get('w1')).state === 'ready')
-  const { ID, Version, Spec } = (await api.ask('GET /nodes/w1')).body
-  const update = (spec: object) => api.ask(`POST /nodes/w1/update?version=${Version.Index}`, { ...Spec, ...spec })
+  const { ID, Version, Spec } = (await api.request('GET /nodes/w1')).body
+  const update = (spec: object) => api.request(`POST /nodes/w1/update?version=${Version.Index}`, { ...Spec, ...spec })
   t.match(await update({ Role: 'chief' }), rejection(400, /invalid Role/))
   t.equal((await update({ Availability: 'drain', Labels: { '': '' } })).status, 400)
   const both = await Promise.all([0, 1].map(() => update({ Availability: 'pause', Labels: { disk: 'ssd' } })))
@@ -77,29 +77,29 @@ t.test('a node is updated by its version, and removed once it is down', async (t
   )
   t.hasStrict(await peer.nodes.get('w1'), { availability: 'pause' })
   t.strictSame((await peer.nodes.get('w1')).labels, { disk: 'ssd' })
-  const found = async (filters: Record<string, string[]>) => (await api.ask(`GET /nodes?${filtered(filters)}`)).body.length
+  const found = async (filters: Record<string, string[]>) => (await api.request(`GET /nodes?${filtered(filters)}`)).body.length
   t.strictSame(
     [await found({}), await found({ 'node.label': ['disk=ssd'], name: ['w'] }), await found({ role: ['manager'] })],
     [2, 1, 1],
   )
-  t.match(await api.ask(`GET /nodes?${filtered({ colour: ['red'] })}`), rejection(400, /^invalid filter 'colour'$/))
-  t.match(await api.ask('GET /nodes/self'), rejection(404, /^node self not found$/))
-  t.match(await api.ask('DELETE /nodes/m1?force=1'), rejection(400, /must be demoted to worker before removal$/))
-  t.match(await api.ask('DELETE /nodes/w1'), rejection(400, /is not down and can't be removed$/))
+  t.match(await api.request(`GET /nodes?${filtered({ colour: ['red'] })}`), rejection(400, /^invalid filter 'colour'$/))
+  t.match(await api.request('GET /nodes/self'), rejection(404, /^node self not found$/))
+  t.match(await api.request('DELETE /nodes/m1?force=1'), rejection(400, /must be demoted to worker before removal$/))
+  t.match(await api.request('DELETE /nodes/w1'), rejection(400, /is not down and can't be removed$/))
   await worker.stop()
-  await eventually('down', async () => (await api.ask(`GET /nodes/${ID}`)).body.Status.State === 'down')
-  t.equal((await api.ask(`DELETE /nodes/${ID}`)).status, 200)
+  await eventually('down', async () => (await api.request(`GET /nodes/${ID}`)).body.Status.State === 'down')
+  t.equal((await api.request(`DELETE /nodes/${ID}`)).status, 200)
 })
 
 for (const kind of ['secret', 'config'] as const)
   t.test(`of a ${kind}, only the labels change`, async (t) => {
     const spec = { Name: 'one', Labels: { a: '1' }, Data: base64('value') }
-    const { ID } = (await api.ask(`POST /${kind}s/create`, spec)).body
-    t.match(await api.ask(`POST /${kind}s/create`, spec), rejection(409, /AlreadyExists desc = \w+ one already exists$/))
-    const { Version, Spec } = (await api.ask(`GET /${kind}s/one`)).body
+    const { ID } = (await api.request(`POST /${kind}s/create`, spec)).body
+    t.match(await api.request(`POST /${kind}s/create`, spec), rejection(409, /AlreadyExists desc = \w+ one already exists$/))
+    const { Version, Spec } = (await api.request(`GET /${kind}s/one`)).body
     t.strictSame(Spec, kind === 'config' ? spec : { Name: 'one', Labels: spec.Labels })
-    t.strictSame((await api.ask(`GET /${kind}s`)).body[0].Spec, Spec)
-    const update = (more: object) => api.ask(`POST /${kind}s/${ID}/update?version=${Version.Index}`, { ...spec, ...more })
+    t.strictSame((await api.request(`GET /${kind}s`)).body[0].Spec, Spec)
+    const update = (more: object) => api.request(`POST /${kind}s/${ID}/update?version=${Version.Index}`, { ...spec, ...more })
     t.equal((await update({})).status, 200, 'the same spec keeps the version')
     t.match(await update({ Data: base64('other') }), rejection(400, /only updates to Labels are allowed$/))
     t.equal((await update({ Labels: { b: '2' } })).status, 200)
@@ -107,32 +107,32 @@ for (const kind of ['secret', 'config'] as const)
     t.strictSame(await names(api, `/${kind}s`, { name: ['on'], label: ['b=2'] }), ['one'])
     for (const filters of [{ names: ['on'] }, { label: ['a'] }]) t.strictSame(await names(api, `/${kind}s`, filters), [])
     await peer.services.create({ name: 'user', mode: { replicas: 0 }, task: { command: ['true'], [`${kind}s`]: ['one'] } })
-    t.match(await api.ask(`DELETE /${kind}s/one`), rejection(400, /'one' is in use by the following service: user$/))
+    t.match(await api.request(`DELETE /${kind}s/one`), rejection(400, /'one' is in use by the following service: user$/))
     await peer.services.remove('user')
-    t.equal((await api.ask(`DELETE /${kind}s/${ID}`)).status, 204)
-    t.match(await api.ask(`GET /${kind}s/one`), rejection(404, /^\w+ one not found$/))
+    t.equal((await api.request(`DELETE /${kind}s/${ID}`)).status, 204)
+    t.match(await api.request(`GET /${kind}s/one`), rejection(404, /^\w+ one not found$/))
   })
 
 t.test('a template is kept with a warning, and a secret driver is refused', async (t) => {
   const [Templating, Data] = [{ Name: 'golang' }, base64('{{ .Service.Name }}')]
-  t.match((await api.ask('POST /configs/create', { Name: 'form', Data, Templating })).body, { Warnings: [/no template/] })
-  t.strictSame((await api.ask('GET /configs/form')).body.Spec.Templating, Templating)
+  t.match((await api.request('POST /configs/create', { Name: 'form', Data, Templating })).body, { Warnings: [/no template/] })
+  t.strictSame((await api.request('GET /configs/form')).body.Spec.Templating, Templating)
   t.match(
-    await api.ask('POST /secrets/create', { Name: 'far', Driver: { Name: 'vault' } }),
+    await api.request('POST /secrets/create', { Name: 'far', Driver: { Name: 'vault' } }),
     rejection(501, /skein secret create/),
   )
 })
 
 t.test('a service warns of its templates, and is refused if one stands in for a secret', async (t) => {
   const create = async (kind: 'Config' | 'Secret', Name: string, text: string) => {
-    await api.ask(`POST /${kind.toLowerCase()}s/create`, { Name, Data: base64(text), Templating: { Name: 'golang' } })
+    await api.request(`POST /${kind.toLowerCase()}s/create`, { Name, Data: base64(text), Templating: { Name: 'golang' } })
     const ContainerSpec = { Image: `a@sha256:${'0'.repeat(64)}`, [`${kind}s`]: [{ [`${kind}Name`]: Name, File: { Name } }] }
-    const response = await api.ask('POST /services/create', {
+    const response = await api.request('POST /services/create', {
       Name,
       Mode: { Replicated: { Replicas: 0 } },
       TaskTemplate: { ContainerSpec },
     })
-    for (const resource of ['service', kind.toLowerCase()]) await api.ask(`DELETE /${resource}s/${Name}`)
+    for (const resource of ['service', kind.toLowerCase()]) await api.request(`DELETE /${resource}s/${Name}`)
     return response
   }
   t.match((await create('Config', 'banner', '{{ .Node.ID }}')).body, { Warnings: [/config banner: .*no template/] })
@@ -142,7 +142,7 @@ t.test('a service warns of its templates, and is refused if one stands in for a 
 
 t.test('a network takes what a bridge can do, and warns of the rest', async (t) => {
   const IPAM = { Config: [{ Subnet: '172.30.0.0/24' }, { Subnet: 'fd00::/64' }] }
-  const created = await api.ask('POST /networks/create', {
+  const created = await api.request('POST /networks/create', {
     Name: 'back',
     Driver: 'overlay',
     Internal: true,
@@ -151,27 +151,27 @@ t.test('a network takes what a bridge can do, and warns of the rest', async (t) 
   })
   t.match(created, { status: 201, body: { Warning: /ignores the subnet fd00::\/64/ } })
   t.strictSame((await peer.networks.get('back')).engine, { internal: true, subnet: '172.30.0.0/24' })
-  t.match((await api.ask('GET /networks/back?scope=swarm')).body, {
+  t.match((await api.request('GET /networks/back?scope=swarm')).body, {
     Id: created.body.Id,
     Scope: 'swarm',
     Internal: true,
     Attachable: true,
     IPAM,
   })
-  t.equal((await api.ask('GET /networks/back?scope=local')).status, 404)
-  t.match(await api.ask('POST /networks/create', { Name: 'back' }), rejection(409, /^network with name back already exists$/))
-  t.match(await api.ask('POST /networks/create', { Name: 'lan', Driver: 'macvlan' }), rejection(501, /skein network create/))
-  await api.ask('POST /networks/create', { Name: 'spare' })
+  t.equal((await api.request('GET /networks/back?scope=local')).status, 404)
+  t.match(await api.request('POST /networks/create', { Name: 'back' }), rejection(409, /^network with name back already exists$/))
+  t.match(await api.request('POST /networks/create', { Name: 'lan', Driver: 'macvlan' }), rejection(501, /skein network create/))
+  await api.request('POST /networks/create', { Name: 'spare' })
   await peer.services.create({ name: 'user', mode: { replicas: 0 }, task: { command: ['true'], networks: ['back'] } })
   t.strictSame(await names(api, '/networks', { scope: ['swarm'] }), ['back', 'default', 'spare', 'ingress'])
   t.strictSame(await names(api, '/networks', { name: ['ac', '^pare'] }), ['back'])
   t.strictSame(await names(api, '/networks', { dangling: ['true'] }), ['spare'])
-  t.match(await api.ask('DELETE /networks/back'), rejection(400, /is in use by service user$/))
-  for (const name of ['default', 'host']) t.match(await api.ask(`DELETE /networks/${name}`), rejection(403, /pre-defined/))
-  t.strictSame((await api.ask(`POST /networks/prune?${filtered({ until: ['1h'] })}`)).body.NetworksDeleted, [])
-  t.strictSame((await api.ask('POST /networks/prune')).body.NetworksDeleted, ['spare'])
+  t.match(await api.request('DELETE /networks/back'), rejection(400, /is in use by service user$/))
+  for (const name of ['default', 'host']) t.match(await api.request(`DELETE /networks/${name}`), rejection(403, /pre-defined/))
+  t.strictSame((await api.request(`POST /networks/prune?${filtered({ until: ['1h'] })}`)).body.NetworksDeleted, [])
+  t.strictSame((await api.request('POST /networks/prune')).body.NetworksDeleted, ['spare'])
   await peer.services.remove('user')
-  t.equal((await api.ask('DELETE /networks/back')).status, 204)
+  t.equal((await api.request('DELETE /networks/back')).status, 204)
 })
 
 t.test('events go from the past into the present, each once', async (t) => {
@@ -226,21 +226,21 @@ t.test('the server has the rights and the namespace of its connection', async (t
   const withKey = async (role: KeyRole) => apiOf(t, (await peer.access.create({ name: role, role, namespace: 'shop' })).key)
   const [viewer, admin, worker] = [await withKey('viewer'), await withKey('admin'), await apiOf(t, await peer.invite('worker'))]
   const { id } = await peer.configs.create({ name: 'theirs', data: 'x' })
-  await admin.ask('POST /configs/create', { Name: 'ours', Data: base64('value') })
+  await admin.request('POST /configs/create', { Name: 'ours', Data: base64('value') })
   t.strictSame(await names(admin, '/configs', {}), ['ours'])
-  t.equal((await admin.ask(`GET /configs/${id}`)).status, 404)
-  const seen = [(await viewer.ask('GET /configs/ours')).body, ...(await viewer.ask('GET /configs')).body]
+  t.equal((await admin.request(`GET /configs/${id}`)).status, 404)
+  const seen = [(await viewer.request('GET /configs/ours')).body, ...(await viewer.request('GET /configs')).body]
   t.strictSame(
     seen.map(({ Spec }) => Spec),
     Array(2).fill({ Name: 'ours', Labels: {} }),
   )
   for (const each of [viewer, admin, worker]) {
-    t.strictSame((await each.ask('GET /swarm')).body.JoinTokens, { Worker: '', Manager: '' })
-    t.equal((await each.ask('GET /info')).status, 200)
+    t.strictSame((await each.request('GET /swarm')).body.JoinTokens, { Worker: '', Manager: '' })
+    t.equal((await each.request('GET /info')).status, 200)
     t.equal((await each.open('GET /events')).statusCode, 200)
-    const { Version, Spec } = (await each.ask('GET /nodes/m1')).body
-    t.equal((await each.ask(`POST /nodes/m1/update?version=${Version.Index}`, Spec)).status, 403)
-    t.equal((await each.ask('DELETE /nodes/m1')).status, 403)
+    const { Version, Spec } = (await each.request('GET /nodes/m1')).body
+    t.equal((await each.request(`POST /nodes/m1/update?version=${Version.Index}`, Spec)).status, 403)
+    t.equal((await each.request('DELETE /nodes/m1')).status, 403)
   }
   const body = { Name: 'ours', Data: base64('value') }
   const lines = [
@@ -251,9 +251,9 @@ t.test('the server has the rights and the namespace of its connection', async (t
     'POST /networks/create',
     'GET /distribution/busybox/json',
   ]
-  for (const line of lines) t.equal((await viewer.ask(line, line.startsWith('POST') ? body : undefined)).status, 403, line)
+  for (const line of lines) t.equal((await viewer.request(line, line.startsWith('POST') ? body : undefined)).status, 403, line)
   await peer.access.revoke('viewer')
-  await eventually('the end of the key', async () => (await viewer.ask('GET /nodes')).status === 403)
+  await eventually('the end of the key', async () => (await viewer.request('GET /nodes')).status === 403)
 })
 
 t.test('the command prints its context, outlives its peer, and removes its socket', async (t) => {
@@ -267,8 +267,8 @@ t.test('the command prints its context, outlives its peer, and removes its socke
   const event = once(events, 'line')
   await first.stop()
   await startPeer(t, { dir, listen: '127.0.0.1:0' })
-  await eventually('an answer', async () => (await apiAt(t, path).ask('GET /nodes')).status === 200)
-  t.equal((await apiAt(t, path).ask('POST /networks/create', { Name: 'later' })).status, 201)
+  await eventually('an answer', async () => (await apiAt(t, path).request('GET /nodes')).status === 200)
+  t.equal((await apiAt(t, path).request('POST /networks/create', { Name: 'later' })).status, 201)
   t.match(String(await event), /"name":"later"/)
   events.on('error', () => undefined) // the stream breaks with the server
   child.kill('SIGTERM')

@@ -18,7 +18,7 @@ async function run(name: string, script: string, replicas = 1): Promise<string> 
   const task = { command: ['sh', '-c', script], env: { WORD: 'hush' }, stopGraceMs: 0 }
   await peer.services.create({ name, task, mode: { replicas }, restart: { when: 'none' } })
   return await eventually(`${name} runs`, async () => {
-    const { body } = await api.ask(`GET /containers/json?${filtered({ name: [`^${name}`] })}`)
+    const { body } = await api.request(`GET /containers/json?${filtered({ name: [`^${name}`] })}`)
     return body.length === replicas && body[0].Id
   })
 }
@@ -34,7 +34,7 @@ function framesOf(bytes: Buffer): string[] {
 const read = async (line: string) => framesOf(await buffer(await api.open(line)))
 
 async function attach(container: string, spec: object): Promise<{ readonly id: string; readonly socket: Socket }> {
-  const { body } = await api.ask(`POST /containers/${container}/exec`, { AttachStdout: true, AttachStderr: true, ...spec })
+  const { body } = await api.request(`POST /containers/${container}/exec`, { AttachStdout: true, AttachStderr: true, ...spec })
   const headers = { connection: 'Upgrade', upgrade: 'tcp', 'content-type': 'application/json' }
   const sent = request({ socketPath: api.path, method: 'POST', path: `/exec/${body.Id}/start`, headers })
   const [, socket, head] = await once(sent.end(JSON.stringify({ Tty: 'Tty' in spec })), 'upgrade')
@@ -47,13 +47,13 @@ await eventually('both have written', async () => (await read('GET /services/web
 t.jobs = 8
 
 t.test('a process is inspected and measured as a container, and its task names it', async (t) => {
-  const { body } = await api.ask(`GET /containers/${web.slice(0, 12)}/json`)
+  const { body } = await api.request(`GET /containers/${web.slice(0, 12)}/json`)
   t.match(body, { Id: web, Path: 'sh', State: { Running: true }, Config: { Env: ['WORD=hush'], Image: '(process)' } })
-  const task = await api.ask(`GET /tasks/${body.Config.Labels['com.docker.swarm.task.id']}`)
+  const task = await api.request(`GET /tasks/${body.Config.Labels['com.docker.swarm.task.id']}`)
   t.equal(task.body.Status.ContainerStatus.ContainerID, web)
-  const stats = (await api.ask(`GET /containers${body.Name}/stats?stream=0`)).body
+  const stats = (await api.request(`GET /containers${body.Name}/stats?stream=0`)).body
   t.ok(stats.memory_stats.usage > 0 && stats.cpu_stats.system_cpu_usage > stats.precpu_stats.system_cpu_usage)
-  t.match(await api.ask('GET /containers/nope/json'), { status: 404, body: { message: 'No such container: nope' } })
+  t.match(await api.request('GET /containers/nope/json'), { status: 404, body: { message: 'No such container: nope' } })
 })
 
 t.test('logs have streams, a tail for each task, times and details', async (t) => {
@@ -65,7 +65,7 @@ t.test('logs have streams, a tail for each task, times and details', async (t) =
   const form =
     /^2:\S+\.\d{9}Z com\.docker\.swarm\.node\.id=\w+,com\.docker\.swarm\.service\.id=\w+,com\.docker\.swarm\.task\.id=(\w+) oops\n$/
   t.same(await read(`GET /tasks/${form.exec(line)?.[1]}/logs?stderr=1`), ['2:oops\n'])
-  t.equal((await api.ask('GET /services/nope/logs?stdout=1')).status, 404)
+  t.equal((await api.request('GET /services/nope/logs?stdout=1')).status, 404)
 })
 
 t.test('a followed log ends with its container, after the last line', async (t) => {
@@ -73,29 +73,29 @@ t.test('a followed log ends with its container, after the last line', async (t) 
   const followed = await api.open(`GET /containers/${id}/logs?stdout=1&follow=1`)
   await peer.tasks.exec('brief', ['touch', `${dir}/end`])
   t.same(framesOf(await buffer(followed)), ['1:first\n', '1:last\n'])
-  t.match(await api.ask(`POST /containers/${id}/exec`, { Cmd: ['true'] }), { status: 409 })
+  t.match(await api.request(`POST /containers/${id}/exec`, { Cmd: ['true'] }), { status: 409 })
 })
 
 t.test('a command gets input, variables and a directory, and reports its exit code once', async (t) => {
   const script = 'echo "$(cat) $WORD $MORE $PWD"; exit 7'
   const { id, socket } = await attach(web, { Cmd: ['sh', '-c', script], AttachStdin: true, Env: ['MORE=a=b'], WorkingDir: '/' })
   t.same(framesOf(await buffer(socket.end('in'))), ['1:in hush a=b /\n'])
-  t.match((await api.ask(`GET /exec/${id}/json`)).body, { Running: false, ExitCode: 7 })
-  t.equal((await api.ask(`POST /exec/${id}/start`, {})).status, 409)
+  t.match((await api.request(`GET /exec/${id}/json`)).body, { Running: false, ExitCode: 7 })
+  t.equal((await api.request(`POST /exec/${id}/start`, {})).status, 409)
   const missing = await attach(web, { Cmd: ['no-such-program'] })
   t.match(framesOf(await buffer(missing.socket)), [/^2:.*cannot run no-such-program/])
-  t.equal((await api.ask(`GET /exec/${missing.id}/json`)).body.ExitCode, 126)
-  t.equal((await api.ask(`POST /containers/${web}/exec`, { Cmd: [] })).status, 400)
+  t.equal((await api.request(`GET /exec/${missing.id}/json`)).body.ExitCode, 126)
+  t.equal((await api.request(`POST /containers/${web}/exec`, { Cmd: [] })).status, 400)
 })
 
 t.test('a process gets a terminal whose size follows the client', { skip: !offersTerminals() && 'needs script' }, async (t) => {
   const Cmd = ['sh', '-c', 'stty size; read word; stty size; exit 3']
   const { id, socket } = await attach(web, { Cmd, Tty: true, AttachStdin: true, ConsoleSize: [30, 90] })
   await once(socket, 'readable')
-  await api.ask(`POST /exec/${id}/resize?h=40&w=100`)
+  await api.request(`POST /exec/${id}/resize?h=40&w=100`)
   socket.write('go\r')
   t.equal(String(await buffer(socket)), '30 90\r\ngo\r\n40 100\r\n')
-  t.equal((await api.ask(`GET /exec/${id}/json`)).body.ExitCode, 3)
+  t.equal((await api.request(`GET /exec/${id}/json`)).body.ExitCode, 3)
 })
 
 t.test('a command waits for a client that does not read, and ends when the client goes', async (t) => {
@@ -121,14 +121,15 @@ t.test('a viewer and a worker run no command, and a tenant finds no foreign cont
   }
   const command = { Cmd: ['touch', `${dir}/forbidden`] }
   const viewer = await apiOf((await peer.access.create({ name: 'v', role: 'viewer' })).key)
-  t.same((await viewer.ask(`GET /containers/${web}/json`)).body.Config.Env, ['WORD=(hidden)'])
-  t.equal((await viewer.ask(`POST /containers/${web}/exec`, command)).status, 403)
+  t.same((await viewer.request(`GET /containers/${web}/json`)).body.Config.Env, ['WORD=(hidden)'])
+  t.equal((await viewer.request(`POST /containers/${web}/exec`, command)).status, 403)
   const worker = await apiOf(await peer.invite('worker'))
-  const created = await worker.ask(`POST /containers/${web}/exec`, command)
-  t.equal((await worker.ask(`POST /exec/${created.body.Id}/start`, {})).status, 403)
+  const created = await worker.request(`POST /containers/${web}/exec`, command)
+  t.equal((await worker.request(`POST /exec/${created.body.Id}/start`, {})).status, 403)
   const tenant = await apiOf((await peer.access.create({ name: 'd', role: 'deployer', namespace: 'shop' })).key)
-  t.same((await tenant.ask('GET /containers/json?all=1')).body, [])
-  for (const path of ['json', 'logs?stdout=1', 'stats']) t.equal((await tenant.ask(`GET /containers/${web}/${path}`)).status, 404)
-  t.equal((await tenant.ask(`POST /containers/${web}/exec`, command)).status, 404)
+  t.same((await tenant.request('GET /containers/json?all=1')).body, [])
+  for (const path of ['json', 'logs?stdout=1', 'stats'])
+    t.equal((await tenant.request(`GET /containers/${web}/${path}`)).status, 404)
+  t.equal((await tenant.request(`POST /containers/${web}/exec`, command)).status, 404)
   t.equal(await peer.tasks.exec('web', ['test', '-e', `${dir}/forbidden`]), 1)
 })

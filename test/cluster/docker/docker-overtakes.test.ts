@@ -20,8 +20,8 @@ const specOf = (name: string) => ({
 })
 
 async function update(name: string, spec?: object) {
-  const { Version, Spec } = (await api.ask(`GET /services/app_${name}`)).body
-  return await api.ask(`POST /services/app_${name}/update?version=${Version.Index}`, spec ?? Spec)
+  const { Version, Spec } = (await api.request(`GET /services/app_${name}`)).body
+  return await api.request(`POST /services/app_${name}/update?version=${Version.Index}`, spec ?? Spec)
 }
 
 /** Deploys another service of the stack, with Docker's write in place of a slow build. */
@@ -35,7 +35,7 @@ t.test('docker stack deploy and docker stack rm overtake a deploy, and commands 
   const deployed = /overtaken by \w.* through Docker's socket/
   for (const name of ['a', 'b'])
     await t.rejects(
-      deployAround(() => api.ask('POST /services/create', specOf(name))),
+      deployAround(() => api.request('POST /services/create', specOf(name))),
       deployed,
     )
   await t.rejects(
@@ -44,9 +44,9 @@ t.test('docker stack deploy and docker stack rm overtake a deploy, and commands 
     'also without changes',
   )
   await t.resolves(deployAround(() => update('a')))
-  await t.resolves(deployAround(() => api.ask('DELETE /services/app_a')))
+  await t.resolves(deployAround(() => api.request('DELETE /services/app_a')))
   await t.rejects(
-    deployAround(() => api.ask('DELETE /services/app_b')),
+    deployAround(() => api.request('DELETE /services/app_b')),
     /overtaken by \w.* was removed/,
   )
 })

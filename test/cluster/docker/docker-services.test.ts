@@ -9,8 +9,8 @@ import { eventually, freshDir, startPeer } from '../support.js'
 
 const peer = await startPeer(t, { name: 'm1', dir: freshDir(t), listen: '127.0.0.1:0', httpPort: await freePort() })
 const api = await startApi(t, peer)
-const inspect = async (name: string, through: TestApi = api) => (await through.ask(`GET /services/${name}`)).body
-const tasksOf = async (filters: Record<string, string[]>) => (await api.ask(`GET /tasks?${filtered(filters)}`)).body
+const inspect = async (name: string, through: TestApi = api) => (await through.request(`GET /services/${name}`)).body
+const tasksOf = async (filters: Record<string, string[]>) => (await api.request(`GET /tasks?${filtered(filters)}`)).body
 const container = (Name: string, ContainerSpec = {}, more = {}) => ({
   Name,
   TaskTemplate: { ContainerSpec: { Image: 'nginx:1', ...ContainerSpec } },
@@ -21,7 +21,7 @@ const container = (Name: string, ContainerSpec = {}, more = {}) => ({
 async function update(name: string, change: (spec: Awaited<ReturnType<typeof inspect>>) => unknown, query = '') {
   const { Spec, Version } = await inspect(name)
   change(Spec)
-  return await api.ask(`POST /services/${name}/update?version=${Version.Index}${query}`, Spec)
+  return await api.request(`POST /services/${name}/update?version=${Version.Index}${query}`, Spec)
 }
 
 t.test('a service refers to its networks, secrets and configs by id, and a second send writes nothing', async (t) => {
@@ -43,14 +43,14 @@ t.test('a service refers to its networks, secrets and configs by id, and a secon
     { Labels: { 'com.docker.stack.namespace': 's' }, Networks: [{ Target: 'front' }] },
   )
   Object.assign(sent.TaskTemplate, { Placement: { Constraints: ['node.hostname == m1'] } })
-  const { status, body } = await api.ask('POST /services/create', sent)
+  const { status, body } = await api.request('POST /services/create', sent)
   const first = await inspect('web')
   t.strictSame([status, body], [201, { ID: first.ID }])
   t.hasStrict(first.Spec.TaskTemplate, { ...sent.TaskTemplate, Networks: [{ Target: network.id }] })
   t.strictSame((await peer.services.get('web')).spec.placement, { constraints: ['node.name== m1'] })
   t.match((await peer.stacks.list()).items, [{ name: 's' }])
 
-  t.strictSame((await api.ask(`POST /services/web/update?version=${first.Version.Index}`, sent)).body, { Warnings: null })
+  t.strictSame((await api.request(`POST /services/web/update?version=${first.Version.Index}`, sent)).body, { Warnings: null })
   t.strictSame(await inspect('web'), first)
   await update('web', () => undefined)
   t.ok((await inspect('web')).Version.Index > first.Version.Index, 'a spec that is sent back counts as a write')
@@ -74,16 +74,16 @@ t.test('a service refers to its networks, secrets and configs by id, and a secon
   t.teardown(() => viewer.stop())
   const restricted = await startApi(t, viewer)
   t.notMatch(JSON.stringify([await viewer.services.list(), await inspect('web', restricted)]), /hush/)
-  t.equal((await restricted.ask('POST /services/create', container('other'))).status, 403)
+  t.equal((await restricted.request('POST /services/create', container('other'))).status, 403)
 })
 
 t.test("bad requests get Docker's answers, and change nothing", async (t) => {
   const [port] = await freePorts(1)
   const published = { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: port }] } }
-  const { ID } = (await api.ask('POST /services/create', container('door', {}, published))).body
+  const { ID } = (await api.request('POST /services/create', container('door', {}, published))).body
   // The rollout of an earlier test's service goes on meanwhile, and changes its message.
   const listed = async () =>
-    (await api.ask('GET /services')).body.map(({ UpdateStatus: _, ...rest }: Record<string, unknown>) => rest)
+    (await api.request('GET /services')).body.map(({ UpdateStatus: _, ...rest }: Record<string, unknown>) => rest)
   const before = await listed()
   const at = `POST /services/door/update?version=${(await inspect('door')).Version.Index}`
   const cases: [string, unknown, number, string][] = [
@@ -103,7 +103,8 @@ t.test("bad requests get Docker's answers, and change nothing", async (t) => {
     [`GET /tasks?${filtered({ service: ['no'] })}`, undefined, 404, 'service no not found'],
     [`GET /services?${filtered({ colour: ['x'] })}`, undefined, 400, "invalid filter 'colour'"],
   ]
-  for (const [line, body, status, message] of cases) t.match(await api.ask(line, body), { status, body: { message } }, message)
+  for (const [line, body, status, message] of cases)
+    t.match(await api.request(line, body), { status, body: { message } }, message)
   t.strictSame(await listed(), before)
 })
 
@@ -118,7 +119,7 @@ t.test("a process of skein's is scaled, forced, updated and rolled back as the d
   const args = async () => (await inspect('proc')).Spec.TaskTemplate.ContainerSpec.Args
   const [first = ''] = await current()
   for (const ref of [first, first.slice(0, 12)])
-    t.match((await api.ask(`GET /tasks/${ref}`)).body, { ID: first, Slot: 1, NodeID: peer.id, Status: { State: 'running' } })
+    t.match((await api.request(`GET /tasks/${ref}`)).body, { ID: first, Slot: 1, NodeID: peer.id, Status: { State: 'running' } })
 
   await update('proc', (spec) => spec.TaskTemplate.ForceUpdate++)
   t.equal((await inspect('proc')).UpdateStatus.State, 'updating')
@@ -129,7 +130,7 @@ t.test("a process of skein's is scaled, forced, updated and rolled back as the d
   await update('proc', (spec) => spec.Mode.Replicated.Replicas++)
   t.notOk((await inspect('proc')).UpdateStatus, 'an earlier update does not end the wait for a scale')
   await update('proc', () => undefined, '&rollback=previous')
-  t.match((await api.ask(`GET /services?status=true&${filtered({ name: ['pro'] })}`)).body, [
+  t.match((await api.request(`GET /services?status=true&${filtered({ name: ['pro'] })}`)).body, [
     { ServiceStatus: { DesiredTasks: 1 } },
   ])
 
@@ -189,7 +190,7 @@ t.test('the tasks of a job belong to its iteration, and a forced update runs the
   await peer.services.create({ name: 'job', mode: { job: { completions: 2 } }, task: { command: ['true'] } })
   for (const Index of [0, 1]) {
     await eventually('the job has succeeded', async () => (await peer.services.get('job')).job?.state === 'succeeded')
-    const [job] = (await api.ask(`GET /services?status=1&${filtered({ mode: ['replicated-job'] })}`)).body
+    const [job] = (await api.request(`GET /services?status=1&${filtered({ mode: ['replicated-job'] })}`)).body
     t.hasStrict(job, { JobStatus: { JobIteration: { Index } }, ServiceStatus: { CompletedTasks: 2, DesiredTasks: 1 } })
     const done = { JobIteration: { Index }, Status: { State: 'complete' } }
     t.hasStrict(await tasksOf({ service: ['job'], '_up-to-date': ['true'] }), [done, { ...done, Slot: 1 }])

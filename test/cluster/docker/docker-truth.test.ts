@@ -14,9 +14,9 @@ import { eventually, freshDir, startPeer } from '../support.js'
 
 const peer = await startPeer(t, { name: 'm1', dir: freshDir(t), listen: '127.0.0.1:0', drivers: [processDriver()] })
 const api = await startApi(t, peer)
-const read = async (path: string) => (await api.ask(`GET ${path}`)).body
+const read = async (path: string) => (await api.request(`GET ${path}`)).body
 const write = async (path: string, spec: object) =>
-  api.ask(`POST ${path}/update?version=${(await read(path)).Version.Index}`, spec)
+  api.request(`POST ${path}/update?version=${(await read(path)).Version.Index}`, spec)
 const specOf = (Name: string, container: object, more = {}) => ({
   Name,
   TaskTemplate: { ContainerSpec: { Image: '(process)', ...container } },
@@ -56,7 +56,7 @@ t.test('an unchanged deploy looks the tag up again only while tasks are missing'
   for (const Replicas of [0, 1]) {
     const spec = specOf(`app${Replicas}`, { Image }, { Mode: { Replicated: { Replicas } } })
     digest = `sha256:${'0'.repeat(64)}`
-    await api.ask('POST /services/create', spec)
+    await api.request('POST /services/create', spec)
     digest = `sha256:${'1'.repeat(64)}`
     await write(`/services/${spec.Name}`, spec)
     t.equal((await peer.services.get(spec.Name)).spec.task.image, `${Image}@sha256:${String(Replicas).repeat(64)}`)
@@ -71,12 +71,12 @@ t.test('images and volumes are listed', async (t) => {
   })
   t.match(await read(`/images/json?${filtered({ reference: ['a/*'] })}`), [{ RepoTags: ['a/db:1'] }])
   t.strictSame(await read(`/images/json?${filtered({ reference: ['db'] })}`), [])
-  t.equal((await api.ask('GET /volumes')).status, 200)
+  t.equal((await api.request('GET /volumes')).status, 200)
   const worker = await connect(await peer.invite('worker'))
   t.teardown(() => worker.stop())
   const limited = await startApi(t, worker)
-  t.match((await limited.ask('GET /volumes')).body.Volumes, [{ Name: 'rows' }])
-  t.equal((await limited.ask('GET /images/json')).body.length, 1)
+  t.match((await limited.request('GET /volumes')).body.Volumes, [{ Name: 'rows' }])
+  t.equal((await limited.request('GET /images/json')).body.length, 1)
 })
 
 t.test('a container reports its health, and a client can wait for its removal', async (t) => {
@@ -87,14 +87,14 @@ t.test('a container reports its health, and a client can wait for its removal', 
   await peer.services.create({ name: 'box', task: { command, health } })
   const { Action, id } = JSON.parse((await lines.next()).value)
   t.equal(Action, 'health_status: healthy')
-  t.equal((await api.ask(`DELETE /containers/${id}`)).status, 501)
+  t.equal((await api.request(`DELETE /containers/${id}`)).status, 501)
   const waiting = await api.open(`POST /containers/${id}/wait?condition=removed`)
   writeFileSync(flag, '')
   t.equal(JSON.parse((await lines.next()).value).Action, 'health_status: unhealthy')
   events.destroy()
   await peer.services.remove('box')
   t.match(await json(waiting), { StatusCode: Number })
-  t.match(await api.ask(`DELETE /containers/${id}`), { status: 404, body: { message: /^No such container/ } })
+  t.match(await api.request(`DELETE /containers/${id}`), { status: 404, body: { message: /^No such container/ } })
 })
 
 t.test('an unchanged deploy clears the last completed update only while tasks are missing', async (t) => {

@@ -15,16 +15,16 @@ t.teardown(() => dispatcher.destroy())
 
 /** Signs in as the page does. */
 async function visit(url: string, secret: string, extra: Record<string, string> = {}) {
-  const ask = (path: string, bearer: string, init: { method?: string; body?: string } = {}) =>
+  const request = (path: string, bearer: string, init: { method?: string; body?: string } = {}) =>
     fetch(new URL(`api/${path}`, url), { ...init, dispatcher, headers: { ...extra, authorization: `Bearer ${bearer}` } })
-  const response = await ask('session', secret, { method: 'POST' })
+  const response = await request('session', secret, { method: 'POST' })
   const { token = '', error } = (await response.json()) as { token?: string; error?: string }
   return {
     status: response.status,
     error,
-    get: (path: string) => ask(path, token),
-    signOut: () => ask('session', token, { method: 'DELETE' }),
-    perform: async (action: object) => (await ask('action', token, { method: 'POST', body: JSON.stringify(action) })).status,
+    get: (path: string) => request(path, token),
+    signOut: () => request('session', token, { method: 'DELETE' }),
+    perform: async (action: object) => (await request('action', token, { method: 'POST', body: JSON.stringify(action) })).status,
     terminal: (id: string, origin = new URL(url).origin) =>
       new WebSocket(new URL(`api/terminal?task=${id}&word=cat`, url.replace(/^http/, 'ws')), ['skein', token], {
         origin,

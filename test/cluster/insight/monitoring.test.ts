@@ -46,13 +46,13 @@ t.test('idle connections make room for a probe', async (t) => {
 
 t.test('a starting peer is live but not ready, and a stopped peer closes the port', async (t) => {
   const listen = `127.0.0.1:${await freePort()}`
-  const [asked, response] = [deferred<void>(), deferred<string>()]
+  const [requested, response] = [deferred<void>(), deferred<string>()]
   const join = (): Promise<string> => {
-    asked.resolve()
+    requested.resolve()
     return response.promise
   }
   const starting = createPeer({ monitoring: { listen }, join })
-  await asked.promise
+  await requested.promise
   for (const path of ['livez', 'metrics']) t.equal((await fetch(`http://${listen}/${path}`)).status, 200)
   t.strictSame(await (await fetch(`http://${listen}/readyz`)).json(), { ok: false, reasons: ['the peer is starting'] })
   t.equal((await fetch(`http://${listen}/servingz`)).status, 503)

@@ -41,11 +41,12 @@ t.test('an answer says what it leaves out, and a worker gives its own lines with
     ['web', { head: 2, coverage: true }, ['one', 'two', 'tailed']],
     ['chatty', { grep: 'two' }, ['deleted']],
   ] as const
-  for (const [name, asked, expected] of cases) t.same(await texts(worker.services.logs(name, asked)), expected)
+  for (const [name, request, expected] of cases) t.same(await texts(worker.services.logs(name, request)), expected)
   await t.rejects(texts(client.services.logs('web', { head: 1, tail: 1 })), { code: 'ERR_SKEIN_INVALID_OPTION' })
 
   await manager.stop()
-  for (const [name, asked, expected] of cases) t.same(await texts(worker.services.logs(name, asked)), [...expected, 'unanswered'])
+  for (const [name, request, expected] of cases)
+    t.same(await texts(worker.services.logs(name, request)), [...expected, 'unanswered'])
   t.same(await texts(worker.tasks.logs('web.1', { tail: 1 })), ['three', 'unanswered'])
   for (const ref of ['till', foreign.id])
     for (const namespace of ['default', '*'])

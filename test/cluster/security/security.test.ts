@@ -185,13 +185,13 @@ t.test(
     await using app = await connect(await peer.invite('worker'))
     await app.kv.put('k', 'v')
     t.equal((await app.nodes.list()).items.length, 2)
-    const asks: readonly (() => Promise<unknown>)[] = [
+    const requests: readonly (() => Promise<unknown>)[] = [
       () => app.services.create(spec),
       () => app.invite('manager'),
       () => app.nodes.drain('m1'),
       () => app.ca.rotate(),
     ]
-    for (const ask of asks) await t.rejects(ask(), { code: 'ERR_SKEIN_FORBIDDEN' })
+    for (const request of requests) await t.rejects(request(), { code: 'ERR_SKEIN_FORBIDDEN' })
     await using operator = await connect(await peer.invite('manager'))
     await operator.services.create(spec)
     // A worker cannot issue certificates, so it redirects the client to a manager.

@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { systemClock, systemRandom } from '../../../lib/base/system.js'
-import { askCredential, joinCluster } from '../../../lib/control/client/connection/join-requests.js'
+import { joinCluster, requestCredential } from '../../../lib/control/client/connection/join-requests.js'
 import { connect, isSkeinError, type Peer, SkeinError } from '../../../lib/index.js'
 import { type Link, LinkPool } from '../../../lib/overlay/transport/index.js'
 import { methods } from '../../../lib/protocol/contract/authorize.js'
@@ -51,7 +51,7 @@ async function client(t: Teardown, joinString: string): Promise<LinkPool> {
   const { token, addresses } = parseJoinString(joinString)
   const link = await rawPool(t, { own: undefined, trust: trustOfToken(token) }).dial(addresses[0] as string)
   const claim = { role: token.role, secret: token.secret }
-  const { own, trust } = await askCredential(link, await makeKeyPair(), claim, systemRandom)
+  const { own, trust } = await requestCredential(link, await makeKeyPair(), claim, systemRandom)
   return rawPool(t, { own, trust })
 }
 
@@ -104,9 +104,9 @@ t.test(
     const pool = await thief(t, asWorker)
     const links = await Promise.all([leader, follower].map(({ address }) => pool.dial(address)))
     for (const [at, link] of links.entries()) {
-      let asked = 0
+      let requests = 0
       const setAvailability = async (availability: string, more: object = {}): Promise<unknown> => {
-        const requestId = `thief-${at}-${asked++}`
+        const requestId = `thief-${at}-${requests++}`
         const envelope = { params: { ref: thiefId, availability }, requestId, deadlineMs: 20_000, forwarded: false, ...more }
         return await link.call('control.nodes.availability', envelope, { deadlineMs: 20_000 })
       }
@@ -202,7 +202,8 @@ t.test('a root rotation revokes a stolen manager join string and operator certif
       try {
         const link = await (certified.at(-1) as LinkPool).dial(address)
         const envelope = { params: { role: 'manager' }, requestId: `${address} ${turn}`, deadlineMs: 5_000, forwarded: false }
-        for (let asked = 0; asked < 20; asked++) heard.add(secretOf((await link.call('control.invite', envelope)) as string))
+        for (let attempt = 0; attempt < 20; attempt++)
+          heard.add(secretOf((await link.call('control.invite', envelope)) as string))
         link.close('asked')
       } catch (error) {
         if (isOver) return error

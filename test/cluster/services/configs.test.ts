@@ -42,14 +42,14 @@ t.test(
     t.ok(readFileSync(join(path, 'large')).equals(large))
 
     await t.rejects(manager.configs.remove('large'), { code: 'ERR_SKEIN_PRECONDITION', message: /large is used by web/ })
-    const asks: readonly (() => Promise<unknown>)[] = [
+    const requests: readonly (() => Promise<unknown>)[] = [
       () => worker.configs.create({ name: 'mine', data: 'x' }),
       () => worker.configs.get('app.conf'),
       () => worker.configs.list(),
       () => worker.configs.update('app.conf', { labels: {} }),
       () => worker.configs.remove('app.conf'),
     ]
-    for (const ask of asks) await t.rejects(ask(), { code: 'ERR_SKEIN_FORBIDDEN' })
+    for (const request of requests) await t.rejects(request(), { code: 'ERR_SKEIN_FORBIDDEN' })
     await manager.services.remove('web')
     await eventually('the task is gone', async () => (await manager.tasks.list()).items.length === 0)
     t.notOk(existsSync(path), 'its files went with it')

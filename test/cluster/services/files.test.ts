@@ -44,20 +44,20 @@ secrets: { key: { file: ./key.txt } }`
     '.skeinignore': '*.log',
   })
   const source = { name: 's', file: join(app, 'compose.yaml') }
-  const ask = (script: string) => outputOf(services.run('s_app', ['sh', '-c', script]))
+  const request = (script: string) => outputOf(services.run('s_app', ['sh', '-c', script]))
 
   const plan = await stacks.plan(source)
   t.match(plan.files, [{ path: '.', services: ['s_app'], action: 'send', count: 3 }])
   const digests = [plan.create[0]?.task.files ?? '']
   t.same(await blobs.missing(digests), digests, 'a plan sends nothing')
   t.match(await stacks.deploy(source), { services: [{ service: { running: 2 } }] })
-  t.equal(await ask('find . -type f | sort'), './.skeinignore ./node_modules/dep/version ./run.sh')
+  t.equal(await request('find . -type f | sort'), './.skeinignore ./node_modules/dep/version ./run.sh')
   t.same((await stacks.deploy(source)).unchanged, ['s_app'])
 
   write(app, { 'node_modules/dep/version': 'two' })
   const warnings: string[] = []
   await stacks.deploy(source, { onProgress: (event: StackEvent) => event.type === 'warning' && warnings.push(event.text) })
-  t.equal(await ask('cat node_modules/dep/version'), 'two')
+  t.equal(await request('cat node_modules/dep/version'), 'two')
   t.match(warnings.join('\n'), /s_app: what the process wrote .* on m: rows\.db/)
   const code = join(dir, 'tasks', 'code')
   await eventually('the old folder is removed', async () => readdirSync(code).length === 2 && existsSync(join(code, 'written')))
@@ -65,7 +65,7 @@ secrets: { key: { file: ./key.txt } }`
   t.same(readdirSync(join(code, 'written', aside)), ['rows.db'])
   t.equal(readFileSync(join(code, 'written', aside, 'rows.db'), 'utf8'), '1\n')
   await services.rollback('s_app', { wait: true })
-  t.equal(await ask('cat node_modules/dep/version'), 'one')
+  t.equal(await request('cat node_modules/dep/version'), 'one')
 
   const task = { files: app, workingDir: join(app, 'node_modules'), command: ['cat', 'dep/version'] }
   t.equal(await outputOf(jobs.run({ task })), 'two')

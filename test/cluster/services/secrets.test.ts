@@ -85,14 +85,14 @@ t.test(
       service,
     ]
     t.notOk(hasTrace(JSON.stringify(shown), plaintext), 'no answer shows it')
-    const asks: readonly (() => Promise<unknown>)[] = [worker, other, await client(t, join)].flatMap(({ secrets }) => [
+    const requests: readonly (() => Promise<unknown>)[] = [worker, other, await client(t, join)].flatMap(({ secrets }) => [
       () => secrets.create({ name: 'mine', data: 'x' }),
       () => secrets.get('db-password'),
       () => secrets.list(),
       () => secrets.update('db-password', { labels: {} }),
       () => secrets.remove('db-password'),
     ])
-    for (const ask of asks) await t.rejects(ask(), { code: 'ERR_SKEIN_FORBIDDEN' })
+    for (const request of requests) await t.rejects(request(), { code: 'ERR_SKEIN_FORBIDDEN' })
     await using operator = await connect(await manager.invite('manager'))
     t.equal((await operator.secrets.get('db-password')).id, made.id)
 

@@ -55,14 +55,14 @@ t.test('forwarded headers from an untrusted private address are a problem for a 
     routes: [{ host: `${name}.test`, redirectTo: 'http://b.test', ...more }],
   })
   const allow = ['127.0.0.0/8']
-  const ask = (name: string, headers = {}) => get('127.0.0.1', `http://${name}.test:${httpPort}/`, { headers })
+  const request = (name: string, headers = {}) => get('127.0.0.1', `http://${name}.test:${httpPort}/`, { headers })
   for (const spec of [routeOf('open'), routeOf('direct', { allow }), routeOf('behind', { allow })])
     await peer.services.create(spec)
-  await eventually('the routes are served', async () => (await ask('behind').catch(() => undefined))?.headers.location)
+  await eventually('the routes are served', async () => (await request('behind').catch(() => undefined))?.headers.location)
   const forwarded = { 'x-forwarded-for': '203.0.113.7' }
-  await ask('open', forwarded)
-  await ask('direct')
-  await ask('behind', forwarded)
+  await request('open', forwarded)
+  await request('direct')
+  await request('behind', forwarded)
   const listed = async () => (await peer.problems()).items.filter(({ id }) => id.startsWith('proxy/'))
   await eventually('it is listed', async () => (await listed()).length > 0)
   const problems = await listed()

@@ -9,7 +9,7 @@ import { connect, createPeer } from '../../../lib/index.js'
 import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { eventually } from '../../support/engine.js'
 import { freePort } from '../../support/ports.js'
-import { ask, echoTask, exchange, greet } from '../../support/reach.js'
+import { echoTask, exchange, greet, requestTcp } from '../../support/reach.js'
 import { get } from '../../support/web.js'
 
 if (process.platform !== 'linux') {
@@ -90,13 +90,13 @@ t.test('a connection wakes a service, and keeps it awake while it is open', slow
   await a.services.create({ ...spec, name: 'inner', ports: [{ name: 'echo' }] }, { wait: true })
   await asleep('inner')
   const { host, port } = await b.endpoints.address('inner')
-  t.ok(await ask(host, port), 'a name wakes its service')
+  t.ok(await requestTcp(host, port), 'a name wakes its service')
   await asleep('inner')
   t.ok(isReady())
   t.equal(String(await exchange(socket, 'still there')), 'still there')
   await asleep('echo')
   await eventually('it drains', async () => !isReady())
-  t.not(await ask(far, published), task, 'a client that comes while the last task stops gets the next task')
+  t.not(await requestTcp(far, published), task, 'a client that comes while the last task stops gets the next task')
 })
 
 t.test('a wake that fails ends with 503 and its cause', slow, async (t) => {

@@ -94,7 +94,7 @@ for (const node of [near, far]) {
   })
 
   t.test(`${node} passes unusual responses to a request without a body`, async (t) => {
-    const ask = (path: string) => talk(node, head(path).replace('POST', 'GET'))
+    const request = (path: string) => talk(node, head(path).replace('POST', 'GET'))
     for (const [sent, expected] of [
       [
         `200 ${name}\r\nContent-Length: 0\r\nContent-Disposition: ${name}\r\n\r\n`,
@@ -107,9 +107,9 @@ for (const node of [near, far]) {
       ['103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 204 No Content\r\n\r\n', /^HTTP\/1.1 103.*HTTP\/1.1 204/s],
       ['101 Switching\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n', /^HTTP\/1.1 502/],
     ] as const)
-      t.match(await ask(raw(`HTTP/1.1 ${sent}`)), expected)
-    t.equal((await ask('/many')).match(/\r\nX-N: /g)?.length, 3_000)
-    t.notMatch(await ask('/reset').catch(String), /\r\n0\r\n\r\n$/, 'a reset does not pass for the end of a body')
+      t.match(await request(raw(`HTTP/1.1 ${sent}`)), expected)
+    t.equal((await request('/many')).match(/\r\nX-N: /g)?.length, 3_000)
+    t.notMatch(await request('/reset').catch(String), /\r\n0\r\n\r\n$/, 'a reset does not pass for the end of a body')
   })
 
   t.test(`${node} passes interim responses, and asks for no body that is refused`, async (t) => {
@@ -140,17 +140,17 @@ for (const node of [near, far]) {
   })
 
   t.test(`${node} holds back no first event, and stops reading for a client that does`, async (t) => {
-    const ask = (path: string) => {
+    const request = (path: string) => {
       const socket = connect({ host: node, port: httpPort })
       t.teardown(() => void socket.destroy())
       socket.write(head(path).replace('POST', 'GET'))
       return socket
     }
     let received = ''
-    ask('/event').on('data', (chunk) => (received += chunk))
+    request('/event').on('data', (chunk) => (received += chunk))
     await eventually('the event has arrived', () => received.includes('first'))
     const before = (await counts()).pushed
-    ask('/endless').pause()
+    request('/endless').pause()
     for (let count = 0; count < 300; count++) if ((await status(node)) !== 200) t.fail('another client is served')
     t.ok((await counts()).pushed - before < 40, 'the megabytes that socket buffers hold')
   })

@@ -154,20 +154,20 @@ t.test('why names the first broken step', async (t) => {
 t.test('an update moves a keep-alive client, and waits for the open request', async (t) => {
   const agent = new Agent({ keepAlive: true })
   t.teardown(() => agent.destroy())
-  const ask = () => get(far, web(), { agent, method: 'POST' }, 'x')
-  const old = (await ask()).seen.task
+  const send = () => get(far, web(), { agent, method: 'POST' }, 'x')
+  const old = (await send()).seen.task
   const { request, response } = begin(far, web('/echo'), { method: 'POST' })
   request.write('before ')
   const echoed = text(await response)
   await a.services.restart('web')
   const statuses = new Set<unknown>()
-  while ((await a.tasks.get(old)).desired === 'running') statuses.add((await ask()).status)
-  for (let count = 0; count < 50; count++) statuses.add((await ask()).status)
+  while ((await a.tasks.get(old)).desired === 'running') statuses.add((await send()).status)
+  for (let count = 0; count < 50; count++) statuses.add((await send()).status)
   request.end('after')
   t.equal(await echoed, 'before after')
   await converged(a, 'web')
   t.same([...statuses], [200])
-  t.not((await ask()).seen.task, old)
+  t.not((await send()).seen.task, old)
 })
 
 t.test('a stopping peer closes idle clients and finishes open requests', async (t) => {

@@ -85,7 +85,7 @@ function secureSession(node: string): ClientHttp2Session {
   return connectHttp2('https://safe.test', { createConnection })
 }
 
-async function ask(session: ClientHttp2Session, fields: OutgoingHttpHeaders, sent?: string) {
+async function request(session: ClientHttp2Session, fields: OutgoingHttpHeaders, sent?: string) {
   const stream = session.request(fields, { endStream: sent === undefined })
   if (sent !== undefined) stream.end(sent)
   const [[headers], body] = await Promise.all([once(stream, 'response'), text(stream)])
@@ -138,7 +138,7 @@ for (const [node, scheme] of [
       ':method': method,
       ':path': `/${plan}/${method}${node}`,
     })
-    await eventually('the route answers', async () => (await ask(session, fields('none/0/0'), '')).status === 200)
+    await eventually('the route answers', async () => (await request(session, fields('none/0/0'), '')).status === 200)
     const long = Array.from({ length: 200_000 }, (_, at) => at).join()
     for (const how of ['refuse', 'goaway', 'calm']) {
       for (const [times, bytes, sent] of [
@@ -148,7 +148,7 @@ for (const [node, scheme] of [
         [2, 0, long],
         [2, 200_000, long],
       ] as const) {
-        const { status, headers, body } = await ask(
+        const { status, headers, body } = await request(
           session,
           fields(`${how}/${times}/${bytes}`, sent === undefined ? 'GET' : 'POST'),
           sent,
@@ -167,30 +167,30 @@ for (const [node, scheme] of [
     const plain = await get(node, `http://shy.test:${httpPort}/goaway/2/2/${node}`, { method: 'POST' }, 'ab')
     t.match(plain, { status: 200, body: 'ab' }, 'a client of HTTP/1.1')
     for (const plan of ['accepted/1/2', 'reset/1/2', 'cut/1/2', 'refuse/5/2'])
-      t.equal((await ask(session, fields(plan), 'ab')).status, 502, plan)
-    t.equal((await ask(session, fields(`refuse/1/${long.length}`), long)).status, 502, 'more was sent than the copy holds')
+      t.equal((await request(session, fields(plan), 'ab')).status, 502, plan)
+    t.equal((await request(session, fields(`refuse/1/${long.length}`), long)).status, 502, 'more was sent than the copy holds')
   })
 
   t.test(`${node} serves HTTP/2 from a task of HTTP/1.1`, async (t) => {
     const session = secureSession(node)
     t.teardown(() => session.destroy())
-    const { headers, seen } = await ask(session, { ':path': '/a?b', cookie: ['x=1', 'y=2'], 'x-forwarded-for': '192.0.2.1' })
+    const { headers, seen } = await request(session, { ':path': '/a?b', cookie: ['x=1', 'y=2'], 'x-forwarded-for': '192.0.2.1' })
     t.same(headers['set-cookie'], ['a=1', 'b=2'])
     t.match(seen, { url: '/a?b', headers: { host: 'safe.test', cookie: 'x=1; y=2', 'x-forwarded-proto': 'https' } })
     t.notMatch(seen.headers['x-forwarded-for'], '192.0.2.1')
     t.equal(seen.headers['x-request-id'], headers['x-request-id'])
     const large = 'x'.repeat(3_000_000)
-    t.ok((await ask(session, { ':method': 'POST', ':path': '/echo' }, large)).body === large)
-    t.match(await ask(session, { ':method': 'POST', ':path': '/echo' }, ''), { status: 200, body: /^$/ }, 'an empty body')
-    t.match(await ask(session, { ':method': 'HEAD' }), { status: 200, body: /^$/ })
-    t.equal((await ask(session, { ':authority': 'web.test' })).seen.headers.host, 'web.test', 'each stream has its own route')
-    t.equal((await ask(session, { ':authority': 'elsewhere.test' })).status, 421)
-    t.equal((await ask(session, { ':authority': 'web.test', host: 'safe.test' })).status, 400)
+    t.ok((await request(session, { ':method': 'POST', ':path': '/echo' }, large)).body === large)
+    t.match(await request(session, { ':method': 'POST', ':path': '/echo' }, ''), { status: 200, body: /^$/ }, 'an empty body')
+    t.match(await request(session, { ':method': 'HEAD' }), { status: 200, body: /^$/ })
+    t.equal((await request(session, { ':authority': 'web.test' })).seen.headers.host, 'web.test', 'each stream has its own route')
+    t.equal((await request(session, { ':authority': 'elsewhere.test' })).status, 421)
+    t.equal((await request(session, { ':authority': 'web.test', host: 'safe.test' })).status, 400)
 
     const open = session.request({ ':method': 'POST', ':path': '/echo' })
     open.write('before ')
-    t.equal((await ask(session, { ':path': '/drop' })).status, 502)
-    await t.rejects(ask(session, { ':path': '/cut' }), /NGHTTP2_INTERNAL_ERROR/)
+    t.equal((await request(session, { ':path': '/drop' })).status, 502)
+    await t.rejects(request(session, { ':path': '/cut' }), /NGHTTP2_INTERNAL_ERROR/)
     t.equal(await text(open.end('after')), 'before after', 'the failure of a stream leaves the others alone')
   })
 

@@ -71,10 +71,10 @@ t.test('pick takes the tasks in turn, also on a node without their gossip', asyn
 })
 
 t.test('agent and dispatcher balance each request over connections that they keep', async (t) => {
-  for (const ask of [got, fetched]) {
+  for (const request of [got, fetched]) {
     const [tasks, ports] = [new Set<string>(), new Set<string>()]
-    for (let count = 0; count < 40; count++) tasks.add(await ask('http://web/'))
-    for (let count = 0; count < 40; count++) ports.add(await ask('http://web/port'))
+    for (let count = 0; count < 40; count++) tasks.add(await request('http://web/'))
+    for (let count = 0; count < 40; count++) ports.add(await request('http://web/port'))
     t.equal(tasks.size, 2)
     t.ok(ports.size < 20)
   }
@@ -102,7 +102,7 @@ t.test('a request that was sent is never repeated', async (t) => {
 })
 
 t.test('a hold keeps requests waiting, although the app has open connections', async (t) => {
-  await Promise.all([got, fetched, got, fetched].map((ask) => ask('http://web/')))
+  await Promise.all([got, fetched, got, fetched].map((request) => request('http://web/')))
   await manager.services.hold('web')
   const response = fetched('http://web/')
   t.equal(await Promise.race([response, eventually('the request is held', () => app.metrics().skein_ingress_held_total)]), 1)
@@ -113,8 +113,8 @@ t.test('a hold keeps requests waiting, although the app has open connections', a
 t.test('no request fails during an update', async (t) => {
   let isOver = false
   const tasks = new Set<string>()
-  const load = [got, fetched, got, fetched].map(async (ask) => {
-    while (!isOver || tasks.size < 4) tasks.add(await ask('http://web/'))
+  const load = [got, fetched, got, fetched].map(async (request) => {
+    while (!isOver || tasks.size < 4) tasks.add(await request('http://web/'))
   })
   await eventually('both tasks have answered', () => tasks.size === 2)
   await manager.services.update('web', (spec) => ({ ...spec, task: { ...spec.task, env: { VERSION: '2' } } }))

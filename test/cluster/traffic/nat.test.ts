@@ -13,9 +13,9 @@ async function refusingAddress(): Promise<string> {
   return `127.0.0.1:${await freePort()}`
 }
 
-async function taskOn(asked: Peer, node: string): Promise<string> {
+async function taskOn(queried: Peer, node: string): Promise<string> {
   const task = await eventually('a task runs there', async () => {
-    const { items } = await asked.tasks.list({ node })
+    const { items } = await queried.tasks.list({ node })
     return items.find(({ observed }) => observed === 'running')
   })
   return task.id

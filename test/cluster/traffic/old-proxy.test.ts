@@ -23,33 +23,33 @@ t.test('a 0.6.0 proxy never serves a pending path without its login', { skip, ti
   for (const name of ['staff', 'member']) await cluster.secrets.create({ name, data: `${name}:{SHA}${hash}` })
   const create = (name: string, replicas: number, routes: Route[]) =>
     cluster.services.create({ name, task: webTask, mode: { replicas }, routes, update: { monitorMs: 200 } }, { wait: true })
-  const ask = (host: string, path: string, user?: string) =>
+  const request = (host: string, path: string, user?: string) =>
     get('127.0.0.1', `http://${host}:${port}${path}`, user ? { auth: `${user}:hush` } : {})
 
   await create('web', 1, [{ host: 'shop.test' }, { host: 'club.test', basicAuth: { secret: 'member' } }])
-  const web = await eventually('web responds', async () => (await ask('shop.test', '/')).seen.task)
+  const web = await eventually('web responds', async () => (await request('shop.test', '/')).seen.task)
   await create(
     'office',
     0,
     ['shop.test', 'club.test'].map((host) => ({ host, path: '/admin', basicAuth: { secret: 'staff' } })),
   )
-  await eventually('the login has arrived', async () => (await ask('shop.test', '/admin')).status === 401)
+  await eventually('the login has arrived', async () => (await request('shop.test', '/admin')).status === 401)
   for (const path of ['/admin', '/admin/users', '/ADMIN', '/admin;x']) {
-    t.equal((await ask('shop.test', path)).status, 401, path)
-    t.equal((await ask('shop.test', path, 'staff')).seen.task, web, 'web still serves it')
-    t.equal((await ask('club.test', path, 'member')).status, 503, 'one route cannot have two logins')
+    t.equal((await request('shop.test', path)).status, 401, path)
+    t.equal((await request('shop.test', path, 'staff')).seen.task, web, 'web still serves it')
+    t.equal((await request('club.test', path, 'member')).status, 503, 'one route cannot have two logins')
   }
-  t.equal((await ask('club.test', '/', 'member')).status, 200)
+  t.equal((await request('club.test', '/', 'member')).status, 200)
   const { broken } = await cluster.why(`http://club.test:${port}/admin`, { address: '127.0.0.1' })
   t.match(broken, { step: 'route', text: /office takes .* 503/ })
 
   await cluster.services.scale('office', 1)
   const statuses = new Set<string>()
   await eventually('office has the path', async () => {
-    const [anonymous, staff] = [await ask('shop.test', '/admin'), await ask('shop.test', '/admin', 'staff')]
+    const [anonymous, staff] = [await request('shop.test', '/admin'), await request('shop.test', '/admin', 'staff')]
     statuses.add(`${anonymous.status} ${staff.status}`)
     return staff.seen.task !== web
   })
   t.same([...statuses], ['401 200'])
-  t.equal((await ask('club.test', '/admin', 'staff')).status, 200)
+  t.equal((await request('club.test', '/admin', 'staff')).status, 200)
 })

@@ -11,7 +11,7 @@ import { createPeer } from '../../../lib/index.js'
 import { eventually } from '../../support/engine.js'
 import { install } from '../../support/installation.js'
 import { freePort } from '../../support/ports.js'
-import { ask, askUdp, deploy, exchange, greet } from '../../support/reach.js'
+import { deploy, exchange, greet, requestTcp, requestUdp } from '../../support/reach.js'
 
 const options = { skip: process.platform !== 'linux' && 'proxies are kept only on Linux', timeout: 240_000 }
 t.setTimeout(300_000)
@@ -51,12 +51,12 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
   }
 
   let end = await up('--keep-tasks')
-  await eventually('the door is open', () => Promise.all([post(), ask(door, port)]).catch(() => false))
+  await eventually('the door is open', () => Promise.all([post(), requestTcp(door, port)]).catch(() => false))
   const [first] = await eventually('the proxy is kept', () => proxies().length > 0 && proxies())
   const held = await greet(door, port)
   const failures: unknown[] = []
   const over = new AbortController()
-  const clients = [async () => (await post()) === 'page', () => ask(door, port), () => askUdp(door, port, ['x'])].map(
+  const clients = [async () => (await post()) === 'page', () => requestTcp(door, port), () => requestUdp(door, port, ['x'])].map(
     async (visit) => {
       while (!over.signal.aborted) {
         if (!(await visit().catch((error: unknown) => failures.push(error)))) failures.push('another page')
@@ -81,10 +81,10 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
   t.equal(String(await exchange(held.socket, 'still here')), 'still here')
   await end('SIGTERM')
   t.same(proxies(), [], 'a peer without the option ends all proxies')
-  await t.rejects(ask(door, port))
+  await t.rejects(requestTcp(door, port))
 
   end = await up('--keep-tasks')
-  await eventually('the door is open', async () => proxies().length > 0 && (await ask(door, port).catch(() => false)))
+  await eventually('the door is open', async () => proxies().length > 0 && (await requestTcp(door, port).catch(() => false)))
   await end('SIGTERM')
   renameSync(`${home}/door`, `${home}/moved`)
   t.equal(await post(), 'page')
@@ -93,7 +93,7 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
     eventually(
       'the proxy ends with its directory',
       () =>
-        ask(door, port).then(
+        requestTcp(door, port).then(
           () => false,
           () => true,
         ),

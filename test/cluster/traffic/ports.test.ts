@@ -9,7 +9,7 @@ import { silentLogger } from '../../../lib/base/logger.js'
 import { createPeer, type Peer, type PeerOptions } from '../../../lib/index.js'
 import { eventually } from '../../support/engine.js'
 import { freePort } from '../../support/ports.js'
-import { ask, askUdp, converged, deploy, echoTask, exchange, greet } from '../../support/reach.js'
+import { converged, deploy, echoTask, exchange, greet, requestTcp, requestUdp } from '../../support/reach.js'
 
 if (process.platform !== 'linux') {
   t.plan(0, 'needs loopback addresses other than 127.0.0.1')
@@ -32,10 +32,10 @@ async function addWorker(name: string, options: PeerOptions): Promise<Peer> {
 
 const on = ({ id }: Peer) => ({ constraints: [`node.id == ${id}`] })
 const responds = (host: string, port: number) =>
-  eventually(`${host}:${port} answers`, () => ask(host, port).catch(() => false as const))
+  eventually(`${host}:${port} answers`, () => requestTcp(host, port).catch(() => false as const))
 const refuses = (host: string, port: number) =>
   eventually(`${host}:${port} refuses`, () =>
-    ask(host, port).then(
+    requestTcp(host, port).then(
       () => false,
       (error) => error.code === 'ECONNREFUSED',
     ),
@@ -74,10 +74,10 @@ t.test('every node passes TCP and UDP to two replicas on one node', async (t) =>
     await responds(host, published)
     await eventually(
       'both tasks take turns',
-      async () => new Set([await ask(host, published), await ask(host, published)]).size === 2,
+      async () => new Set([await requestTcp(host, published), await requestTcp(host, published)]).size === 2,
     )
     t.ok(payload.equals(await exchange((await greet(host, published)).socket, payload)), 'all bytes return after a half close')
-    const replies = await askUdp(host, published, texts)
+    const replies = await requestUdp(host, published, texts)
     t.same(
       replies.map(([, text]) => text),
       texts,
@@ -109,7 +109,7 @@ t.test('no request fails during an update, a drain and scaling down', async (t) 
   const [served, failures, over] = [new Set<string>(), [] as unknown[], new AbortController()]
   const clients = hosts.map(async (host) => {
     while (!over.signal.aborted)
-      await ask(host, published).then(
+      await requestTcp(host, published).then(
         (task) => served.add(task),
         (error) => failures.push(error),
       )
@@ -328,5 +328,5 @@ t.test('workers go on with their last routes while the managers are away', async
   await deploy(manager, { name: 'alone', placement: on(owner), ports: [{ published }] })
   const task = await responds(hostC, published)
   await manager.stop()
-  t.equal(await ask(hostC, published), task)
+  t.equal(await requestTcp(hostC, published), task)
 })

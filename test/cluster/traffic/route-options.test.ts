@@ -63,7 +63,7 @@ t.teardown(async () => {
 })
 
 const url = (host: string, path = '/') => `http://${host}:${httpPort}${path}`
-const ask = (host: string, path = '/', headers = {}, more = {}) => get(far, url(host), { path, headers, ...more })
+const request = (host: string, path = '/', headers = {}, more = {}) => get(far, url(host), { path, headers, ...more })
 const basic = (credentials: string) => ({ authorization: `Basic ${Buffer.from(credentials).toString('base64')}` })
 /** The password of each is `pässword`. The hashes are those of crypt(3) and `openssl passwd`. */
 const users = `
@@ -197,12 +197,12 @@ t.test('a rate limit comes before the password, covers other spellings, and keep
   const setLimit = async (requests: number, mark: string) => {
     const routes = [{ host: mark, redirectTo: host }, { host }, login(requests)]
     await a.services.update('rate', (spec) => ({ ...spec, routes, task: { ...task, env: { mark } } }))
-    await eventually('the node has the update', async () => (await ask(mark)).status === 308)
+    await eventually('the node has the update', async () => (await request(mark)).status === 308)
   }
   await setLimit(2, 'first.test')
-  for (const status of [401, 401, 429]) t.equal((await ask(host, '/login')).status, status)
+  for (const status of [401, 401, 429]) t.equal((await request(host, '/login')).status, status)
   await setLimit(2, 'second.test')
-  t.match(await ask(host, '/login', { origin }), {
+  t.match(await request(host, '/login', { origin }), {
     status: 429,
     headers: {
       'retry-after': /^\d{5}$/,
@@ -210,32 +210,32 @@ t.test('a rate limit comes before the password, covers other spellings, and keep
       'access-control-expose-headers': 'X-A, Retry-After',
     },
   })
-  t.equal((await ask(host, '//LOGIN')).status, 429)
-  t.equal((await ask(host, '/login', { origin, 'access-control-request-method': 'PUT' }, { method: 'OPTIONS' })).status, 200)
+  t.equal((await request(host, '//LOGIN')).status, 429)
+  t.equal((await request(host, '/login', { origin, 'access-control-request-method': 'PUT' }, { method: 'OPTIONS' })).status, 200)
   t.match(JSON.stringify(await a.why(url(host, '/login'), { address: far })), '2 in 86400 s, and 2 at once')
   await setLimit(3, 'third.test')
-  t.equal((await ask(host, '/login')).status, 401, 'another limit begins anew')
+  t.equal((await request(host, '/login')).status, 401, 'another limit begins anew')
 })
 
 t.test('basic auth takes bcrypt, apr1 and SHA-1, and tells the task only the checked user', async (t) => {
-  const rejected = await ask('basic.test')
+  const rejected = await request('basic.test')
   t.match(rejected, { status: 401, headers: { 'www-authenticate': /^Basic realm="restricted"/ } })
   for (const user of ['bcrypt', 'apr1', 'sha']) {
-    const { seen } = await ask('basic.test', '/', { ...basic(`${user}:pässword`), 'x-user': 'root', x_user: 'root' })
+    const { seen } = await request('basic.test', '/', { ...basic(`${user}:pässword`), 'x-user': 'root', x_user: 'root' })
     t.same([seen.headers['x-user'], seen.headers.x_user, seen.headers.authorization], [user, undefined, undefined])
-    t.equal((await ask('basic.test', '/', basic(`${user}:password`))).status, 401)
+    t.equal((await request('basic.test', '/', basic(`${user}:password`))).status, 401)
   }
   for (const wrong of ['nobody:pässword', ':pässword', 'bcrypt', 'constructor:'])
-    t.equal((await ask('basic.test', '/', basic(wrong))).status, 401, wrong)
+    t.equal((await request('basic.test', '/', basic(wrong))).status, 401, wrong)
   t.same([await upgrade('basic.test'), await upgrade('basic.test', { headers: basic('sha:pässword') })], [401, 101])
-  const preflight = await ask(
+  const preflight = await request(
     'basic.test',
     '/',
     { origin: 'http://app.test', 'access-control-request-method': 'PUT' },
     { method: 'OPTIONS' },
   )
   t.match(preflight, { status: 200, body: /^$/, headers: { 'access-control-allow-origin': 'http://app.test' } })
-  t.equal((await ask('basic.test', '/', { origin: 'http://other.test' })).headers['access-control-allow-origin'], undefined)
+  t.equal((await request('basic.test', '/', { origin: 'http://other.test' })).headers['access-control-allow-origin'], undefined)
 })
 
 t.test('no other spelling of a guarded path reaches the task by an open route', async (t) => {
@@ -251,16 +251,16 @@ t.test('no other spelling of a guarded path reaches the task by an open route', 
     '/%2561dmin',
   ]
   for (const path of [...spellings, '/x/..%2Fadmin', '/;/admin', '/admin/public/%252e%252e/x'])
-    t.equal((await ask('site.test', path)).status, 401, path)
+    t.equal((await request('site.test', path)).status, 401, path)
   for (const path of ['/', '/administrator', '/x/admin', '/admin/public/x'])
-    t.equal((await ask('site.test', path)).status, 200, path)
-  t.equal((await ask('site.test', '/ADMIN', basic('sha:pässword'))).seen.url, '/ADMIN')
-  t.equal((await ask('site.test', '/', { 'x-original-url': '/admin' })).seen.headers['x-original-url'], undefined)
+    t.equal((await request('site.test', path)).status, 200, path)
+  t.equal((await request('site.test', '/ADMIN', basic('sha:pässword'))).seen.url, '/ADMIN')
+  t.equal((await request('site.test', '/', { 'x-original-url': '/admin' })).seen.headers['x-original-url'], undefined)
 })
 
 t.test('address lists judge the connection, not what the client claims', async (t) => {
   const from = async (localAddress: string) =>
-    (await ask('lists.test', '/', { 'x-forwarded-for': '127.0.30.1' }, { localAddress })).status
+    (await request('lists.test', '/', { 'x-forwarded-for': '127.0.30.1' }, { localAddress })).status
   t.same([await from('127.0.30.1'), await from('127.0.30.9'), await from('127.0.31.1')], [200, 403, 403])
   t.same([await upgrade('lists.test'), await upgrade('lists.test', { localAddress: '127.0.30.1' })], [403, 101])
 })
@@ -276,20 +276,20 @@ t.test('forward auth passes on its refusal or its user, and fails closed', async
   const { seen } = await get(far, url('sso.test'), { method: 'POST', headers }, 'body')
   t.same([seen.headers['x-user'], seen.headers['x-groups'], seen.headers['content-length']], ['ann', undefined, '4'])
   t.same([await upgrade('sso.test'), await upgrade('sso.test', { headers })], [302, 101])
-  t.same([(await ask('outer.test')).status, (await ask('outer.test', '/', headers)).status], [302, 200])
-  t.same([(await ask('private.test')).status, (await ask('stranger.test')).status], [200, 503])
-  t.equal((await ask('lost.test', '/', headers)).status, 503)
+  t.same([(await request('outer.test')).status, (await request('outer.test', '/', headers)).status], [302, 200])
+  t.same([(await request('private.test')).status, (await request('stranger.test')).status], [200, 503])
+  t.equal((await request('lost.test', '/', headers)).status, 503)
   t.match((await a.why(url('lost.test'), { address: far })).broken, { step: 'option', text: /no service has that name/ })
   t.equal((await a.why(url('sso.test'), { address: far })).broken, undefined)
 })
 
 t.test('a host is redirected, headers are replaced, and a slow task gives 504', async (t) => {
   const location = url('www.moved.test', '//a?b')
-  t.match(await ask('old.moved.test', '//a?b'), { status: 308, headers: { location, 'x-frame-options': 'DENY' } })
-  t.equal((await ask('www.moved.test')).status, 200)
-  const { seen, headers } = await ask('headers.test', '/', { 'x-key': 'mine', x_debug: '1', connection: 'x-key' })
+  t.match(await request('old.moved.test', '//a?b'), { status: 308, headers: { location, 'x-frame-options': 'DENY' } })
+  t.equal((await request('www.moved.test')).status, 200)
+  const { seen, headers } = await request('headers.test', '/', { 'x-key': 'mine', x_debug: '1', connection: 'x-key' })
   t.same([seen.headers['x-key'], seen.headers.x_debug, headers.server, headers['x-a']], ['hush', undefined, undefined, 'b'])
-  t.equal((await ask('slow.test', '/slow')).status, 504)
+  t.equal((await request('slow.test', '/slow')).status, 504)
 })
 
 t.test('compression spares ranges and event streams, and holds no piece back', async (t) => {
@@ -358,9 +358,9 @@ t.test('a secret of users is checked, kept while in use, and rotated without a n
   await name('fewer')
   await eventually(
     'the removed user is refused',
-    async () => (await ask('basic.test', '/', basic('sha:pässword'))).status === 401,
+    async () => (await request('basic.test', '/', basic('sha:pässword'))).status === 401,
   )
-  t.ok(seenTasks.has((await ask('basic.test', '/', basic('apr1:pässword'))).seen.task))
+  t.ok(seenTasks.has((await request('basic.test', '/', basic('apr1:pässword'))).seen.task))
   t.same(await taskIds(), before)
   await a.secrets.remove('users')
 })
@@ -374,7 +374,7 @@ t.test("a stack's plan and deploy make the secret for the users in a label", asy
   const stack = { name: 's', text: JSON.stringify({ services: { app: { command: 'true', deploy: { replicas: 0, labels } } } }) }
   await t.resolves(a.stacks.plan(stack))
   await a.stacks.deploy(stack)
-  await t.resolves(eventually('the guard answers', async () => (await ask('label.test')).status === 401))
+  await t.resolves(eventually('the guard answers', async () => (await request('label.test')).status === 401))
 })
 
 t.test('a namespace asks only its own services, and its viewers see no hash or token', async (t) => {
@@ -385,7 +385,7 @@ t.test('a namespace asks only its own services, and its viewers see no hash or t
   await t.rejects(shop.services.create(spec({ forwardAuth: { url: url(far, '/verify') } })), /may ask only its own services/)
   await t.rejects(shop.services.create(spec({ basicAuth: { secret: 'fewer' } })), { code: 'ERR_SKEIN_NOT_FOUND' })
   await shop.services.create(spec({ forwardAuth, requestHeaders: { 'X-Key': 'hush' } }))
-  const response = await eventually('the route exists', () => ask('shop.test').then((each) => each.status !== 404 && each))
+  const response = await eventually('the route exists', () => request('shop.test').then((each) => each.status !== 404 && each))
   t.match(response, { status: 503, body: /cannot be authorized/ }, 'the service web of default is not asked')
   const viewer = await connect((await a.access.create({ name: 'eye', role: 'viewer', namespace: 'shop' })).key)
   t.teardown(() => viewer.stop())
@@ -393,7 +393,7 @@ t.test('a namespace asks only its own services, and its viewers see no hash or t
 })
 
 t.test('a cookie keeps a client with its task on every node, and follows a rollout', async (t) => {
-  const first = await ask('sticky.test')
+  const first = await request('sticky.test')
   t.match(first.headers['set-cookie'], ['own=1', /^pin=\w{16}; Path=\/; Max-Age=60; HttpOnly; SameSite=Lax$/])
   const cookie = `pin=stale; a=b; ${first.headers['set-cookie']?.[1]?.split(';')[0]}`
   for (let round = 0; round < 10; round++) {
@@ -402,7 +402,7 @@ t.test('a cookie keeps a client with its task on every node, and follows a rollo
   }
   await a.services.update('web', (spec) => ({ ...spec, mode: { replicas: 1 }, task: { ...task, env: { V: '2' } } }))
   const moved = await eventually('the client moves', async () => {
-    const response = await ask('sticky.test', '/', { cookie })
+    const response = await request('sticky.test', '/', { cookie })
     if (response.status !== 200) t.fail(`a request got ${response.status}`)
     return response.seen.task !== first.seen.task && response
   })

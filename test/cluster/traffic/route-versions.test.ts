@@ -31,9 +31,9 @@ function specOf(version: string, route: Route): ServiceSpec {
 }
 
 t.test('each version gets its own settings, and the requests for its assets', async (t) => {
-  const ask = (path: string, options = {}) => get(far, http('shop.test', `/app${path}`), options)
+  const request = (path: string, options = {}) => get(far, http('shop.test', `/app${path}`), options)
   const pageOf = (version: string) =>
-    eventually(`${version} responds`, () => ask('/page').then((page) => page.seen.version === version && page))
+    eventually(`${version} responds`, () => request('/page').then((page) => page.seen.version === version && page))
   await a.services.create(specOf('one', {}), { wait: true })
   await a.services.update('shop', () => specOf('two', { stripPath: true, h2c: true }))
   const [two, one] = [await pageOf('two'), await pageOf('one')]
@@ -45,13 +45,13 @@ t.test('each version gets its own settings, and the requests for its assets', as
   ] as const) {
     const headers = { cookie: page.headers['set-cookie']?.[0]?.split(';')[0] }
     const path = `/assets/${seen.version}.js`
-    const script = await ask(path, { headers })
+    const script = await request(path, { headers })
     t.strictSame([script.status, script.seen], [200, { ...seen, url: seen.url.replace('/page', path) }])
     t.equal(script.headers['set-cookie'], undefined, 'the client stays with its task')
-    t.equal((await ask(path, { headers, method: 'HEAD' })).status, 200)
-    t.equal((await ask(path, { headers, method: 'POST' })).status, 404)
-    t.equal((await ask(`/${seen.version}.js`, { headers })).status, 404)
-    t.match(await ask('/assets/none.js', { headers }), { status: 404, headers: { 'cache-control': 'no-store' } })
+    t.equal((await request(path, { headers, method: 'HEAD' })).status, 200)
+    t.equal((await request(path, { headers, method: 'POST' })).status, 404)
+    t.equal((await request(`/${seen.version}.js`, { headers })).status, 404)
+    t.match(await request('/assets/none.js', { headers }), { status: 404, headers: { 'cache-control': 'no-store' } })
   }
 })
 

@@ -39,16 +39,16 @@ t.test('a key with a lone surrogate is refused', async (t) => {
 })
 
 t.test('every call refuses unknown options by name before sending, and accepts the shared options', async (t) => {
-  const asked: string[] = []
+  const requests: string[] = []
   const caller = {
     call: async (method: string) => {
-      asked.push(method)
+      requests.push(method)
       if (method.endsWith('.list')) return { items: [], version: 1, stale: false, more: false }
       if (method === 'tasks.why') return { task: { why: '' }, history: [] }
       return { id: 'id-web', why: '', version: 1, createdAt: new Date(0), updatedAt: new Date(0), name: 'web', labels: {}, spec }
     },
     stream(method: string) {
-      asked.push(method)
+      requests.push(method)
       return { [Symbol.asyncIterator]: () => ({ next: async () => ({ done: true }) }) }
     },
   } as unknown as ControlCaller
@@ -107,9 +107,9 @@ t.test('every call refuses unknown options by name before sending, and accepts t
         message: 'taken',
       },
     )
-    asked.length = 0
+    requests.length = 0
     await t.rejects(async () => await call({ singal: new AbortController().signal }), rejection, name)
-    t.same(asked, [], `${name} asks nobody`)
+    t.same(requests, [], `${name} asks nobody`)
   }
   await kv.get('k', { requestId: 'r-1', deadlineMs: 1_000 })
   const shared = { signal: new AbortController().signal, requestId: 'r-2', deadlineMs: 1_000 }

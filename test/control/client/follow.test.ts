@@ -171,7 +171,7 @@ t.test('the pause after a slow poll of many tasks ends when the goal is reached'
     tables.listsForMs = 2_500
     const { messages } = following(tables, [converged('web')], { monitorMs })
     for (let step = 0; step < 20; step++) await tables.pass(100)
-    t.equal(tables.asked.filter((method) => method !== 'services.get').length, 1, 'only the counts are polled meanwhile')
+    t.equal(tables.requests.filter((method) => method !== 'services.get').length, 1, 'only the counts are polled meanwhile')
     const [runningMs, updatedAt] = [tables.clock.now(), new Date(tables.clock.wallMs())]
     tables.services = [serviceOf('web', { desired, running: desired })]
     tables.tasks = Array.from({ length: desired }, (_, at) => taskOf('web', at + 1, { updatedAt }))

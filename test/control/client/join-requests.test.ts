@@ -19,15 +19,15 @@ const taken = { certificate, trust: authority.trust, version: 1, name: 'w1', rol
 /** Joins as w1 against a scripted manager whose answer depends on the elapsed time. @returns the outcome and its time */
 async function joining(respond: (nowMs: number) => keyof typeof heldName | 'free' | 'other', addresses = ['a:1']) {
   const clock = new ManualClock({ wallStartMs: Date.now() })
-  let asked = 0
+  let requests = 0
   const link = {
     identity: { role: 'manager' },
     binding: new Uint8Array(32),
     close: () => undefined,
     call: async () => {
-      asked++
+      requests++
       // The first address is a follower that knows the leader.
-      if (addresses.length > 1 && asked % 2 === 1)
+      if (addresses.length > 1 && requests % 2 === 1)
         throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'ask the other', { leader: undefined })
       const how = respond(clock.now())
       if (how === 'free' || how === 'other') return taken

@@ -107,10 +107,10 @@ t.test('after the links stop, a call fails at once and a watch ends', async (t) 
 /** Two managers. Calls go to the first until `better` switches. The clock advances during the call. */
 async function callOver(managers: Record<'m1' | 'm2', (signal: AbortSignal) => Promise<unknown>>, hasBetter: boolean) {
   const clock = new ManualClock()
-  const asked: string[] = []
+  const requests: string[] = []
   const linkTo = (node: 'm1' | 'm2'): Link => {
     const call = (_method: string, { requestId }: { requestId: string }, { signal }: { signal: AbortSignal }) => {
-      asked.push(`${node} ${requestId}`)
+      requests.push(`${node} ${requestId}`)
       return managers[node](signal)
     }
     return { call, identity: { node } } as unknown as Link
@@ -131,16 +131,16 @@ async function callOver(managers: Record<'m1' | 'm2', (signal: AbortSignal) => P
       for (; !isOver; await new Promise((resolve) => setImmediate(resolve))) clock.advance(100)
     })(),
   ])
-  return { response, asked, tookMs: clock.now(), timersLeft: clock.pending }
+  return { response, requests, tookMs: clock.now(), timersLeft: clock.pending }
 }
 
 t.test('a call to a leaderless manager is retried on a manager with a leader, with the same request id', async (t) => {
   const silent = (signal: AbortSignal): Promise<never> =>
     new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
   for (const m1 of [async () => noQuorum(), silent]) {
-    const { response, asked, tookMs, timersLeft } = await callOver({ m1, m2: async () => 7 }, true)
+    const { response, requests, tookMs, timersLeft } = await callOver({ m1, m2: async () => 7 }, true)
     t.same(response, { status: 'fulfilled', value: 7 })
-    t.same(asked, ['m1 r-1', 'm2 r-1'])
+    t.same(requests, ['m1 r-1', 'm2 r-1'])
     t.ok(tookMs < 5_000, 'long before the deadline')
     t.equal(timersLeft, 0)
   }
@@ -173,11 +173,11 @@ const instant = {
 
 t.test('a client switches to another manager when its manager is demoted', async (t) => {
   const forbidden = fail('ERR_SKEIN_FORBIDDEN', { role: 'worker', verb: 'control.kv.put' })
-  const asked: string[] = []
+  const requests: string[] = []
   const links = ['m1', 'm2'].map((node) => {
     const link = { isUp: true, identity: { node } }
     const call = async (): Promise<unknown> => {
-      asked.push(node)
+      requests.push(node)
       return node === 'm1' ? forbidden() : 7
     }
     return Object.assign(link, { call, close: () => Object.assign(link, { isUp: false }) }) as unknown as Link
@@ -185,7 +185,7 @@ t.test('a client switches to another manager when its manager is demoted', async
   const choice = { link: async () => links.find(({ isUp }) => isUp) as Link, better: async () => false }
   const deps = { clock: instant, random: () => 0.5, choice, stopping: new AbortController().signal }
   t.equal(await new LinkCaller({ ...deps, isClient: true }).call('kv.put', put, head), 7)
-  t.same(asked, ['m1', 'm2'])
+  t.same(requests, ['m1', 'm2'])
   Object.assign(links[0] as Link, { isUp: true })
   await t.rejects(new LinkCaller(deps).call('kv.put', put, head), { code: 'ERR_SKEIN_FORBIDDEN' }, 'a worker means itself')
 })
@@ -196,17 +196,17 @@ t.test('followed logs resume on another manager, and other logs are not retried'
     value: { task: 'a', stream: 'stdout', at: new Date(ms), text: String(ms) },
   })
   const responses = [() => lineAt(50_000), lost, () => lineAt(50_000), () => lineAt(51_000)]
-  const asked: unknown[] = []
+  const requests: unknown[] = []
   let at = 0
   const stream = (_method: string, { params }: { readonly params: unknown }) => {
-    asked.push(params)
+    requests.push(params)
     return { [Symbol.asyncIterator]: () => ({ next: async () => responses[at++]?.() }) }
   }
   const choice = { link: async () => ({ stream }) as unknown as Link, better: async () => false }
   const caller = new LinkCaller({ clock: instant, random: () => 0.5, choice, stopping: new AbortController().signal })
   const lines = caller.stream('logs', { service: 'web', follow: true, tail: 1 }, undefined)
   t.match([await lines.next(), await lines.next()], [{ value: { text: '50000' } }, { value: { text: '51000' } }])
-  t.same(asked, [
+  t.same(requests, [
     { service: 'web', follow: true, tail: 1 },
     { service: 'web', follow: true, sinceMs: 20_000 },
   ])

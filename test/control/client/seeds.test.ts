@@ -1,15 +1,15 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import { type AskOptions, askManagers } from '../../../lib/control/client/connection/ask-managers.js'
+import { type CallManagersOptions, callManagers } from '../../../lib/control/client/connection/call-managers.js'
 import { Seeds } from '../../../lib/control/client/connection/seeds.js'
 import { ManualClock } from '../../../lib/lab/testing/index.js'
 import type { Link, LinkPool } from '../../../lib/overlay/transport/index.js'
 
 /** A fake DNS resolver backed by a map. */
-function names(table: Map<string, readonly string[]>, asked: string[] = []) {
+function names(table: Map<string, readonly string[]>, requests: string[] = []) {
   return async (host: string): Promise<readonly string[]> => {
-    asked.push(host)
+    requests.push(host)
     const found = table.get(host)
     if (found === undefined) throw new Error(`getaddrinfo ENOTFOUND ${host}`)
     return found
@@ -28,13 +28,13 @@ t.test('a name expands to all its addresses, without duplicates', async (t) => {
 t.test('a name is cached for 15 s and keeps its addresses if the next lookup fails', async (t) => {
   const clock = new ManualClock()
   const table = new Map<string, readonly string[]>([['seeds', ['10.0.0.1']]])
-  const asked: string[] = []
-  const seeds = new Seeds(['seeds:1'], names(table, asked), clock)
+  const requests: string[] = []
+  const seeds = new Seeds(['seeds:1'], names(table, requests), clock)
   t.strictSame(await seeds.list(), ['10.0.0.1:1'])
   table.set('seeds', ['10.0.0.9'])
   clock.advance(14_999)
   t.strictSame(await seeds.list(), ['10.0.0.1:1'])
-  t.equal(asked.length, 1)
+  t.equal(requests.length, 1)
   clock.advance(1)
   t.strictSame(await seeds.list(), ['10.0.0.9:1'])
   table.delete('seeds')
@@ -54,9 +54,9 @@ t.test('an unresolved name is looked up on every attempt and reports the reason'
 
 t.test('a hanging lookup does not hold up the other addresses', async (t) => {
   const clock = new ManualClock()
-  const asked: string[] = []
+  const requests: string[] = []
   const lookup = async (host: string): Promise<readonly string[]> => {
-    asked.push(host)
+    requests.push(host)
     return host === 'slow' ? await new Promise(() => undefined) : ['10.0.0.1']
   }
   const seeds = new Seeds(['slow:1', 'a:1'], lookup, clock)
@@ -68,13 +68,13 @@ t.test('a hanging lookup does not hold up the other addresses', async (t) => {
   await new Promise((resolve) => setImmediate(resolve))
   clock.advance(2_000)
   await again
-  t.strictSame(asked, ['slow', 'a'], 'one lookup at a time per name')
+  t.strictSame(requests, ['slow', 'a'], 'one lookup at a time per name')
 })
 
 /** A pool with scripted dial results. */
-function ask(
+function request(
   dial: (address: string) => Promise<Link>,
-  addresses: AskOptions['addresses'],
+  addresses: CallManagersOptions['addresses'],
   timeoutMs = 2_000,
   signal?: AbortSignal,
 ) {
@@ -89,7 +89,7 @@ function ask(
   const messages: string[] = []
   const waits = (reason: string): void => void messages.push(reason)
   const options = { pool, addresses, what: 'join', timeoutMs, clock, random: seededRandom(1), signal, waits }
-  const response = askManagers(options, async (link) => await link.call('join.join', {}))
+  const response = callManagers(options, async (link) => await link.call('join.join', {}))
   const turn = setInterval(() => clock.advance(500), 1)
   return { dialled, messages, response: response.finally(() => clearInterval(turn)) }
 }
@@ -98,7 +98,7 @@ const link = (respond: () => Promise<unknown>): Link => ({ call: respond, close:
 const refused = (address: string): SkeinError => new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} refused`, { address })
 
 t.test('a dead address and a reassigned address do not prevent joining', async (t) => {
-  const { response, dialled } = ask(
+  const { response, dialled } = request(
     async (address) => {
       if (address === 'a:1') throw refused(address)
       if (address === 'b:1') throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', 'another one', { ours: 'x', theirs: 'y' })
@@ -112,7 +112,7 @@ t.test('a dead address and a reassigned address do not prevent joining', async (
 
 t.test('a waiting caller is given the reason once', async (t) => {
   let tries = 0
-  const { response, messages } = ask(
+  const { response, messages } = request(
     async (address) => {
       if (++tries < 30) throw refused(address)
       return link(async () => 'taken in')
@@ -135,7 +135,7 @@ t.test('the final error lists each reason once with its addresses, including unr
     ),
     new ManualClock(),
   )
-  const { response } = ask(async (address) => {
+  const { response } = request(async (address) => {
     throw refused(address)
   }, seeds)
   await t.rejects(response, {
@@ -146,12 +146,12 @@ t.test('the final error lists each reason once with its addresses, including unr
 })
 
 t.test('joining fails at once if all addresses are in another cluster or any manager refuses the token', async (t) => {
-  const other = ask(async () => {
+  const other = request(async () => {
     throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', 'another one', { ours: 'x', theirs: 'y' })
   }, ['a:1', 'b:1'])
   await t.rejects(other.response, { code: 'ERR_SKEIN_OTHER_CLUSTER' })
   t.equal(other.dialled.length, 2)
-  const result = ask(
+  const result = request(
     async () =>
       link(async () => {
         throw new SkeinError('ERR_SKEIN_BAD_JOIN_SECRET', 'revoked', { part: 'revoked' })
@@ -164,7 +164,7 @@ t.test('joining fails at once if all addresses are in another cluster or any man
 
 t.test('two managers that name each other as the leader are not followed for ever', async (t) => {
   let calls = 0
-  const { response } = ask(
+  const { response } = request(
     async (address) =>
       link(async () => {
         calls++
@@ -180,17 +180,17 @@ t.test('two managers that name each other as the leader are not followed for eve
 t.test('an abort ends the wait for unresolved names, for DNS and for an answer', async (t) => {
   const forever = async (): Promise<never> => await new Promise(() => undefined)
   const clock = new ManualClock()
-  const waits: readonly [string, AskOptions['addresses'], () => Promise<Link>][] = [
+  const waits: readonly [string, CallManagersOptions['addresses'], () => Promise<Link>][] = [
     ['names that name nobody', new Seeds(['gone:1'], names(new Map()), clock), forever],
     ['a name service', new Seeds(['slow:1'], forever, clock), forever],
     ['an answer', ['a:1'], async () => link(forever)],
   ]
   for (const [what, addresses, dial] of waits) {
     const stop = new AbortController()
-    const { response } = ask(dial, addresses, 60_000, stop.signal)
+    const { response } = request(dial, addresses, 60_000, stop.signal)
     setImmediate(() => stop.abort())
     await t.rejects(response, { code: 'ERR_SKEIN_ABORTED' }, what)
-    const late = ask(dial, addresses, 60_000, stop.signal)
+    const late = request(dial, addresses, 60_000, stop.signal)
     await t.rejects(late.response, { code: 'ERR_SKEIN_ABORTED' }, `${what}, stopped before it began`)
     t.same(late.dialled, [])
   }

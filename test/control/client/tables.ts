@@ -48,7 +48,7 @@ export class FakeTables implements ControlCaller {
   tasks: Task[] = []
   nodes: Pick<Node, 'id' | 'name' | 'state' | 'availability'>[] = []
   /** The methods called so far, in order. */
-  readonly asked: string[] = []
+  readonly requests: string[] = []
   watches = 0
   /** How long a list of tasks takes. */
   listsForMs = 0
@@ -57,7 +57,7 @@ export class FakeTables implements ControlCaller {
   #tell: (() => void) | undefined
 
   readonly call = (async (method: string, params: { ref?: string; service?: string; node?: string; after?: string }) => {
-    this.asked.push(method)
+    this.requests.push(method)
     const { ref, service, node, after } = params
     const find = <T extends { readonly id: string; readonly name: string }>(
       kind: string,

@@ -25,9 +25,9 @@ function setUp(found: DialResult | Deferred<DialResult>) {
 
 t.test('a refused dial is reported once and not repeated', async (t) => {
   const { confirmations, dialled, refused, pass, clock } = setUp('refused')
-  confirmations.ask('a', 500)
-  confirmations.ask('a', 500)
-  confirmations.ask('unknown', 500)
+  confirmations.confirm('a', 500)
+  confirmations.confirm('a', 500)
+  confirmations.confirm('unknown', 500)
   await pass(499)
   t.same(dialled, [], 'a process that dies closes its links before its port')
   await pass(1)
@@ -39,12 +39,12 @@ t.test('a refused dial is reported once and not repeated', async (t) => {
 
 t.test('an accepted dial is tried three times in all; a silent dial is not repeated', async (t) => {
   const accepting = setUp('accepting')
-  accepting.confirmations.ask('a', 500)
-  for (let asked = 0; asked < 10; asked++) await accepting.pass(500)
+  accepting.confirmations.confirm('a', 500)
+  for (let attempt = 0; attempt < 10; attempt++) await accepting.pass(500)
   t.equal(accepting.dialled.length, 3)
   const silent = setUp('silent')
-  silent.confirmations.ask('a', 500)
-  for (let asked = 0; asked < 10; asked++) await silent.pass(500)
+  silent.confirmations.confirm('a', 500)
+  for (let attempt = 0; attempt < 10; attempt++) await silent.pass(500)
   t.equal(silent.dialled.length, 1)
   t.same([...accepting.refused, ...silent.refused], [])
 })
@@ -52,10 +52,10 @@ t.test('an accepted dial is tried three times in all; a silent dial is not repea
 t.test('a dial result is ignored if the node has made contact meanwhile', async (t) => {
   const response = deferred<DialResult>()
   const { confirmations, dialled, refused, pass } = setUp(response)
-  confirmations.ask('a', 500)
+  confirmations.confirm('a', 500)
   await pass(500)
   confirmations.drop('a')
-  confirmations.ask('b', 500)
+  confirmations.confirm('b', 500)
   response.resolve('refused')
   await pass(0)
   t.same(refused, [])
@@ -67,7 +67,7 @@ t.test('a dial result is ignored if the node has made contact meanwhile', async 
 t.test('when a thousand links end together, 64 nodes are dialled at a time', async (t) => {
   const response = deferred<DialResult>()
   const { confirmations, dialled, refused, pass } = setUp(response)
-  for (let node = 0; node < 1_000; node++) confirmations.ask(`n${node}`, 500)
+  for (let node = 0; node < 1_000; node++) confirmations.confirm(`n${node}`, 500)
   await pass(500)
   t.equal(dialled.length, 64)
   response.resolve('refused')

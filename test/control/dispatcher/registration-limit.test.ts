@@ -15,7 +15,7 @@ t.test('admissions never exceed the burst plus the refill', async () => {
       const admitted: number[] = []
       for (const waitMs of waits) {
         nowMs += waitMs
-        const retryMs = admission.ask(nowMs)
+        const retryMs = admission.tryAdmit(nowMs)
         if (retryMs === undefined) admitted.push(nowMs)
         else if (retryMs < 1 || retryMs > 10_000) return false
       }
@@ -29,10 +29,10 @@ t.test('admissions never exceed the burst plus the refill', async () => {
 
 t.test('each refused worker gets a different retry time, and is admitted then', async (t) => {
   const admission = new RegistrationLimit(seededRandom(1), { burst: 5, perSecond: 10 })
-  const waits = Array.from({ length: 15 }, () => admission.ask(0))
+  const waits = Array.from({ length: 15 }, () => admission.tryAdmit(0))
   t.same(waits.slice(0, 5), [undefined, undefined, undefined, undefined, undefined])
   t.same(waits.slice(5), [100, 200, 300, 400, 500, 600, 700, 800, 900, 1_000])
-  for (const waitMs of waits.slice(5)) t.equal(admission.ask(waitMs as number), undefined)
+  for (const waitMs of waits.slice(5)) t.equal(admission.tryAdmit(waitMs as number), undefined)
 })
 
 const workersTotal = 5_000
@@ -115,7 +115,7 @@ t.test(
 t.test('a worker that retries constantly is deferred and does not displace other workers', async (t) => {
   const admission = new RegistrationLimit(seededRandom(1), { burst: 50, perSecond: 10 })
   let admitted = 0
-  for (let ask = 0; ask < 1_000; ask++) if (admission.ask(ask / 2, 'greedy') === undefined) admitted++
+  for (let attempt = 0; attempt < 1_000; attempt++) if (admission.tryAdmit(attempt / 2, 'greedy') === undefined) admitted++
   t.equal(admitted, 5)
-  for (let other = 0; other < 45; other++) t.equal(admission.ask(500, `honest${other}`), undefined)
+  for (let other = 0; other < 45; other++) t.equal(admission.tryAdmit(500, `honest${other}`), undefined)
 })

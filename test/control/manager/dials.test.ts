@@ -34,7 +34,7 @@ function surveyOf(size: number) {
   const [closed, older, unlinked, frozen] = [new Set<string>(), new Set<string>(), new Set<string>(), new Set<string>()]
   const told = new Map<string, DialRequest['own']>()
   const counts = { dials: 0, calls: 0, linksOfOlder: 3 }
-  const askDial = async ({ node, targets, own }: DialRequest) => {
+  const requestDial = async ({ node, targets, own }: DialRequest) => {
     counts.calls++
     counts.dials += targets.length
     told.set(node, own)
@@ -43,12 +43,12 @@ function surveyOf(size: number) {
   const survey = new Survey({
     node: 'n0',
     clock,
-    askDial,
+    requestDial,
     pool: {
       link: (id: string) => (id === 'n0' || unlinked.has(id) ? undefined : { version: older.has(id) ? 5 : 6 }),
       observe: () => () => undefined,
       call: async (id: string, method: string, request: DialRequest) =>
-        method === 'agent.dial' ? askDial(request) : !frozen.has(id),
+        method === 'agent.dial' ? requestDial(request) : !frozen.has(id),
     },
     store: {
       view: () => ({ nodes: () => nodes.values(), node: (id: string) => nodes.get(id) }),

@@ -62,26 +62,26 @@ class Bench {
 t.test('nothing is planned until the leader has caught up, even if catching up needs retries', async (t) => {
   const bench = new Bench()
   bench.cluster.nodes(2)
-  const asked: Deferred<void>[] = []
+  const requests: Deferred<void>[] = []
   bench.caughtUp = () => {
     const one = deferred()
-    asked.push(one)
+    requests.push(one)
     return one.promise
   }
   bench.cluster.service('web', { replicas: 1 })
   await bench.start()
-  asked[0]?.reject(new Error('no quorum'))
+  requests[0]?.reject(new Error('no quorum'))
   await bench.clock.advance(1_000)
-  t.same([bench.submitted.length, asked.length, bench.log], [0, 2, ['no quorum']])
+  t.same([bench.submitted.length, requests.length, bench.log], [0, 2, ['no quorum']])
   // The previous leader's commands are applied only now.
   bench.apply({ op: 'tasks.create', service: 'web000000000', specVersion: 1, slotFrom: 1, slotTo: 1, desired: 'running' })
-  asked[1]?.resolve()
+  requests[1]?.resolve()
   await bench.clock.advance(1_000)
   t.same(
     bench.cluster.tasks('web000000000').map(({ generation }) => generation),
     [1],
   )
-  t.equal(asked.length, 2, 'once is enough')
+  t.equal(requests.length, 2, 'once is enough')
   await bench.reconciler.stop()
 })
 

@@ -50,7 +50,7 @@ function unready(sim: RolloutSimulation, ...slots: readonly number[]): RolloutSi
 }
 
 t.test('the judge lets the least missed tasks go, and keeps the last that works', async (t) => {
-  for (const [shape, out, asked, going] of [
+  for (const [shape, out, requested, going] of [
     [{}, [], [1, 2], [1, 2]],
     [{}, [2], [1, 2], [2, 1]],
     [{}, [2, 3], [1, 2], [2]],
@@ -61,10 +61,10 @@ t.test('the judge lets the least missed tasks go, and keeps the last that works'
     [{ availability: { minRunning: 2 } }, [3], [1, 3], [3]],
   ] as const) {
     const sim = unready(simWith(shape), ...out)
-    const candidates = asked.map((slot) => taskIn(sim, slot))
+    const candidates = requested.map((slot) => taskIn(sim, slot))
     const verdict = judgeStops(new Standings(sim.tables, sim.web, sim.nowMs, instantReports), candidates, 'replace')
-    t.same(slotsOf(verdict.going), going, JSON.stringify([shape, out, asked]))
-    t.equal(verdict.reason === undefined, going.length === asked.length)
+    t.same(slotsOf(verdict.going), going, JSON.stringify([shape, out, requested]))
+    t.equal(verdict.reason === undefined, going.length === requested.length)
   }
 })
 

@@ -8,7 +8,7 @@ export class AlertReader {
 
   /** Release 0.4.0 has `no list`. */
   async read(desk: Host): Promise<readonly Alert[] | 'no list' | 'no response'> {
-    const status = await ask<{ problems?: readonly Listed[] }>(desk, 'status')
+    const status = await query<{ problems?: readonly Listed[] }>(desk, 'status')
     if (status?.problems === undefined) return status === undefined ? 'no response' : 'no list'
     const { problems } = status
     const ids = {
@@ -17,14 +17,14 @@ export class AlertReader {
     }
     for (const resource of ['node', 'service'] as const) {
       if (ids[resource].every((id) => this.#names.has(id))) continue
-      const list = await ask<{ items: readonly { id: string; name: string }[] }>(desk, resource, 'ls')
+      const list = await query<{ items: readonly { id: string; name: string }[] }>(desk, resource, 'ls')
       for (const { id, name } of list?.items ?? []) this.#names.set(id, name)
     }
     return problems.map((each) => alertOf(each, this.#names))
   }
 }
 
-async function ask<T>(desk: Host, ...args: readonly string[]): Promise<T | undefined> {
+async function query<T>(desk: Host, ...args: readonly string[]): Promise<T | undefined> {
   const { code, stdout } = await desk.run(['skein', ...args, '--format', 'json', '--timeout', '20s'])
   return code === 0 ? (JSON.parse(stdout) as T) : undefined
 }

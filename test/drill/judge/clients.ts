@@ -84,14 +84,14 @@ export class Client {
   async #doErrand(): Promise<void> {
     const { errand } = this
     if (errand === 'socket') return await this.#ping()
-    if (errand === 'page') return expect(200, await ask(this.door, 'GET', '/api/version', this.#agent))
+    if (errand === 'page') return expect(200, await sendHttp(this.door, 'GET', '/api/version', this.#agent))
     const ledger = this.#witness.ledgers[errand]
     const id = ledger.nextId()
-    expect(201, await ask(this.door, 'PUT', `/api/${errand}s/${id}`, this.#agent))
+    expect(201, await sendHttp(this.door, 'PUT', `/api/${errand}s/${id}`, this.#agent))
     ledger.acknowledge(id)
     const old = ledger.sample()
     if (old === undefined) return
-    const response = await ask(this.door, 'GET', `/api/${errand}s/${old}`, this.#agent)
+    const response = await sendHttp(this.door, 'GET', `/api/${errand}s/${old}`, this.#agent)
     // The proxy also answers 404, for a host without a route, but not in JSON.
     if (response.status !== 404 || !response.body.startsWith('{')) expect(200, response)
     else if (ledger.owes(old))
@@ -131,7 +131,7 @@ export interface ClientResponse {
   readonly body: string
 }
 
-export async function ask(
+export async function sendHttp(
   { address }: Door,
   method: 'GET' | 'PUT',
   path: string,

@@ -51,8 +51,8 @@ export class DataJudge {
   /** Compares everything that was acknowledged with what the database and the cache hold. Both must run. */
   async audit(): Promise<void> {
     const owed = { orders: this.ledgers.order.ids, carts: this.ledgers.cart.ids }
-    const orders = await this.#ask('db', (db) => query(db, 'select id from orders'))
-    const carts = await this.#ask('cache', (cache) => exec(cache, 'redis-cli', '--raw', 'keys', 'cart:*'))
+    const orders = await this.#query('db', (db) => query(db, 'select id from orders'))
+    const carts = await this.#query('cache', (cache) => exec(cache, 'redis-cli', '--raw', 'keys', 'cart:*'))
     for (const [what, held] of [
       ['orders', orders],
       ['carts', carts?.replaceAll('cart:', '')],
@@ -66,11 +66,11 @@ export class DataJudge {
 
   /** The rows that the scheduled job has written. Undefined while the database does not answer. */
   async countReports(): Promise<number | undefined> {
-    const count = await this.#ask('db', (db) => query(db, 'select count(*) from reports'))
+    const count = await this.#query('db', (db) => query(db, 'select count(*) from reports'))
     return count === undefined ? undefined : Number(count)
   }
 
-  async #ask(service: string, question: (container: Placed) => Promise<string | undefined>): Promise<string | undefined> {
+  async #query(service: string, question: (container: Placed) => Promise<string | undefined>): Promise<string | undefined> {
     const container = (await runningOn(this.#hosts)).find((each) => each.service === service)
     return container && (await question(container))
   }

@@ -130,8 +130,8 @@ export class Judge {
       }
       if (!isOpen(client)) continue
       // The commands may have seen a cluster that had just recovered. Only a later request can tell.
-      const askedMs = performance.now()
-      while (isOpen(client) && (client.failure?.startMs ?? 0) < askedMs + 2 * checkIntervalMs) await sleep(checkIntervalMs)
+      const requestedMs = performance.now()
+      while (isOpen(client) && (client.failure?.startMs ?? 0) < requestedMs + 2 * checkIntervalMs) await sleep(checkIntervalMs)
       if (isOpen(client))
         throw new BrokenPromise(
           'candour',

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import type { Shop } from '../operator/shop.js'
 import type { Host } from '../site/host.js'
-import { ask } from './clients.js'
+import { sendHttp } from './clients.js'
 import { exec, nameOf, type Placed, runningOn } from './containers.js'
 
 /** The first difference between the whole site and `shop`, or undefined. */
@@ -37,7 +37,10 @@ export async function findStranger(shop: Shop, running: readonly Placed[]): Prom
 
 async function findWrongDoor(shop: Shop, hosts: readonly Host[]): Promise<string | undefined> {
   for (const host of hosts) {
-    const { status, body } = await ask(host, 'GET', '/api/version').catch((error: Error) => ({ status: 0, body: error.message }))
+    const { status, body } = await sendHttp(host, 'GET', '/api/version').catch((error: Error) => ({
+      status: 0,
+      body: error.message,
+    }))
     if (status !== 200 || !isFrom(shop, body)) return `${host.name} answers ${status} ${body.slice(0, 120)}`
   }
   return undefined

@@ -1,6 +1,6 @@
 /** A kiosk beside the shop grows with its visitors, sleeps without them, and is woken. The engines show its count. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ask } from '../judge/clients.js'
+import { sendHttp } from '../judge/clients.js'
 import { runningOn } from '../judge/containers.js'
 import type { Host } from '../site/host.js'
 import type { Operator } from './operator.js'
@@ -12,7 +12,7 @@ export async function autoscale(operator: Operator): Promise<() => Promise<void>
   const { hosts } = operator.site
   const visit = async (door: Host): Promise<void> => {
     const startMs = performance.now()
-    const { status, body } = await ask(door, 'GET', '/', false, 'kiosk.test').catch((error: Error) => ({
+    const { status, body } = await sendHttp(door, 'GET', '/', false, 'kiosk.test').catch((error: Error) => ({
       status: 0,
       body: error.message,
     }))

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { canaryHost } from '../images/shop.js'
 import { roleOf } from '../judge/anomalies.js'
-import { ask } from '../judge/clients.js'
+import { sendHttp } from '../judge/clients.js'
 import { runningOn } from '../judge/containers.js'
 import { findDifference, findStranger, replicasOf } from '../judge/truth.js'
 import type { Output } from '../site/boot.js'
@@ -155,7 +155,7 @@ async function deployFaulty(operator: Operator, next: Shop): Promise<FollowUp> {
   const over = new AbortController()
   const visit = async (door: Host): Promise<void> => {
     for (; !over.signal.aborted; await sleep(100))
-      await ask(door, 'GET', '/api/version', false, canaryHost).catch(() => undefined)
+      await sendHttp(door, 'GET', '/api/version', false, canaryHost).catch(() => undefined)
   }
   const visitors = Promise.all(operator.site.hosts.map(visit))
   const followUp = await deployBad(operator, next).finally(() => over.abort())

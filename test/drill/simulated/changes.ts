@@ -112,7 +112,7 @@ async function updateWithDocker(operator: Operator, label: string): Promise<void
 async function rollBack(operator: Operator): Promise<void> {
   const { sim, terminal, wanted = operator.files } = operator
   const { name } = wanted.app
-  const asked: Wanted[] = []
+  const requests: Wanted[] = []
   const run = async () => {
     const outcome = await terminal.run(
       `service rollback shop_${name}`,
@@ -120,11 +120,11 @@ async function rollBack(operator: Operator): Promise<void> {
     )
     operator.hasEarlierVersion = false
     const service = outcome.isDone ? await terminal.cluster.services.get(`shop_${name}`).catch(() => undefined) : undefined
-    if (service !== undefined) asked.push(wantedBy(service))
+    if (service !== undefined) requests.push(wantedBy(service))
     return outcome
   }
-  await judgeCommand(sim, run, asked)
-  operator.wanted = asked[0] && { ...wanted, app: asked[0] }
+  await judgeCommand(sim, run, requests)
+  operator.wanted = requests[0] && { ...wanted, app: requests[0] }
 }
 
 /** Changes by hand belong to no release, so the operator first deploys `earlier`. */

@@ -10,7 +10,7 @@ import type { Outcome } from './terminal.js'
 export async function relabelWithDocker({ sim, terminal }: Operator, service: string, label: string): Promise<Outcome> {
   const [{ cluster }, { clock }, { signal }] = [terminal, sim.time, new AbortController()]
   const find = routerOf(serviceRoutes(dockerApiDeps({ cluster, node: undefined, clock, logger: silentLogger, stopping: signal })))
-  const ask = async (method: string, url: string, sent?: unknown) => {
+  const request = async (method: string, url: string, sent?: unknown) => {
     const { route, ...parts } = find(method, url)
     const response = await route.handle({
       ...parts,
@@ -23,9 +23,9 @@ export async function relabelWithDocker({ sim, terminal }: Operator, service: st
   }
   sim.tell(`$ docker service update --container-label-add ${noteLabel}=${label} ${service}`)
   const updated = await terminal.call('service update', async () => {
-    const { Version, Spec } = await ask('GET', `/services/${service}`)
+    const { Version, Spec } = await request('GET', `/services/${service}`)
     Spec.TaskTemplate.ContainerSpec.Labels[noteLabel] = label
-    await ask('POST', `/services/${service}/update?version=${Version.Index}`, Spec)
+    await request('POST', `/services/${service}/update?version=${Version.Index}`, Spec)
   })
   return updated.isDone ? await terminal.run(`rollout status --wait ${service}`) : updated
 }

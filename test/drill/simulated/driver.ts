@@ -103,9 +103,9 @@ export class PretendedDriver implements RuntimeDriver {
     const program = this.#sim.programOf(task)
     const paths = imagePathsOf(program.volumePath === undefined ? [] : [program.volumePath], task.spec.mounts)
     const isAnonymous = mount?.type === 'volume' && source === undefined && paths.length === 0
-    const mayAsk =
+    const mayRequest =
       (source ?? paths[0]) !== undefined || ((isAnonymous || task.hasSlotVolumes) && this.#host.release === 'present')
-    const { existing = [], volumes = {} } = mayAsk && !this.#isOld ? await this.#admitted(task, paths, signal) : {}
+    const { existing = [], volumes = {} } = mayRequest && !this.#isOld ? await this.#admitted(task, paths, signal) : {}
     await pauseOrThrow(this.#clock, this.#sim.takesMs(20, 300), signal)
     this.#rejectDuringFault()
     if (existing.some((path) => !engine.data.has(path))) throw new Error('bind source path does not exist')

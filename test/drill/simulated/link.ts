@@ -25,7 +25,7 @@ export interface CallOptions {
 export class Link<Far> {
   readonly #deps: SimLinkDeps<Far>
   readonly #closing = new AbortController()
-  readonly #asked = new Set<Pick<Deferred<never>, 'reject'>>()
+  readonly #pending = new Set<Pick<Deferred<never>, 'reject'>>()
   readonly #streams = new Set<AbortController>()
   #other: Link<Far> = this
   isUp = true
@@ -56,7 +56,7 @@ export class Link<Far> {
     const aborted = (): void => response.reject(new SkeinError('ERR_SKEIN_ABORTED', 'the call was aborted', { what: 'call' }))
     const unlisten = signal && whenAborted(signal, aborted)
     const cancel = deadlineMs && this.#deps.clock.after(deadlineMs, () => response.reject(noResponseError('call', deadlineMs)))
-    this.#asked.add(response)
+    this.#pending.add(response)
     this.send(async (far) => {
       try {
         const value = await serve(far)
@@ -68,7 +68,7 @@ export class Link<Far> {
     try {
       return await response.promise
     } finally {
-      this.#asked.delete(response)
+      this.#pending.delete(response)
       unlisten?.()
       if (cancel) cancel()
     }
@@ -86,7 +86,7 @@ export class Link<Far> {
     }
     const reader = { reject: (error: unknown) => finish({ error }) }
     const unlisten = signal && whenAborted(signal, () => finish({}))
-    this.#asked.add(reader)
+    this.#pending.add(reader)
     this.send(async (far) => {
       this.#other.#streams.add(served)
       try {
@@ -106,7 +106,7 @@ export class Link<Far> {
       }
       if ('error' in end) throw end.error
     } finally {
-      this.#asked.delete(reader)
+      this.#pending.delete(reader)
       unlisten?.()
       this.send(() => served.abort())
     }
@@ -122,7 +122,7 @@ export class Link<Far> {
     if (!this.isUp) return
     this.isUp = false
     this.#deps.ended(evidence)
-    for (const each of this.#asked) each.reject(this.#lost())
+    for (const each of this.#pending) each.reject(this.#lost())
     for (const each of [...this.#streams, this.#closing]) each.abort()
   }
 

@@ -67,27 +67,27 @@ export class PeerLinks implements Socket<Far> {
         this.#to(to).stream(({ manager }, over) => manager.control.carryOutStream(method, params, over), signal),
       sendToEngine: async (to, request, deadlineMs, signal) =>
         to === this.node
-          ? await self.askEngine(request, signal)
-          : await this.#to(to).call((peer) => peer.askEngine(request, signal), { deadlineMs, signal }),
-      askTask: (to, task, request, signal) =>
+          ? await self.callEngine(request, signal)
+          : await this.#to(to).call((peer) => peer.callEngine(request, signal), { deadlineMs, signal }),
+      callTask: (to, task, request, signal) =>
         to === this.node
-          ? self.askTask(task, request, signal)
-          : this.#to(to).stream((peer, over) => peer.askTask(task, request, over), signal),
+          ? self.callTask(task, request, signal)
+          : this.#to(to).stream((peer, over) => peer.callTask(task, request, over), signal),
       dial: async (address) => {
         const result = this.#network.dial(this.host, address.replace(/:.*/, ''))
         await pause(this.clock, result === 'silent' ? 1_000 : 2)
         return result
       },
-      askDial: (request) => this.#handleDial(request),
+      requestDial: (request) => this.#handleDial(request),
       bulk: uploadBulk,
       // Gossip, logs, blobs and state machines take no part.
-      askPeerReport: () => Promise.reject(unreachable('report')),
-      askBlobStore: () => Promise.reject(unreachable('shelf')),
+      fetchPeerReport: () => Promise.reject(unreachable('report')),
+      callBlobStore: () => Promise.reject(unreachable('shelf')),
       rows: { rows: () => [], watch: noRows, ageMs: nothing },
       endpoints: () => [],
       async *localLogs() {},
       async *remoteLogs() {},
-      askProxy: async (to, request, signal) => {
+      callProxy: async (to, request, signal) => {
         const respond = async (peer: Peer) => peer.proxy.handle(request) ?? Promise.reject(unreachable('proxy'))
         return await (to === this.node ? respond(self) : this.#to(to).call(respond, { deadlineMs: 4_000, signal }))
       },

@@ -129,14 +129,14 @@ export class Peer {
     await this.#caller.call('services.wake', { ref: this.node, service: id }, head)
   }
 
-  async askEngine(request: unknown, signal: AbortSignal): Promise<unknown> {
+  async callEngine(request: unknown, signal: AbortSignal): Promise<unknown> {
     if (!this.#host.engine.isUp) throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'the engine is away', { address: 'engine' })
     return await callEngine([this.#driver], request, signal)
   }
 
-  askTask(...call: Parameters<Agent['access']['ask']>) {
+  callTask(...call: Parameters<Agent['access']['handle']>) {
     if (this.#agent === undefined) throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'the agent is away', { address: 'agent' })
-    return this.#agent.access.ask(...call)
+    return this.#agent.access.handle(...call)
   }
 
   readonly #disk = new DiskWatch()

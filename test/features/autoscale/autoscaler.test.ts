@@ -28,7 +28,7 @@ for (const [name, responses, expected] of cases)
         cluster.apply(op)
       },
     }
-    const askAll = async (request: ProxyRequest) => {
+    const callAll = async (request: ProxyRequest) => {
       const idleMs = responses.slice(steps.length, steps.length + 1)
       steps.push(request.type === 'idle' && request.holdMs ? 'hold' : 'ask')
       return [...cluster.tables.nodes()].map((node) => ({ node, idleMs }))
@@ -39,7 +39,7 @@ for (const [name, responses, expected] of cases)
       store: store as never,
       clock,
       logger: silentLogger,
-      proxies: { askAll },
+      proxies: { callAll },
       usage,
     }).loop
     controller.start()

@@ -8,11 +8,11 @@ const lost = new SkeinError('ERR_SKEIN_LINK_LOST', 'lost', { node: 'm1' })
 
 /** Each stream plays the next script: it yields the items and throws the errors. */
 function callerOf(...streams: readonly (readonly (Uint8Array | Error)[])[]): ControlCaller {
-  let asked = 0
+  let requests = 0
   return {
     call: () => Promise.reject(new Error('a backup is a stream')),
     async *stream() {
-      for (const item of streams[asked++] ?? []) {
+      for (const item of streams[requests++] ?? []) {
         if (item instanceof Error) throw item
         yield item as never
       }

@@ -107,7 +107,7 @@ t.test('at the limit of duties, only an unclaimed duty makes room', async (t) =>
     ttlMs: 1_000,
     wallMs: 0,
   })
-  const ask = (at: number) =>
+  const request = (at: number) =>
     ({
       op: 'claim.ask',
       ticket: `t${at}`,
@@ -117,8 +117,8 @@ t.test('at the limit of duties, only an unclaimed duty makes room', async (t) =>
       ifFree: false,
       wallMs: 0,
     }) as const
-  await harness.submit(...Array.from({ length: dutiesMax }, (_, at) => ask(at)))
-  await t.rejects(harness.submit(ask(dutiesMax)), { code: 'ERR_SKEIN_TOO_LARGE' })
-  await harness.submit({ op: 'claim.drop', ticket: 't7', wallMs: 0 }, ask(dutiesMax))
+  await harness.submit(...Array.from({ length: dutiesMax }, (_, at) => request(at)))
+  await t.rejects(harness.submit(request(dutiesMax)), { code: 'ERR_SKEIN_TOO_LARGE' })
+  await harness.submit({ op: 'claim.drop', ticket: 't7', wallMs: 0 }, request(dutiesMax))
   t.equal(harness.store.view().leases.duty('d7'), undefined)
 })

@@ -17,14 +17,14 @@ for (const [title, delaysMs, questions] of [
   t.test(title, async (t) => {
     const [{ cluster }, clock] = [clusterOfThree(9), new VirtualClock()]
     const view = () => cluster.tables
-    let asked = 0
+    let requests = 0
     const engines = new Engines(view, clock, async (_node, { method }) => {
       if (method === 'findImage') return {}
-      await pause(clock, delaysMs[asked++] ?? 0)
+      await pause(clock, delaysMs[requests++] ?? 0)
       return { type: 'found', digest }
     })
     const deps = { store: { view } as never, engines, clock, logger: silentLogger, openSecret: () => new Uint8Array() }
     const found = findImagePin(deps, { name: 'web', task: { image } }, { namespace: 'default', deadlineMs: 60_000 })
     await clock.advance(30_000)
-    t.strictSame([(await found).spec.task.image, asked], [`${image}@${digest}`, questions])
+    t.strictSame([(await found).spec.task.image, requests], [`${image}@${digest}`, questions])
   })

@@ -130,7 +130,7 @@ function probed(shape: object) {
     store: { view: () => sim.tables },
     usage: { lastRequests: () => state.last },
     proxies: {
-      async ask(node) {
+      async call(node) {
         state.probes++
         return { node, ...state.response }
       },

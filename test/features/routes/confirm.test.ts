@@ -12,27 +12,27 @@ const nodeOf = (name: string, state = 'ready', level = 8) =>
 async function confirm(nodes: readonly Node[], readyAtMs: Record<string, number>) {
   const clock = new ManualClock()
   const beganMs = clock.now()
-  const asked = new Set<string>()
-  const ask = async (node: Node) => {
-    asked.add(node.id)
+  const requests = new Set<string>()
+  const call = async (node: Node) => {
+    requests.add(node.id)
     const atMs = readyAtMs[node.id] ?? (await new Promise<never>(() => {}))
     return { node, ...(clock.now() - beganMs < atMs && { problem: 'port 80 is in use' }) }
   }
   const deps = {
     clock,
     catalogEntry: () => undefined,
-    proxies: { ask },
+    proxies: { call },
     node: (id: string) => nodes.find((each) => each.id === id),
   }
   let problems: string | undefined
   void confirmRoutes(deps, nodes, { services: ['s'], withinMs: 10_000 }).then((found) => (problems = found))
   for (await new Promise(setImmediate); problems === undefined; await new Promise(setImmediate)) clock.advance(25)
-  return { problems, tookMs: clock.now() - beganMs, asked: [...asked] }
+  return { problems, tookMs: clock.now() - beganMs, requests: [...requests] }
 }
 
 t.test('confirmed routes cost no wait, and nodes that are down or older are not asked', async (t) => {
   const nodes = [nodeOf('a'), nodeOf('down', 'down'), nodeOf('old', 'ready', 7)]
-  t.strictSame(await confirm(nodes, { a: 0 }), { problems: '', tookMs: 0, asked: ['a'] })
+  t.strictSame(await confirm(nodes, { a: 0 }), { problems: '', tookMs: 0, requests: ['a'] })
 })
 
 t.test('the wait ends soon after the last proxy confirms', async (t) => {

@@ -14,7 +14,7 @@ t.test('a failed tunnel blames the port only if neither end lags', async (t) => 
     ['b', /CPU load on b and check again; open port 7470 for TCP and UDP on c,/],
   ] as const) {
     const deps: TunnelDeps = {
-      proxies: { ask: async (from) => ({ node: from, problem: 'timeout' }) },
+      proxies: { call: async (from) => ({ node: from, problem: 'timeout' }) },
       isUndiallable: () => false,
       load: (id) => ({ sustainedLagMs: id === lagging ? 400 : 0 }),
     }

@@ -51,12 +51,12 @@ function town() {
     }) as never
   const watches = new Map<string, UsageWatch>()
   const startManager = (node: string) => {
-    const ask = async (to: string, request: never) => watches.get(to)?.hour(request)
+    const call = async (to: string, request: never) => watches.get(to)?.hour(request)
     const usage = new UsageWatch({
       clock,
       view,
       load: () => undefined,
-      usage: { rows, meters, chores: clock, ask: ask as never },
+      usage: { rows, meters, chores: clock, call: call as never },
     })
     watches.get(node)?.stop()
     watches.set(node, usage)

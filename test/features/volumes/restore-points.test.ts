@@ -54,9 +54,9 @@ function site({ level = 7, keep = 24 } = {}) {
     ({
       clock: { now: () => 0 },
       engines: {
-        ask: async (_node: string, method: string) =>
+        call: async (_node: string, method: string) =>
           method === 'surveyData' ? { places: [{ usedBytes }], engineDisk: { freeBytes, sizeBytes } } : [],
-        within: (_ms: number, ask: (overdue: AbortSignal) => unknown) => ask(signal),
+        within: (_ms: number, work: (overdue: AbortSignal) => unknown) => work(signal),
       },
       store: {
         view: () => tables,

@@ -26,7 +26,7 @@ t.test('a VOLUME with the backup mode skip causes no warning', async (t) => {
   cluster.service('db', { replicas: 0, task: { image: 'db', mounts }, backupModes: [{ target: '/cache', mode: 'skip' }] })
   const deps = {
     store: { view: () => cluster.tables },
-    engines: { ask: async () => ['/cache/', '/logs'] },
+    engines: { call: async () => ['/cache/', '/logs'] },
   } as unknown as TransferDeps
   const { warnings } = await visibleLocations(deps, { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
   t.same(warnings, ["db: the image's VOLUME /logs is left out; mount a named volume there to keep its data"])
@@ -37,8 +37,8 @@ t.test('a VOLUME is found before the first task and without the image, and outla
   const mounts = [{ type: 'volume', source: 'rows', target: '/db' } as const]
   const service = cluster.service('db', { replicas: 0, task: { image: 'db', mounts } })
   const depsOf = (responses: Record<string, unknown>) => {
-    const ask = async (_node: string, method: string) => responses[method] ?? Promise.reject(new Error(`${method} fails`))
-    return { store: { view: () => cluster.tables }, engines: { ask } } as unknown as TransferDeps
+    const call = async (_node: string, method: string) => responses[method] ?? Promise.reject(new Error(`${method} fails`))
+    return { store: { view: () => cluster.tables }, engines: { call } } as unknown as TransferDeps
   }
   const written = (responses: Record<string, unknown>) =>
     visibleLocations(depsOf(responses), { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])

@@ -171,8 +171,8 @@ t.test('an image volume goes with its slot, but not while a restored service has
 })
 
 t.test('a VOLUME is named before any task exists, unless it is covered or bound data holds the task', async (t) => {
-  const askAll = async () => [{ response: {} }, { response: { volumes: ['/data/'] } }]
-  const engines = { nodes: () => [], askAll } as unknown as Engines
+  const callAll = async () => [{ response: {} }, { response: { volumes: ['/data/'] } }]
+  const engines = { nodes: () => [], callAll } as unknown as Engines
   const warningFor = (...targets: readonly string[]) =>
     imageVolumeWarning(engines, {
       name: 'db',

@@ -15,7 +15,7 @@ async function ran(line: string, env: Readonly<Record<string, string>> = {}) {
   const code = await run(deps, line)
   const text = deps.out() + deps.err()
   t.notMatch(text, /SKN-A1-\w/, line.slice(0, 20))
-  return { code, text, urls: deps.urls, namespaces: deps.state.namespacesAsked }
+  return { code, text, urls: deps.urls, namespaces: deps.state.namespacesRequested }
 }
 
 t.test('contexts lie in a file that only its owner reads', async (t) => {

@@ -52,7 +52,7 @@ export interface FakeState {
   failures: Map<string, Error>
   readonly calls: { readonly method: string; readonly args: readonly unknown[] }[]
   /** The fake has the same objects in every namespace. */
-  readonly namespacesAsked: string[]
+  readonly namespacesRequested: string[]
 }
 
 const unmeasured = () => Promise.reject(new Error('the fake cluster measures nothing'))
@@ -159,7 +159,7 @@ export function fakeState(): FakeState {
     async *ends() {},
     failures: new Map(),
     calls: [],
-    namespacesAsked: [],
+    namespacesRequested: [],
   }
 }
 
@@ -189,7 +189,7 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
     ...stacksClient(deps),
     doctor: (o) => diagnose(deps, o, { ...cluster, transfers: tooOld }),
     namespace(name) {
-      state.namespacesAsked.push(name)
+      state.namespacesRequested.push(name)
       return fakeCluster(state, clock) as ReturnType<Cluster['namespace']>
     },
     locks: { acquire: needsPeers, tryAcquire: needsPeers, with: needsPeers, list: needsPeers },

@@ -31,12 +31,12 @@ t.test('every command has an example, and its parser accepts that', async (t) =>
     parser.hook('preAction', () => Promise.reject(new Error('accepted')))
     await t.rejects(parser.parseAsync(args, { from: 'user' }), { message: /^accepted$/ }, line)
   }
-  for (const [asked, shown] of [
+  for (const [requested, shown] of [
     ['node drain --help', 'Example:\n  skein node drain h2\n'],
     ['help up', 'Examples:\n  skein up\n'],
   ] as const) {
     const deps = fakeDeps()
-    await run(deps, asked)
+    await run(deps, requested)
     t.match(deps.out(), shown)
   }
 })

@@ -12,10 +12,10 @@ t.test('the flag wins over the variable, before or after the command group', asy
     ['--namespace shop service ls', {}, ['shop']],
     ['service ls -A', { SKEIN_NAMESPACE: 'blog' }, ['*']],
   ] as const
-  for (const [line, more, asked] of cases) {
+  for (const [line, more, requested] of cases) {
     const deps = fakeDeps(env(more))
     t.equal(await run(deps, line), 0, deps.err())
-    t.strictSame(deps.state.namespacesAsked, asked, line)
+    t.strictSame(deps.state.namespacesRequested, requested, line)
   }
 })
 

@@ -219,19 +219,19 @@ t.test('a peer that fails later ends the command with its error', async (t) => {
 })
 
 t.test('a signal during startup aborts the start and exits 130', async (t) => {
-  const asked = deferred<AbortSignal>()
+  const requested = deferred<AbortSignal>()
   const { deps } = fakePeer(
     {},
     {
       createPeer: ({ signal }) =>
         new Promise((_resolve, reject) => {
           signal?.addEventListener('abort', () => reject(new Error('aborted')))
-          asked.resolve(signal as AbortSignal)
+          requested.resolve(signal as AbortSignal)
         }),
     },
   )
   const code = run(deps, 'up')
-  await asked.promise
+  await requested.promise
   deps.signal('SIGTERM')
   t.equal(await code, 130)
   t.equal(deps.err(), '')

@@ -3,7 +3,7 @@ import { chosen, meant, terms } from '../../../lib/frontends/docker-api/containe
 import { actionsOf, healthChangeOf } from '../../../lib/frontends/docker-api/containers/events.js'
 import { ExecBook } from '../../../lib/frontends/docker-api/containers/exec-book.js'
 import { type Container, containerOf } from '../../../lib/frontends/docker-api/containers/identity.js'
-import { lineBytes, logAskOf } from '../../../lib/frontends/docker-api/containers/log-format.js'
+import { lineBytes, logQueryOf } from '../../../lib/frontends/docker-api/containers/log-format.js'
 import { isAbout } from '../../../lib/frontends/docker-api/containers/logs.js'
 import { detailsOf, durationText, summaryOf } from '../../../lib/frontends/docker-api/containers/present.js'
 import { Filters } from '../../../lib/frontends/docker-api/filters.js'
@@ -160,15 +160,15 @@ t.test('containers follow Docker’s definition', needsDefinition, async (t) => 
 t.test('a line of a log has its time, its details and its own bytes in one frame', async (t) => {
   const line = { task: '', node: '', stream: 'stderr', at: new Date(1_500), text: 'é' } as const
   const bytes = (query: string, more: object, isRaw = false) =>
-    Buffer.from(lineBytes({ ...line, ...more }, logAskOf(new Query(`stderr=1&${query}`)), 'a=b', isRaw)).toString('latin1')
+    Buffer.from(lineBytes({ ...line, ...more }, logQueryOf(new Query(`stderr=1&${query}`)), 'a=b', isRaw)).toString('latin1')
   t.equal(bytes('', {}), '\x02\0\0\0\0\0\0\x03\xc3\xa9\n')
   t.equal(bytes('timestamps=1&details=1', { text: 'x' }, true), '1970-01-01T00:00:01.500000000Z a=b x\n')
   t.equal(bytes('', { bytes: Uint8Array.of(255), continues: true }, true), '\xff')
   t.same(
-    ['5', '0', 'all', '-1', ''].map((tail) => logAskOf(new Query(`stdout=1&tail=${tail}`)).options.tail),
+    ['5', '0', 'all', '-1', ''].map((tail) => logQueryOf(new Query(`stdout=1&tail=${tail}`)).options.tail),
     [5, 0, undefined, undefined, undefined],
   )
-  t.throws(() => logAskOf(new Query('follow=1')), { name: 'DockerError', status: 400 })
+  t.throws(() => logQueryOf(new Query('follow=1')), { name: 'DockerError', status: 400 })
 })
 
 t.test('the book of commands forgets the oldest that do not run', async (t) => {
@@ -205,5 +205,5 @@ t.test('each change of health is one event', async (t) => {
 })
 
 t.test("Go's zero time asks for all lines", async (t) => {
-  t.strictSame(logAskOf(new Query('stdout=1&since=-62135596800.000000000')), logAskOf(new Query('stdout=1')))
+  t.strictSame(logQueryOf(new Query('stdout=1&since=-62135596800.000000000')), logQueryOf(new Query('stdout=1')))
 })

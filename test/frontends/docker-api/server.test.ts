@@ -85,14 +85,17 @@ t.test('TCP serves only clients with a certificate of the authority', async (t) 
 
 t.test('a bad body gets Docker’s answer, which repeats nothing of it', async (t) => {
   const api = await start(t)
-  const malformed = await api.ask('POST /echo', '{"Data": hunter2}')
+  const malformed = await api.request('POST /echo', '{"Data": hunter2}')
   t.match(malformed, { status: 400, body: { message: /^invalid JSON/ } })
   t.notMatch(malformed.body.message, /hunter2/)
-  t.match(await api.ask('POST /echo', '{}', { 'content-type': 'text/plain' }), { status: 400, body: { message: /Content-Type/ } })
+  t.match(await api.request('POST /echo', '{}', { 'content-type': 'text/plain' }), {
+    status: 400,
+    body: { message: /Content-Type/ },
+  })
   const largest = `"${'x'.repeat(bodyBytesMax - 2)}"`
   t.equal((await text(await api.open('POST /echo', largest))).length, bodyBytesMax + 1)
   for (const headers of [{}, { 'transfer-encoding': 'chunked' }])
-    t.equal((await api.ask('POST /echo', `${largest} `, { connection: 'keep-alive', ...headers })).status, 413)
+    t.equal((await api.request('POST /echo', `${largest} `, { connection: 'keep-alive', ...headers })).status, 413)
 })
 
 t.test('a stream waits for a client that does not read, and ends when the client goes', async (t) => {
@@ -150,8 +153,8 @@ t.test('requests share a read, but never one that began before them', async (t) 
   const clock = new ManualClock()
   const reads = new SharedReads(clock, new AbortController().signal)
   let calls = 0
-  const ask = () => reads.get('key', async () => ++calls)
-  const responses = Promise.all([ask(), ask(), ask()])
+  const request = () => reads.get('key', async () => ++calls)
+  const responses = Promise.all([request(), request(), request()])
   clock.advance(1_000)
   t.strictSame(await responses, [1, 2, 2])
 })

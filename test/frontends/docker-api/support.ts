@@ -23,7 +23,7 @@ export interface TestApi {
   /** For DOCKER_HOST. */
   readonly host: string
   /** Takes a line such as `GET /nodes`. A string is sent as it is. @throws if the answer departs from Docker's definition */
-  ask(line: string, body?: unknown, headers?: Readonly<Record<string, string>>): Promise<Reply>
+  request(line: string, body?: unknown, headers?: Readonly<Record<string, string>>): Promise<Reply>
   /** Resolves with the headers of a stream. */
   open(line: string, body?: unknown, headers?: Readonly<Record<string, string>>): Promise<IncomingMessage>
 }
@@ -50,7 +50,7 @@ export function requestsTo(socketPath: string): TestApi['open'] {
 export function apiAt(t: Test, socketPath: string): TestApi {
   if (needsDefinition.skip) t.pass("the responses follow Docker's definition", needsDefinition)
   const open = requestsTo(socketPath)
-  const ask: TestApi['ask'] = async (line, sent, input) => {
+  const request: TestApi['request'] = async (line, sent, input) => {
     const response = await open(line, sent, input)
     const { statusCode: status = 0, headers } = response
     const responseText = await text(response)
@@ -61,7 +61,7 @@ export function apiAt(t: Test, socketPath: string): TestApi {
     if (found.length > 0) throw new Error(`${line} departs from Docker's definition: ${[...new Set(found)].join('; ')}`)
     return { status, headers, body }
   }
-  return { path: socketPath, host: `unix://${socketPath}`, ask, open }
+  return { path: socketPath, host: `unix://${socketPath}`, request, open }
 }
 
 /** The query for Docker's filters, in the shape of lists. */

@@ -96,8 +96,8 @@ t.test('escaping any unreserved characters of a path changes neither its route n
   for (let round = 0; round < 300; round++) {
     const [prefix, rest] = [segment() + segment(), spelled(segment())]
     const route = { host: '*', path: spelled(prefix) }
-    const asked = spelled(prefix) + rest
-    const found = new RouteIndex([{ host: '*', path: '/' }, route]).find('a.test', asked)
-    t.ok(found === route && withoutPrefix(asked, route.path) === rest, `${asked} below ${route.path}`)
+    const requested = spelled(prefix) + rest
+    const found = new RouteIndex([{ host: '*', path: '/' }, route]).find('a.test', requested)
+    t.ok(found === route && withoutPrefix(requested, route.path) === rest, `${requested} below ${route.path}`)
   }
 })

@@ -3,12 +3,12 @@ import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { HostAddresses } from '../../../lib/overlay/datagram/host-addresses.js'
 
 function setUp() {
-  const asked: string[] = []
+  const requests: string[] = []
   const responses = new Map<string, Deferred<readonly string[]>>()
   const time = { nowMs: 0 }
   const hosts = new HostAddresses(
     (host) => {
-      asked.push(host)
+      requests.push(host)
       const response = deferred<readonly string[]>()
       responses.set(host, response)
       return response.promise
@@ -16,32 +16,32 @@ function setUp() {
     () => time.nowMs,
   )
   const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
-  return { asked, hosts, time, turn, response: (host: string) => responses.get(host) as Deferred<readonly string[]> }
+  return { requests, hosts, time, turn, response: (host: string) => responses.get(host) as Deferred<readonly string[]> }
 }
 
 t.test('a name lookup never blocks, runs once and is cached', async (t) => {
-  const { asked, hosts, time, turn, response } = setUp()
+  const { requests, hosts, time, turn, response } = setUp()
   for (let packet = 0; packet < 100; packet++) t.equal(hosts.find('a'), undefined)
-  t.same(asked, ['a'])
+  t.same(requests, ['a'])
   response('a').resolve(['10.0.0.1'])
   await turn()
   t.equal(hosts.find('a'), '10.0.0.1')
   time.nowMs = 15_001
   t.equal(hosts.find('a'), '10.0.0.1', 'the old answer counts until the new one is there')
-  t.same(asked, ['a', 'a'])
+  t.same(requests, ['a', 'a'])
   response('a').resolve(['10.0.0.2'])
   await turn()
   t.equal(hosts.find('a'), '10.0.0.2')
 })
 
 t.test('a hanging resolver gets at most two concurrent lookups, and cached names stay', async (t) => {
-  const { asked, hosts, time, turn, response } = setUp()
+  const { requests, hosts, time, turn, response } = setUp()
   hosts.find('known')
   response('known').resolve(['10.0.0.1'])
   await turn()
   time.nowMs = 20_000
   for (let at = 0; at < 1_000; at++) hosts.find(`dead${at}`)
-  t.equal(asked.length, 3)
+  t.equal(requests.length, 3)
   t.equal(hosts.find('known'), '10.0.0.1')
   response('dead0').reject(new Error('ENOTFOUND'))
   response('dead1').resolve(['10.0.0.9'])
@@ -49,12 +49,12 @@ t.test('a hanging resolver gets at most two concurrent lookups, and cached names
   t.equal(hosts.find('dead0'), undefined)
   t.equal(hosts.find('dead1'), '10.0.0.9')
   for (let at = 0; at < 1_000; at++) hosts.find(`dead${at}`)
-  t.equal(asked.length, 5, 'the next two, and not the one that just failed')
-  t.notOk(asked.slice(3).includes('dead0'))
+  t.equal(requests.length, 5, 'the next two, and not the one that just failed')
+  t.notOk(requests.slice(3).includes('dead0'))
 })
 
 t.test('a failed lookup is retried later and keeps the cached addresses', async (t) => {
-  const { asked, hosts, time, turn, response } = setUp()
+  const { requests, hosts, time, turn, response } = setUp()
   hosts.find('a')
   response('a').resolve(['10.0.0.1'])
   await turn()
@@ -65,7 +65,7 @@ t.test('a failed lookup is retried later and keeps the cached addresses', async 
   t.equal(hosts.find('a'), '10.0.0.1')
   time.nowMs = 40_000
   hosts.find('a')
-  t.equal(asked.length, 3)
+  t.equal(requests.length, 3)
 })
 
 t.test('a name’s addresses are tried in turn, and an address is kept while it answers', async (t) => {

@@ -51,9 +51,9 @@ t.test('a socket for all addresses sends to IPv4, to IPv6 and to names', { skip 
 t.test('a dual-stack socket reports IPv4 senders as IPv4 and can reply to them', { skip }, async (t) => {
   const all = await bind(t, '[::]:0')
   const four = await bind(t, '127.0.0.1:0')
-  const asked = await exchange(four, `127.0.0.1:${portOf(all)}`, all)
-  t.equal(asked.from, four.address)
-  const response = await exchange(all, asked.from, four)
+  const request = await exchange(four, `127.0.0.1:${portOf(all)}`, all)
+  t.equal(request.from, four.address)
+  const response = await exchange(all, request.from, four)
   t.equal(response.from, `127.0.0.1:${portOf(all)}`)
 })
 

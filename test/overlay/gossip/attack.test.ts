@@ -278,11 +278,11 @@ t.test('a request for missing rows fits the message limit, however many are miss
     heard(space, 'm2', { type: 'deltas', scope: 's', deltas: opened, push: false })
   }
   const digest = { type: 'digest', scope: 's', range: { of: 'listed' }, answer: 'wants-answer', owners } as const
-  const asked = new Set<string>()
+  const requested = new Set<string>()
   for (let round = 0; round < 20; round++)
     for (const response of heard(space, 'm2', digest))
-      if (response.type === 'digest') for (const { owner } of response.owners) asked.add(owner)
-  t.equal(asked.size, owners.length, 'and all of it in the end')
+      if (response.type === 'digest') for (const { owner } of response.owners) requested.add(owner)
+  t.equal(requested.size, owners.length, 'and all of it in the end')
 })
 
 t.test('a node cannot learn a holder’s versions of other owners by naming them in deltas', async (t) => {
@@ -618,25 +618,25 @@ t.test('a node that keeps requesting everything is rate limited without affectin
   for (let row = 0; row < 20_000; row++) table.set(`key ${row}`, row)
   const everything = encodeGossip({ type: 'digest', scope: 's', range: { of: 'all' }, answer: 'wants-answer', owners: [] })
   const fingerprint = encodeGossip({ type: 'fingerprint', scope: 's', hash: new Uint8Array(8) })
-  const ask = (from: string, question: Uint8Array, times: number): void => {
+  const request = (from: string, question: Uint8Array, times: number): void => {
     for (let time = 0; time < times; time++) gossip.receive(from, question)
   }
-  ask('w2', everything, 1)
+  request('w2', everything, 1)
   const one = bytesTo('w2')
   t.ok(one > 200_000, `${one} bytes for ${everything.length}`)
-  ask('w1', everything, 200)
+  request('w1', everything, 200)
   t.ok(bytesTo('w1') > responsesMaxBytes / 2, `${bytesTo('w1')} bytes`)
   t.ok(bytesTo('w1') <= responsesMaxBytes + one, `${bytesTo('w1')} bytes`)
   t.equal(gossip.counters.overasked > 100, true)
-  ask('w2', everything, 1)
+  request('w2', everything, 1)
   t.equal(bytesTo('w2'), 2 * one, 'another is answered')
-  ask('m2', everything, 70)
+  request('m2', everything, 70)
   t.equal(bytesTo('m2'), 70 * one, 'a manager may ask for all it lacks')
   const before = gossip.counters
-  ask('w3', fingerprint, 2_000)
+  request('w3', fingerprint, 2_000)
   t.ok(gossip.counters.received - before.received <= 256, 'small questions count too')
   clock.advance(1_000)
   const past = bytesTo('w1')
-  ask('w1', everything, 1)
+  request('w1', everything, 1)
   t.equal(bytesTo('w1'), past + one, 'and a second later it is answered again')
 })

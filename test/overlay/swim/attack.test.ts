@@ -181,10 +181,10 @@ t.test('unsolicited and excess briefs are ignored', async (t) => {
   const all = { type: 'briefs', count: 1, buckets: [0], briefs: [] } as const
   const offered = (): number => of(one.receive(2, all), 'share').flatMap(({ records }) => records).length
   t.equal(offered(), 0)
-  one.ask(2)
+  one.requestSync(2)
   t.equal(offered(), size, 'once for each time it was asked')
   t.equal(offered(), 0)
-  one.ask(2)
+  one.requestSync(2)
   one.pass(11_000)
   t.equal(offered(), 0, 'and not much later')
 })

@@ -47,11 +47,11 @@ t.test('consul#8435: of 3,600 members one leaves while twelve die: almost all kn
 t.test('consul#4879, memberlist#157: another process at a reused address is not taken for the one before', async (t) => {
   const core = (id: string): SwimCore =>
     new SwimCore({ id: id as NodeId, epoch: 1, address: 'a:1', options: resolveSwimOptions(), random: seededRandom(1) })
-  const [old, heir, asker] = [core('old000000000'), core('heir00000000'), core('asker0000000')]
-  for (const each of [old, heir, asker]) each.start(0)
+  const [old, heir, requester] = [core('old000000000'), core('heir00000000'), core('asker0000000')]
+  for (const each of [old, heir, requester]) each.start(0)
   const ping = {
     to: old.id,
-    from: asker.id,
+    from: requester.id,
     epoch: 1,
     incarnation: 1,
     message: { type: 'ping', seq: 1, digest: 0 },

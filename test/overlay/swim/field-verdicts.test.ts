@@ -198,9 +198,9 @@ t.test('a member that stalls after a ping still leaves its relays time to answer
   // No peer answers. The member runs on time until its first ping, then stalls for far longer than a probe lasts.
   while (!sent(core.tick(core.wakeAtMs)).some(({ type }) => type === 'ping'));
   core.tick(core.wakeAtMs + 20_000)
-  let asked: Packet['message'][] = []
-  while (asked.length === 0) asked = sent(core.tick(core.wakeAtMs)).filter(({ type }) => type === 'ping-req')
-  for (const message of asked)
+  let requests: Packet['message'][] = []
+  while (requests.length === 0) requests = sent(core.tick(core.wakeAtMs)).filter(({ type }) => type === 'ping-req')
+  for (const message of requests)
     t.ok(message.type === 'ping-req' && message.remainingMs > 0 && message.remainingMs <= 1000, JSON.stringify(message))
 })
 

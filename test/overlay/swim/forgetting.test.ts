@@ -35,7 +35,7 @@ t.test('an expired tombstone is not restored by members that still hold it', asy
 t.test('anti-entropy sends a death only to members that still consider the dead member present', async (t) => {
   const one = new Lonely(4, resolveSwimOptions(), [{ ...alive(3), state: 'dead' }])
   const briefs = [alive(1), alive(2), { ...alive(4), state: 'dead' as const }, { ...alive(5), state: 'left' as const }, alive(6)]
-  one.ask(2)
+  one.requestSync(2)
   const sent = one.receive(2, { type: 'briefs', count: 1, buckets: [0], briefs })
   t.strictSame(
     of(sent, 'pull').flatMap(({ message }) => message.ids),

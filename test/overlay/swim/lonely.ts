@@ -70,7 +70,7 @@ export class Lonely {
   }
 
   /** Sends that member a sync request, so that its briefs are accepted afterwards. */
-  ask(number: number): Packet[] {
+  requestSync(number: number): Packet[] {
     this.#take(this.core.join(this.nowMs, [nodeId(number)]))
     return this.#sent.splice(0)
   }

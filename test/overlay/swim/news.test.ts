@@ -184,21 +184,21 @@ t.test('a burst triggers syncs with two members at a time until nothing changes,
   const core = startedCore(50)
   const restarted = (from: number, to: number): MemberRecord[] =>
     Array.from({ length: to - from }, (_, at) => record(from + at, { epoch: 2 }))
-  const asked = (untilMs: number): number =>
+  const requests = (untilMs: number): number =>
     sent(
       elapse(core, untilMs).map(({ effect }) => effect),
       'sync',
     ).length
   core.receive(10, packet(2, { type: 'gossip' }, restarted(3, 10)), 'datagram')
-  t.equal(asked(200), 0, 'seven restarts')
+  t.equal(requests(200), 0, 'seven restarts')
   core.receive(200, packet(2, { type: 'gossip' }, restarted(10, 20)), 'datagram')
-  t.equal(asked(260), 0, 'it may go on')
+  t.equal(requests(260), 0, 'it may go on')
   core.receive(260, packet(2, { type: 'gossip' }, restarted(20, 30)), 'datagram')
-  t.equal(asked(329), 0, 'more comes in')
-  t.equal(asked(345), 2, 'it has ceased')
+  t.equal(requests(329), 0, 'more comes in')
+  t.equal(requests(345), 2, 'it has ceased')
   core.receive(350, packet(2, { type: 'share' }, restarted(30, 32)), 'datagram')
-  t.equal(asked(500), 2, 'the answers had more: others are asked')
-  t.equal(asked(900), 0, 'those knew no more')
+  t.equal(requests(500), 2, 'the answers had more: others are asked')
+  t.equal(requests(900), 0, 'those knew no more')
 })
 
 t.test('a member whose digest differs is sent the recent rumours that are still current', async (t) => {
@@ -281,11 +281,11 @@ t.test('a farewell to the only other member is not forgotten by the housekeeping
 
 t.test('an unknown sender’s record is pulled once, however many packets it sends meanwhile', async (t) => {
   const core = startedCore(5)
-  const asked = (atMs: number): number => sent(core.receive(atMs, packet(9, { type: 'gossip' }), 'datagram'), 'pull').length
-  t.strictSame([10, 11, 50, 159].map(asked), [1, 0, 0, 0])
-  t.equal(asked(161), 1, 'the answer did not come')
+  const requests = (atMs: number): number => sent(core.receive(atMs, packet(9, { type: 'gossip' }), 'datagram'), 'pull').length
+  t.strictSame([10, 11, 50, 159].map(requests), [1, 0, 0, 0])
+  t.equal(requests(161), 1, 'the answer did not come')
   core.receive(162, packet(9, { type: 'share' }, [record(9)]), 'datagram')
-  t.equal(asked(400), 0, 'it is no stranger any more')
+  t.equal(requests(400), 0, 'it is no stranger any more')
 })
 
 t.test('a suspicion ends to the millisecond, however far off its end was and however it moved', async (t) => {

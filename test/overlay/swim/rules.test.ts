@@ -139,22 +139,22 @@ t.test('serf#627: when it is our own network that fails, silence is held against
 t.test('a witnessed death in a bulk sync is accepted unless a dead member has returned', async (t) => {
   const dead = (...by: readonly number[]): MemberRecord => ({ ...suspect(20, 'silent', ...by), state: 'dead' })
   const much = Array.from({ length: 10 }, (_, at): MemberRecord => ({ ...alive(21 + at), profile: undefined }))
-  const isAsked = (sent: ReturnType<Lonely['receive']>): boolean => of(sent, 'ping').some(({ to }) => to === nodeId(20))
+  const isRequested = (sent: ReturnType<Lonely['receive']>): boolean => of(sent, 'ping').some(({ to }) => to === nodeId(20))
 
   const undivided = new Lonely(40)
-  t.notOk(isAsked(undivided.receive(8, { type: 'share' }, [dead(8, 9), ...much])))
+  t.notOk(isRequested(undivided.receive(8, { type: 'share' }, [dead(8, 9), ...much])))
   t.equal(undivided.stateOf(20), 'dead', 'two witnesses')
   t.equal(undivided.core.load.rumours, 0, 'and it is not passed on: it is old')
 
   const unproven = new Lonely(40)
-  t.ok(isAsked(unproven.receive(8, { type: 'share' }, [dead(8), ...much])), 'one witness: it is asked itself')
+  t.ok(isRequested(unproven.receive(8, { type: 'share' }, [dead(8), ...much])), 'one witness: it is asked itself')
   t.equal(unproven.stateOf(20), 'alive')
 
   // After a partition, the other side's verdicts on our members look the same.
   const reunited = new Lonely(40)
   reunited.receive(8, { type: 'gossip' }, [{ ...suspect(30, 'silent', 8, 9), state: 'dead' }])
   reunited.receive(8, { type: 'gossip' }, [refuted(30)])
-  t.ok(isAsked(reunited.receive(8, { type: 'share' }, [dead(8, 9), ...much])), 'it is asked itself')
+  t.ok(isRequested(reunited.receive(8, { type: 'share' }, [dead(8, 9), ...much])), 'it is asked itself')
   t.equal(reunited.stateOf(20), 'alive')
   reunited.receive(8, { type: 'gossip' }, [dead(8, 9)])
   t.equal(reunited.stateOf(20), 'dead', 'the verdict is accepted as a rumour')
@@ -173,9 +173,9 @@ t.test('a witnessed death in a bulk sync is accepted unless a dead member has re
 
 t.test('anti-entropy: every bucket is sent complete and within the packet limit, at any group size', async (t) => {
   const size = 3_000
-  for (const asked of [1, 16, 256]) {
+  for (const requested of [1, 16, 256]) {
     const one = new Lonely(size)
-    const response = of(one.receive(2, { type: 'sync', buckets: new Uint32Array(asked) }), 'briefs')
+    const response = of(one.receive(2, { type: 'sync', buckets: new Uint32Array(requested) }), 'briefs')
     t.ok(Math.max(...response.map(packetBytes)) <= 1_200, 'no packet is too long')
     const told = new Set<NodeId>()
     for (const { message } of response) {
@@ -183,14 +183,14 @@ t.test('anti-entropy: every bucket is sent complete and within the packet limit,
       t.ok(briefs.every(({ id }) => buckets.includes(bucketOf(id, count))))
       for (const { id } of briefs) told.add(id)
     }
-    t.equal(told.size, size, `${asked} asked for`)
+    t.equal(told.size, size, `${requested} asked for`)
 
     // The receiver pulls the records it lacks and sends those the peer lacks, which here is only its own.
     const newcomer = new Lonely(1)
     const [wanted, offered] = [new Set<NodeId>(), new Set<NodeId>()]
     newcomer.receive(2, { type: 'gossip' }, [alive(2)])
     newcomer.receive(2, { type: 'gossip' }, [alive(size + 1)])
-    newcomer.ask(2)
+    newcomer.requestSync(2)
     for (const { message } of response)
       for (const packet of newcomer.receive(2, message)) {
         if (packet.message.type === 'pull') for (const id of packet.message.ids) wanted.add(id)
@@ -210,7 +210,7 @@ t.test('anti-entropy: after a partition the sides probe the accused instead of e
     one.receive(8, { type: 'gossip' }, [dead(25), dead(30)])
     one.receive(8, { type: 'gossip' }, [isReunion ? refuted(30) : { ...alive(30), epoch: 2 }])
     one.pass(2_000)
-    one.ask(8)
+    one.requestSync(8)
     return one.receive(8, { type: 'briefs', count: 1, buckets: [0], briefs })
   }
   const numbersOf = (ids: Iterable<NodeId>): number[] => [...ids].map(Number)
@@ -230,16 +230,16 @@ t.test('anti-entropy: after a partition the sides probe the accused instead of e
 t.test('anti-entropy: a steady trickle of updates does not postpone a sync forever', async (t) => {
   const one = new Lonely(200)
   one.pass(1_000)
-  let asked = 0
+  let requests = 0
   for (let round = 0; round < 60; round++) {
     const sent = [
       ...one.receive(8, { type: 'ping', seq: round, digest: 1 }),
       ...one.receive(8, { type: 'gossip' }, [{ ...alive(20 + round), incarnation: 2, profile: undefined }]),
       ...one.pass(100),
     ]
-    asked += of(sent, 'sync').length
+    requests += of(sent, 'sync').length
   }
-  t.ok(asked >= 1 && asked <= 4, `${asked} times in six seconds`)
+  t.ok(requests >= 1 && requests <= 4, `${requests} times in six seconds`)
 })
 
 t.test('rumours go to suspects only if no other member is available', async (t) => {
@@ -280,14 +280,14 @@ t.test('a neighbour that starts again at another address before anybody missed i
 
 t.test('a relay that cannot ping sends a nack at once, and a busy relay is free within ten seconds', async (t) => {
   const one = new Lonely(10)
-  const ask = (seq: number, target: NodeId, remainingMs = 65_535): ReturnType<Lonely['receive']> =>
+  const request = (seq: number, target: NodeId, remainingMs = 65_535): ReturnType<Lonely['receive']> =>
     one.receive(2, { type: 'ping-req', seq, target, remainingMs })
-  const nacks = (sent: ReturnType<typeof ask>): number[] => of(sent, 'nack').map(({ message }) => message.seq)
-  t.same(nacks(ask(1, nodeId(99))), [1], 'nobody it knows')
-  for (let seq = 2; seq < 2 + 1_024; seq++) t.same(nacks(ask(seq, nodeId(3))), [])
-  t.same(nacks(ask(5_000, nodeId(3))), [5_000], 'too much asked')
+  const nacks = (sent: ReturnType<typeof request>): number[] => of(sent, 'nack').map(({ message }) => message.seq)
+  t.same(nacks(request(1, nodeId(99))), [1], 'nobody it knows')
+  for (let seq = 2; seq < 2 + 1_024; seq++) t.same(nacks(request(seq, nodeId(3))), [])
+  t.same(nacks(request(5_000, nodeId(3))), [5_000], 'too much asked')
   one.pass(10_000)
-  t.same(nacks(ask(5_001, nodeId(3))), [], 'it pings')
+  t.same(nacks(request(5_001, nodeId(3))), [], 'it pings')
 })
 
 t.test('a refusal counts only if this member or another accuser could connect before', async (t) => {

@@ -99,13 +99,13 @@ t.test(
     core.start(0)
     for (let at = 1; at < 3_000; at++) core.evidence(0, idAt(at), 'linked')
     /** Bytes of the answer. */
-    const ask = (nowMs: number, at: number): number => {
+    const request = (nowMs: number, at: number): number => {
       const message = { type: 'sync', buckets: new Uint32Array(256) } as const
       const packet = { to: idAt(0), from: idAt(at), epoch: 1, incarnation: 1, message, records: [] }
       const effects = core.receive(nowMs, packet, 'link')
       return effects.reduce((sum, effect) => sum + (effect.type === 'send' ? packetBytes(effect.packet) : 0), 0)
     }
-    const whole = ask(0, 1)
+    const whole = request(0, 1)
     t.ok(whole > 3_000 * 21, 'an answer is everything')
     const open = new Set(Array.from({ length: 2_998 }, (_, at) => at + 2))
     const most = { bytes: 0 }
@@ -113,7 +113,7 @@ t.test(
     for (; open.size > 0 && second < 120; second++) {
       let bytes = 0
       for (const at of open) {
-        const response = ask(second * 1_000, at)
+        const response = request(second * 1_000, at)
         bytes += response
         if (response >= whole / 2) open.delete(at)
       }

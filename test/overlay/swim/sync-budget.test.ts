@@ -10,9 +10,9 @@ function idOf(number: number): NodeId {
 }
 
 /** Makes a request and charges the reply if it is allowed. Returns whether it was allowed. */
-function ask(budget: SyncBudget, asker: NodeId, nowMs: number, sizeBytes: number): boolean {
-  const may = budget.mayRespond(asker, nowMs)
-  if (may) budget.spend(asker, sizeBytes)
+function request(budget: SyncBudget, requester: NodeId, nowMs: number, sizeBytes: number): boolean {
+  const may = budget.mayRespond(requester, nowMs)
+  if (may) budget.spend(requester, sizeBytes)
   return may
 }
 
@@ -30,10 +30,10 @@ t.test('an occasional requester waits at most a second plus one reply to each ot
       const boundMs = 1_000 + (greedy * greedyBytes) / (8 * 1024)
       let sinceMs: number | undefined
       for (let nowMs = 0; nowMs < 10_000; nowMs += 2) {
-        for (let at = 1; at <= greedy; at++) ask(budget, idOf(at), nowMs, greedyBytes)
+        for (let at = 1; at <= greedy; at++) request(budget, idOf(at), nowMs, greedyBytes)
         // This requester arrives long after the others started.
         if (nowMs < 3_000 || nowMs % everyMs > 1) continue
-        if (ask(budget, idOf(0), nowMs, sizeBytes)) sinceMs = undefined
+        if (request(budget, idOf(0), nowMs, sizeBytes)) sinceMs = undefined
         else sinceMs ??= nowMs
         const waitedMs = sinceMs === undefined ? 0 : nowMs - sinceMs
         if (waitedMs > boundMs) return false
@@ -49,14 +49,14 @@ t.test('an occasional requester waits at most a second plus one reply to each ot
 })
 
 t.test('the whole budget is used, with one requester or many', (t) => {
-  for (const askers of [1, 2, 50, 3_000]) {
+  for (const completers of [1, 2, 50, 3_000]) {
     const budget = new SyncBudget()
     let bytes = 0
     for (let nowMs = 0; nowMs < 10_000; nowMs += 5) {
-      for (let at = 0; at < askers; at++) if (ask(budget, idOf(at), nowMs, 100_000)) bytes += 100_000
+      for (let at = 0; at < completers; at++) if (request(budget, idOf(at), nowMs, 100_000)) bytes += 100_000
     }
     const mostBytes = 4 * megabyte + 10_000 * 8 * 1024
-    t.ok(bytes > 0.95 * mostBytes && bytes < 1.1 * mostBytes, `${askers} askers got ${bytes} of ${mostBytes}`)
+    t.ok(bytes > 0.95 * mostBytes && bytes < 1.1 * mostBytes, `${completers} askers got ${bytes} of ${mostBytes}`)
   }
   t.end()
 })
@@ -65,11 +65,11 @@ t.test('a heavily served requester waits behind a requester that got nothing', (
   const budget = new SyncBudget()
   const [first, second] = [idOf(1), idOf(2)]
   let offered = 0
-  while (ask(budget, first, 0, 100_000)) offered += 100_000
+  while (request(budget, first, 0, 100_000)) offered += 100_000
   t.ok(offered > 3.9 * megabyte, 'alone it may have all')
-  t.notOk(ask(budget, second, 0, 100_000), 'then there is nothing left')
-  t.notOk(ask(budget, first, 20, 100_000), 'and of what comes')
-  t.ok(ask(budget, second, 20, 100_000), 'the other one is given first')
+  t.notOk(request(budget, second, 0, 100_000), 'then there is nothing left')
+  t.notOk(request(budget, first, 20, 100_000), 'and of what comes')
+  t.ok(request(budget, second, 20, 100_000), 'the other one is given first')
   t.equal(budget.leftOpen, 3)
   t.end()
 })

@@ -360,9 +360,9 @@ for (const network of networks()) {
 
     t.test('a demoted node renews while its manager link is up, and displaces no link', async (t) => {
       const pools = new Pools(t, network)
-      const asks: string[] = []
+      const requests: string[] = []
       const serverHost = makeHost({
-        handlers: { 'join.renew': async (_: unknown, { identity }: RpcContext) => void asks.push(identity.role) },
+        handlers: { 'join.renew': async (_: unknown, { identity }: RpcContext) => void requests.push(identity.role) },
       })
       const server = await pools.listen('server', serverHost)
       const up = eventOf(server, 'up')
@@ -375,7 +375,7 @@ for (const network of networks()) {
       again.sendRaft(Uint8Array.of(1))
       again.send('swim', Uint8Array.of(1))
       await again.call('join.renew', null)
-      t.strictSame([asks, serverHost.frames.length, server.counters.malformed], [['demoted'], 0, 0])
+      t.strictSame([requests, serverHost.frames.length, server.counters.malformed], [['demoted'], 0, 0])
       t.equal(server.link(larger)?.identity.role, 'manager')
     })
 

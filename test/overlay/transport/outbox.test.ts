@@ -22,12 +22,12 @@ function stuck() {
       sent.push(readFrame(frame).channel.name)
     },
   }
-  let [overruns, nowMs, asked] = [0, 0, 0]
+  let [overruns, nowMs, requests] = [0, 0, 0]
   const outbox = new Outbox({
     connection: connection satisfies Connection,
     nowMs: () => nowMs,
     sendMark: (mark) => {
-      asked = mark
+      requests = mark
     },
     overrun: () => overruns++,
   })
@@ -35,7 +35,7 @@ function stuck() {
   const drain = (afterMs = 1): void => {
     connection.bufferedBytes = 0
     nowMs += afterMs
-    outbox.read(asked)
+    outbox.read(requests)
     outbox.pump()
   }
   return { connection, sent, outbox, drain, overruns: () => overruns }
@@ -106,12 +106,12 @@ t.test('a full queue refuses bounded messages with ERR_SKEIN_BUSY and still take
 
 t.test('a peer that floods control messages and never reads gets only a few replies', async (t) => {
   const { outbox, sent, drain } = stuck()
-  const ask = (): boolean => outbox.sendResponse(channels.control, Uint8Array.of(2))
+  const request = (): boolean => outbox.sendResponse(channels.control, Uint8Array.of(2))
   outbox.sendLossy(channels.raft, new Uint8Array(100))
-  for (let count = 0; count < 10_000; count++) ask()
+  for (let count = 0; count < 10_000; count++) request()
   t.equal(sent.length, 33)
   drain()
-  t.ok(ask(), 'and again when it has read')
+  t.ok(request(), 'and again when it has read')
 })
 
 t.test('a peer that sends requests and never reads is detected', async (t) => {

@@ -606,9 +606,9 @@ t.test('small values from workers and untrusted streams are limited by their dec
 
 t.test('a request with too many values is refused without being built, and the link lives on', async (t) => {
   const [network] = networks()
-  let asked = 0
+  let requests = 0
   const echo: RpcHandler = async (params) => {
-    asked++
+    requests++
     return params
   }
   for (const role of ['operator', 'worker'] as const) {
@@ -619,9 +619,9 @@ t.test('a request with too many values is refused without being built, and the l
         detail: { limit: 210_000 },
       })
     }
-    t.equal(asked, 0)
+    t.equal(requests, 0)
     t.equal(await link.call('control.echo', 3), 3)
-    asked = 0
+    requests = 0
   }
 })
 

@@ -101,16 +101,16 @@ t.test('an address that no URL could hold is unreachable, and nothing worse', as
   t.teardown(() => {
     dns.lookup = lookup
   })
-  const asked: string[] = []
+  const requests: string[] = []
   const unknown = (name: string, _options: object, respond: (error: Error) => void): void => {
-    asked.push(name)
+    requests.push(name)
     respond(new Error(`nobody knows ${name}`))
   }
   dns.lookup = unknown as unknown as typeof lookup
   const transport = new WsTransport({ clock: systemClock })
   for (const address of ['[::1%nowhere]:9', '10.0.0.256:9', 'web.1:9', 'a%zz:9', '-:9'])
     t.match(await failure(transport.dial(address, client, never)), { code: 'ERR_SKEIN_UNREACHABLE' }, address)
-  t.strictSame(asked, ['10.0.0.256', 'web.1', 'a%zz', '-'])
+  t.strictSame(requests, ['10.0.0.256', 'web.1', 'a%zz', '-'])
 })
 
 t.test('sockets that never ask for the upgrade are cut off after the timeout', async (t) => {

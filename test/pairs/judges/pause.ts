@@ -5,7 +5,7 @@ import type { PairSimulation } from '../simulation/simulation.js'
 const inFlightMs = 100
 
 /** Call once the pause is acknowledged. It holds during `work`, unless another command steers the rollout. */
-export async function judgePause(sim: PairSimulation, askedAtMs: number, work: () => Promise<void>): Promise<void> {
+export async function judgePause(sim: PairSimulation, requestedAtMs: number, work: () => Promise<void>): Promise<void> {
   const { records, judge } = sim
   judge.record()
   const rollout = records.service()?.rollout
@@ -14,7 +14,11 @@ export async function judgePause(sim: PairSimulation, askedAtMs: number, work: (
     .filter(({ specVersion }) => specVersion < (rollout?.specVersion ?? 0))
     .map(({ slot }) => slot)
   await work()
-  if (rollout === undefined || rollout.rollback !== undefined || judge.progress.askedAfter(askedAtMs - inFlightMs).length > 0)
+  if (
+    rollout === undefined ||
+    rollout.rollback !== undefined ||
+    judge.progress.requestedAfter(requestedAtMs - inFlightMs).length > 0
+  )
     return
   const hasSpread = records
     .newestTasks()

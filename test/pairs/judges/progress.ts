@@ -29,10 +29,10 @@ export class ProgressJudge {
   }
 
   get newest(): Rollout | undefined {
-    return this.askedAfter(-1).at(-1)
+    return this.requestedAfter(-1).at(-1)
   }
 
-  askedAfter(sinceMs: number): readonly Rollout[] {
+  requestedAfter(sinceMs: number): readonly Rollout[] {
     return this.rollouts.filter((each) => each.sinceMs > sinceMs && each.outcome !== 'refused')
   }
 
@@ -91,7 +91,7 @@ export class ProgressJudge {
   /** After a failure, the service may not go back further than the last success. */
   #mayRun(newest: Rollout, version: string): boolean {
     if (newest.outcome !== 'failed' && isGood(newest.version ?? '')) return version === newest.version
-    const all = this.askedAfter(-1)
+    const all = this.requestedAfter(-1)
     const recent = all.slice(all.findLastIndex((each) => each.outcome === 'succeeded' && isGood(each.version ?? '')))
     return isGood(version) && recent.some((each) => (each.version ?? version) === version)
   }

@@ -102,8 +102,8 @@ function judgeAsset({ view, url, now }: Visit, { catalog }: ServedSite, balancer
   if (!isAsset(now.route, url)) return undefined
   const imageOf = (id = '') => specOf(view, id)?.task.image
   for (const { task } of now.deliveries) {
-    const asked = [task.id, taskOfOtherVersion({ catalog, balancer }, task, 0)].map(imageOf)
-    if (now.deliveries.some((page) => !asked.includes(imageOf(page.task.id)))) return "is missing for another version's page"
+    const targets = [task.id, taskOfOtherVersion({ catalog, balancer }, task, 0)].map(imageOf)
+    if (now.deliveries.some((page) => !targets.includes(imageOf(page.task.id)))) return "is missing for another version's page"
   }
   return undefined
 }

@@ -64,9 +64,9 @@ export const rollouts = {
       // It pauses the rollout that is open, or else its own.
       if (!isRolling(await operator.read())) await underWay(sim, await deploy(sim, operator.newVersion('good')))
       ledger.pausedUntilMs = Number.POSITIVE_INFINITY
-      const askedAtMs = sim.time.nowMs
+      const requestedAtMs = sim.time.nowMs
       const rejection = await operator.run({ label: 'pause', write: () => services.pauseRollout(names.service) })
-      await (rejection === undefined ? judgePause(sim, askedAtMs, meanwhile) : meanwhile())
+      await (rejection === undefined ? judgePause(sim, requestedAtMs, meanwhile) : meanwhile())
       // A stopped service takes no resume, and its pause outlasts the start.
       if (rejection === undefined) await sim.within(120_000, () => !sim.records.service()?.stopped)
       ledger.pausedUntilMs = sim.time.nowMs

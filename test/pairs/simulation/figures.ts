@@ -11,7 +11,7 @@ export class Figures implements Omit<UsageSources, 'chores'> {
   readonly #observers = new Set<(row: { owner: string; key: string }) => void>()
   #report: ReadonlyMap<string, Traffic> = new Map()
 
-  readonly ask = async () => undefined
+  readonly call = async () => undefined
   readonly meters = { get: () => ({ count: 1 }), rows: () => [{ owner, key: '' }], observe: () => () => undefined }
   readonly rows: UsageSources['rows'] = {
     get: (_, service) => {

@@ -20,7 +20,7 @@ export interface Visitor extends Request {
 
 export class Visitors {
   readonly #sim: PairSimulation
-  readonly #asked: Load[] = []
+  readonly #requests: Load[] = []
   readonly #waiting = new Set<Visitor>()
   #arrivalsMs: number[] = []
   #turn = 0
@@ -47,15 +47,15 @@ export class Visitors {
 
   /** A faulty version may start after its deploy has returned. Only visitors can tell it from a sound version. */
   #load(): Load {
-    const load = (Object.keys(loads) as Load[]).find((each) => this.#asked.includes(each)) ?? 'few'
+    const load = (Object.keys(loads) as Load[]).find((each) => this.#requests.includes(each)) ?? 'few'
     return load === 'none' && this.#sim.running().some(({ program }) => program.version.endsWith('faulty')) ? 'few' : load
   }
 
   async during(load: Load, work: () => Promise<void>): Promise<void> {
     this.#sim.tell(`visitors: ${load}`)
-    this.#asked.push(load)
+    this.#requests.push(load)
     await work()
-    this.#asked.splice(this.#asked.indexOf(load), 1)
+    this.#requests.splice(this.#requests.indexOf(load), 1)
   }
 
   /** Sends a group, and resolves once they and all earlier visitors have their answers. */

@@ -38,7 +38,7 @@ t.test('the guard reports a loss once and leaves no timer', async (t) => {
   const check = async (): Promise<void> => {
     clock.advance(2_000)
     // This check starts after the guard's own, so it also finishes after it.
-    for (let asked = 0; asked < 5; asked++) await guard.check().catch(() => undefined)
+    for (let attempt = 0; attempt < 5; attempt++) await guard.check().catch(() => undefined)
   }
   renameSync(dir, `${dir}-away`)
   await check()

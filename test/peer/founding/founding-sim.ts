@@ -96,7 +96,7 @@ export function simulateFounding(o: SimOptions): SimResult {
     })
   }
 
-  const ask = (process: Process, to: number, question: Question<Value>): void => {
+  const request = (process: Process, to: number, question: Question<Value>): void => {
     const { start } = process
     const target = processes[to] as Process
     const isSelf = to === process.at
@@ -105,7 +105,7 @@ export function simulateFounding(o: SimOptions): SimResult {
     for (let copy = 0; copy < copies; copy++) {
       after(isSelf ? 0 : latencyMs(), () => {
         if (!target.up) return
-        const { answer, memory } = target.core.asked(question)
+        const { answer, memory } = target.core.handleRequest(question)
         const who = target.self
         durably(target, memory, () => {
           if (!isSelf && !travels(to, process.at)) return
@@ -117,10 +117,10 @@ export function simulateFounding(o: SimOptions): SimResult {
     }
   }
 
-  const carryOut = (process: Process, { memory, ask: wish, make, outcome }: Effects<Value>): void => {
+  const carryOut = (process: Process, { memory, request: wish, make, outcome }: Effects<Value>): void => {
     const { start } = process
     durably(process, memory, () => {
-      for (const { address } of wish?.to ?? []) ask(process, Number(address.slice(1)), wish?.question as Question<Value>)
+      for (const { address } of wish?.to ?? []) request(process, Number(address.slice(1)), wish?.question as Question<Value>)
       if (make !== undefined) {
         after(5 + below(random, 200), () => {
           if (!process.up || process.start !== start) return
@@ -139,7 +139,7 @@ export function simulateFounding(o: SimOptions): SimResult {
     const { start } = process
     const turn = (): void => {
       if (!process.up || process.start !== start) return
-      for (const { at } of processes) if (at !== process.at) ask(process, at, { type: 'hello' })
+      for (const { at } of processes) if (at !== process.at) request(process, at, { type: 'hello' })
       carryOut(process, process.core.tick(nowMs))
       after(300 + below(random, 400), turn)
     }

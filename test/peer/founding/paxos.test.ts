@@ -51,17 +51,17 @@ t.test('a restarted process answers only with the chosen value', async (t) => {
   const memory = { promised: { round: 3, id: 'a' }, accepted: { ballot: { round: 3, id: 'a' }, value }, decided: true }
   const core = new FoundingCore({ id: 'b', name: 'b', address: 'b:1' }, 3, seededRandom(1), memory)
   t.same(core.tick(0), { outcome: { type: 'decided', value } })
-  t.same(core.asked({ type: 'prepare', ballot: { round: 9, id: 'c' } }).answer, { type: 'decided', value })
+  t.same(core.handleRequest({ type: 'prepare', ballot: { round: 9, id: 'c' } }).answer, { type: 'decided', value })
 })
 
 t.test('a promise outlives a restart: a lower ballot is refused', async (t) => {
   const self = { id: 'b', name: 'b', address: 'b:1' }
   const first = new FoundingCore<string>(self, 2, seededRandom(1), undefined)
-  const { memory } = first.asked({ type: 'prepare', ballot: { round: 2, id: 'c' } })
+  const { memory } = first.handleRequest({ type: 'prepare', ballot: { round: 2, id: 'c' } })
   const second = new FoundingCore<string>(self, 2, seededRandom(1), memory)
-  t.match(second.asked({ type: 'accept', ballot: { round: 2, id: 'a' }, value: 'x' }).answer, { type: 'refused' })
-  t.match(second.asked({ type: 'accept', ballot: { round: 2, id: 'c' }, value: 'x' }).answer, { type: 'accepted' })
-  t.match(second.asked({ type: 'prepare', ballot: { round: 3, id: 'a' } }).answer, { accepted: { value: 'x' } })
+  t.match(second.handleRequest({ type: 'accept', ballot: { round: 2, id: 'a' }, value: 'x' }).answer, { type: 'refused' })
+  t.match(second.handleRequest({ type: 'accept', ballot: { round: 2, id: 'c' }, value: 'x' }).answer, { type: 'accepted' })
+  t.match(second.handleRequest({ type: 'prepare', ballot: { round: 3, id: 'a' } }).answer, { accepted: { value: 'x' } })
 })
 
 t.test('founders whose answers are slower than a first ballot still found a cluster', async (t) => {
@@ -71,15 +71,15 @@ t.test('founders whose answers are slower than a first ballot still found a clus
   const responseMs = 5_000
   const due: { readonly atMs: number; readonly from: FoundingCore<string>; readonly question: Question<string> }[] = []
   for (let nowMs = 0; nowMs < 60_000 && proposer.outcome === undefined; nowMs += 500) {
-    const carryOut = ({ ask, make }: Effects<string>): void => {
+    const carryOut = ({ request, make }: Effects<string>): void => {
       for (const from of cores)
-        if (ask?.to.includes(from.self)) due.push({ atMs: nowMs + responseMs, from, question: ask.question })
+        if (request?.to.includes(from.self)) due.push({ atMs: nowMs + responseMs, from, question: request.question })
       if (make !== undefined) carryOut(proposer.made(make.ballot, 'cluster'))
     }
     proposer.heard(other.self, { type: 'present' }, nowMs)
     carryOut(proposer.tick(nowMs))
     for (const { from, question } of due.filter(({ atMs }) => atMs === nowMs))
-      carryOut(proposer.heard(from.self, from.asked(question).answer, nowMs))
+      carryOut(proposer.heard(from.self, from.handleRequest(question).answer, nowMs))
   }
   t.same(proposer.outcome, { type: 'decided', value: 'cluster' })
 })
@@ -89,8 +89,8 @@ t.test('a repeated ballot step gets the same response, and is saved only once', 
   for (const round of [1, 2])
     for (const type of ['prepare', 'accept'] as const) {
       const question = { type, ballot: { round, id: 'b' }, value: 'cluster' }
-      const { answer, memory } = core.asked(question)
+      const { answer, memory } = core.handleRequest(question)
       t.strictSame(memory?.promised, question.ballot, `${type} ${round} is saved`)
-      t.strictSame(core.asked(question), { answer }, `${type} ${round} is not saved again`)
+      t.strictSame(core.handleRequest(question), { answer }, `${type} ${round} is not saved again`)
     }
 })

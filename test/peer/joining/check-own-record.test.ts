@@ -8,7 +8,7 @@ import { ownRecordGone } from '../../../lib/peer/joining/check-own-record.js'
 t.test('a manager waiting for a leader accepts only from managers that its record is gone', async (t) => {
   const clock = new ManualClock()
   const roles = new Map([['ma', 'worker']])
-  const asked: string[] = []
+  const requests: string[] = []
   const gone = ownRecordGone({
     node: 'me',
     clock,
@@ -20,16 +20,16 @@ t.test('a manager waiting for a leader accepts only from managers that its recor
       },
     } as unknown as LinkPool,
     forward: async (manager) => {
-      asked.push(manager)
+      requests.push(manager)
       throw new SkeinError('ERR_SKEIN_NOT_FOUND', 'there is no such node', { kind: 'node', ref: 'me' })
     },
     known: () => undefined,
   })
   clock.advance(5_000)
   await new Promise((resolve) => setImmediate(resolve))
-  t.same(asked, [], 'a former manager is not asked')
+  t.same(requests, [], 'a former manager is not asked')
   roles.set('mb', 'manager')
   clock.advance(5_000)
   t.match(await gone, { code: 'ERR_SKEIN_NOT_FOUND', message: /has no record of it/ })
-  t.same(asked, ['mb'])
+  t.same(requests, ['mb'])
 })

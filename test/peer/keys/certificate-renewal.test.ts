@@ -14,7 +14,7 @@ function setUp(t: { teardown(action: () => unknown): void }, ageMs: number) {
   const clock = new SetClock({ wallStartMs: startMs })
   const warnings: string[] = []
   const adopted: RenewResponse[] = []
-  const state = { leaderAheadMs: 0, asked: 0 }
+  const state = { leaderAheadMs: 0, requests: 0 }
   const credentials = authority.credentials('worker', 'member000001', { issuedMs: startMs - ageMs, wallMs: () => clock.wallMs() })
   const none = (): void => undefined
   const renewer = new CertificateRenewer({
@@ -24,7 +24,7 @@ function setUp(t: { teardown(action: () => unknown): void }, ageMs: number) {
     credentials,
     bridge: () => false,
     renew: async ({ publicKey }) => {
-      state.asked++
+      state.requests++
       const leaderMs = startMs + clock.now() + state.leaderAheadMs
       const subject = { cluster: authority.cluster, role: 'worker', id: 'member000001' } as const
       const certificate = issueFrom(authority.access, authority.world(leaderMs), subject, publicKey, lifetimes.nodeMs)
@@ -63,7 +63,7 @@ t.test('a certificate from a leader whose clock is ahead is refused, with both t
   await pass(3 * hourMs, hourMs)
   t.equal(adopted.length, 0)
   t.equal(credentials.certificate, certificate, 'the current certificate stays')
-  t.ok(state.asked >= 3 && warnings.length === state.asked, `${state.asked} times`)
+  t.ok(state.requests >= 3 && warnings.length === state.requests, `${state.requests} times`)
   // Midnight may have passed in these hours.
   const day = (atMs: number): string =>
     [atMs, atMs + 3 * hourMs].map((each) => new Date(each).toISOString().slice(0, 10)).join('|')
@@ -92,7 +92,7 @@ t.test('renewal fails while the local clock is behind, and succeeds once it is c
   clock.aheadMs = 0
   await pass(hourMs, hourMs)
   t.equal(adopted.length, 1)
-  t.equal(state.asked, warnings.length + 1)
+  t.equal(state.requests, warnings.length + 1)
 })
 
 t.test('a certificate that has already expired by the local clock is refused', async (t) => {
@@ -132,5 +132,5 @@ t.test('renewal backs off if every new certificate is already due by the local c
   state.leaderAheadMs = -80 * dayMs
   await pass(6 * hourMs, 60_000)
   t.ok(adopted.length > 0)
-  t.ok(state.asked < 20, `${state.asked} in six hours`)
+  t.ok(state.requests < 20, `${state.requests} in six hours`)
 })

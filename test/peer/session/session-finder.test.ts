@@ -18,7 +18,7 @@ function worker(node: string, known = managers, clock = new ManualClock(), manag
   /** Managers whose link is replaced during the next call. */
   const replaced = new Set<string>()
   const observers = new Set<(event: LinkEvent) => void>()
-  const asked: string[] = []
+  const requests: string[] = []
   const ahead: string[] = []
   const dials: string[] = []
   const streams: string[] = []
@@ -53,7 +53,7 @@ function worker(node: string, known = managers, clock = new ManualClock(), manag
         throw new SkeinError('ERR_SKEIN_ABORTED', 'over', { what: 'stream' })
       },
       call: async (to, method, _params, { channel } = {}) => {
-        asked.push(`${to} ${method}`)
+        requests.push(`${to} ${method}`)
         if (channel === 'session') ahead.push(`${to} ${method}`)
         if (silent) return await new Promise(() => undefined)
         if (replaced.delete(to)) throw new SkeinError('ERR_SKEIN_LINK_LOST', 'stuck', { node: to })
@@ -71,12 +71,12 @@ function worker(node: string, known = managers, clock = new ManualClock(), manag
     const found = await connecting
     await found.api.open(node, hello)
     clock.advance(2_000)
-    return { found, manager: asked.at(-1)?.split(' ')[0] as string }
+    return { found, manager: requests.at(-1)?.split(' ')[0] as string }
   }
   return {
     clock,
     dials,
-    asked,
+    requests,
     /** Calls sent on the priority channel. */
     ahead,
     streams,
@@ -199,7 +199,7 @@ t.test('a manager whose stuck link was replaced meanwhile is asked again, over t
 t.test('managers that know no leader are asked in turn, again and again, until one does', async (t) => {
   const { open, leads } = worker('worker3')
   leads(undefined)
-  for (let asked = 0; asked < 7; asked++) await t.rejects(open(), { code: 'ERR_SKEIN_NOT_LEADER' })
+  for (let attempt = 0; attempt < 7; attempt++) await t.rejects(open(), { code: 'ERR_SKEIN_NOT_LEADER' })
   leads('mb')
   await t.resolves(open())
   await t.rejects(worker('worker4', []).open(), { code: 'ERR_SKEIN_UNREACHABLE' })
@@ -226,7 +226,7 @@ async function pass(clock: ManualClock, ms: number): Promise<void> {
 }
 
 t.test('a worker returns to its home manager over a stable link, keeping its session', async (t) => {
-  const { open, lose, back, links, leads, asked, streams, clock, finder } = worker('worker1')
+  const { open, lose, back, links, leads, requests, streams, clock, finder } = worker('worker1')
   const { manager: home } = await open()
   const away = Object.keys(links()).find((each) => each !== home) as string
   leads(away)
@@ -242,14 +242,14 @@ t.test('a worker returns to its home manager over a stable link, keeping its ses
   await pass(clock, settleMs + spreadMs + 20_000)
   t.notMatch(links()[home], /session/, 'while it is gone nothing moves')
   back(home)
-  const opened = asked.filter((each) => each.endsWith('session.open')).length
+  const opened = requests.filter((each) => each.endsWith('session.open')).length
   await pass(clock, settleMs + spreadMs + 20_000)
   t.match(links()[home], /session/)
   t.notMatch(links()[away], /session/)
   t.equal(found.closed.aborted, false)
-  t.equal(asked.filter((each) => each.endsWith('session.open')).length, opened, 'no second session')
+  t.equal(requests.filter((each) => each.endsWith('session.open')).length, opened, 'no second session')
   await found.api.beat('worker1', 's')
-  t.equal(asked.at(-1), `${home} session.beat`)
+  t.equal(requests.at(-1), `${home} session.beat`)
   t.same(streams, [away, home])
   t.same(told, [{ from: away }, { from: home }])
   lose(home)
@@ -318,13 +318,13 @@ t.test('after managers restarted one by one workers are even again within two mi
 })
 
 t.test('an answer that arrives after a lost link or a stop starts no timers', async (t) => {
-  const { finder, clock, lose, asked } = worker('worker1')
+  const { finder, clock, lose, requests } = worker('worker1')
   const over = new AbortController()
   const connecting = finder.connect(over.signal)
   clock.advance(100)
   const { api, closed } = await connecting
   const opening = api.open('worker1', hello)
-  lose(asked[0]?.split(' ')[0] as string)
+  lose(requests[0]?.split(' ')[0] as string)
   t.equal(closed.aborted, true)
   await opening
   t.equal(clock.pending, 0, 'no timer is left that nobody would cancel')
@@ -370,7 +370,7 @@ function follower() {
 }
 
 t.test('a manager cut off from only the leader routes its session through another manager, and later returns', async (t) => {
-  const { open, knows, lose, back, clock, finder, links, asked } = follower()
+  const { open, knows, lose, back, clock, finder, links, requests } = follower()
   const direct = await open()
   t.equal(direct.manager, 'ma')
   lose('ma')
@@ -395,7 +395,7 @@ t.test('a manager cut off from only the leader routes its session through anothe
   knows('ma')
   await pass(clock, settleMs + spreadMs + 20_000)
   await found.api.beat('mc', 's')
-  t.equal(asked.at(-1), 'ma session.beat')
+  t.equal(requests.at(-1), 'ma session.beat')
   t.equal(found.closed.aborted, false, 'the same session')
   t.equal(finder.isAway, false)
   knows(undefined)
@@ -407,15 +407,15 @@ t.test('a manager cut off from only the leader routes its session through anothe
 })
 
 t.test('a manager has no session if no reachable manager knows a leader', async (t) => {
-  const { open, knows, lose, leads, asked } = follower()
+  const { open, knows, lose, leads, requests } = follower()
   knows(undefined)
   leads(undefined)
   for (let tries = 0; tries < 3; tries++) await t.rejects(open(), { code: 'ERR_SKEIN_NOT_LEADER' })
-  t.ok(asked.length > 0)
+  t.ok(requests.length > 0)
   for (const node of ['ma', 'mb']) lose(node)
-  const before = asked.length
+  const before = requests.length
   await t.rejects(open(), { code: 'ERR_SKEIN_NOT_LEADER' })
-  t.equal(asked.length, before)
+  t.equal(requests.length, before)
 })
 
 t.test('a manager that learns of a leader while asking another manager switches at once', async (t) => {

@@ -16,7 +16,7 @@ const notLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'not I', { leader: unde
 
 /** Two managers that agree on `leader`, with a record of the calls to its dispatcher. */
 function managers() {
-  const asked: string[] = []
+  const requests: string[] = []
   const ahead: string[] = []
   const agesMs: (number | undefined)[] = []
   const clock = new ManualClock()
@@ -28,25 +28,25 @@ function managers() {
   }
   const api: SessionApi = {
     open: async (node, { address }) => {
-      asked.push(`open ${node} ${address}`)
+      requests.push(`open ${node} ${address}`)
       return { session: 's1', heartbeatMs: 1_000, managers: [] }
     },
     beat: async (node, session, agoMs) => {
-      asked.push(`beat ${node} ${session}`)
+      requests.push(`beat ${node} ${session}`)
       agesMs.push(agoMs)
       if (session === 'over') throw new SkeinError('ERR_SKEIN_SESSION_INVALID', 'over', { node })
       return { heartbeatMs: 900, ledAgoMs: 70 }
     },
     async *assignments(node, session) {
-      asked.push(`assignments ${node} ${session}`)
+      requests.push(`assignments ${node} ${session}`)
       yield assignments
       throw notLeader
     },
     report: async (node, _session, reports) => {
-      asked.push(`report ${node} ${reports.length}`)
+      requests.push(`report ${node} ${reports.length}`)
       return { forget: ['x'] }
     },
-    leave: async (node) => void asked.push(`leave ${node}`),
+    leave: async (node) => void requests.push(`leave ${node}`),
   }
   const handlers = new Map<string, Map<string, RpcHandler>>()
   const handlerOf = (to: string, method: string): RpcHandler => {
@@ -72,7 +72,7 @@ function managers() {
         throw notLeader
       },
     }
-    const ask = (to: string, method: string, params: unknown): ReturnType<RpcHandler> => {
+    const request = (to: string, method: string, params: unknown): ReturnType<RpcHandler> => {
       if (deps.fails !== undefined) throw new SkeinError(deps.fails as 'ERR_SKEIN_BUSY', 'on the way', { limit: 'x' })
       return handlerOf(to, method)(params, context(self, 'manager'))
     }
@@ -84,9 +84,9 @@ function managers() {
           ended: ended.promise,
           call: async (to: string, method: string, params: unknown, { channel }: CallOptions = {}) => {
             if (channel === 'session') ahead.push(method)
-            return await (ask(to, method, params) as Promise<unknown>)
+            return await (request(to, method, params) as Promise<unknown>)
           },
-          stream: (to: string, method: string, params: unknown) => ask(to, method, params) as AsyncIterable<unknown>,
+          stream: (to: string, method: string, params: unknown) => request(to, method, params) as AsyncIterable<unknown>,
         }) as never,
     })
   }
@@ -94,7 +94,7 @@ function managers() {
     handlerOf(to, method)(params, context(worker, 'worker'))
   return {
     deps,
-    asked,
+    requests,
     /** Calls sent on the priority channel. */
     ahead,
     send,
@@ -114,7 +114,7 @@ function managers() {
 }
 
 t.test('a follower forwards a session under the link’s authenticated id, and names the leader', async (t) => {
-  const { asked, ahead, send, tell } = managers()
+  const { requests, ahead, send, tell } = managers()
   t.match(await tell('mb', 'session.open', hello), { session: 's1', leader: 'ma' })
   await t.rejects(tell('mb', 'session.beat', { session: 's1', node: 'another00001' }), { code: 'ERR_SKEIN_BAD_MESSAGE' })
   t.same(await tell('mb', 'session.beat', { session: 's1' }), { heartbeatMs: 900, ledAgoMs: 70 })
@@ -125,7 +125,7 @@ t.test('a follower forwards a session under the link’s authenticated id, and n
   const stream = (send('mb', 'session.assignments', { session: 's1' }) as AsyncIterable<unknown>)[Symbol.asyncIterator]()
   t.same((await stream.next()).value, assignments)
   await t.rejects(stream.next(), { code: 'ERR_SKEIN_NOT_LEADER' })
-  t.same(asked, [
+  t.same(requests, [
     'open worker000001 w:1',
     'beat worker000001 s1',
     'report worker000001 1',
@@ -141,11 +141,11 @@ t.test('the leader answers directly, without naming a leader', async (t) => {
 })
 
 t.test('two managers that take each other for the leader refuse instead of looping', async (t) => {
-  const { deps, asked, tell } = managers()
+  const { deps, requests, tell } = managers()
   deps.leader = undefined
   deps.thinks.set('ma', 'mb').set('mb', 'ma')
   await t.rejects(tell('ma', 'session.beat', { session: 's1' }), { code: 'ERR_SKEIN_NOT_LEADER' })
-  t.same(asked, [])
+  t.same(requests, [])
 })
 
 t.test('an unreachable leader is reported as gone, and other errors pass unchanged', async (t) => {
@@ -165,7 +165,7 @@ t.test('an unreachable leader is reported as gone, and other errors pass unchang
 })
 
 t.test('heartbeats within 100 ms are forwarded in one batch, each with its own age and answer', async (t) => {
-  const { asked, ahead, agesMs, clock, send } = managers()
+  const { requests, ahead, agesMs, clock, send } = managers()
   const beat = (worker: string, session = 's1'): Promise<unknown> => {
     const response = send('mb', 'session.beat', { session }, worker) as Promise<unknown>
     response.catch(() => undefined) // awaited below
@@ -182,7 +182,7 @@ t.test('heartbeats within 100 ms are forwarded in one batch, each with its own a
   await t.rejects(second, { code: 'ERR_SKEIN_SESSION_INVALID', detail: { node: 'worker000002' } })
   t.same(await third, { heartbeatMs: 900, ledAgoMs: 70 })
   t.same(ahead, ['relay.beats'], 'the leader was woken once')
-  t.same(asked, ['beat worker000001 s1', 'beat worker000002 over', 'beat worker000003 s1'])
+  t.same(requests, ['beat worker000001 s1', 'beat worker000002 over', 'beat worker000003 s1'])
   t.same(agesMs, [100, 40, 40])
   const next = beat('worker000001')
   clock.advance(100)

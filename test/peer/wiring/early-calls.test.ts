@@ -18,11 +18,11 @@ t.test("a starting manager relays a client's calls, holds those of a manager, an
   repeatEarlyCalls(handlers, opened.signal)
   const call = (method: string, role: string) =>
     handlers.get(method)?.({}, { identity: { role }, signal: new AbortController().signal } as never)
-  const ask = (role: string): Promise<unknown[]> =>
+  const request = (role: string): Promise<unknown[]> =>
     Promise.all([call('control.kv.get', role), (call('control.watch', role) as AsyncGenerator).next().then(({ value }) => value)])
-  t.same(await ask('operator'), ['relayed', 'relayed'])
+  t.same(await request('operator'), ['relayed', 'relayed'])
   await t.rejects(call('join.credential', 'newcomer') as Promise<void>, { message: /still starting/ })
-  const held = ask('manager')
+  const held = request('manager')
   await setImmediate()
   opened.abort()
   t.same(await held, ['answered', 'answered'])

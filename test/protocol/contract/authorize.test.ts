@@ -70,10 +70,10 @@ t.test('an operator may call operator methods but not peer methods', async (t) =
 t.test('a non-manager is only sent calls that its own key would permit', async (t) => {
   const code = (role: LinkRole, method: string): string | undefined => authorizeOutgoing(role, method, 'operator')?.code
   for (const method of [...names, 'not.there']) t.equal(code('manager', method), undefined, method)
-  const asked = names.filter((method) => code('worker', method) === undefined)
-  const relayed = asked.filter((method) => method.startsWith('control.'))
+  const requested = names.filter((method) => code('worker', method) === undefined)
+  const relayed = requested.filter((method) => method.startsWith('control.'))
   t.same(
-    asked.filter((method) => !relayed.includes(method)),
+    requested.filter((method) => !relayed.includes(method)),
     [
       'join.managers',
       'ingress.ticket',

@@ -154,9 +154,9 @@ t.test('under a retired root, only a manager whose key is on record keeps its ro
   const operator = rotating.credentials('operator', 'someoperator')
   rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), seededRandom(4)))
   const key = manager.certificate?.fingerprint
-  const asked: string[] = []
+  const requests: string[] = []
   const records = (node: string, shownKey: string): boolean => {
-    asked.push(node)
+    requests.push(node)
     return shownKey === key
   }
   const meet = (who: Credentials, isOnRecord = records, atMs = nowMs) =>
@@ -169,7 +169,7 @@ t.test('under a retired root, only a manager whose key is on record keeps its ro
   )
   t.match(meet(worker), { role: 'returning' }, 'no quorum needs a worker')
   t.match(meet(operator), { node: '', role: 'returning' })
-  t.strictSame(asked, ['sleptmanager'])
+  t.strictSame(requests, ['sleptmanager'])
   t.throws(() => meet(manager, records, nowMs + 91 * dayMs), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'expired' },

@@ -30,7 +30,7 @@ async function open(quota: Quota = {}) {
         Array.from(harness.store.view().keys(prefix, undefined, namespace), ({ key, value }) => `${key}=${Buffer.from(value)}`),
       lease: async () =>
         leaseId('n', await submit({ op: 'lease.open', wallMs, nonce: 'n', node: 'c', epoch: 0, address: '', ttlMs: 1_000 })),
-      ask: (lease: string, ticket: string, name: string, kind: 'lock' | 'singleton' = 'lock') =>
+      requestClaim: (lease: string, ticket: string, name: string, kind: 'lock' | 'singleton' = 'lock') =>
         submit({ op: 'claim.ask', wallMs, ticket, lease, name, kind, ifFree: true }),
       drop: (ticket: string) => submit({ op: 'claim.drop', wallMs, ticket }),
     }
@@ -71,18 +71,18 @@ t.test('a lease or a ticket is useless in another namespace', async (t) => {
   const { inside, view } = await open()
   const shop = inside('shop')
   const lease = await shop.lease()
-  await shop.ask(lease, 't', 'x')
+  await shop.requestClaim(lease, 't', 'x')
   for (const other of [inside('default'), inside('shop-2')]) {
-    await t.rejects(other.ask(lease, 'u', 'y'), sessionInvalid)
+    await t.rejects(other.requestClaim(lease, 'u', 'y'), sessionInvalid)
     await t.rejects(other.submit(put('k'), { op: 'kv.lifetime', key: 'k', lease }), sessionInvalid)
     await other.drop('t')
     await other.submit({ op: 'lease.end', wallMs, lease })
-    await other.ask(await other.lease(), 't', 'x')
+    await other.requestClaim(await other.lease(), 't', 'x')
   }
   for (const tables of [view(), await restored(view())])
     for (const name of ['default', 'shop', 'shop-2'])
       t.match([...tables.leases.claimsIn(name)], { length: 1, 0: { name: 'x', fence: Number } })
-  await t.rejects(shop.ask(lease, 'u', 'x'), { message: /^lock x: held by c/ })
+  await t.rejects(shop.requestClaim(lease, 'u', 'x'), { message: /^lock x: held by c/ })
 })
 
 t.test('keys expire and end with their lease in each namespace, and a backup holds the others', async (t) => {
@@ -120,13 +120,13 @@ t.test('each quota refuses with its numbers, and only in its namespace', async (
     t.strictSame(each.keys(), ['a=12345'])
     const lease = await each.lease()
     await t.rejects(each.lease(), over('leases', 1, 1))
-    await each.ask(lease, '1', 'one', 'singleton')
-    await t.rejects(each.ask(lease, '2', 'two', 'singleton'), over('duties', 1, 1))
+    await each.requestClaim(lease, '1', 'one', 'singleton')
+    await t.rejects(each.requestClaim(lease, '2', 'two', 'singleton'), over('duties', 1, 1))
     await each.drop('1')
-    await each.ask(lease, '2', 'two', 'singleton')
+    await each.requestClaim(lease, '2', 'two', 'singleton')
     t.match([...view().leases.dutiesIn(name)], { length: 1, 0: { name: 'two' } }, 'history makes room')
-    await each.ask(lease, '3', 'x')
-    await t.rejects(each.ask(lease, '4', 'y'), over('locks', 2, 2))
+    await each.requestClaim(lease, '3', 'x')
+    await t.rejects(each.requestClaim(lease, '4', 'y'), over('locks', 2, 2))
     const append: Op = { op: 'machine.append', name: `${name}/m`, data: new Uint8Array(6) }
     await submit({ op: 'machine.open', name: `${name}/m` })
     await submit(append)
@@ -158,7 +158,7 @@ t.test('a removal waits for keys, locks and machines, ends watches, and leaves n
   const watch = store.watch({ visibility: { namespace: 'shop' }, kinds: ['kv'] })[Symbol.asyncIterator]()
   await watch.next()
   await shop.submit(put('k'))
-  await shop.ask(await shop.lease(), 't', 'work', 'singleton')
+  await shop.requestClaim(await shop.lease(), 't', 'work', 'singleton')
   await submit({ op: 'machine.open', name: 'shop/m' })
   const remove: Op = { op: 'namespace.remove', name: 'shop' }
   await t.rejects(submit(remove), { message: /keys: "k"; locks and duties: work; state machines: m\)/ })

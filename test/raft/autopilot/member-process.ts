@@ -9,7 +9,7 @@ export interface MemberOptions {
   readonly bootstrap?: readonly number[]
 }
 
-export type Ask =
+export type MemberRequest =
   | { readonly type: 'frame'; readonly from: number; readonly frame: string }
   | { readonly type: 'add-learner'; readonly id: number }
   | { readonly type: 'add'; readonly add: number }
@@ -43,7 +43,7 @@ raft.observe((event) => {
   else if (event.role === 'leader') tell({ type: 'leads', term: event.term })
 })
 
-process.on('message', (message: Ask) => {
+process.on('message', (message: MemberRequest) => {
   switch (message.type) {
     case 'frame':
       raft.receive(message.from, Buffer.from(message.frame, 'base64'))

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
-import type { Ask, MemberOptions, Tell } from './member-process.js'
+import type { MemberOptions, MemberRequest, Tell } from './member-process.js'
 
 const program = fileURLToPath(new URL('member-process.js', import.meta.url))
 
@@ -36,9 +36,9 @@ class Processes {
   }
 
   /** What the leader answers. */
-  ask(ask: Exclude<Ask, { type: 'frame' }>): Promise<number> {
+  request(request: Exclude<MemberRequest, { type: 'frame' }>): Promise<number> {
     this.#response = deferred()
-    this.#send(this.leader, ask)
+    this.#send(this.leader, request)
     return this.#response.promise
   }
 
@@ -67,9 +67,9 @@ class Processes {
     return promise
   }
 
-  #send(to: number, ask: Ask): void {
+  #send(to: number, request: MemberRequest): void {
     // Ignore the error from a child that has exited.
-    this.#children.get(to)?.send(ask, () => undefined)
+    this.#children.get(to)?.send(request, () => undefined)
   }
 }
 
@@ -81,7 +81,7 @@ async function fiveMembers(t: Test): Promise<Processes> {
   for (const id of bootstrap) processes.start({ id, dir: join(dir, String(id)), bootstrap })
   for (const id of [4, 5]) processes.start({ id, dir: join(dir, String(id)) })
   await processes.until(() => processes.leader !== 0)
-  for (const id of [4, 5]) await processes.ask({ type: 'add-learner', id })
+  for (const id of [4, 5]) await processes.request({ type: 'add-learner', id })
   return processes
 }
 
@@ -90,13 +90,13 @@ t.test(
   { timeout: 60_000 },
   async (t) => {
     const group = await fiveMembers(t)
-    t.equal(await group.ask({ type: 'add', add: 1 }), 1)
+    t.equal(await group.request({ type: 'add', add: 1 }), 1)
     for (const [round, spare] of [1, 0].entries()) {
       const lost = group.voters.find((id) => id !== group.leader) as number
       await group.kill(lost)
       await group.until(() => group.voters.length === 3 && !group.voters.includes(lost))
       t.equal(group.learners.length, spare)
-      t.equal(await group.ask({ type: 'add', add: 1 }), round + 2, 'writes went on')
+      t.equal(await group.request({ type: 'add', add: 1 }), round + 2, 'writes went on')
     }
   },
 )
@@ -108,5 +108,5 @@ t.test('real processes: the leader is killed for ever, and its successor fills t
   await group.until(() => group.leader !== lost)
   await group.until(() => group.voters.length === 3 && !group.voters.includes(lost))
   t.equal(group.learners.length, 1)
-  t.equal(await group.ask({ type: 'add', add: 1 }), 1)
+  t.equal(await group.request({ type: 'add', add: 1 }), 1)
 })

@@ -107,14 +107,14 @@ t.test('a peer neither votes, campaigns nor forgets its leader until its promise
   follower.node.campaign()
   follower.settle()
   t.equal(follower.state, 'StateFollower', 'the peer waits even if the leader is reported dead')
-  const ask = () => {
+  const request = () => {
     follower.step('MsgPreVote', 3, follower.term + 1, { index: 99, logTerm: 9 })
     return follower.take().filter(({ type }) => type === 'MsgPreVoteResp').length
   }
   follower.tick(9)
-  t.equal(ask(), 0)
+  t.equal(request(), 0)
   follower.tick(1)
-  t.equal(ask(), 1)
+  t.equal(request(), 1)
   t.end()
 })
 

@@ -60,8 +60,8 @@ t.test('after a snapshot votes are asked of, and counted from, its members alone
   follower.step('MsgSnap', 4, 2, { snapshot: snapshotAt(9, 2, conf([1, 4, 5])) })
   follower.take()
   follower.node.campaign()
-  const asked = follower.take().filter(({ type }) => type === 'MsgVote')
-  t.same(asked.map(({ to }) => to).sort(), [4, 5])
+  const requests = follower.take().filter(({ type }) => type === 'MsgVote')
+  t.same(requests.map(({ to }) => to).sort(), [4, 5])
   for (const stranger of [2, 3]) {
     try {
       follower.step('MsgVoteResp', stranger, follower.term)

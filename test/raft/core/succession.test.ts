@@ -72,7 +72,7 @@ t.test('a candidate lets its votes be counted once, and asks again at its next t
   node.raft.becomePreCandidate()
   node.raft.becomeCandidate()
   peers.peer(2).take()
-  const ask = () => {
+  const request = () => {
     succession.dead(1)
     succession.turn()
     return peers
@@ -80,8 +80,8 @@ t.test('a candidate lets its votes be counted once, and asks again at its next t
       .take()
       .some(({ type }) => type === 'MsgPreVote')
   }
-  t.notOk(ask(), 'its turn was assigned in an earlier term')
-  t.notOk(ask(), 'it counts')
-  t.ok(ask())
+  t.notOk(request(), 'its turn was assigned in an earlier term')
+  t.notOk(request(), 'it counts')
+  t.ok(request())
   t.end()
 })

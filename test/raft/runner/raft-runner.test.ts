@@ -248,16 +248,16 @@ t.test('a single peer acknowledges nothing before its disk has it', async (t) =>
   const leader = await cluster.found([1])
   await leader.runner.propose(bytes('first'))
   const gate = deferred()
-  const asked = deferred()
+  const requested = deferred()
   leader.files.beforeSync = () => {
-    asked.resolve()
+    requested.resolve()
     return gate.promise
   }
   let done = false
   const write = leader.runner.propose(bytes('second')).then(() => {
     done = true
   })
-  await asked.promise
+  await requested.promise
   // Were anything acknowledged before the sync, these turns would be time enough.
   for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve))
   t.notOk(done)

@@ -203,7 +203,7 @@ t.test('a restarted agent takes over what its driver still runs, without startin
   const next = again()
   await next.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
-  t.same(driver.recoverAsked, ['web.1.1'])
+  t.same(driver.recoverRequests, ['web.1.1'])
   t.same(driver.calls, ['prepare web.1.1', 'start web.1.1'])
   unit.exit({ code: 0 })
   await manager.until(() => manager.stateOf('web.1.1') === 'complete')
@@ -301,7 +301,7 @@ t.test('an agent whose state was wiped stops no unknown task and runs its assign
   manager.first = complete([aTask('web.1.7')])
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.7') === 'running')
-  t.same(driver.recoverAsked, [])
+  t.same(driver.recoverRequests, [])
   t.same(driver.calls, ['prepare web.1.7', 'start web.1.7'])
 })
 

@@ -101,7 +101,7 @@ export class FakeDriver implements RuntimeDriver {
   closed = 0
   /** What an earlier agent left running and this driver can take over. */
   recoverable = new Map<string, Unit>()
-  recoverAsked: string[] = []
+  recoverRequests: string[] = []
 
   async describe(): Promise<{ cpus: number; memoryBytes: number }> {
     return { cpus: 1, memoryBytes: 1 }
@@ -117,7 +117,7 @@ export class FakeDriver implements RuntimeDriver {
   }
 
   async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
-    this.recoverAsked = tasks.map(({ id }) => id)
+    this.recoverRequests = tasks.map(({ id }) => id)
     return this.recoverable
   }
 

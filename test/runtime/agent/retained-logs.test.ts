@@ -58,21 +58,21 @@ function nodeOn(store: SegmentStore, { bytesMax = 100 * mib, nowMs = startMs + 1
     await archive.add(assigned(task).service, task, Buffer.concat(lines.map(recordsOf)))
     await archive.flush()
   }
-  const ask = async (request: Partial<LogRequest> = {}, service = web): Promise<NodeLine[]> => {
+  const query = async (request: Partial<LogRequest> = {}, service = web): Promise<NodeLine[]> => {
     const found: NodeLine[] = []
     for await (const line of searchRetainedLogs(collector, service, { follow: false, ...request }, new AbortController().signal))
       found.push(line)
     return found.filter(({ mark }) => mark !== 'begin')
   }
   const texts = async (request?: Partial<LogRequest>, service?: string) =>
-    (await ask(request, service)).map(({ mark, text }) => mark ?? text)
-  return { archive, collector, timers, tick, write, ask, texts }
+    (await query(request, service)).map(({ mark, text }) => mark ?? text)
+  return { archive, collector, timers, tick, write, query, texts }
 }
 
 const flood = (count: number, chars = 1_000) => Array.from({ length: count }, (_, n) => lineOf(`${n} `.padEnd(chars, 'x'), n))
 
 t.test('a search finds lines by text, time, stream and task', async (t) => {
-  const { write, texts, ask } = nodeOn(segmentsInMemory())
+  const { write, texts, query } = nodeOn(segmentsInMemory())
   const latin = Uint8Array.from(Buffer.from('café closed', 'latin1'))
   await write(`${web}.1.1`, [lineOf('Paid (a+)+$', 1), lineOf('refused', 3, { stream: 'stderr' })])
   await write(`${web}.2.1`, [lineOf('paid', 2), lineOf('caf\ufffd closed', 4, { bytes: latin })])
@@ -91,7 +91,7 @@ t.test('a search finds lines by text, time, stream and task', async (t) => {
     [{ head: 2, sinceMs: startMs + 2 }, ['paid', 'refused']],
   ]
   for (const [request, expected] of cases) t.same(await texts(request), expected, JSON.stringify(request))
-  t.same([...((await ask({ grep: 'closed' }))[0]?.bytes ?? [])], [...latin])
+  t.same([...((await query({ grep: 'closed' }))[0]?.bytes ?? [])], [...latin])
 })
 
 t.test('a search finds the text that a person sees, and with traces the whole trace', async (t) => {

@@ -70,9 +70,9 @@ t.test('a terminal state never changes, whatever is desired or observed', async 
 
 t.test('the desired state never moves backwards', async () => {
   fc.assert(
-    fc.property(fc.array(fc.constantFrom(...desiredStates)), (asked) => {
+    fc.property(fc.array(fc.constantFrom(...desiredStates)), (requested) => {
       let present: DesiredState = 'ready'
-      for (const desire of asked) {
+      for (const desire of requested) {
         const before: DesiredState = present
         present = laterDesired(present, desire)
         if (

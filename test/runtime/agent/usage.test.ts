@@ -126,7 +126,7 @@ function writer() {
 }
 
 const using = (cpus: number, tasks = 1): UsageRow => ({ cpus: { total: cpus, tasks } })
-const asked = (requestsPerSecond: number): UsageRow => ({ traffic: { ...noTraffic, requestsPerSecond } })
+const rowWithRate = (requestsPerSecond: number): UsageRow => ({ traffic: { ...noTraffic, requestsPerSecond } })
 
 t.test('a row is written when it moves, and an idle node writes almost nothing', async (t) => {
   const write = writer()
@@ -137,9 +137,9 @@ t.test('a row is written when it moves, and an idle node writes almost nothing',
     [604_000, { a: using(0.005) }, [], 'one clock tick'],
     [632_000, { a: using(0.005) }, ['a', 'meter 30000'], 'a small difference does not last'],
     [634_000, { a: using(0.005, 2) }, ['a'], 'another task'],
-    [635_000, { a: asked(100) }, ['a', 'meter 2000'], 'requests'],
-    [636_000, { a: asked(103) }, [], 'steady requests'],
-    [637_000, { a: asked(106) }, ['a', 'meter 2000'], 'small steps add up'],
+    [635_000, { a: rowWithRate(100) }, ['a', 'meter 2000'], 'requests'],
+    [636_000, { a: rowWithRate(103) }, [], 'steady requests'],
+    [637_000, { a: rowWithRate(106) }, ['a', 'meter 2000'], 'small steps add up'],
     [638_000, {}, ['-a', 'meter undefined'], 'the end'],
   ] as const)
     t.strictSame(write(nowMs, rows), expected, title)
@@ -147,9 +147,9 @@ t.test('a row is written when it moves, and an idle node writes almost nothing',
 
 t.test('among many changes the largest goes first, and all follow', async (t) => {
   const write = writer()
-  const many = (rate: number) => Object.fromEntries(Array.from({ length: 250 }, (_, index) => [`s${index}`, asked(rate)]))
+  const many = (rate: number) => Object.fromEntries(Array.from({ length: 250 }, (_, index) => [`s${index}`, rowWithRate(rate)]))
   const rowsOf = (writes: readonly string[]) => writes.filter((each) => each.startsWith('s'))
   t.equal(new Set([0, 1, 2].flatMap((second) => rowsOf(write(second * 1_000, many(10))))).size, 250)
-  const next = rowsOf(write(3_000, { ...many(11), s249: asked(30) }))
+  const next = rowsOf(write(3_000, { ...many(11), s249: rowWithRate(30) }))
   t.strictSame([next[0], next.length], ['s249', rowsAtOnceMax])
 })

@@ -10,9 +10,9 @@ import { Pauses } from '../../../lib/runtime/drivers/docker/pauses.js'
 t.test('a container that is paused when its peer hangs or ends is resumed, and not removed', async (t) => {
   const dir = t.testdir()
   const socket = `${tmpdir()}/skein-guard-${process.pid}`
-  const asked: string[] = []
+  const requests: string[] = []
   const server = createServer(({ method, url = '' }, response) => {
-    if (url.includes('/containers/')) asked.push(`${method} ${url.split('/containers/')[1]}`)
+    if (url.includes('/containers/')) requests.push(`${method} ${url.split('/containers/')[1]}`)
     response.writeHead(204, { 'api-version': '1.41' }).end()
   }).listen(socket)
   await once(server, 'listening')
@@ -25,15 +25,15 @@ t.test('a container that is paused when its peer hangs or ends is resumed, and n
   await pauses.set(engine, 'done', true)
   await pauses.set(engine, 'done', false)
   await pauses.set(engine, 'db', true)
-  asked.length = 0
+  requests.length = 0
   // The helper may still be starting, so the peer hangs until that has taken effect.
-  while (asked.length === 0) {
+  while (requests.length === 0) {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 700)
     await sleep(50)
   }
-  t.same([...new Set(asked.splice(0))], ['POST db/unpause'], 'while the peer hangs')
+  t.same([...new Set(requests.splice(0))], ['POST db/unpause'], 'while the peer hangs')
   await guard.close()
-  t.same([...new Set(asked.splice(0))], ['POST db/unpause'], 'by the helper')
+  t.same([...new Set(requests.splice(0))], ['POST db/unpause'], 'by the helper')
   t.same(await removeGuarded(dir), [])
-  t.same(asked, ['POST db/unpause'], 'by skein fence')
+  t.same(requests, ['POST db/unpause'], 'by skein fence')
 })

@@ -41,7 +41,7 @@ await t.test('a name means a service of the networks of the container that asks'
     virtualAddressOf: (owner) => `${owner}@${network}`,
     containerAddressOf: (id) => (id === 'near' ? 'own address' : undefined),
   })
-  const cases: [asker: string, name: string, addresses: string[] | undefined][] = [
+  const cases: [client: string, name: string, addresses: string[] | undefined][] = [
     ['shop_web', 'db', ['shop_db@back']],
     ['shop_web', 'db.blog', ['blog_db@edge']],
     ['shop_web', 'postgres', ['shop_db@back']],
@@ -57,12 +57,12 @@ await t.test('a name means a service of the networks of the container that asks'
     ['web-admin', 'shop_db', undefined],
     ['web-admin', 'tasks.shop_db', undefined],
   ]
-  for (const [asker, name, addresses] of cases) {
-    const networks = catalog.service(asker)?.networks.map(({ id }) => view(id)) ?? []
+  for (const [client, name, addresses] of cases) {
+    const networks = catalog.service(client)?.networks.map(({ id }) => view(id)) ?? []
     t.strictSame(
-      resolveDnsName(name, { task: { id: 't', service: asker }, networks }, catalog)?.addresses,
+      resolveDnsName(name, { task: { id: 't', service: client }, networks }, catalog)?.addresses,
       addresses,
-      `${asker}: ${name}`,
+      `${client}: ${name}`,
     )
   }
 })

@@ -46,7 +46,7 @@ t.test('a node that knows no options finds a service without tasks behind a guar
 
 t.test("forward auth finds its stack's service first, and none of another namespace", async (t) => {
   const inStack = (stack: string, name: string) => service(`${stack}_${name}`, { stack })
-  const [asker, tenant] = [inStack('shop', 'web'), service('web', { namespace: 'team' })]
+  const [requester, tenant] = [inStack('shop', 'web'), service('web', { namespace: 'team' })]
   const catalog = catalogOf([
     service('auth'),
     inStack('shop', 'auth'),
@@ -55,10 +55,10 @@ t.test("forward auth finds its stack's service first, and none of another namesp
     inStack('b', 'two'),
   ])
   t.same(
-    ['auth', 'gate', 'gate.sso'].map((name) => findService(catalog, asker, name).name),
+    ['auth', 'gate', 'gate.sso'].map((name) => findService(catalog, requester, name).name),
     ['shop_auth', 'sso_gate', 'sso_gate'],
   )
-  t.throws(() => findService(catalog, asker, 'two'), /several services/)
+  t.throws(() => findService(catalog, requester, 'two'), /several services/)
   for (const name of ['auth', 'gate', 'gate.sso']) t.throws(() => findService(catalog, tenant, name), /no service/)
 })
 

@@ -41,7 +41,7 @@ async function importServers(): Promise<void> {
 }
 
 /** Runs a client's command once its server listens. */
-async function ask({ inside }: Project, key: keyof typeof servers, line: string): Promise<string> {
+async function query({ inside }: Project, key: keyof typeof servers, line: string): Promise<string> {
   const attempt = async () => {
     const { code, stdout } = await inside(key, `sh -c 'netstat -ltn | grep -qE ":(5672|6379) " && ${line}'`)
     return code === 0 ? { stdout } : await sleep(2_000, undefined)
@@ -50,8 +50,8 @@ async function ask({ inside }: Project, key: keyof typeof servers, line: string)
 }
 
 async function fill(project: Project): Promise<void> {
-  await ask(project, 'redis', 'redis-cli -e set order 4711')
-  await ask(project, 'mq', 'rabbitmqctl add_vhost orders')
+  await query(project, 'redis', 'redis-cli -e set order 4711')
+  await query(project, 'mq', 'rabbitmqctl add_vhost orders')
 }
 
 async function disturb(t: Test, project: Project, host: LabHost): Promise<void> {
@@ -62,8 +62,8 @@ async function disturb(t: Test, project: Project, host: LabHost): Promise<void> 
   }
   for (const [name, step] of Object.entries(steps)) {
     await step()
-    t.equal(await ask(project, 'redis', 'redis-cli -e get order'), '4711\n', `Redis after a ${name}`)
-    t.match(await ask(project, 'mq', 'rabbitmqctl list_vhosts'), /orders/, `RabbitMQ after a ${name}`)
+    t.equal(await query(project, 'redis', 'redis-cli -e get order'), '4711\n', `Redis after a ${name}`)
+    t.match(await query(project, 'mq', 'rabbitmqctl list_vhosts'), /orders/, `RabbitMQ after a ${name}`)
   }
 }
 

@@ -80,7 +80,7 @@ const socket = await skein(edge, 'docker-socket', host, '--dir', `${dir}/edge`)
 const api = apiAt(t, `${dir}/docker.sock`)
 
 async function reported(): Promise<readonly string[]> {
-  const tasks: readonly { NetworksAttachments: { Addresses: string[] }[] }[] = (await api.ask('GET /tasks')).body
+  const tasks: readonly { NetworksAttachments: { Addresses: string[] }[] }[] = (await api.request('GET /tasks')).body
   return tasks.map(({ NetworksAttachments }) => NetworksAttachments[0]?.Addresses[0]?.replace('/32', '') ?? '')
 }
 
@@ -88,7 +88,7 @@ await t.test('addresses work as soon as they are reported, and outlast the socke
   const addresses = await reported()
   const responses = () => Promise.all(addresses.map((address) => fetchOnEdge(`http://${address}/metrics`)))
   t.same(await responses(), everybody)
-  const [{ Addr }] = (await api.ask('GET /services/box')).body.Endpoint.VirtualIPs
+  const [{ Addr }] = (await api.request('GET /services/box')).body.Endpoint.VirtualIPs
   t.equal(await fetchOnEdge(`http://${Addr.replace('/32', '')}/metrics`), 'box1 1')
   socket.kill('SIGKILL')
   const proxy = Number(spawnSync('pgrep', ['-P', String(edgePeer.pid), '-f', 'proxy'], { encoding: 'utf8' }).stdout)

@@ -205,8 +205,8 @@ t.test('a built image runs on every node without any registry, and a rebuild tak
   t.same(await printed('local'), ['b'])
   await services.remove('local')
   // With containerd's store, the Hub was asked whether it has the digest of the imported base image.
-  const asked = (await one.hasContainerdStore()) ? /registry-1\.docker\.io.*homemade/ : 'registry-1.docker.io'
-  t.notMatch(readFileSync(join(one.dir, 'log'), 'utf8'), asked)
+  const requested = (await one.hasContainerdStore()) ? /registry-1\.docker\.io.*homemade/ : 'registry-1.docker.io'
+  t.notMatch(readFileSync(join(one.dir, 'log'), 'utf8'), requested)
 })
 
 t.test('bind mounts, tmpfs, anonymous volumes and templates reach the container', async (t) => {

@@ -50,8 +50,8 @@ function writeShop(dir: string, logs: string): string {
 
 async function sql(engines: readonly TestEngine[], statement: string): Promise<string | undefined> {
   const host = engines.map(({ dir }) => `${dir}/data/volumes/shop_db/_data`).find(existsSync) ?? '/nowhere'
-  const asked = promisify(execFile)(`${bin}/psql`, ['-qAt', '-h', host, '-U', 'shop', '-c', statement, 'postgres'])
-  return (await asked.catch(() => undefined))?.stdout.trim()
+  const pending = promisify(execFile)(`${bin}/psql`, ['-qAt', '-h', host, '-U', 'shop', '-c', statement, 'postgres'])
+  return (await pending.catch(() => undefined))?.stdout.trim()
 }
 
 t.test('one command brings the shop back on fewer hosts with other names', { skip }, async (t) => {

@@ -55,8 +55,8 @@ export class Database {
 
   /** Waits until the server answers. */
   async query(sql: string): Promise<string> {
-    const ask = async () => run('docker', await this.#inContainer(`${psql} -c "${sql}"`)).catch(() => undefined)
-    return (await eventually(`the database answers "${sql}"`, ask)).stdout.trim()
+    const query = async () => run('docker', await this.#inContainer(`${psql} -c "${sql}"`)).catch(() => undefined)
+    return (await eventually(`the database answers "${sql}"`, query)).stdout.trim()
   }
 
   /** The number of rows, or NaN unless the table and its index hold exactly the rows from 1 to that number. */

@@ -146,8 +146,8 @@ t.test('UDP reaches an undeclared port', long, async (t) => {
   }
   await beside(c, 'shop_api', `udp.on('message', (data, to) => udp.send(data, to.port, to.address)).bind(8125, console.log)`)
   const address = await inside(a, 'shop_client', lookUp('api'))
-  const ask = `udp.on('message', (data) => console.log(String(data))).connect(8125, '${address}', () => udp.send('ping'))`
-  for (const way of ['looked up', 'known']) t.equal(await beside(a, 'shop_client', ask), 'ping', way)
+  const script = `udp.on('message', (data) => console.log(String(data))).connect(8125, '${address}', () => udp.send('ping'))`
+  for (const way of ['looked up', 'known']) t.equal(await beside(a, 'shop_client', script), 'ping', way)
 })
 
 t.test('other names resolve as without skein', long, async (t) => {

@@ -45,17 +45,17 @@ t.match(await skein(`stack deploy -c ${software}.json s`), { code: 0 })
 
 const broken: string[] = []
 
-/** A connection that stays open. `ask` resolves with the echo. */
+/** A connection that stays open. `request` resolves with the echo. */
 async function open(host: string, port: number) {
   const socket = connect({ host, port }).on('error', (error) =>
     broken.push(`${host}:${port} after ${socket.bytesRead} bytes: ${error}`),
   )
   await once(socket, 'connect')
-  const ask = async () => {
+  const request = async () => {
     socket.write('x')
     return socket.destroyed ? 'closed' : String(await Promise.race([once(socket, 'data'), once(socket, 'end')]))
   }
-  return { ask, close: () => socket.end() }
+  return { request, close: () => socket.end() }
 }
 
 /** Opens one connection after the other to both published ports of both hosts. Resolves with the failures. */
@@ -65,7 +65,7 @@ async function visit(until: AbortSignal): Promise<readonly string[]> {
     for (const { machine } of [a, b])
       for (const port of [5432, 81]) {
         const result = await open(machine.address, port)
-          .then(({ ask, close }) => ask().finally(close))
+          .then(({ request, close }) => request().finally(close))
           .catch(String)
         if (result !== 'x') failures.push(`${machine.address}:${port} ${result}`)
       }
@@ -115,7 +115,7 @@ t.test('restarts, crashes and an upgrade cut nothing', long, async (t) => {
 
   over.abort()
   t.same([await visits, broken], [[], []])
-  t.same(await Promise.all(held.map(({ ask }) => ask())), ['x', 'x', 'x'])
+  t.same(await Promise.all(held.map(({ request }) => request())), ['x', 'x', 'x'])
   for (const { close } of held) close()
   await eventually('the old proxies have ended', () => proxiesIn(dirA).length + proxiesIn(dirB).length === 2)
   t.notSame(proxiesIn(dirA), [first])

@@ -9,7 +9,7 @@ import t from 'tap'
 import { dockerDriver, processDriver } from '../../../lib/index.js'
 import { startPeer } from '../../cluster/support.js'
 import { enterLab, eventually } from '../../support/engine.js'
-import { ask, deploy, echoTask, greet } from '../../support/reach.js'
+import { deploy, echoTask, greet, requestTcp } from '../../support/reach.js'
 
 const lab = await enterLab()
 t.setTimeout(300_000)
@@ -24,7 +24,8 @@ const worker = far.spawn(process.execPath, ['-e', app], { stdio: ['ignore', 'pip
 t.teardown(() => void worker.kill('SIGKILL'))
 await once(worker.stdout as NodeJS.EventEmitter, 'data')
 
-const responds = (host: string, port: number) => eventually(`${host}:${port} answers`, () => ask(host, port).catch(() => ''))
+const responds = (host: string, port: number) =>
+  eventually(`${host}:${port} answers`, () => requestTcp(host, port).catch(() => ''))
 
 await t.test('two containers share a port that the cluster chose, also through a node without an engine', async (t) => {
   const command = ['nc', '-ll', '-p', '80', '-e', 'sh', '-c', 'hostname; cat']
@@ -50,13 +51,13 @@ await t.test('a cut fails only the connections across it, and the node catches u
   })
   far.cutOff()
   const lost = t.rejects(across.toArray(), { code: 'ECONNRESET' })
-  const served = await Promise.all(Array.from({ length: 20 }, () => ask(near.address, 8080)))
+  const served = await Promise.all(Array.from({ length: 20 }, () => requestTcp(near.address, 8080)))
   t.notOk(served.includes(String(farTask)))
   await lost
   await deploy(peer, { name: 'later', placement: { constraints: [`node.id == ${peer.id}`] }, ports: [{ published: 8081 }] })
   far.reconnect()
   t.equal(await responds(far.address, 8081), await responds(near.address, 8081))
-  await eventually('its task serves again', async () => (await ask(near.address, 8080)) === farTask)
+  await eventually('its task serves again', async () => (await requestTcp(near.address, 8080)) === farTask)
 })
 
 await t.test('the proxy ends when its peer is killed', async (t) => {
@@ -71,7 +72,7 @@ await t.test('the proxy ends when its peer is killed', async (t) => {
       .finally(() => socket.destroy())
   }
   await eventually('its port is closed', async () => (await probe()) === 'ECONNREFUSED')
-  t.ok(await ask(near.address, 8080))
+  t.ok(await requestTcp(near.address, 8080))
 })
 
 await t.test('an app that is bundled into one file serves its ports, and ends by itself', async (t) => {

@@ -39,7 +39,7 @@ async function load(page: Page, url: string): Promise<Load> {
 }
 
 /** Resolves with the version at the other end. */
-async function ask(socket: WebSocket): Promise<string> {
+async function request(socket: WebSocket): Promise<string> {
   if (socket.readyState === WebSocket.CONNECTING) await once(socket, 'open')
   if (socket.readyState !== WebSocket.OPEN) return 'closed'
   socket.send('version')
@@ -87,7 +87,7 @@ t.test(
         () => new WebSocket(`ws://127.0.0.1:${httpPort}/`, { headers: { host: 'localhost' } }),
       )
       try {
-        await Promise.all(sockets.map(ask))
+        await Promise.all(sockets.map(request))
         const { ended } = await begin()
         for (const name of to >= 3 ? ['shop_api', 'shop_web'] : ['shop_web'])
           await eventually(`${name} has version ${to}`, async () => {
@@ -99,7 +99,7 @@ t.test(
         const [count, title] = [loads.length, to === bad ? 'error' : `v${to} tea`]
         await eventually(`visitors see "${title}"`, async () => loads.slice(count).some((each) => each.title === title))
         t.strictSame(
-          new Set(await Promise.all(sockets.map(ask))),
+          new Set(await Promise.all(sockets.map(request))),
           new Set([String(from)]),
           `WebSockets outlast the change to ${to}`,
         )

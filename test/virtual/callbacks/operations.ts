@@ -62,14 +62,14 @@ function serverRow(option: string, outcomes: Outcomes): Row {
   return { covers: [`ChangeOptions.${option}`], named: new RegExp(option), outcomes, run }
 }
 
-const asked = { ...awaited, ...badResult('fails') }
+const requested = { ...awaited, ...badResult('fails') }
 
 export const operationRows: readonly Row[] = [
-  onPeer(['DeployOptions.confirm'], /not confirmed/, asked, async (peer, cell) => {
+  onPeer(['DeployOptions.confirm'], /not confirmed/, requested, async (peer, cell) => {
     await peer.stacks.deploy(stackOf(cell), { confirm: cell.faulty(() => true) })
     assert.equal((await peer.services.get('shop_web')).running, 1)
   }),
-  onPeer(['RemoveStackOptions.confirm'], /not confirmed/, asked, async (peer, cell) => {
+  onPeer(['RemoveStackOptions.confirm'], /not confirmed/, requested, async (peer, cell) => {
     await peer.stacks.deploy(stackOf(cell))
     await peer.stacks.remove('shop', { confirm: cell.faulty(() => true) })
     assert.deepEqual((await peer.services.list()).items, [])
@@ -144,7 +144,7 @@ export const operationRows: readonly Row[] = [
   {
     covers: ['LoadStackOptions.read'],
     named: /the option read/,
-    outcomes: asked,
+    outcomes: requested,
     async run({ faulty }) {
       const read = faulty((file: string) => Buffer.from(file.endsWith('.yml') ? stackText : ''))
       assert.equal((await loadStack('stack.yml', { stack: 'shop', read })).services.length, 1)
@@ -153,7 +153,7 @@ export const operationRows: readonly Row[] = [
   {
     covers: ['loadEnvFile.read'],
     named: /the option read/,
-    outcomes: asked,
+    outcomes: requested,
     run: async ({ faulty }) =>
       assert.equal((await loadEnvFile('.env', { env: {}, read: faulty(() => Buffer.from('A=b')) })).vars.A, 'b'),
   },
@@ -161,7 +161,7 @@ export const operationRows: readonly Row[] = [
     (option): Row => ({
       covers: [`LoadStackOptions.${option}`, `LoadStackTextOptions.${option}`],
       named: new RegExp(`${option}: expected`),
-      outcomes: asked,
+      outcomes: requested,
       run(cell) {
         const text = JSON.stringify({
           services: { web: { build: '.', command: 'serve', volumes: ['data:/data'] } },

@@ -19,7 +19,7 @@ import {
   trustOfToken,
 } from '../../../protocol/security/index.js'
 import { clientPool } from './client-pool.js'
-import { askCredential, managersAsOf } from './join-requests.js'
+import { managersAsOf, requestCredential } from './join-requests.js'
 import type { ManagerChoice, ManagersInReach, OtherManager } from './manager-choice.js'
 import { Seeds } from './seeds.js'
 
@@ -256,7 +256,7 @@ export class ClientLinks implements ManagersInReach {
     const keys = await makeKeyPair()
     const link = await this.#pool.dial(address, { ...how, purpose: 'bulk' })
     try {
-      const { own, trust } = await askCredential(link, keys, { role, secret }, systemRandom)
+      const { own, trust } = await requestCredential(link, keys, { role, secret }, systemRandom)
       credentials.replace({ own, trust })
     } catch (error) {
       if (isOneOf(error, ofStartingManager)) await this.#hear(link)

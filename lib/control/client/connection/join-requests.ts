@@ -21,9 +21,9 @@ import {
   provePossession,
   readCertificate,
 } from '../../../protocol/security/index.js'
-import { type AskOptions, askManagers, isOfSomebodyElse, mayPass } from './ask-managers.js'
+import { type CallManagersOptions, callManagers, isOfSomebodyElse, mayPass } from './call-managers.js'
 
-export interface JoinAttempt extends Omit<AskOptions, 'what' | 'timeoutMs'> {
+export interface JoinAttempt extends Omit<CallManagersOptions, 'what' | 'timeoutMs'> {
   readonly keys: KeyPair
   /** Digest of the root that the token pins. */
   readonly root: string
@@ -50,7 +50,7 @@ const [heldNameMs, silentNameMs] = [10_000, 45_000]
  */
 export async function joinCluster(attempt: JoinAttempt): Promise<JoinResponse> {
   const { clock, root } = attempt
-  const response = await askUntilFree(attempt)
+  const response = await retryUntilFree(attempt)
   const { roots, retired } = response.trust
   if (![...roots, ...retired].some((each) => digestOf(each) === root)) {
     throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'the answer to join.join: the pinned root is not among its roots', {
@@ -61,7 +61,7 @@ export async function joinCluster(attempt: JoinAttempt): Promise<JoinResponse> {
   return response
 }
 
-async function askUntilFree({ keys, root: _, request, ...options }: JoinAttempt): Promise<JoinResponse> {
+async function retryUntilFree({ keys, root: _, request, ...options }: JoinAttempt): Promise<JoinResponse> {
   const { publicKey } = keys
   const { clock } = options
   const beganMs = clock.now()
@@ -69,7 +69,7 @@ async function askUntilFree({ keys, root: _, request, ...options }: JoinAttempt)
   let silence: SkeinError | undefined
   /** Rotates through the managers that a worker suggests, because some may be down. */
   let turn = 0
-  const ask = async (link: Link): Promise<JoinResponse> => {
+  const sendRequest = async (link: Link): Promise<JoinResponse> => {
     if (link.identity.role !== 'manager') {
       const named = await managersAsOf(link)
       throw noManager(link, named[turn++ % named.length])
@@ -87,7 +87,7 @@ async function askUntilFree({ keys, root: _, request, ...options }: JoinAttempt)
   const attempt = (): Promise<JoinResponse> => {
     const timeoutMs = silence === undefined ? joinTimeoutMs : Math.min(joinTimeoutMs, beganMs + silentNameMs - clock.now())
     endMs = clock.now() + timeoutMs
-    return askManagers({ ...options, what: 'join', timeoutMs }, ask)
+    return callManagers({ ...options, what: 'join', timeoutMs }, sendRequest)
   }
   return await retry(attempt, (error) => {
     const isOver = clock.now() >= endMs && (mayPass(error) || isOfSomebodyElse(error))
@@ -129,7 +129,7 @@ export async function managersAsOf(link: Link): Promise<readonly string[]> {
  * Requests a client certificate for these keys.
  * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_NOT_LEADER (a worker was asked)
  */
-export async function askCredential(
+export async function requestCredential(
   link: Link,
   keys: KeyPair,
   token: TokenClaim | undefined,

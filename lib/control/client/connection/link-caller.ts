@@ -97,8 +97,8 @@ export class LinkCaller implements ControlCaller {
       // Wait slightly longer than the manager does, so that the caller gets the manager's error instead of a bare timeout.
       const o = { deadlineMs: leftMs + 500, ...(head.signal && { signal: head.signal }) }
       const chosen = link
-      const ask = (): Promise<unknown> => this.#ask(chosen, method, envelope, o)
-      return (await (writes ? this.#order.send(ask) : ask())) as Result<M>
+      const sendRequest = (): Promise<unknown> => this.#sendRequest(chosen, method, envelope, o)
+      return (await (writes ? this.#order.send(sendRequest) : sendRequest())) as Result<M>
     }
     return await retry(attempt, async (error, retries) => {
       const misleading = this.#isMisled(error) ? link : undefined
@@ -138,7 +138,7 @@ export class LinkCaller implements ControlCaller {
    * Calls the manager, but abandons the call if a better manager is found. A manager without a leader could use up the deadline.
    * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the errors of `Link.call`
    */
-  async #ask(
+  async #sendRequest(
     link: Link,
     method: UnaryMethod,
     envelope: object,

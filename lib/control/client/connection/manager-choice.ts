@@ -117,7 +117,7 @@ export class ManagerChoice {
   async #findBetter(than: Link): Promise<boolean> {
     if (await knowsLeader(than)) return false
     let isFound = false
-    const ask = async ({ address, link: linked = this.#dialled.get(address) }: OtherManager): Promise<Link> => {
+    const sendRequest = async ({ address, link: linked = this.#dialled.get(address) }: OtherManager): Promise<Link> => {
       const isLinked = linked?.isUp === true
       const link = isLinked ? linked : await this.#managers.dial(address)
       const { node, role } = link.identity
@@ -131,7 +131,7 @@ export class ManagerChoice {
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', `${address} knows no leader, or another one was found`, { leader: undefined })
     }
     try {
-      this.#choose(await Promise.any(this.#managers.others(than).map(ask)), { from: than, reason: 'failure' })
+      this.#choose(await Promise.any(this.#managers.others(than).map(sendRequest)), { from: than, reason: 'failure' })
       return true
     } catch {
       // No manager is better, or this process has stopped its links.

@@ -18,7 +18,7 @@ import { isInconclusive } from './link-caller.js'
 /** Further puts travel alone, so that the link's limit on calls keeps one caller from filling the leader's queue. */
 const underWayMax = 4 * gatheredPutsMax
 /** The time between two questions whether the leader knows `kv.puts`. It may have been upgraded by then. */
-const askEveryMs = 60_000
+const pollEveryMs = 60_000
 
 /** The request id, the key and the value. */
 type GatheredPut = Params<'kv.puts'>['puts'][number]
@@ -46,7 +46,7 @@ export class PutGatherer implements ControlCaller {
   #underWay = 0
   #alone = 0
   #isKnown = false
-  #askedMs = Number.NEGATIVE_INFINITY
+  #requestedMs = Number.NEGATIVE_INFINITY
   readonly stopping?: AbortSignal
 
   constructor(caller: ControlCaller, clock: Pick<Clock, 'now'>) {
@@ -60,7 +60,7 @@ export class PutGatherer implements ControlCaller {
     const put = traits.effect === 'write' && traits.isPut ? plainPut(params as Params<'kv.put'>, head) : undefined
     if (put !== undefined && this.#group?.head.deadlineMs === head.deadlineMs && this.#group.head.namespace === head.namespace) {
       if (this.#mayGather) return this.#add(put) as Promise<Result<M>>
-      this.#askIfDue(head)
+      this.#requestIfDue(head)
     }
     this.#flush()
     if (put !== undefined) {
@@ -86,9 +86,9 @@ export class PutGatherer implements ControlCaller {
   }
 
   /** An empty group finds an earlier release. Later calls would overtake real puts that had to be sent again. */
-  #askIfDue(head: CallHead): void {
-    if (this.#isKnown || this.#clock.now() < this.#askedMs + askEveryMs) return
-    this.#askedMs = this.#clock.now()
+  #requestIfDue(head: CallHead): void {
+    if (this.#isKnown || this.#clock.now() < this.#requestedMs + pollEveryMs) return
+    this.#requestedMs = this.#clock.now()
     this.#caller.call('kv.puts', { puts: [] }, head).then(
       () => (this.#isKnown = true),
       () => undefined, // puts go on travelling alone

@@ -85,10 +85,10 @@ export class ControlServer implements ControlCaller {
       if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${method} was aborted by its caller`, { what: method })
       if (this.#deps.isStopped()) throw this.#stopped(method, lastError)
     }
-    let askedAtMs = 0
+    let requestedAtMs = 0
     const attempt = () => {
-      askedAtMs = clock.now()
-      return this.#route(method, params, { ...head, deadlineMs: Math.max(1, endMs - askedAtMs) })
+      requestedAtMs = clock.now()
+      return this.#route(method, params, { ...head, deadlineMs: Math.max(1, endMs - requestedAtMs) })
     }
     checkActive()
     return retry(attempt, async (error) => {
@@ -101,7 +101,7 @@ export class ControlServer implements ControlCaller {
       // There was a leader until now, so the wait for the next leader starts here.
       if (kind === 'unknown') giveUpMs = Math.min(endMs, Math.max(giveUpMs, clock.now() + leaderWaitMs))
       // The time for which a leader worked on the call before it stepped down was no wait for a leader.
-      if (isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) giveUpMs = Math.min(endMs, giveUpMs + clock.now() - askedAtMs)
+      if (isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) giveUpMs = Math.min(endMs, giveUpMs + clock.now() - requestedAtMs)
       if (clock.now() >= giveUpMs) {
         if (isOpen(method, lastError)) throw outcomeUnknown(method, head, lastError)
         throw withoutLeader(method, this.#deps.status().quorum, lastError)
@@ -117,7 +117,7 @@ export class ControlServer implements ControlCaller {
     if (this.#deps.leading()) return this.carryOut(method, params, head)
     const leader = this.#deps.leaderNode()
     if (leader === undefined || leader === this.#deps.node) throw noLeader
-    return this.#ask(leader, method, params, head)
+    return this.#forwardCall(leader, method, params, head)
   }
 
   /** The error for a call on a stopped manager. The caller may retry on another manager with the same request id. */
@@ -134,7 +134,7 @@ export class ControlServer implements ControlCaller {
    * with the same request id.
    * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the leader's errors
    */
-  async #ask<M extends UnaryMethod>(leader: string, method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+  async #forwardCall<M extends UnaryMethod>(leader: string, method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
     const { clock, forward, leaderNode } = this.#deps
     const deposed = this.#cancellers.lend(head.signal)
     const cancel = clock.every(retryMs, () => {

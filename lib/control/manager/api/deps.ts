@@ -12,7 +12,7 @@ import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import type { Params, Result, StreamMethod, UnaryMethod } from '../../../protocol/contract/control.js'
 import type { NodeLine } from '../../../protocol/contract/insight/logs.js'
 import type { Endpoint } from '../../../protocol/contract/networks.js'
-import type { AskTask } from '../../../protocol/contract/peers/task-access.js'
+import type { TaskCaller } from '../../../protocol/contract/peers/task-access.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import type { Why } from '../../../protocol/contract/tasks.js'
 import type { Sealed } from '../../../protocol/store/backup-rule.js'
@@ -83,6 +83,6 @@ export interface ControlDeps extends LiveClusterState {
   catalogEntry(service: string): CatalogService | undefined
   /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
-  readonly askTask?: AskTask | undefined
+  readonly callTask?: TaskCaller | undefined
   agentLogs(node: string, task: string, request: Params<'logs'>, signal: AbortSignal): AsyncIterable<NodeLine>
 }

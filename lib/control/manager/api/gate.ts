@@ -44,11 +44,11 @@ export class Gate {
     origin: Origin,
     method: M,
     input: unknown,
-    asked: CallHead & { readonly principal: Principal },
+    requested: CallHead & { readonly principal: Principal },
   ): Promise<Result<M>> {
     try {
-      let params = admit(method, input, asked.principal)
-      let head = placed(method, asked)
+      let params = admit(method, input, requested.principal)
+      let head = placed(method, requested)
       const { server, relay, own, admission } = this.#deps
       // Renewals, locks and status probes never wait behind an app's reads and writes.
       const turn = server() && laneOf(wireNameOf(method)) === 'other' ? admission.enter(head.deadlineMs / 2) : undefined
@@ -62,7 +62,7 @@ export class Gate {
       if (here === undefined) return await relay.call(method, params, head)
       return await (origin === 'forwarded' ? here.carryOut(method, params, head) : here.call(method, params, head))
     } catch (error) {
-      await this.#auditorOf(origin)?.failed(method, input, asked, error)
+      await this.#auditorOf(origin)?.failed(method, input, requested, error)
       throw error
     }
   }

@@ -63,7 +63,7 @@ export async function surveyFor(
       (view) => !rangesOfRemovedNetworks(view).some(({ subnet }) => overlaps(subnetOf(subnet), wanted)),
     )
   }
-  const responses = await engines.askAll(engines.nodes().filter(takesRoutedPlan), 'surveyNetworks', {}, lookUpMs, context.signal)
+  const responses = await engines.callAll(engines.nodes().filter(takesRoutedPlan), 'surveyNetworks', {}, lookUpMs, context.signal)
   const ofHosts = responses.flatMap(({ node, response }) =>
     response.ranges.map(({ subnet, user }) => ({ subnet, user: `${user} on ${node.name}` })),
   )

@@ -12,7 +12,7 @@ import type { ControlDeps } from './deps.js'
 import type { StreamContext } from './handlers.js'
 
 export async function* accessTask(
-  { store, askTask }: ControlDeps,
+  { store, callTask }: ControlDeps,
   { ref, request = { type: 'stats' } }: { readonly ref: string; readonly request?: TaskRequest },
   { signal = new AbortController().signal, ...visibility }: StreamContext,
 ): AsyncGenerator<TaskResponse> {
@@ -31,7 +31,7 @@ export async function* accessTask(
     })
   if (node === undefined) throw rejection(`it has no node; see \`skein task why ${ref}\``, 'task is not running')
   if (node.state === 'down') throw rejection(`its node ${node.name} is down`, 'task is not running')
-  if (askTask === undefined || nodeLevelOf(node) < 3)
+  if (callTask === undefined || nodeLevelOf(node) < 3)
     throw rejection(`the release on its node ${node.name} has no ${request.type}; upgrade that node`, 'driver')
   const hasSettings = request.type === 'exec' && (request.env ?? request.workingDir ?? request.user) !== undefined
   if (hasSettings && nodeLevelOf(node) < 5)
@@ -41,7 +41,7 @@ export async function* accessTask(
     )
   if (isNewer && nodeLevelOf(node) < 8)
     throw rejection(`the release on its node ${node.name} cannot copy files or attach; upgrade that node`, 'driver')
-  yield* askTask(node.id, taskId(task), request, signal)
+  yield* callTask(node.id, taskId(task), request, signal)
 }
 
 /** A service's name stands for its first running task. */

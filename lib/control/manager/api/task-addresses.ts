@@ -25,7 +25,7 @@ export async function taskAddresses(
   if (tasks.length === 0) return { addresses: {} }
   if (nodeLevelOf(node) < 5)
     return { addresses: {}, obstacle: `the release on node ${node.name} gives tasks no addresses; upgrade that node` }
-  const { addresses = [], problem } = await proxies.ask(node, { type: 'addresses', tasks })
+  const { addresses = [], problem } = await proxies.call(node, { type: 'addresses', tasks })
   return {
     addresses: Object.fromEntries(tasks.flatMap((id, at) => (addresses[at] ? [[id, addresses[at]]] : []))),
     ...(problem !== undefined && { obstacle: `node ${node.name}: ${problem}` }),

@@ -32,7 +32,7 @@ export async function taskContainers(
       const message = `the release on node ${node.name} cannot list its containers; upgrade that node`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
     }
-    return (await engines.ask(node.id, 'listContainers', { service }, 2 * lookUpMs, context.signal)).map((container) => {
+    return (await engines.call(node.id, 'listContainers', { service }, 2 * lookUpMs, context.signal)).map((container) => {
       const task = tasks.find((each) => each.node === node.id && each.slot === container.slot)
       const { image = '' } = ((task && view.spec(service, task.specVersion)) ?? spec).task
       return { ...container, nodeName: node.name, image }

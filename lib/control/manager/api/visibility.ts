@@ -8,20 +8,20 @@ import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /**
- * @param asked The namespace that the call names. Without one, it acts in the caller's own namespace or in `default`.
+ * @param requested The namespace that the call names. Without one, it acts in the caller's own namespace or in `default`.
  * @throws {SkeinError} ERR_SKEIN_FORBIDDEN, ERR_SKEIN_INVALID_OPTION
  */
-export function visibilityOf(principal: Principal, asked: string | undefined, method: AnyMethod): Visibility {
+export function visibilityOf(principal: Principal, requested: string | undefined, method: AnyMethod): Visibility {
   const home = homeOf(principal)
   const namespace = home ?? defaultNamespace
-  if (asked === undefined) return { namespace }
-  if (asked !== allNamespaces) {
-    rejectForeign(principal, asked, method)
-    return { namespace: asked }
+  if (requested === undefined) return { namespace }
+  if (requested !== allNamespaces) {
+    rejectForeign(principal, requested, method)
+    return { namespace: requested }
   }
   if (traitsOf(method).effect === 'write') {
     const message = `${method}: "${allNamespaces}" serves only for reading; name the namespace to change`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'namespace', got: asked })
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'namespace', got: requested })
   }
   if (home === undefined) return { namespace, seesAll: true }
   return { namespace, node: principal.role === 'worker' ? principal.node : undefined }

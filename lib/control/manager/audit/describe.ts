@@ -83,13 +83,13 @@ export function describeRejection(
   view: View,
   method: AnyMethod,
   params: unknown,
-  { principal, namespace: asked }: StreamHead & { readonly principal: Principal },
+  { principal, namespace: requested }: StreamHead & { readonly principal: Principal },
   error: unknown,
 ): AuditFacts | undefined {
   if (!(error instanceof SkeinError)) return undefined
   const { code, detail } = error as SkeinError
   if (isReadOfStack(method, params, principal)) return undefined
-  const named = asked === allNamespaces ? undefined : asked
+  const named = requested === allNamespaces ? undefined : requested
   const namespace = homeOf(principal) ?? named ?? defaultNamespace
   if (code !== 'ERR_SKEIN_FORBIDDEN') {
     const isOpen = retryClassOf(error) !== undefined || notRejections.has(code)

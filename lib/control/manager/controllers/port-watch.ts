@@ -16,7 +16,7 @@ import { type ControllerDeps, type ControllerLoop, controllerLoop, type Next, ty
 
 interface PortWatchDeps extends ControllerDeps {
   readonly store: ControllerDeps['store'] & Pick<Store, 'time'>
-  readonly proxies: Pick<Proxies, 'ask'>
+  readonly proxies: Pick<Proxies, 'call'>
 }
 
 /** Changes within this time share one scan of the tasks. A longer time delays the first probe. */
@@ -113,7 +113,7 @@ export class PortWatch {
   async #problemOf(task: Task, ports: readonly TaskPort[]): Promise<string | undefined> {
     const { store, proxies } = this.#deps
     const node = store.view().node(task.node ?? '') as Node
-    const responses = await Promise.all(ports.map((port) => proxies.ask(node, { type: 'probe', task: taskId(task), port })))
+    const responses = await Promise.all(ports.map((port) => proxies.call(node, { type: 'probe', task: taskId(task), port })))
     return responses.find(({ problem }) => problem !== undefined)?.problem
   }
 }

@@ -57,8 +57,8 @@ export class DialBook {
 
   record(dial: Dial): void {
     const { from, to, address } = dial
-    const isAsked = this.isHub(to) ? this.#sites.has(from) : this.isHub(from)
-    if (!isAsked || this.#sites.get(to)?.address !== address) return
+    const isRequested = this.isHub(to) ? this.#sites.has(from) : this.isHub(from)
+    if (!isRequested || this.#sites.get(to)?.address !== address) return
     const isNotable = dial.fault !== undefined || (this.#shown.has(from) && this.#shown.has(to))
     if (isNotable && !isDeepStrictEqual(this.get(from, to), dial)) this.#notable = undefined
     this.#dials.set(this.#keyOf(from, to), dial)

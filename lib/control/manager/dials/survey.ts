@@ -21,8 +21,8 @@ import type { CallHead } from '../../../protocol/contract/call.js'
 import type { Params, Result, UnaryMethod } from '../../../protocol/contract/control.js'
 import type { NodeLoad } from '../../../protocol/contract/nodes.js'
 import {
-  type AskDial,
   type DialRequest,
+  type DialRequester,
   type DialResponse,
   dialResponseMs,
   dialResponseSchema,
@@ -36,7 +36,7 @@ export interface SurveyDeps {
   readonly node: string
   readonly clock: Clock
   readonly pool: Pick<LinkPool, 'link' | 'call' | 'observe'>
-  readonly askDial: AskDial
+  readonly requestDial: DialRequester
   forward<M extends UnaryMethod>(node: string, method: M, params: Params<M>, head: CallHead): Promise<Result<M>>
   readonly store: Pick<Store, 'view' | 'onChange'>
   leaderNode(): string | undefined
@@ -172,7 +172,7 @@ export class Survey {
       this.#isOlder(id) ? this.#inferLinks(id, hubs) : this.#try(id, skipsHubs ? [] : hubs),
       book.isHub(id) || node.address === '' || this.#try(self, [node]),
     ])
-    if (book.dialOf(id)?.fault !== before) void this.#ask(id, [])
+    if (book.dialOf(id)?.fault !== before) void this.#sendRequest(id, [])
     end(clock.now(), areWhole.includes(false) ? 'partial' : 'whole')
   }
 
@@ -192,14 +192,14 @@ export class Survey {
       if (this.#leads || book.isHub(id)) void this.turn(id, { skipsHubs: book.maySkipHubs(id, nowMs) })
     if (!this.#leads || this.#shared === book.notable) return
     this.#shared = book.notable
-    for (const { id } of this.#hubs) void this.#ask(id, [])
+    for (const { id } of this.#hubs) void this.#sendRequest(id, [])
   }
 
   /** Resolves with whether every dial has a result. A failure counts only if the same process was there before and after it. */
   async #try(from: string, targets: readonly Node[]): Promise<boolean> {
     const processOf = (id: string): string | undefined => this.#deps.pool.link(id)?.instance
     const before = targets.map(({ id }) => processOf(id))
-    const response = await this.#ask(from, targets)
+    const response = await this.#sendRequest(from, targets)
     const results = targets.map(async ({ id: to, address }, at) => {
       const result = response?.[at] ?? undefined
       const isKnown = result !== undefined && (!result.fault || ((await this.#isResponsive(to)) && processOf(to) === before[at]))
@@ -228,20 +228,20 @@ export class Survey {
 
   async #isResponsive(node: string): Promise<boolean> {
     const { pool } = this.#deps
-    if (pool.link(node) === undefined) return (await this.#ask(node, [])) !== undefined
+    if (pool.link(node) === undefined) return (await this.#sendRequest(node, [])) !== undefined
     // Every release answers this method.
     return await pool.call(node, 'join.managers', {}, { deadlineMs: pingMs }).then(Boolean, () => false)
   }
 
   /** Undefined without a response. A node that has no link to this manager is asked through the others. */
-  async #ask(node: string, sites: readonly Node[]): Promise<DialResponse | undefined> {
-    const { node: self, pool, askDial } = this.#deps
+  async #sendRequest(node: string, sites: readonly Node[]): Promise<DialResponse | undefined> {
+    const { node: self, pool, requestDial } = this.#deps
     if (this.#isOlder(node) || this.#undo.length === 0) return undefined
     const request = { node, targets: sites.map(({ id, address }) => ({ id, address })), ...this.#resultsFor(node) }
     const relays = this.#hubs.filter(({ id }) => pool.link(id) !== undefined && !this.#isOlder(id))
     const response =
       node === self || pool.link(node) !== undefined
-        ? askDial(request)
+        ? requestDial(request)
         : Promise.any(relays.map(({ id }) => pool.call(id, 'agent.dial', request, { deadlineMs: dialResponseMs })))
     return await response.then((value) => v.parse(dialResponseSchema, value)).catch(() => undefined)
   }

@@ -29,7 +29,7 @@ export async function checkHosts(
   const reports = await Promise.all(
     nodes.map(async ({ id, name, description }) => {
       const problems = await engines
-        .ask(id, 'checkHost', {}, head.deadlineMs * shareOfDeadline, head.signal)
+        .call(id, 'checkHost', {}, head.deadlineMs * shareOfDeadline, head.signal)
         .catch((error: unknown) => {
           const isOlder = (description?.software?.level ?? 1) < 5
           return uncheckedHost(isOlder ? 'its release has no such check' : messageOf(error), isOlder ? 'upgrade it' : 'ask again')

@@ -217,7 +217,7 @@ export class Engines {
   }
 
   /** @throws {SkeinError} Always ERR_SKEIN_PRECONDITION, because callers would take a link error for the loss of the leader. */
-  async ask<M extends EngineMethod>(
+  async call<M extends EngineMethod>(
     node: string,
     method: M,
     params: EngineCalls[M][0],
@@ -245,15 +245,15 @@ export class Engines {
   }
 
   /** Asks the nodes at once, and leaves out those that fail. */
-  async askAll<M extends EngineMethod>(
+  async callAll<M extends EngineMethod>(
     nodes: readonly Node[],
     method: M,
     params: EngineCalls[M][0],
     withinMs: number,
     stop?: AbortSignal,
   ): Promise<readonly EngineResponse<M>[]> {
-    const asked = nodes.map(async (node) => ({ node, response: await this.ask(node.id, method, params, withinMs, stop) }))
-    return (await Promise.allSettled(asked)).flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []))
+    const pending = nodes.map(async (node) => ({ node, response: await this.call(node.id, method, params, withinMs, stop) }))
+    return (await Promise.allSettled(pending)).flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []))
   }
 
   /** Runs `work` with a signal that aborts after `withinMs`. */

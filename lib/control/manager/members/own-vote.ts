@@ -78,7 +78,7 @@ export class OwnVote {
       if (clock.now() >= endMs)
         return logger.warn({}, 'this manager started before the voters were updated; check skein node ls before you stop another')
       if (raft.status().conf.voters.includes(id)) index ??= raft.status().appliedIndex
-      if (index !== undefined && isSettled(await this.#askAcknowledged(index).catch(() => []))) return
+      if (index !== undefined && isSettled(await this.#queryAcknowledged(index).catch(() => []))) return
       await pause(clock, recheckMs, signal)
     }
   }
@@ -99,7 +99,7 @@ export class OwnVote {
     )
   }
 
-  async #askAcknowledged(index: number): Promise<readonly number[]> {
+  async #queryAcknowledged(index: number): Promise<readonly number[]> {
     const { store, raft, pool, node, leaderNode } = this.#deps
     // An older leader cannot be asked, so a live link has to do.
     if (levelOf(store.view().cluster) < resignLevel)

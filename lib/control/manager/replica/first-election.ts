@@ -41,11 +41,11 @@ export class FirstElection {
     }
     const linked = conf.voters.filter((voter) => reachable().has(voter)).sort((a, b) => a - b)
     const [turn, isWhole] = [linked.indexOf(id), linked.length === conf.voters.length]
-    const mayAsk = turn >= 0 && linked.length * 2 > conf.voters.length
-    if (mayAsk && this.#waiting?.isWhole === isWhole) return
+    const mayCampaign = turn >= 0 && linked.length * 2 > conf.voters.length
+    if (mayCampaign && this.#waiting?.isWhole === isWhole) return
     this.#waiting?.cancel()
     this.#waiting = undefined
-    if (!mayAsk) return
+    if (!mayCampaign) return
     const ticks = isWhole ? quietTicks : quietTicks + companyTicks
     const cancel = clock.after(ticks * tickMs + turn * staggerMs, () => {
       this.stop()

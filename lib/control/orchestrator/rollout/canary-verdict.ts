@@ -19,7 +19,7 @@ import { countsOutage } from './unobserved.js'
 export interface Traffic extends VersionCounts {
   readonly period: string
   /** The leader's time when it asked the proxies. */
-  readonly askedAtMs: number
+  readonly requestedAtMs: number
   /** Since when the counts have been enough to fail the canary. */
   readonly faultAtMs?: number
 }
@@ -105,7 +105,7 @@ export function canaryVerdict(
   if (spec.routes === undefined)
     return { type: 'promoted', reason: `promoted after ${after}; without a route, no requests are counted` }
   // A new leader has no counts at first, and must not take that for a canary without errors.
-  if (traffic === undefined || traffic.askedAtMs < atMs) return waits
+  if (traffic === undefined || traffic.requestedAtMs < atMs) return waits
   const doubt = trafficDoubt(traffic, canary.maxErrorRate)
   if (doubt !== undefined) return { type: 'doubted', failure: { reason: doubt, task: tasks[0] } }
   return { type: 'promoted', reason: `promoted after ${after}; ${trafficText(traffic)}` }

@@ -41,10 +41,10 @@ export function deletionWarning(view: View, name: string): string {
 async function isMissing({ store, engines }: Deps, name: string): Promise<boolean> {
   const [node, source] = [engines.nodes().find(({ id }) => id === homeOf(store.view(), name)?.node), sourceOf(name)]
   if (node === undefined) return false
-  const [finding] = await engines.ask(node.id, 'inspectData', { sources: [source] }, 2 * lookUpMs)
+  const [finding] = await engines.call(node.id, 'inspectData', { sources: [source] }, 2 * lookUpMs)
   if (finding?.state === 'present' || !isPath(source)) return finding?.state === 'missing'
   // Only a container sees the paths that are hidden from the peer.
   const isHidden = finding?.state === 'unknown' || store.view().volume(name)?.mark === unseenMark
-  const [inspection] = isHidden ? await engines.ask(node.id, 'lookAtData', { places: [{ source }] }, 4 * lookUpMs) : [finding]
+  const [inspection] = isHidden ? await engines.call(node.id, 'lookAtData', { places: [{ source }] }, 4 * lookUpMs) : [finding]
   return inspection?.state === 'missing'
 }

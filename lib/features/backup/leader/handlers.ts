@@ -30,7 +30,7 @@ import { archiveFiles, plannedFiles } from './project-files.js'
 import type { RunData } from './run-data.js'
 import { scheduleHandlers } from './schedule-handlers.js'
 import { backupStatus, unsavedData } from './status.js'
-import { askInTime, guardedTarget, markerOf, scheduled, targetOf } from './stored-target.js'
+import { callBeforeDeadline, guardedTarget, markerOf, scheduled, targetOf } from './stored-target.js'
 
 export function offSiteHandlers(
   deps: FeatureDeps & { readonly bulk: Bulk },
@@ -60,13 +60,13 @@ export function offSiteHandlers(
     ...scheduleHandlers(deps, atLevel),
     'backups.list': async (_, context) => {
       const target = guardedTarget(deps, scheduled(deps).stored)
-      return (await askInTime(deps, target.url, context, (signal) => listRuns(target, signal))).map(shownRun)
+      return (await callBeforeDeadline(deps, target.url, context, (signal) => listRuns(target, signal))).map(shownRun)
     },
     'backups.pin': ({ name, isPinned }, context) =>
       once(context, async () => {
         await levelReached(store, [{ what: 'a pinned backup', level: pinsLevel }], clock, { signal: context.signal })
         const target = guardedTarget(deps, scheduled(deps).stored)
-        await askInTime(deps, target.url, context, (signal) => pinRun(target, name, { isPinned, signal }))
+        await callBeforeDeadline(deps, target.url, context, (signal) => pinRun(target, name, { isPinned, signal }))
         // The pin lies on the target. This entry changes nothing, but puts the call into the audit trail.
         await submit([{ op: 'backups.record', history: {} }], context)
       }),
@@ -85,8 +85,8 @@ export function offSiteHandlers(
 
 async function planRun({ store, engines, clock, cluster }: FeatureDeps): Promise<RunPlan> {
   const hasSome = ({ imageVolumesVersion }: Service): boolean => imageVolumesVersion !== undefined
-  const asked = [...store.view().services()].some(hasSome) ? engines.nodes() : []
-  const responses = await engines.askAll(asked, 'listSlotVolumes', {}, listWithinMs)
+  const targets = [...store.view().services()].some(hasSome) ? engines.nodes() : []
+  const responses = await engines.callAll(targets, 'listSlotVolumes', {}, listWithinMs)
   const deleted = await deletedBindings({ store, engines })
   const view = store.view()
   const imagePaths = (service: Service): readonly string[] | 'unknown' => {

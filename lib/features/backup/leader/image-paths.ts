@@ -8,7 +8,7 @@ import { taskId } from '../../../model/tasks/task.js'
 import { recordsRestorePoints } from '../../../protocol/store/resources/backup/restore-points.js'
 import type { View } from '../../../protocol/store/view.js'
 
-const askWithinMs = 30_000
+const requestTimeoutMs = 30_000
 
 export function hasImagePaths({ imagePaths, spec }: Service): boolean {
   return imagePaths?.image === spec.task.image
@@ -25,14 +25,14 @@ export function imagePathsController(deps: FeatureDeps): ControllerLoop {
       return change.type === 'set' && isUnrecorded(store.view().service(change.object.service))
     },
     gatherMs: 500,
-    retryMs: askWithinMs,
+    retryMs: requestTimeoutMs,
     round({ view, signal, spawn, submit }) {
       for (const service of recordsRestorePoints(view) ? view.services() : []) {
         const user = isUnrecorded(service) ? userOfImage(view, service) : undefined
         if (user === undefined || unable.has(user.node)) continue
         const [{ node, ...question }, { id }, { image = '' }] = [user, service, service.spec.task]
         spawn(`${id} ${image}`, async () => {
-          const declared = await engines.ask(node, 'fetchImage', { ...question, withVolumes: true }, askWithinMs, signal)
+          const declared = await engines.call(node, 'fetchImage', { ...question, withVolumes: true }, requestTimeoutMs, signal)
           const paths = declared
             ?.slice(0, imagePathLimits.count)
             .map((path) => path.slice(0, imagePathLimits.chars).toWellFormed())

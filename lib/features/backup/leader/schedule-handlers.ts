@@ -11,7 +11,7 @@ import { invalidOption } from '../../../model/options.js'
 import { type BackupScheduleSpec, type BackupTarget, scheduleOvertaken } from '../../../protocol/contract/data/off-site.js'
 import { isRehearsal } from '../../../protocol/store/resources/cluster/rebuild.js'
 import { idOfTarget, isDirectory, resolveTarget } from '../off-site/open-target.js'
-import { askInTime, guardedTarget, markTarget, scheduled, sealTarget, targetOf, unsealTarget } from './stored-target.js'
+import { callBeforeDeadline, guardedTarget, markTarget, scheduled, sealTarget, targetOf, unsealTarget } from './stored-target.js'
 
 type Rule = 'cron' | 'timezone' | 'keep' | 'prune'
 
@@ -24,7 +24,7 @@ export function scheduleHandlers(
   const changes = new Semaphore(1)
   const markInTurn = markingInTurn(deps)
   const mark = (location: BackupTarget, context: CallContext) =>
-    askInTime(deps, location.url, context, (signal) => markInTurn(location, signal))
+    callBeforeDeadline(deps, location.url, context, (signal) => markInTurn(location, signal))
   return {
     'backups.schedule': ({ url, s3, salt, key, ...named }, context) =>
       once(context, async () => {

@@ -60,17 +60,17 @@ export function guardedTarget(deps: FeatureDeps, stored: StoredTarget): Target {
  * Gives up on a target a little before the call's deadline, so that the reason still reaches the caller.
  * @throws {SkeinError} ERR_SKEIN_STORAGE
  */
-export async function askInTime<T>(
+export async function callBeforeDeadline<T>(
   { clock }: FeatureDeps,
   url: string,
   context: CallContext,
-  ask: (signal: AbortSignal) => Promise<T>,
+  work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const late = new AbortController()
   const cancel = clock.after(0.9 * context.deadlineMs, () => late.abort())
   const signal = anySignal([late.signal, context.signal ?? []].flat())
   try {
-    return await abortable(ask(signal), signal, 'the request to the target') // a hung mount ignores the signal
+    return await abortable(work(signal), signal, 'the request to the target') // a hung mount ignores the signal
   } catch (error) {
     throw late.signal.aborted ? targetFault(url, "no response came within the call's deadline") : error
   } finally {

@@ -99,14 +99,14 @@ export class UnpausedData {
   }
 
   async *#command(choice: ModeChoice, node: Node, remarks: Remarks, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    const [{ store, clock, askTask }, { binding, service, setting }] = [this.#deps, choice]
+    const [{ store, clock, callTask }, { binding, service, setting }] = [this.#deps, choice]
     const { command = [], file, timeoutMs = defaultCommandTimeoutMs } = setting
     const running = (): readonly string[] =>
       commandTasksOf(store.view(), choice)
         .filter((each) => each.node === node.id && each.observed === 'running' && each.desired === 'running')
         .map(taskId)
     const [task] = running()
-    if (task === undefined || askTask === undefined)
+    if (task === undefined || callTask === undefined)
       throw again(`${service.spec.name} has no running task for its backup command`)
     const { directories, diskBytes } = await this.#inspect(choice, node, signal)
     // A dump can be larger than the data, and a base backup includes its log.
@@ -118,7 +118,7 @@ export class UnpausedData {
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false, backupKey, env } as const
     const silenceMs = service.namespace === undefined ? timeoutMs : tenantSilenceMs
     const output = limited(
-      commandOutput(clock, timeoutMs, (over) => askTask(node.id, task, request, anySignal([signal, over])), silenceMs),
+      commandOutput(clock, timeoutMs, (over) => callTask(node.id, task, request, anySignal([signal, over])), silenceMs),
     )
     let marker: string | undefined
     const listener: ArchiveListener = {
@@ -179,10 +179,10 @@ export class UnpausedData {
   }
 
   async #exitCodeOf(command: readonly string[], node: Node, task: string, signal: AbortSignal): Promise<number | undefined> {
-    const { engines, askTask } = this.#deps
+    const { engines, callTask } = this.#deps
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false } as const
     return await engines.within(inspectTimeoutMs, async (overdue) => {
-      for await (const response of askTask?.(node.id, task, request, anySignal([signal, overdue])) ?? [])
+      for await (const response of callTask?.(node.id, task, request, anySignal([signal, overdue])) ?? [])
         if (response.type === 'exit') return response.code
       return undefined
     })
@@ -196,7 +196,7 @@ export class UnpausedData {
     }))
     const [fault, inspections] = await Promise.all([
       faultOfData(this.#deps, [binding], node.id, false),
-      this.#deps.engines.ask(node.id, 'lookAtData', { places }, inspectTimeoutMs, signal),
+      this.#deps.engines.call(node.id, 'lookAtData', { places }, inspectTimeoutMs, signal),
     ]).catch((error: unknown) => Promise.reject(again(withoutScopes(messageOf(error)))))
     if (fault !== undefined) throw transferError(fault)
     const directories = paths.map((path, at): Directory => {

@@ -77,7 +77,7 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
   }
 
   /** Resolves with undefined for a missing key. `read` returns undefined for a body that is cut off. */
-  async function ask<T>(request: Request, read: (body: Buffer) => T | undefined): Promise<T | undefined> {
+  async function sendRequest<T>(request: Request, read: (body: Buffer) => T | undefined): Promise<T | undefined> {
     for (let attempt = 1; ; attempt++) {
       const response = await send(request).catch((cause: unknown) => ({ cause }))
       throwIfAborted(request.signal)
@@ -112,7 +112,7 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
     const { hostname, pathname } = new URL(endpoint)
     if (!pathname.split('/').includes(bucket) && !hostname.startsWith(`${bucket}.`)) return
     // A key may be limited to its prefix, so a rejection proves nothing.
-    const top = await ask({ method: 'GET', path: '?list-type=2&max-keys=1', signal }, () => true).catch(() => true)
+    const top = await sendRequest({ method: 'GET', path: '?list-type=2&max-keys=1', signal }, () => true).catch(() => true)
     if (top === undefined)
       throw targetFault(url, "the server cannot list the bucket; remove the bucket's name from AWS_ENDPOINT_URL")
   }
@@ -121,17 +121,17 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
   return {
     url,
     async put(key, parts, signal) {
-      await ask({ method: 'PUT', path: pathOf(key), parts, digest: await md5Of(parts), signal }, () => true)
+      await sendRequest({ method: 'PUT', path: pathOf(key), parts, digest: await md5Of(parts), signal }, () => true)
     },
-    get: (key, signal, into) => ask({ method: 'GET', path: pathOf(key), into, signal }, (body) => body),
-    delete: async (key, signal) => void (await ask({ method: 'DELETE', path: pathOf(key), signal }, () => true)),
+    get: (key, signal, into) => sendRequest({ method: 'GET', path: pathOf(key), into, signal }, (body) => body),
+    delete: async (key, signal) => void (await sendRequest({ method: 'DELETE', path: pathOf(key), signal }, () => true)),
     async list(folder, signal) {
       const [found, tokens] = [[] as StoredObject[], new Set<string>()]
       for (let token: string | undefined = ''; token !== undefined; ) {
         if (tokens.has(token)) throw targetFault(url, 'the server repeats a page of its list; check its log')
         tokens.add(token)
         const path: string = `?list-type=2&prefix=${escaped(prefix + folder)}${token && `&continuation-token=${escaped(token)}`}`
-        const page: ReturnType<typeof pageIn> = await ask({ method: 'GET', path, signal }, pageIn)
+        const page: ReturnType<typeof pageIn> = await sendRequest({ method: 'GET', path, signal }, pageIn)
         if (page === undefined) await rejectBucketInEndpoint(signal)
         for (const each of page?.objects ?? []) found.push({ ...each, key: each.key.slice(prefix.length) })
         token = page?.next

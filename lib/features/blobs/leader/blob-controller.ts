@@ -84,14 +84,14 @@ export class BlobController {
 
   /** Has the holders verify their copies. A damaged copy is removed, and replaced from the other. */
   doubt(blob: StoredBlob): void {
-    const { askBlobStore, store } = this.#deps
+    const { callBlobStore, store } = this.#deps
     const { file } = blob
     if (file === undefined || this.#verifying.has(file)) return
     this.#verifying.add(file)
     this.#run(async () => {
       const holders = liveHolders(store.view(), blob)
       // The sweep finds what is missing, also on a node that could not verify.
-      await Promise.allSettled(holders.map(({ id }) => askBlobStore(id, { type: 'verify', file }, this.loop.signal)))
+      await Promise.allSettled(holders.map(({ id }) => callBlobStore(id, { type: 'verify', file }, this.loop.signal)))
       this.#verifying.delete(file)
       for (const { id } of holders) this.#swept.delete(id)
     })
@@ -153,12 +153,12 @@ export class BlobController {
   }
 
   async #copy(blob: StoredBlob, file: string, { id }: Node): Promise<void> {
-    const { store, askBlobStore, clock, logger } = this.#deps
+    const { store, callBlobStore, clock, logger } = this.#deps
     const { signal } = this.loop
     this.#copying.add(file)
     try {
       const from = liveHolders(store.view(), blob).map(blobStoreOf)
-      await askBlobStore(id, { type: 'copy', file, sizeBytes: sealedSizeOf(blob.sizeBytes), from }, signal).catch(
+      await callBlobStore(id, { type: 'copy', file, sizeBytes: sealedSizeOf(blob.sizeBytes), from }, signal).catch(
         ofNode(store.view(), id),
       )
       await this.#submit([holdOp(blob, id, true)])
@@ -193,11 +193,11 @@ export class BlobController {
   }
 
   async #sweep(node: string): Promise<void> {
-    const { store, askBlobStore, confirm } = this.#deps
+    const { store, callBlobStore, confirm } = this.#deps
     const { signal } = this.loop
     const stored = [...store.view().blobs()].filter(({ holders }) => holders.includes(node))
     const before = new Set(stored.flatMap(({ file }) => file ?? []))
-    const listed = new Set(await askBlobStore(node, { type: 'list' }, signal))
+    const listed = new Set(await callBlobStore(node, { type: 'list' }, signal))
     if (listed.size === 0 && before.size === 0) return
     // A deposed leader does not know the blobs of its successor, and would take them for garbage.
     await confirm()
@@ -205,7 +205,7 @@ export class BlobController {
     const { ops, garbage } = compareStore(store.view(), node, { listed, before, busy }, this.#collected)
     await this.#submit(ops)
     if (garbage.length === 0) return
-    await askBlobStore(node, { type: 'remove', names: garbage }, signal)
+    await callBlobStore(node, { type: 'remove', names: garbage }, signal)
     // A copy to this node may have counted on a file that was just removed.
     this.#swept.delete(node)
   }

@@ -3,7 +3,7 @@ import { SkeinError } from '../../../base/errors.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { type StoredBlob, shortDigest } from '../../../model/data/blob.js'
 import type { BlobLocation } from '../../../protocol/contract/data/blobs.js'
-import { type AskBlobStore, blobStoreOf } from '../../../protocol/contract/peers/blob-store.js'
+import { type BlobStoreCaller, blobStoreOf } from '../../../protocol/contract/peers/blob-store.js'
 import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -12,7 +12,7 @@ import { liveHolders } from './placement.js'
 export interface BlobDeps extends Pick<ControlDeps, 'clock' | 'logger' | 'node' | 'openSecret'> {
   readonly store: Pick<Store, 'view' | 'submit' | 'onChange' | 'onWrite' | 'time'>
   readonly bulk: Bulk
-  readonly askBlobStore: AskBlobStore
+  readonly callBlobStore: BlobStoreCaller
   /** Resolves once a majority has confirmed that this manager still leads. */
   confirm(): Promise<void>
 }

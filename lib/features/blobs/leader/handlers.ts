@@ -24,7 +24,7 @@ import type { BlobController } from './blob-controller.js'
 import { type BlobDeps, locate, ofNode } from './deps.js'
 import { blobStoresOf, isDurable, liveHolders, reportBlobs, takersOf } from './placement.js'
 
-export interface BlobHandlerDeps extends ControlDeps, Pick<BlobDeps, 'askBlobStore' | 'bulk'> {
+export interface BlobHandlerDeps extends ControlDeps, Pick<BlobDeps, 'callBlobStore' | 'bulk'> {
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   blobController(): BlobController
 }
@@ -32,7 +32,7 @@ export interface BlobHandlerDeps extends ControlDeps, Pick<BlobDeps, 'askBlobSto
 /** How long `blobs.await` waits. This is well below the deadline of its call. */
 const awaitMs = 2_000
 /** The most nodes that are asked for space. */
-const askedMax = 8
+const requestsMax = 8
 
 export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handlers<keyof typeof blobMethods> {
   const { store, clock } = deps
@@ -112,9 +112,9 @@ async function receiversOf(
   const sizeBytes = missing.reduce((sum, each) => sum + sealedSizeOf(each.sizeBytes), 0)
   const request = { type: 'room', sizeBytes, ...(begun && { part: `${begun.id}.part` }) } as const
   const rejections: unknown[] = []
-  for (const node of nodes.length === 0 ? [deps.node] : nodes.slice(0, askedMax)) {
+  for (const node of nodes.length === 0 ? [deps.node] : nodes.slice(0, requestsMax)) {
     try {
-      await deps.askBlobStore(node, request, signal).catch(ofNode(view, node))
+      await deps.callBlobStore(node, request, signal).catch(ofNode(view, node))
       return new Map(missing.map(({ digest }) => [digest, node]))
     } catch (error) {
       rejections.push(error)

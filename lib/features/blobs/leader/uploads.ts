@@ -100,20 +100,25 @@ export class Uploads {
       take(progress, plain, sealed)
       return sealed
     })
-    await this.#ask(node, { type: 'append', part: `${blob.id}.part`, offset: sealedOffsetOf(first), data: Buffer.concat(pieces) })
+    await this.#sendRequest(node, {
+      type: 'append',
+      part: `${blob.id}.part`,
+      offset: sealedOffsetOf(first),
+      data: Buffer.concat(pieces),
+    })
   }
 
   async #finish({ blob: { namespace, digest, id }, node, plain, sealed }: Progress): Promise<null> {
     const part = `${id}.part`
     if (`sha256:${plain.digest('hex')}` !== digest) {
-      await this.#ask(node, { type: 'remove', names: [part] })
+      await this.#sendRequest(node, { type: 'remove', names: [part] })
       const message = 'the bytes that arrived have another digest, so it changed while it was sent; try again'
       throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'digest', reason: 'changed' })
     }
     const file = sealed.digest('hex')
     this.finishing.add(file)
     try {
-      await this.#ask(node, { type: 'finish', part, file })
+      await this.#sendRequest(node, { type: 'finish', part, file })
       await this.#deps.store.submit([{ op: 'blob.store', ...inNamespace(namespace), digest, id, file, node }], { by: 'leader' })
       return null
     } finally {
@@ -121,8 +126,8 @@ export class Uploads {
     }
   }
 
-  async #ask(node: string, request: Parameters<BlobDeps['askBlobStore']>[1]): Promise<void> {
-    await this.#deps.askBlobStore(node, request, this.#signal).catch((error: unknown) => {
+  async #sendRequest(node: string, request: Parameters<BlobDeps['callBlobStore']>[1]): Promise<void> {
+    await this.#deps.callBlobStore(node, request, this.#signal).catch((error: unknown) => {
       // The caller goes on with the next leader.
       if (this.#signal.aborted)
         throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager is no longer the leader', { leader: undefined })

@@ -37,8 +37,8 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<Writer, 'submit'
   }
   const response = (): LeaseResponse => ({ wallMs: clock.wallMs(), ...(hasHandBack(store.view()) && { hasHandBack: true }) })
   return {
-    'leases.open': async ({ nonce, node, epoch, ttlMs: askedMs, mayExtend }, context) => {
-      const ttlMs = mayExtend ? Math.max(askedMs, defaultElections * electionMs) : askedMs
+    'leases.open': async ({ nonce, node, epoch, ttlMs: requestedMs, mayExtend }, context) => {
+      const ttlMs = mayExtend ? Math.max(requestedMs, defaultElections * electionMs) : requestedMs
       if (ttlMs < electionMs) throw tooShort(ttlMs, electionMs)
       if (epoch === undefined ? store.view().node(node) !== undefined : context.principal.node !== node) throw notOwnNode(node)
       const address = await acceptingAddress(deps, node)

@@ -202,7 +202,7 @@ export class LeaseController implements Controller {
 
   #suspect(tracked: Tracked): void {
     tracked.suspectedMs = this.#deps.clock.now()
-    this.#dials.ask(tracked.lease.id, dialAfterMs)
+    this.#dials.confirm(tracked.lease.id, dialAfterMs)
   }
 
   /** A refusal at an address that the node has left proves nothing. */

@@ -13,7 +13,7 @@ import type { Accepted, SubmitOptions } from '../../../protocol/store/store.js'
 import type { RaftRunner } from '../../../raft/runner/index.js'
 import type { OwnMachines } from '../index.js'
 import { CopyServer } from './copy-server.js'
-import { type Ask, type MachineRequest, readMachineRequest } from './requests.js'
+import { type MachineCaller, type MachineRequest, readMachineRequest } from './requests.js'
 import { Router } from './router.js'
 
 export interface HubDeps
@@ -41,7 +41,7 @@ export class MachineHub {
     this.#deps = deps
     const { node, store, raft } = deps
     const others = () => deps.managers().filter((each) => each !== node && this.#isResponsive(each))
-    this.router = new Router({ ...deps, ask: this.#ask, others })
+    this.router = new Router({ ...deps, call: this.#call, others })
     this.#server = new CopyServer({
       ...deps,
       submit: (ops, options) => this.#submit(ops, options),
@@ -97,7 +97,7 @@ export class MachineHub {
   }
 
   async #refresh(name: string): Promise<'done' | 'none'> {
-    return await this.#ask(this.#leader(), 'refresh', { name }, { requestId: makeId(this.#deps.random), deadlineMs: refreshMs })
+    return await this.#call(this.#leader(), 'refresh', { name }, { requestId: makeId(this.#deps.random), deadlineMs: refreshMs })
   }
 
   #carryOut(request: MachineRequest, head: CallHead): Promise<unknown> {
@@ -119,7 +119,7 @@ export class MachineHub {
     }
   }
 
-  readonly #ask: Ask = (node, type, params, head) => {
+  readonly #call: MachineCaller = (node, type, params, head) => {
     const { requestId, deadlineMs, by } = head
     const request = { type, ...params, requestId, deadlineMs, ...(by !== undefined && { by }) } as MachineRequest
     return (node === this.#deps.node ? this.#carryOut(request, head) : this.#send(node, request, head.signal)) as never
@@ -156,7 +156,7 @@ export class MachineHub {
   async #submitThroughLeader(ops: readonly MachineOp[], options: SubmitOptions): Promise<Accepted> {
     const { random, raft } = this.#deps
     const { requestId = makeId(random), deadlineMs = writeMs, by, signal } = options
-    const accepted = await this.#ask(this.#leader(), 'write', { ops }, { requestId, deadlineMs, by, ...(signal && { signal }) })
+    const accepted = await this.#call(this.#leader(), 'write', { ops }, { requestId, deadlineMs, by, ...(signal && { signal }) })
     try {
       await raft.read({ deadlineMs })
     } catch (cause) {

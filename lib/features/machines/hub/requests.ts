@@ -36,7 +36,7 @@ export type MachineRequest = Pick<CallHead, 'requestId' | 'deadlineMs' | 'by'> &
   { [Type in MachineCall]: { readonly type: Type } & MachineCalls[Type][0] }[MachineCall]
 
 /** Sends a request to a manager, which may be this one. */
-export type Ask = <Type extends MachineCall>(
+export type MachineCaller = <Type extends MachineCall>(
   node: string,
   type: Type,
   params: MachineCalls[Type][0],

@@ -20,11 +20,11 @@ import {
   standInsOf,
   writerOf,
 } from './choose-copy.js'
-import type { Ask, MachineCalls } from './requests.js'
+import type { MachineCaller, MachineCalls } from './requests.js'
 
 export interface RouterDeps extends Pick<FeatureDeps, 'clock' | 'node' | 'random'> {
   readonly store: Pick<Store, 'view' | 'submit' | 'barrier'>
-  readonly ask: Ask
+  readonly call: MachineCaller
   /** The other managers that respond now. */
   others(): readonly string[]
 }
@@ -81,7 +81,7 @@ export class Router {
   async query(params: Params<'machines.query'>, head: CallHead): Promise<MachineResponse> {
     const left = countdown(this.#deps.clock, head)
     return await this.#route(params.name, chooseForQuery, left, (node, isLastResort) =>
-      this.#deps.ask(node, 'query', { ...params, isLastResort }, left()),
+      this.#deps.call(node, 'query', { ...params, isLastResort }, left()),
     )
   }
 
@@ -143,8 +143,8 @@ export class Router {
   }
 
   async #delegate(node: string, params: MachineCalls['propose'][0], head: CallHead): Promise<MachineCalls['propose'][1]> {
-    const { node: self, ask, store } = this.#deps
-    if (node === self) return await ask(node, 'propose', params, head)
+    const { node: self, call, store } = this.#deps
+    if (node === self) return await call(node, 'propose', params, head)
     const { requestId } = head
     this.#delegated.set(requestId, (this.#delegated.get(requestId) ?? 0) + 1)
     const release = (): void => {
@@ -153,7 +153,7 @@ export class Router {
       else this.#delegated.delete(requestId)
     }
     try {
-      return await ask(node, 'propose', params, head).finally(release)
+      return await call(node, 'propose', params, head).finally(release)
     } catch (error) {
       // The lost manager may have written the command. The next copy must find it before refusing anything.
       if (isOneOf(error, lost)) await store.barrier()
@@ -163,9 +163,9 @@ export class Router {
 
   /** The manager that takes a command which the serving copy cannot decode. Never rejects. */
   async #decoderOf(params: MachineCalls['decode'][0]): Promise<string | undefined> {
-    const { node: self, others, ask } = this.#deps
+    const { node: self, others, call } = this.#deps
     const nodes = [self, ...others()]
-    const verdicts = await Promise.all(nodes.map((node) => ask(node, 'decode', params, this.#head(reportMs)).catch(() => null)))
+    const verdicts = await Promise.all(nodes.map((node) => call(node, 'decode', params, this.#head(reportMs)).catch(() => null)))
     const [able, unable] = [nodes.filter((_, at) => verdicts[at] === 'decodes'), verdicts.filter((each) => each === 'rejects')]
     // The command stops each copy that rejects it, so a single canary must not outvote the other copies.
     return able.length >= unable.length ? able[0] : undefined
@@ -173,7 +173,7 @@ export class Router {
 
   /** If the writer's snapshot fails, the other working copies of its version try in turn. */
   async #checkpoint(name: string, writer: string): Promise<void> {
-    const write = (node: string) => this.#deps.ask(node, 'checkpoint', { name }, this.#head(checkpointMs))
+    const write = (node: string) => this.#deps.call(node, 'checkpoint', { name }, this.#head(checkpointMs))
     try {
       await write(writer)
     } catch (error) {
@@ -186,9 +186,9 @@ export class Router {
 
   /** Never rejects. */
   #poll(name: string): Promise<readonly Candidate[]> {
-    const { node: self, others, ask } = this.#deps
+    const { node: self, others, call } = this.#deps
     const reportOf = async (node: string): Promise<readonly Candidate[]> => {
-      const report = await ask(node, 'report', { name }, this.#head(reportMs)).catch(() => null) // it cannot serve either
+      const report = await call(node, 'report', { name }, this.#head(reportMs)).catch(() => null) // it cannot serve either
       return report === null ? [] : [{ ...report, node }]
     }
     return shared(this.#polls, name, async () => (await Promise.all([self, ...others()].map(reportOf))).flat())

@@ -20,7 +20,7 @@ export async function collectBugReport(deps: ClientDeps, o: BugReportOptions | u
   headOf('bugReport', o, ['node'])
   const flow = new Workflow(deps, 'bugReport', o, ['node'])
   const gaps = new Gaps()
-  const first = await askFirst(flow, o?.node, gaps)
+  const first = await fetchFirstReport(flow, o?.node, gaps)
   const [{ call }, all] = [flow, flow.cluster.namespace(allNamespaces)]
   const listed = gaps.list('nodes', all.nodes.list(call))
   // Run the calls concurrently: without a leader, each of them waits for an election.
@@ -33,7 +33,7 @@ export async function collectBugReport(deps: ClientDeps, o: BugReportOptions | u
     gaps.list('tasks', all.tasks.list({}, call)),
     gaps.list('events', readEvents(deps, flow)),
     listed.then((items) =>
-      askPeers(
+      fetchPeerReports(
         flow,
         items.filter(({ name }) => name !== (first?.name ?? o?.node)),
         gaps,
@@ -59,7 +59,7 @@ export async function collectBugReport(deps: ClientDeps, o: BugReportOptions | u
 }
 
 /** Proves that the caller is the admin before anything else is read. */
-async function askFirst({ calls, call }: Workflow, ref: string | undefined, gaps: Gaps): Promise<PeerReport | undefined> {
+async function fetchFirstReport({ calls, call }: Workflow, ref: string | undefined, gaps: Gaps): Promise<PeerReport | undefined> {
   try {
     return await calls.call('nodes.report', ref === undefined ? {} : { ref }, call)
   } catch (error) {
@@ -78,9 +78,9 @@ function readEvents({ caller }: ClientDeps, { call }: Workflow): Promise<{ reado
   return callerIn(allNamespaces, caller).call('events.list', { after: 0, sinceMs: 0 }, headOf('bugReport', call))
 }
 
-function askPeers({ calls, call }: Workflow, nodes: readonly Node[], gaps: Gaps) {
-  const asked = gaps.limit('peer logs', nodes.toSorted(byInterest), peersMax)
-  return Promise.all(asked.map(({ id, name }) => gaps.attempt(`log of ${name}`, calls.call('nodes.report', { ref: id }, call))))
+function fetchPeerReports({ calls, call }: Workflow, nodes: readonly Node[], gaps: Gaps) {
+  const targets = gaps.limit('peer logs', nodes.toSorted(byInterest), peersMax)
+  return Promise.all(targets.map(({ id, name }) => gaps.attempt(`log of ${name}`, calls.call('nodes.report', { ref: id }, call))))
 }
 
 /** Managers come first, and then workers in trouble. Nodes that are down probably do not respond. */

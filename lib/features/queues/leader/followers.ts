@@ -24,7 +24,7 @@ interface Follower {
   /** Jobs count as given to it until this time. */
   woken: { readonly jobs: number; readonly untilMs: number } | undefined
   /** It has to make an exchange, even if the tables show no job that can start. */
-  mustAsk: boolean
+  mustExchange: boolean
   /** The exchange that arrived last. */
   latest?: Exchange
   /** Undefined while an exchange is under way. */
@@ -85,12 +85,12 @@ export class Followers {
   follow(queue: string, request: Params<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
     const [{ lease, worker, concurrency: free, wasBlocked = false }, feed] = [request, new Feed()]
     // The previous leader may have taken jobs for it, and died before the worker heard of them.
-    const mustAsk = this.#queues.countHeldBy(lease) > 0
-    const follower: Follower = { lease, wasBlocked, feed, free, woken: undefined, mustAsk, next: undefined, slowUntilMs: 0 }
+    const mustExchange = this.#queues.countHeldBy(lease) > 0
+    const follower: Follower = { lease, wasBlocked, feed, free, woken: undefined, mustExchange, next: undefined, slowUntilMs: 0 }
     const followers = this.#byQueue.get(queue) ?? new Map<string, Follower>()
     const earlier = followers.get(worker)
     earlier?.feed.end()
-    follower.mustAsk ||= earlier?.mustAsk === true
+    follower.mustExchange ||= earlier?.mustExchange === true
     this.#byQueue.set(queue, followers.set(worker, follower))
     feed.poke()
     const notice = () => this.#noticeFor(queue, follower)
@@ -115,7 +115,7 @@ export class Followers {
         follower.free = free
         follower.woken = undefined
         if (follower.latest === exchange) {
-          follower.mustAsk = false
+          follower.mustExchange = false
           follower.next = nextTurn === undefined || free === 0 ? undefined : { ...turn, turn: nextTurn }
         }
         followers.delete(worker)
@@ -175,7 +175,7 @@ export class Followers {
     if (follower === undefined) return
     const isTaken = this.#takeEarly(queue, follower, nowMs)
     if (!isTaken && !isAtRest) return
-    follower.mustAsk = true
+    follower.mustExchange = true
     this.#wakeUp(follower, isTaken ? follower.free : 1, nowMs)
   }
 
@@ -197,14 +197,14 @@ export class Followers {
         this.#wakeAhead(queue, true)
       },
     })
-    follower.mustAsk ||= isTaken
+    follower.mustExchange ||= isTaken
     return isTaken
   }
 
-  #noticeFor(queue: string, { lease, mustAsk }: Follower): WorkerNotice {
+  #noticeFor(queue: string, { lease, mustExchange }: Follower): WorkerNotice {
     const [queues, nowMs] = [this.#queues, this.#deps.store.time.now()]
     const next = startable(queues, queue, nowMs) > 0 ? nextFor(queues, queue, lease) : undefined
-    const [isReady, leaseMs] = [mustAsk || next !== undefined, next?.tries.leaseMsMin]
+    const [isReady, leaseMs] = [mustExchange || next !== undefined, next?.tries.leaseMsMin]
     const revoked = revocationsFor(lease, queues.index(queue).revoked)
     if (leaseMs !== undefined && leaseMs > (this.#deps.store.view().leases.lease(lease)?.ttlMs ?? leaseMs))
       return { isReady, revoked, leaseMs }

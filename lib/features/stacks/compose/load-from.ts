@@ -20,7 +20,7 @@ import { type Diagnostics, emptyDiagnostics } from './diagnostics.js'
 import { type Enclosure, notEnclosed } from './enclosure.js'
 import { type Setting, sourceLocationOf } from './locations.js'
 import { containersAmong, type Destination, undecidedIn } from './service/built-containers.js'
-import { askModel } from './service/check-spec.js'
+import { validateWithModel } from './service/check-spec.js'
 import { readStackNetworks, type StackNetworks } from './service/networks.js'
 import type { DesiredPayload } from './service/payloads.js'
 import { readStackVolumes, type StackVolumes } from './service/volumes.js'
@@ -317,7 +317,7 @@ export async function readPayload(
       ? Buffer.from(from.text)
       : await readPayloadFile(from.path, payloadBytesMax[kind], { at, diagnostics, read })
   if (data === undefined) return { name, labels, data: new Uint8Array() }
-  askModel(at, () => checkPayload(kind, data), diagnostics)
+  validateWithModel(at, () => checkPayload(kind, data), diagnostics)
   return { name, labels, data }
 }
 

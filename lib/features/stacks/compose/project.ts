@@ -233,11 +233,11 @@ function withAdvice(error: SkeinError | undefined): SkeinError | undefined {
 
 /** A pipe can be read only once, and both readings must see the same files and the same cluster. */
 function remembering<Args extends readonly (string | number)[], Result>(
-  ask: (...args: Args) => Promise<Result>,
+  load: (...args: Args) => Promise<Result>,
 ): (...args: Args) => Promise<Result> {
   const results = new Map<string, Promise<Result>>()
   return (...args) => {
-    const result = results.get(args.join()) ?? ask(...args)
+    const result = results.get(args.join()) ?? load(...args)
     results.set(args.join(), result)
     return result
   }

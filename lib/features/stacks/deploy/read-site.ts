@@ -35,10 +35,10 @@ export async function readHosts(
     (each) => !own.some((network) => network.name === each),
   )
   const { items: nodes } = await flow.cluster.nodes.list(flow.call)
-  const asked = { stack: name, machine: machineId(), networks, sources }
+  const request = { stack: name, machine: machineId(), networks, sources }
   const { items: surveys } = (await isBelowLevel(flow, composeModeLevel))
     ? { items: [] }
-    : await flow.calls.call('stacks.survey', asked, flow.call, { name: flow.name }).catch(noneIfOlder)
+    : await flow.calls.call('stacks.survey', request, flow.call, { name: flow.name }).catch(noneIfOlder)
   // The peer's user may not be allowed to look into the project. The paths of a text never reach this disk.
   const seen = sources.filter(
     (source) => isPath(source) && paths?.some(({ path, files }) => path === source && files === undefined) && existsSync(source),

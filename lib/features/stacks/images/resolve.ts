@@ -61,8 +61,8 @@ export async function withLocalImage({ calls, call, name: caller }: Workflow, sp
     task: { image, driver },
   } = spec
   if (image === undefined || isPinned(spec.task)) return spec
-  const asked = { name, ...(placement && { placement }), task: { image, ...(driver && { driver }) } }
-  const { task } = await calls.call('images.pin', { spec: asked, held: true }, call, { name: caller })
+  const request = { name, ...(placement && { placement }), task: { image, ...(driver && { driver }) } }
+  const { task } = await calls.call('images.pin', { spec: request, held: true }, call, { name: caller })
   return { ...spec, task: { ...spec.task, image: task.image ?? image } }
 }
 
@@ -82,13 +82,13 @@ export async function withImagePinned(
   const { localImage, ...task } = spec.task
   const { image, driver, mounts } = task
   if (image === undefined) return spec
-  const asked = {
+  const request = {
     name,
     ...(mode && { mode }),
     ...(placement && { placement }),
     task: { image, ...(driver && { driver }), ...(localImage && { localImage }), ...(mounts && { mounts }) },
   }
-  const pinned = await flow.cluster.images.pin(asked, { ...flow.call, onWarning })
+  const pinned = await flow.cluster.images.pin(request, { ...flow.call, onWarning })
   return { ...spec, task: { ...task, ...pinned.task } }
 }
 

@@ -25,16 +25,17 @@ interface Anchor {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function chooseMode(stack: Stack, running: readonly ServiceSpec[], asked: StackMode | undefined): StackMode {
-  if (asked !== undefined && !stackModes.includes(asked)) throw invalidOption('mode', 'mode: expected compose or swarm', asked)
+export function chooseMode(stack: Stack, running: readonly ServiceSpec[], requested: StackMode | undefined): StackMode {
+  if (requested !== undefined && !stackModes.includes(requested))
+    throw invalidOption('mode', 'mode: expected compose or swarm', requested)
   // Otherwise the next deploy without the option would change the mode back.
-  if (asked !== undefined && asked !== (stack.mode ?? asked))
+  if (requested !== undefined && requested !== (stack.mode ?? requested))
     throw invalidOption(
       'mode',
       `mode: the file says \`x-skein-mode: ${stack.mode}\`; change it there; nothing was changed`,
-      asked,
+      requested,
     )
-  return asked ?? stack.mode ?? (rememberedBy(stack, running) ? 'compose' : 'swarm')
+  return requested ?? stack.mode ?? (rememberedBy(stack, running) ? 'compose' : 'swarm')
 }
 
 /**

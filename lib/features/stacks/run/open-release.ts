@@ -73,12 +73,12 @@ export class OpenRelease {
   async claim(call = this.#flow.call, handover?: readonly string[]): Promise<Call> {
     const [{ calls, clock }, { place }] = [this.#flow, this.#attempt]
     // The claim also ages during a block of the app, which `now` may leave out.
-    const askedAtMs = clock.wallMs()
-    if (this.#ref !== undefined && (this.#stage !== 'writing' || Math.abs(askedAtMs - this.#claimedAtMs) >= claimMs / 3)) {
+    const requestedAtMs = clock.wallMs()
+    if (this.#ref !== undefined && (this.#stage !== 'writing' || Math.abs(requestedAtMs - this.#claimedAtMs) >= claimMs / 3)) {
       const report = { ...this.#ref, stage: 'writing', ...(place !== undefined && { place }) } as const
       // The wait must outlast the claim of a deploy that has died.
       this.number = (await releasesOver(calls).report(report, { deadlineMs: 3 * claimMs, ...call })) ?? this.number
-      this.#claimedAtMs = askedAtMs
+      this.#claimedAtMs = requestedAtMs
       this.#stage = 'writing'
     }
     return this.fenced(call, handover)

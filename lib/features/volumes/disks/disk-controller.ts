@@ -19,7 +19,7 @@ import { isRetainedSnapshot, nodeOfCopy } from '../../../protocol/store/resource
 import type { Store } from '../../../protocol/store/store.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
 import { explainOps } from '../transfers/admit.js'
-import { askWithinMs } from '../transfers/passes.js'
+import { engineCallTimeoutMs } from '../transfers/passes.js'
 import { foundOps, missingCopies, missingMetadata, orphanedMetadata, outdatedMetadata } from './copies.js'
 import { writeHoldReason } from './holds.js'
 import { bindingsByNode, measuredOps } from './sizes.js'
@@ -115,7 +115,7 @@ export class DiskController {
     const { store, engines } = this.#deps
     const [{ signal }, { id: node }] = [this.loop, record]
     const before = [...store.view().dataCopies()]
-    const inventory = { node, before, volumes: await engines.ask(node, 'listVolumes', {}, askWithinMs, signal) }
+    const inventory = { node, before, volumes: await engines.call(node, 'listVolumes', {}, engineCallTimeoutMs, signal) }
     const gone = missingCopies(store.view(), inventory)
     const forgotten = gone.map(({ id }): Op => ({ op: 'spare.forget', id }))
     await this.loop.submit([...forgotten, ...foundOps(store.view(), inventory, foundAtOnceMax)])
@@ -126,19 +126,19 @@ export class DiskController {
         'volume snapshots were deleted outside skein, as by docker volume prune; take new ones with skein volume snapshot create',
       )
     const outdated = measures(record) ? outdatedMetadata(store.view(), inventory) : []
-    for (const name of outdated) await engines.ask(node, 'removeVolume', { name }, askWithinMs, signal)
+    for (const name of outdated) await engines.call(node, 'removeVolume', { name }, engineCallTimeoutMs, signal)
     const volumes = inventory.volumes.filter(({ name }) => !outdated.includes(name))
     for (const metadata of measures(record) ? missingMetadata(store.view(), { ...inventory, volumes }) : [])
-      await engines.ask(node, 'noteCopy', metadata, askWithinMs, signal)
+      await engines.call(node, 'noteCopy', metadata, engineCallTimeoutMs, signal)
     for (const name of orphanedMetadata(store.view(), inventory))
-      await engines.ask(node, 'removeVolume', { name }, askWithinMs, signal)
+      await engines.call(node, 'removeVolume', { name }, engineCallTimeoutMs, signal)
   }
 
   async #measure(node: string, bindings: readonly string[]): Promise<void> {
     const { store, engines } = this.#deps
     const isAwaited = [...store.view().disks()].some(({ holds }) => holds.length > 0)
     const question = { sources: bindings.map(sourceOf), clusters: lineageOf(store.view()), isAwaited }
-    const report = await engines.ask(node, 'measureData', question, askWithinMs, this.loop.signal)
+    const report = await engines.call(node, 'measureData', question, engineCallTimeoutMs, this.loop.signal)
     await this.loop.submit(measuredOps(store.view(), node, bindings, report, store.time.now()))
     // The node itself holds these tasks back, and cannot say why.
     const waiting = report.fillers.length === 0 ? [] : [...store.view().tasksOfNode(node)]

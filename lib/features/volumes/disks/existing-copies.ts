@@ -12,7 +12,7 @@ export async function existingCopies(
   before: readonly DataCopy[],
 ): Promise<DataCopy[]> {
   const holders = new Set(before.map((copy) => nodeOfCopy(store.view(), copy)?.id))
-  const responses = await engines.askAll(
+  const responses = await engines.callAll(
     engines.nodes().filter(({ id }) => holders.has(id)),
     'listVolumes',
     {},

@@ -2,12 +2,12 @@
 
 import { type Found, joined, type ProblemContext, type ProblemId } from '../../../control/manager/problem-context.js'
 import {
-  askNode,
-  askService,
   closed,
   headOf,
+  nodeOutcome,
   type ProblemOutcome,
   recovered,
+  serviceOutcome,
   unknown,
 } from '../../../control/manager/problem-outcome.js'
 import { describeData } from '../../../model/data/volume.js'
@@ -63,7 +63,7 @@ export function endOfFiller(context: ProblemContext, subject: string): ProblemOu
     freeBytes > limits.diskFreeBytes.stop
       ? recovered
       : closed('its tasks may start again, but the disk is not known to have free space')
-  return askService(context, service, () => askNode(context, node, () => result))
+  return serviceOutcome(context, service, () => nodeOutcome(context, node, () => result))
 }
 
 export function endOfQuota({ view }: ProblemContext, namespace: string): ProblemOutcome {
@@ -76,7 +76,7 @@ export function endOfUnmeasured(context: ProblemContext, name: string): ProblemO
   if (node === undefined) return closed('the data was removed')
   if (view.disk(node)?.sizes.some((size) => size.name === name)) return recovered
   if (quotaOf(view, namespaceOfData(view, name), 'volumeBytes') === undefined) return closed('the quota was removed')
-  return askNode(context, node, () => unknown('no size has been reported'))
+  return nodeOutcome(context, node, () => unknown('no size has been reported'))
 }
 
 /** A quota counts data without a size as empty. */

@@ -47,7 +47,7 @@ export async function admitSlotVolumes(
   const slot = `${task.service}.${volumeSlotOf(task, spec)}`
   const found =
     wanted.length > 0 && recordsSlotVolumes(store.view(), node)
-      ? await engines.ask(node.id, 'findSlotVolumes', { slot }, 2 * lookUpMs)
+      ? await engines.call(node.id, 'findSlotVolumes', { slot }, 2 * lookUpMs)
       : null
   const choose = () =>
     wanted.flatMap(([path, use]) => {
@@ -77,7 +77,7 @@ export async function admitSlotVolumes(
 /** The routine inspections are seconds apart, and a database may have appeared since the last. */
 async function databaseOps({ store, engines }: Deps, binding: VolumeBinding): Promise<readonly Op[]> {
   const home = engines.nodes().filter(({ id }) => id === homeOf(store.view(), binding.name)?.node)
-  const [response] = await engines.askAll(
+  const [response] = await engines.callAll(
     home,
     'lookAtVolumes',
     { names: [sourceOf(binding.name)], depth: 'fresh' },

@@ -125,7 +125,7 @@ export class SlotVolumeController {
     const { signal, submit } = this.loop
     const found = await surveyNode(this.#deps, node, submit, signal)
     if (found === undefined)
-      return await this.#prune(node.id, await engines.ask(node.id, 'listSlotVolumes', {}, lookUpMs, signal))
+      return await this.#prune(node.id, await engines.call(node.id, 'listSlotVolumes', {}, lookUpMs, signal))
     await this.#prune(
       node.id,
       found.filter((each) => each.isOurs && !isRecordable(store.view(), each)),
@@ -135,7 +135,7 @@ export class SlotVolumeController {
     const due = isReceiving(store.view(), node.id) ? [] : unmeasured.filter(isFree)
     const names = due.map(({ sources: [name = ''] }) => name)
     const inspections =
-      due.length === 0 ? [] : await engines.ask(node.id, 'lookAtVolumes', { names, depth: 'full' }, responseTimeoutMs, signal)
+      due.length === 0 ? [] : await engines.call(node.id, 'lookAtVolumes', { names, depth: 'full' }, responseTimeoutMs, signal)
     const ops = due.flatMap((copy, index) => {
       const inspection = inspections[index]
       return inspection && store.view().dataCopy(copy.id) === copy && !isReceiving(store.view(), node.id)
@@ -154,7 +154,7 @@ export class SlotVolumeController {
     for (const volume of volumes) {
       const isRetained = recorded.has(volume.name) || occupantOf(store.view(), node, volume.name) !== undefined
       if (!isRetained && hasLostItsSlot(store.view(), volume))
-        await engines.ask(node, 'removeVolume', { name: volume.name }, responseTimeoutMs, this.loop.signal)
+        await engines.call(node, 'removeVolume', { name: volume.name }, responseTimeoutMs, this.loop.signal)
     }
     return true
   }
@@ -164,7 +164,7 @@ export class SlotVolumeController {
     const expiring = expiringIn(store.view()).filter((copy) => nodeOfCopy(store.view(), copy)?.id === id)
     const names = inOrderOfEviction(expiring).flatMap(({ sources }) => sources)
     const list = [stateAtMs, ...names].join()
-    if (this.#reported.get(id) !== list) await engines.ask(id, 'noteRetired', { names }, lookUpMs, this.loop.signal)
+    if (this.#reported.get(id) !== list) await engines.call(id, 'noteRetired', { names }, lookUpMs, this.loop.signal)
     this.#reported.set(id, list)
   }
 
@@ -185,7 +185,7 @@ export class SlotVolumeController {
             usedAtMs: automatic?.usedAtMs,
           })
         const question = { names: due.map(({ name }) => sourceOf(name)), depth: 'routine' } as const
-        const [response] = await engines.askAll([node], 'lookAtVolumes', question, responseTimeoutMs, this.loop.signal)
+        const [response] = await engines.callAll([node], 'lookAtVolumes', question, responseTimeoutMs, this.loop.signal)
         const ops = due.flatMap(({ name }, index) => {
           const [binding, inspection] = [store.view().volume(name), response?.response[index]]
           return binding && inspection && homeOf(store.view(), name)?.node === node.id
@@ -215,7 +215,7 @@ export async function surveyNode(
 ) {
   if (!recordsSlotVolumes(store.view(), node)) return undefined
   const before = new Set([...automaticOn(store.view(), node.id), ...retiredOn(store.view(), node.id)])
-  const found = await engines.ask(node.id, 'findSlotVolumes', {}, 2 * lookUpMs, signal)
+  const found = await engines.call(node.id, 'findSlotVolumes', {}, 2 * lookUpMs, signal)
   if (found === null) return undefined
   for (const ops of chunksOf(surveyOps(store.view(), { node: node.id, found, before }))) await submit(ops)
   return found

@@ -30,7 +30,7 @@ export async function rejectDroppedDatabase(deps: Deps, service: Service | undef
   const homes = bindings.map(({ name }) => homeOf(view, name)?.node)
   const nodes = deps.engines.nodes().filter((node) => homes.includes(node.id) && recordsSlotVolumes(view, node))
   if (nodes.length === 0) return
-  const responses = await deps.engines.askAll(nodes, 'findImage', { image, ...scopedIn(view, namespaceOf(service)) }, lookUpMs)
+  const responses = await deps.engines.callAll(nodes, 'findImage', { image, ...scopedIn(view, namespaceOf(service)) }, lookUpMs)
   const found = responses.find(({ response }) => response.id !== undefined)?.response
   if (found === undefined) return
   const declared = imagePathsOf(found.volumes ?? [])

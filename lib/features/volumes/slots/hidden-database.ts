@@ -50,7 +50,7 @@ export async function rejectHiddenDatabase(deps: Deps, service: Service | undefi
 /** The database's directory, relative to the volume. If the node does not respond, the record decides. */
 export async function databaseIn({ store, engines }: Deps, { name, automatic }: VolumeBinding): Promise<string | undefined> {
   const home = engines.nodes().filter(({ id }) => id === homeOf(store.view(), name)?.node)
-  const [response] = await engines.askAll(home, 'lookAtVolumes', { names: [sourceOf(name)], depth: 'fresh' }, inspectTimeoutMs)
+  const [response] = await engines.callAll(home, 'lookAtVolumes', { names: [sourceOf(name)], depth: 'fresh' }, inspectTimeoutMs)
   return response === undefined && automatic?.hold === 'database' ? '' : response?.response[0]?.database
 }
 
@@ -67,12 +67,12 @@ async function stateOf({ store, engines }: Deps, source: string, { name }: Volum
   const home = homeOf(view, isPath(source) ? name : source)
   const nodes = engines.nodes().filter(({ id }) => (home?.node ?? id) === id)
   if (isPath(source)) {
-    const [inspection] = (await engines.askAll(nodes, 'inspectData', { sources: [source] }, lookUpMs)).flatMap(
+    const [inspection] = (await engines.callAll(nodes, 'inspectData', { sources: [source] }, lookUpMs)).flatMap(
       ({ response }) => response,
     )
     return inspection?.state === 'missing' || (inspection?.state === 'present' && inspection.isEmpty) ? 'missing' : 'data'
   }
-  const responses = await engines.askAll(nodes, 'lookAtVolumes', { names: [source], depth: 'fresh' }, inspectTimeoutMs)
+  const responses = await engines.callAll(nodes, 'lookAtVolumes', { names: [source], depth: 'fresh' }, inspectTimeoutMs)
   const states = responses.map(({ response }) => response[0]?.state)
   if (states.includes('data') || (responses.length === 0 && view.volume(source)?.hasData)) return 'data'
   return states.includes('empty') ? 'empty' : 'missing'

@@ -19,7 +19,7 @@ import { activeTransferOf } from '../../../protocol/store/resources/transfer/que
 import type { View } from '../../../protocol/store/view.js'
 import { movePlan, transferError } from '../transfers/begin.js'
 import { hostPathsOf, unmovedVolumesOf } from './left-behind.js'
-import { askWithinMs, digestOfFiles, type FilesDeps, readFiles, stateOfFiles } from './read-files.js'
+import { digestOfFiles, type FilesDeps, readFiles, readFilesTimeoutMs, stateOfFiles } from './read-files.js'
 import { FilesWriter } from './write-files.js'
 
 export interface MoveRequest {
@@ -130,7 +130,7 @@ function rejectUnfit(view: View, stack: StackNode, to: Node): void {
 async function hostPathsLeft({ store, engines }: FilesDeps, stack: StackNode, from: Node, to: Node): Promise<readonly string[]> {
   const paths = hostPathsOf(store.view(), stack)
   const sources = paths.map(({ source }) => source)
-  const inspections = sources.length === 0 ? [] : await engines.ask(to.id, 'inspectData', { sources }, askWithinMs)
+  const inspections = sources.length === 0 ? [] : await engines.call(to.id, 'inspectData', { sources }, readFilesTimeoutMs)
   return paths.flatMap(({ service, source, isWritten }, index) => {
     if (isWritten) return `${service} writes to the host path ${source}, which stays on ${from.name}`
     return inspections[index]?.state === 'missing' ? `${service} reads the host path ${source}, which ${to.name} lacks` : []

@@ -14,7 +14,7 @@ import { inspectTimeoutMs, type TransferDeps } from '../transfers/begin.js'
 
 export type FilesDeps = TransferDeps & { readonly bulk: Bulk }
 
-export const askWithinMs = 30_000
+export const readFilesTimeoutMs = 30_000
 
 /** This file lies beside a path while skein writes it, so that an interrupted copy never passes for the whole. */
 export function markerOf(path: string): string {
@@ -24,11 +24,11 @@ export function markerOf(path: string): string {
 /** What was copied only in part counts as `missing`. */
 export async function stateOfFiles({ engines }: TransferDeps, node: string, path: string): Promise<RootLook['state']> {
   const sources = [path, markerOf(path)]
-  const [own, marker] = await engines.ask(node, 'inspectData', { sources }, askWithinMs)
+  const [own, marker] = await engines.call(node, 'inspectData', { sources }, readFilesTimeoutMs)
   if (own?.state === 'missing' || marker?.state === 'present') return 'missing'
   if (own?.state === 'present') return own.isEmpty ? 'empty' : 'data'
   // Only a container sees what the peer's user cannot.
-  const inspections = await engines.ask(node, 'lookAtData', { places: sources.map((source) => ({ source })) }, inspectTimeoutMs)
+  const inspections = await engines.call(node, 'lookAtData', { places: sources.map((source) => ({ source })) }, inspectTimeoutMs)
   return inspections[1]?.state === 'missing' ? (inspections[0]?.state ?? 'missing') : 'missing'
 }
 
@@ -47,11 +47,11 @@ export async function* readFiles(
   if ((await stateOfFiles(deps, node.id, path)) === 'missing') throw new PermanentMirrorError(`${node.name} lacks it`)
   const [id, places] = [randomUUID(), [{ source: path }]]
   // The node refuses a path that holds the peer's own directory, which has the cluster's keys.
-  await deps.engines.ask(node.id, 'lookAtData', { places }, inspectTimeoutMs, signal)
+  await deps.engines.call(node.id, 'lookAtData', { places }, inspectTimeoutMs, signal)
   const isInner = (entry: string): boolean =>
     inner.some((each) => isWithin(path + Buffer.from(entry.slice(1), 'latin1').toString(), each))
   try {
-    const offer = await deps.engines.ask(node.id, 'offerPass', { id, places, pass: 0, stillness: 'running' }, askWithinMs)
+    const offer = await deps.engines.call(node.id, 'offerPass', { id, places, pass: 0, stillness: 'running' }, readFilesTimeoutMs)
     let isLeftOut = false
     for await (const change of withinLimit(changesIn(deps.bulk.read(offer, { pass: 0 }, signal)))) {
       if (change.type === 'entry') isLeftOut = isInner(change.entry.path)
@@ -60,7 +60,7 @@ export async function* readFiles(
       if (!isLeftOut || (change.type !== 'entry' && change.type !== 'data')) yield change
     }
   } finally {
-    await deps.engines.ask(node.id, 'endData', { id }, askWithinMs).catch(() => undefined) // the node ends an idle session by itself
+    await deps.engines.call(node.id, 'endData', { id }, readFilesTimeoutMs).catch(() => undefined) // the node ends an idle session by itself
   }
 }
 

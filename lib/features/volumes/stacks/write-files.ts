@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { feedBytesMax } from '../../../protocol/contract/data/transfers.js'
 import { type Change, frameOf, framesOf } from '../../../runtime/files/mirror/changes.js'
 import { transferError } from '../transfers/begin.js'
-import { askWithinMs, type FilesDeps, markerOf } from './read-files.js'
+import { type FilesDeps, markerOf, readFilesTimeoutMs } from './read-files.js'
 
 /** The second location of a write. */
 const marker = {
@@ -42,7 +42,7 @@ export class FilesWriter {
   }
 
   async feed(offset: number, data: Uint8Array): Promise<unknown> {
-    const offer = await this.#deps.engines.ask(this.#node, 'offerUpload', this.#work, askWithinMs)
+    const offer = await this.#deps.engines.call(this.#node, 'offerUpload', this.#work, readFilesTimeoutMs)
     return await this.#deps.bulk.write(offer, offset, [data], this.#signal)
   }
 
@@ -80,6 +80,6 @@ export class FilesWriter {
   }
 
   #endSession(): Promise<null> {
-    return this.#deps.engines.ask(this.#node, 'endData', { id: this.#work.id }, askWithinMs)
+    return this.#deps.engines.call(this.#node, 'endData', { id: this.#work.id }, readFilesTimeoutMs)
   }
 }

@@ -61,8 +61,8 @@ export async function admitTask(
   const sources = mounted.map(({ binding }) => sourceOf(binding.name))
   const isFirstUse = hasMarks(view) && mounted.some(({ binding }) => isSought(binding, task))
   const [inspections, responses] = await Promise.all([
-    sources.length === 0 ? [] : engines.ask(ref, 'inspectData', { sources }, 2 * lookUpMs),
-    engines.askAll(isFirstUse ? engines.nodes().filter((each) => each.id !== ref) : [], 'inspectData', { sources }, lookUpMs),
+    sources.length === 0 ? [] : engines.call(ref, 'inspectData', { sources }, 2 * lookUpMs),
+    engines.callAll(isFirstUse ? engines.nodes().filter((each) => each.id !== ref) : [], 'inspectData', { sources }, lookUpMs),
   ])
   const ops: Op[] = []
   const service = levelOf(view.cluster) >= acceptedWritersLevel ? view.service(task.service)?.spec.name : undefined

@@ -45,7 +45,7 @@ export async function adoptVolumes(view: View, engines: Engines, planned: readon
     [1, Math.max(1, spec.mode.replicas)].some((slot) => boundVolumesOf(spec, service, slot).some((name) => !view.volume(name))),
   )
   if (open.length === 0) return []
-  return chooseCopies(view, open, await engines.askAll(engines.nodes(), 'listVolumes', {}, lookUpMs))
+  return chooseCopies(view, open, await engines.callAll(engines.nodes(), 'listVolumes', {}, lookUpMs))
 }
 
 /** Pure. @throws {SkeinError} ERR_SKEIN_PRECONDITION */

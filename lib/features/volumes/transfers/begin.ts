@@ -52,7 +52,7 @@ export function sameNamespace(view: View, name: string, names: readonly string[]
 /** Why the node's data is not what the bindings mean. A copy of it would spread the loss. */
 export async function faultOfData({ store, engines }: TransferDeps, names: readonly string[], node: string, isLeaving: boolean) {
   const bindings = names.flatMap((name) => store.view().volume(name) ?? []).filter(({ hasData }) => hasData)
-  const inspections = await engines.ask(
+  const inspections = await engines.call(
     node,
     'inspectData',
     { sources: bindings.map(({ name }) => sourceOf(name)) },
@@ -87,14 +87,14 @@ export async function movePlan(
   const stop = stopObstacleOf(view, names, deps.store.time.now())
   const obstacle = (await faultOfData(deps, names, from.id, true)) ?? (stop?.isOverBudget ? stop.reason : undefined)
   if (obstacle !== undefined) throw transferError(`the ${describeData(name)} cannot be moved: ${obstacle}`)
-  const volumes = await deps.engines.ask(from.id, 'listVolumes', {}, 2 * lookUpMs)
+  const volumes = await deps.engines.call(from.id, 'listVolumes', {}, 2 * lookUpMs)
   const parts = sourcesWithData(view, names).map((source) => {
     const own = names.find((name) => isSlotVolume(name) && sourceOf(name) === source)
     const labels = own === undefined ? volumes.find((each) => each.name === source)?.labels : slotLabelsOf(view, own)
     return { source, ...(labels && { labels }) }
   })
   const places = parts.map(({ source }) => ({ source }))
-  const own = await deps.engines.ask(from.id, 'lookAtData', { places }, inspectTimeoutMs)
+  const own = await deps.engines.call(from.id, 'lookAtData', { places }, inspectTimeoutMs)
   const others = [...view.nodes()].filter((node) => node.id !== from.id)
   const able = targetsFor(view, names, from.id, planned)
   return await firstOf(name, to ? [to] : able.length > 0 ? able : others, async (target) => {
@@ -170,7 +170,7 @@ export async function checkTarget({ store, engines }: TransferDeps, plan: Transf
   }
   if (kind === 'move' || spare !== undefined) checkPlan(view, plan)
   const places = parts.filter(({ overwrites }) => !overwrites).map(({ source }) => ({ source }))
-  const inspections = await engines.ask(target.id, 'lookAtData', { places }, inspectTimeoutMs)
+  const inspections = await engines.call(target.id, 'lookAtData', { places }, inspectTimeoutMs)
   const full = places.find((_location, index) => inspections[index]?.state !== 'missing' && inspections[index]?.state !== 'empty')
   if (full !== undefined) throw taken(full.source, target.name)
   return inspections

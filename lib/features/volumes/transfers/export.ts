@@ -20,7 +20,7 @@ interface Export {
   readonly mustBeIntact?: boolean
 }
 
-const askWithinMs = 30_000
+const requestTimeoutMs = 30_000
 
 export async function* exportFrames(
   deps: TransferDeps & { readonly bulk: Bulk },
@@ -41,7 +41,7 @@ export async function* exportFrames(
   const { places, warnings } = await visibleLocations(deps, { node, names: dataCopy ? [] : [name] }, [location], signal)
   for (const text of warnings) yield frameOf({ type: 'warning', text })
   try {
-    const offer = await engines.ask(node, 'offerPass', { id, places, pass: 0, stillness }, askWithinMs)
+    const offer = await engines.call(node, 'offerPass', { id, places, pass: 0, stillness }, requestTimeoutMs)
     for await (const frames of bulk.read(offer, { pass: 0, have }, signal)) {
       // The archive must not get its checksum if it holds parts of two states.
       if (dataCopy === undefined && writingRestoresOf(view(), name).some((each) => !earlier.includes(each)))
@@ -49,7 +49,7 @@ export async function* exportFrames(
       yield frames
     }
   } finally {
-    await engines.ask(node, 'endData', { id }, askWithinMs).catch(() => undefined) // the node ends an idle session by itself
+    await engines.call(node, 'endData', { id }, requestTimeoutMs).catch(() => undefined) // the node ends an idle session by itself
   }
 }
 

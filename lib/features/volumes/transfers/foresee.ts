@@ -11,12 +11,12 @@ import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import type { Scoped } from '../../../model/tenants/scope.js'
 
 /** The look-up only serves a warning, so it asks few engines and does not wait for a slow one. */
-const enginesAskedMax = 16
+const enginesQueriedMax = 16
 const withinMs = 1_000
 
 /** Undefined if no engine has the image yet. If bound data holds the task on its node, only a VOLUME inside a mount is named. */
 export async function imageVolumeWarning(
-  engines: Pick<Engines, 'nodes' | 'askAll'>,
+  engines: Pick<Engines, 'nodes' | 'callAll'>,
   spec: ServiceSpec,
   owner: Scoped = {},
 ): Promise<string | undefined> {
@@ -26,8 +26,8 @@ export async function imageVolumeWarning(
   const isHeld =
     resolved.mode.isGlobal || modeOfService(spec) === 'compose' || storageLocationsOf(resolved).some(({ data }) => data?.binds)
   if (isHeld && mounts === undefined) return undefined
-  const asked = engines.nodes(spec.placement?.constraints, driverOf(spec.task), owner).slice(0, enginesAskedMax)
-  const found = await engines.askAll(asked, 'findImage', { image, ...owner }, withinMs)
+  const targets = engines.nodes(spec.placement?.constraints, driverOf(spec.task), owner).slice(0, enginesQueriedMax)
+  const found = await engines.callAll(targets, 'findImage', { image, ...owner }, withinMs)
   const declared = found.flatMap(({ response }) => response.volumes ?? [])
   // A backup mode binds the volume, or says that its data does not matter.
   const locations = storageLocationsOf(resolved, declared).filter(({ target }) => mountBackupAt(spec, target) === undefined)

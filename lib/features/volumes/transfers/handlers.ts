@@ -58,7 +58,7 @@ import { shownRetention } from './present-retention.js'
 import { restorePlan } from './restore-plan.js'
 import { destinationOf } from './seen-data.js'
 
-const askWithinMs = 30_000
+const requestTimeoutMs = 30_000
 const never = new AbortController().signal
 
 export function transferHandlers(
@@ -91,7 +91,7 @@ export function transferHandlers(
     return {
       dataCopy,
       offer: (places = snapshotLocationsOf(dataCopy)) =>
-        engines.ask(dataCopy.node, 'offerUpload', { id, places, bytesMax }, askWithinMs),
+        engines.call(dataCopy.node, 'offerUpload', { id, places, bytesMax }, requestTimeoutMs),
     }
   }
   /** An upload that does not fit must not keep the disk full beside the running tasks. */
@@ -293,7 +293,7 @@ export function transferHandlers(
     },
     async *'volumes.inventory'({ id }, context) {
       const { dataCopy, offer } = openUpload(context, id)
-      await engines.ask(dataCopy.node, 'endData', { id }, askWithinMs)
+      await engines.call(dataCopy.node, 'endData', { id }, requestTimeoutMs)
       yield frameOf({ type: 'destination', ...(await destinationOf(deps, dataCopy.names[0] ?? '')) })
       const locations = dataCopy.isInPlace ? await inPlaceLocations(deps, dataCopy, context.signal) : undefined
       yield* bulk.read(await offer(locations), null, context.signal ?? never)
@@ -307,7 +307,7 @@ export function transferHandlers(
         if (data.length > 0) return
         if (typeof sizeBytes !== 'number' || !Number.isSafeInteger(sizeBytes) || sizeBytes < 0)
           throw transferError('the upload is incomplete; repeat the command')
-        await engines.ask(dataCopy.node, 'endData', { id }, askWithinMs)
+        await engines.call(dataCopy.node, 'endData', { id }, requestTimeoutMs)
         const to = { node: dataCopy.node, nodeName: dataCopy.nodeName }
         await submit(
           [{ op: 'spare.upload', id, name: dataCopy.names[0] ?? '', to, sizeBytes, ...inNamespace(dataCopy.namespace) }],
@@ -352,8 +352,13 @@ function copyNamed(view: View, visibility: Visibility, name: string, id = 'newes
 }
 
 /** Explains why the newest copy was asked for, but an older one was found. */
-function passedOver(store: ControlDeps['store'], name: string, asked: string | undefined, found: DataCopy): string | undefined {
-  const [newest = found] = (asked ?? 'newest') === 'newest' ? copiesOf(store.view(), name) : []
+function passedOver(
+  store: ControlDeps['store'],
+  name: string,
+  requested: string | undefined,
+  found: DataCopy,
+): string | undefined {
+  const [newest = found] = (requested ?? 'newest') === 'newest' ? copiesOf(store.view(), name) : []
   if (newest.id === found.id) return undefined
   const away = `the newest snapshot of the ${describeData(name)}, ${newest.id}, cannot be reached on ${newest.nodeName}`
   return `${away}; the older snapshot ${found.id} is ${ageText(store.time.now() - found.atMs)} old`

@@ -27,7 +27,7 @@ export async function inPlaceLocations(deps: TransferDeps, copy: DataCopy, signa
 export async function arrivalOps({ store, engines }: TransferDeps, id: string, copy: DataCopy): Promise<readonly Op[]> {
   const { node, nodeName, sources, sizeBytes } = copy
   const [[source = ''], [name = '']] = [sources, copy.names]
-  const [inspection] = await engines.ask(node, 'inspectData', { sources }, inspectTimeoutMs)
+  const [inspection] = await engines.call(node, 'inspectData', { sources }, inspectTimeoutMs)
   const mark =
     inspection?.state === 'unknown' && isPath(source) ? unseenMark : inspection?.state === 'present' ? inspection.mark : undefined
   if (mark === undefined) throw transferError(`the ${describeData(name)} on ${nodeName} is gone; repeat the command`)

@@ -53,7 +53,7 @@ export async function finishLocal(
   signal: AbortSignal,
 ): Promise<readonly Op[] | string> {
   const places = routeOf(transfer).received
-  const { engineDisk } = await deps.engines.ask(transfer.to.node, 'surveyData', { places }, timerMaxMs, signal)
+  const { engineDisk } = await deps.engines.call(transfer.to.node, 'surveyData', { places }, timerMaxMs, signal)
   const plan = planSpace(deps.store.view(), transfer, 'complete', -bytesAboveFifth(engineDisk))
   if (plan.lackingBytes > 0) return skipped(transfer, plan.lackingBytes)
   return plan.deleted.length === 0 ? [finish] : [shortageOp(transfer, plan), finish, ...dropOps(plan)]

@@ -26,12 +26,12 @@ import { fetchWithinMs, sparingUncopied, visibleLocations } from './seen-data.js
 import { leavingSpace, makeSpace, recordPause } from './snapshot-costs.js'
 import { mayBeSame } from './verdict.js'
 
-export type PassDeps = Pick<ControlDeps, 'askTask' | 'clock' | 'engines' | 'store'>
+export type PassDeps = Pick<ControlDeps, 'callTask' | 'clock' | 'engines' | 'store'>
 
 /** An error that another attempt would meet again. */
 export class PermanentError extends Error {}
 
-export const askWithinMs = 10_000
+export const engineCallTimeoutMs = 10_000
 /** The transfer's record is written at each report, and holds these texts. */
 const omissionsMax = 10
 
@@ -57,13 +57,13 @@ export async function prepare(deps: PassDeps, transfer: Transfer, signal: AbortS
   for (const slot of new Map(slots.map((each) => [each.service, each])).values()) {
     const spec = view.spec(slot.service, slot.specVersion)?.task
     if (spec?.image === undefined) continue
-    await deps.engines.ask(to.node, 'fetchImage', { task: taskId({ ...slot, generation: 0 }), spec }, fetchWithinMs, signal)
+    await deps.engines.call(to.node, 'fetchImage', { task: taskId({ ...slot, generation: 0 }), spec }, fetchWithinMs, signal)
   }
   await submitAll(deps, [{ op: 'transfer.step', id, from: 'preparing', to: 'copying' }], signal)
 }
 
 export async function runBefore(
-  { store, engines, askTask }: PassDeps,
+  { store, engines, callTask }: PassDeps,
   { task = '', from }: Pick<Transfer, 'task' | 'from'>,
   purpose: 'backup' | 'snapshot',
   signal: AbortSignal,
@@ -71,12 +71,12 @@ export async function runBefore(
   const service = store.view().service(task.split('.')[0] ?? '')
   const { before: command, timeoutMs: ownMs = backupDefaults.timeoutMs } = service?.spec.backup ?? {}
   const timeoutMs = purpose === 'backup' && service?.namespace !== undefined ? Math.min(ownMs, tenantSilenceMs) : ownMs
-  if (command === undefined || askTask === undefined) return
+  if (command === undefined || callTask === undefined) return
   let [code, last] = [-1, '']
   await engines.within(timeoutMs, async (overdue) => {
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false } as const
     try {
-      for await (const response of askTask(from.node, task, request, anySignal([signal, overdue]))) {
+      for await (const response of callTask(from.node, task, request, anySignal([signal, overdue]))) {
         if (response.type === 'exit') code = response.code
         if (response.type === 'output' && response.stream === 'stderr')
           last = Buffer.from(response.data).toString().trim().slice(-150)
@@ -100,7 +100,7 @@ export async function runPass(
   const { id, from, ...route } = routeOf(transfer)
   if (kind === 'return' || parts.length === 0) return { changedBytes: 0, totalBytes: 0 }
   // A cancelled `write` may still be writing.
-  if (leg === 'revert') await engines.ask(to.node, 'endData', { id: transfer.id }, askWithinMs, signal)
+  if (leg === 'revert') await engines.call(to.node, 'endData', { id: transfer.id }, engineCallTimeoutMs, signal)
   const fault = kind === 'restore' ? undefined : await faultOfData(deps, names, from.node, false)
   if (fault !== undefined) throw new PermanentError(fault)
   const stillness = stillnessOf(transfer, route.sent)
@@ -109,24 +109,30 @@ export async function runPass(
   const received = mayLackInner(store.view(), transfer)
     ? await sparingUncopied(deps, seen, { ...from, places: route.sent }, signal)
     : seen
-  const offer = await engines.ask(from.node, 'offerPass', { id, pass, places: sent.places, stillness }, askWithinMs, signal)
+  const offer = await engines.call(
+    from.node,
+    'offerPass',
+    { id, pass, places: sent.places, stillness },
+    engineCallTimeoutMs,
+    signal,
+  )
   if (offer.node !== from.node) throw new PermanentError(`${from.nodeName} offers another node's data`)
   const isCounted = kind === 'copy' && !isRunCopy(transfer)
   const bytesMax = isCounted ? bytesLeftIn(store.view(), namespace, copiesDisplacedBy(store.view(), transfer)) : undefined
   const seals = phase === 'syncing' && transfer.keep !== undefined
-  await engines.ask(
+  await engines.call(
     to.node,
     'startPass',
     { id, pass, places: received.places, from: offer, bytesMax, seals },
-    askWithinMs,
+    engineCallTimeoutMs,
     signal,
   )
   for (;;) {
-    const { doneBytes, totalBytes, changedBytes, warning, failure } = await engines.ask(
+    const { doneBytes, totalBytes, changedBytes, warning, failure } = await engines.call(
       to.node,
       'readPass',
       { id, pass },
-      askWithinMs,
+      engineCallTimeoutMs,
       signal,
     )
     if (stillness === 'paused' && (failure ?? changedBytes) !== undefined) await recordPause(deps, transfer, signal)
@@ -179,7 +185,8 @@ async function warnOf(deps: PassDeps, id: string, texts: readonly string[], sign
 export async function finish(deps: PassDeps, transfer: Transfer, signal: AbortSignal): Promise<void> {
   const { id, kind, parts, to, pass, spare = '' } = transfer
   const sources = kind === 'copy' ? [] : parts.map(({ source }) => source)
-  const inspections = sources.length === 0 ? [] : await deps.engines.ask(to.node, 'inspectData', { sources }, askWithinMs, signal)
+  const inspections =
+    sources.length === 0 ? [] : await deps.engines.call(to.node, 'inspectData', { sources }, engineCallTimeoutMs, signal)
   const expected = kind === 'return' ? deps.store.view().dataCopy(spare)?.marks : undefined
   const marks = sources.map((source, index) => {
     const { state, mark = '' } = inspections[index] ?? {}

@@ -101,7 +101,7 @@ async function examine(deps: TransferDeps, bindings: readonly string[], source: 
   if (home === undefined || names.some((name) => view.volume(name)?.awaits === 'restore'))
     return { ...part, state: 'missing', isLost: true }
   try {
-    const [inspection] = await deps.engines.ask(home.id, 'lookAtData', { places: [{ source }] }, inspectTimeoutMs)
+    const [inspection] = await deps.engines.call(home.id, 'lookAtData', { places: [{ source }] }, inspectTimeoutMs)
     const state = inspection?.state ?? 'data'
     return { ...part, state, isLost: state === 'missing' || (await faultOfData(deps, names, home.id, false)) !== undefined }
   } catch {

@@ -24,7 +24,7 @@ export async function safeguarded(deps: TransferDeps, plan: TransferPlan, presen
     names: [name = ''],
   } = plan
   const places = originOf(plan)
-  const inspections = await deps.engines.ask(from.node, 'lookAtData', { places }, inspectTimeoutMs)
+  const inspections = await deps.engines.call(from.node, 'lookAtData', { places }, inspectTimeoutMs)
   if (inspections.some(({ state }) => state === 'missing')) throw copyIsGone(plan)
   if (isCopyPath(name) && deps.store.view().dataCopy(plan.spare ?? '')?.kind === 'upload') await rejectUnseenUpload(deps, plan)
   if (present.length === 0) return plan
@@ -71,7 +71,7 @@ export async function lackWithoutUndo(deps: TransferDeps, transfer: Transfer, si
 /** A client before 0.6.0 unpacks a plain archive beside the folder that the tasks of sent files see. */
 async function rejectUnseenUpload({ engines }: TransferDeps, plan: TransferPlan): Promise<void> {
   const places = originOf(plan).map(({ source, part }) => ({ source, folder: `${part}/${rootName}` }))
-  const [inspection] = await engines.ask(plan.from.node, 'lookAtData', { places }, inspectTimeoutMs)
+  const [inspection] = await engines.call(plan.from.node, 'lookAtData', { places }, inspectTimeoutMs)
   if (inspection?.state === 'missing')
     throw transferError(
       `the tasks would see none of this archive in the ${describeData(plan.names[0] ?? '')}; import it with skein 0.6.0 or later`,
@@ -87,7 +87,7 @@ export async function damageOf(
 ): Promise<string | undefined> {
   const node = nodeOfCopy(store.view(), copy)
   if (copy.expiresAtMs !== undefined || copy.retired || !canCheck(node)) return undefined
-  const reason = await engines.ask(node.id, 'checkCopy', { places }, timerMaxMs, signal)
+  const reason = await engines.call(node.id, 'checkCopy', { places }, timerMaxMs, signal)
   return reason === null ? undefined : `the snapshot ${copy.id} on ${node.name} fails its check: ${reason}`
 }
 
@@ -104,11 +104,11 @@ export async function survey(
   { withinMs = inspectTimeoutMs, signal }: { readonly withinMs?: number; readonly signal?: AbortSignal } = {},
 ): Promise<DataSurvey | undefined> {
   if (!canCheck(deps.store.view().node(id))) return undefined
-  const ask = async (overdue: AbortSignal): Promise<DataSurvey> => {
+  const sendRequest = async (overdue: AbortSignal): Promise<DataSurvey> => {
     const { places } = await visibleLocations(deps, { node: id, names }, input, signal ?? overdue)
-    return await deps.engines.ask(id, 'surveyData', { places }, withinMs, signal ?? overdue)
+    return await deps.engines.call(id, 'surveyData', { places }, withinMs, signal ?? overdue)
   }
-  return await deps.engines.within(withinMs, ask).catch(() => undefined)
+  return await deps.engines.within(withinMs, sendRequest).catch(() => undefined)
 }
 
 /** Undefined if a size is unknown. A copy that could not be surveyed counts with its recorded size, if it has one part. */

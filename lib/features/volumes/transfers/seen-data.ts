@@ -91,13 +91,13 @@ async function declaredBy(
   const hasSome = store.view().service(slot.service)?.imageVolumesVersion !== undefined
   if (!hasSome && lastRunOf(store.view(), slot.service, slot.slot) !== undefined) return []
   const present = async (): Promise<readonly string[]> => {
-    const volumes = await engines.ask(node, 'listSlotVolumes', {}, inspectTimeoutMs, signal)
+    const volumes = await engines.call(node, 'listSlotVolumes', {}, inspectTimeoutMs, signal)
     return volumes.flatMap(({ service, path }) => (service === slot.service && path) || [])
   }
   if (!hasSome && !isWritten) return await present()
   try {
     const question = { task: taskId({ ...slot, generation: 0 }), spec: spec.task, withVolumes: true } as const
-    return (await engines.ask(node, 'fetchImage', question, fetchWithinMs, signal)) ?? (hasSome ? null : [])
+    return (await engines.call(node, 'fetchImage', question, fetchWithinMs, signal)) ?? (hasSome ? null : [])
   } catch (error) {
     const paths = await present()
     // The VOLUME would hide what is written.
@@ -123,7 +123,7 @@ export async function sparingUncopied(
     })),
   )
   if (all.length === 0) return seen
-  const inspections = await engines.ask(
+  const inspections = await engines.call(
     copy.node,
     'lookAtData',
     { places: all.map(({ location }) => location) },
@@ -188,7 +188,7 @@ export async function destinationOf({ store, engines }: Deps, name: string): Pro
   const home = engines.nodes().find(({ id }) => id === homeOf(store.view(), name)?.node)
   const places = [{ source: sourceOf(name), folder: isSent ? rootName : '' }]
   // The data may be imported elsewhere because its engine is broken.
-  const [inspection] = await engines.askAll(home === undefined ? [] : [home], 'lookAtData', { places }, inspectTimeoutMs)
+  const [inspection] = await engines.callAll(home === undefined ? [] : [home], 'lookAtData', { places }, inspectTimeoutMs)
   const top = inspection?.response[0]?.top
   return { isSent, top, ...(isPath(sourceOf(name)) && top?.holds !== 'files' && { mayBeFile: true }) }
 }

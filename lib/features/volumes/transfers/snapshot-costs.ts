@@ -15,7 +15,7 @@ import { routeOf } from './locations.js'
 
 type Deps = Pick<ControlDeps, 'clock' | 'engines' | 'store'>
 
-const askWithinMs = 10_000
+const requestTimeoutMs = 10_000
 /** A receiver checks for space ahead of its writes, and its container takes a little. */
 export const marginBytes = 4 * 1024 * 1024
 const deletionWaitMs = 600_000
@@ -28,7 +28,7 @@ export function isTooCostly(transfer: Transfer): boolean {
 export async function recordPause({ store, engines }: Deps, { id, from }: Transfer, signal: AbortSignal): Promise<void> {
   if (!recordsRestorePoints(store.view())) return
   // Older nodes and other drivers do not measure pauses, and the snapshot is good without the figure.
-  const pausedMs = await engines.ask(from.node, 'readPause', { id }, askWithinMs, signal).catch(() => 0)
+  const pausedMs = await engines.call(from.node, 'readPause', { id }, requestTimeoutMs, signal).catch(() => 0)
   if (pausedMs > 0) await store.submit([{ op: 'transfer.paused', id, pausedMs }], { by: 'leader', signal })
 }
 
@@ -73,7 +73,7 @@ export function expectedBytes({ store }: Deps, { id, names, parts }: Transfer): 
 async function surveyTarget({ store, engines }: Deps, transfer: Transfer, signal: AbortSignal) {
   if (transfer.scheduledAtMs === undefined || !recordsRestorePoints(store.view())) return undefined
   const places = routeOf(transfer).received
-  const survey = await engines.ask(transfer.to.node, 'surveyData', { places }, inspectTimeoutMs, signal).catch(() => undefined)
+  const survey = await engines.call(transfer.to.node, 'surveyData', { places }, inspectTimeoutMs, signal).catch(() => undefined)
   if (survey === undefined) return undefined
   const usedBytes = survey.places.reduce((sum, location) => sum + (location?.usedBytes ?? 0), 0)
   return { usedBytes, freeBytes: survey.engineDisk.freeBytes - marginBytes, startBytes: Math.max(0, survey.startBytes ?? 0) }

@@ -13,7 +13,7 @@ import { type DataCopy, isActive, type Transfer } from '../../../model/data/tran
 import { withoutScopes } from '../../../model/tenants/scope.js'
 import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import { snapshotLocationsOf } from './locations.js'
-import { askWithinMs, finish, type PassDeps, PermanentError, prepare, runPass, submitAll } from './passes.js'
+import { engineCallTimeoutMs, finish, type PassDeps, PermanentError, prepare, runPass, submitAll } from './passes.js'
 import { mayBeSame } from './verdict.js'
 
 /** Between the passes of a transfer whose tasks may not stop yet. */
@@ -79,7 +79,7 @@ export class TransferController {
       }
     }
     // A node that does not respond ends an idle session by itself.
-    const end = (id: string) => [from, to].map(({ node }) => engines.ask(node, 'endData', { id }, askWithinMs, stopping))
+    const end = (id: string) => [from, to].map(({ node }) => engines.call(node, 'endData', { id }, engineCallTimeoutMs, stopping))
     await Promise.allSettled(legIdsOf(first).flatMap(end))
   }
 
@@ -105,11 +105,11 @@ export class TransferController {
       // The node's return begins this job again.
       if (node === undefined || node.state === 'down') return
       try {
-        const inspections = marks && (await engines.ask(node.id, 'inspectData', { sources }, askWithinMs, signal))
+        const inspections = marks && (await engines.call(node.id, 'inspectData', { sources }, engineCallTimeoutMs, signal))
         const places = snapshotLocationsOf(copy).filter(({ source }, index) =>
           mayBeSame(marks?.[source], inspections?.[index]?.mark ?? ''),
         )
-        await engines.ask(
+        await engines.call(
           node.id,
           'discardData',
           { id, places, onlyOwn: kind === 'partial' || copy.isInPlace === true },

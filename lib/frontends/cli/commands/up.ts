@@ -301,12 +301,12 @@ async function printReady(
   peer: PeerHandle,
   dir: string,
   format: 'text' | 'json',
-  isAsked: boolean,
+  isRequested: boolean,
 ): Promise<void> {
   const { id, name, address, role } = peer
   const { cluster } = peer.status()
   const isManager = role === 'manager'
-  const isOpen = isAsked || (format === 'text' && deps.stdout.isTTY)
+  const isOpen = isRequested || (format === 'text' && deps.stdout.isTTY)
   const leavesKey = passphraseIn(deps) === undefined || (await deps.hasMemory())
   const later = leavesKey ? `skein invite manager --dir ${dir}` : 'start it again with --invite'
   const invite = isManager && isOpen ? await joinStrings(deps, peer, later) : undefined

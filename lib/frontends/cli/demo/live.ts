@@ -10,7 +10,7 @@ import { deployWeb, foundCluster } from './story.js'
 import { describeCounts, Traffic } from './traffic.js'
 
 const refreshMs = 250
-const askMs = 2_000
+const requestTimeoutMs = 2_000
 const eventsRetained = 100
 const service = 'demo_web'
 
@@ -190,7 +190,7 @@ async function watchUntilEnded(cluster: DemoCluster, { scene, print, ending: { s
   let whole = ''
   while (!signal.aborted) {
     try {
-      const call = { signal, deadlineMs: askMs }
+      const call = { signal, deadlineMs: requestTimeoutMs }
       // Fetch and show the status first. It is the only call that does not wait for a leader.
       const status = await cluster.clusterStatus(call)
       scene.status = status

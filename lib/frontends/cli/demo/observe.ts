@@ -82,12 +82,12 @@ export function fetchText(url: string): Promise<string> {
 }
 
 /** Asks again until the response is truthy. @throws when it stays falsy for 30 s, with the last error if there was one */
-export async function until<T>(what: string, ask: () => Promise<T>): Promise<NonNullable<T>> {
+export async function until<T>(what: string, check: () => Promise<T>): Promise<NonNullable<T>> {
   const endMs = performance.now() + waitMs
   for (;;) {
     let last: unknown
     try {
-      const result = await ask()
+      const result = await check()
       if (result) return result
     } catch (error) {
       last = error

@@ -8,7 +8,7 @@ import type { DemoCluster, Stage } from './stage.js'
 const silenceMs = 4_000
 /** How long to watch for a late restart after the partition heals. */
 const calmMs = 1_500
-const askMs = 200
+const pollMs = 200
 
 /** Cuts off the leader, then a worker, and heals each partition. All tasks must keep running. */
 export async function playSilences({ fleet, cluster, ms, check }: Stage): Promise<void> {
@@ -96,7 +96,7 @@ class Replicas {
         const { task } = JSON.parse(await fetchText(url)) as { readonly task: string }
         if (task !== id) return `${id} answered as ${task}`
       }
-      await new Promise((resolve) => setTimeout(resolve, askMs))
+      await new Promise((resolve) => setTimeout(resolve, pollMs))
     }
     return undefined
   }

@@ -95,9 +95,9 @@ function passes(container: Container, filters: Filters<Term>, networks: Choice['
   )
 }
 
-function runsImage(container: Container, asked: string): boolean {
+function runsImage(container: Container, requested: string): boolean {
   const tagged = (image: string): string => (/:[^/]*$/.test(image) ? image : `${image}:latest`)
   const [own, id] = [imageOf(container), imageIdOf(container)]
-  if (asked.includes('@')) return id !== '' && asked.endsWith(`@${id}`)
-  return tagged(own.replace(/@.*/, '')) === tagged(asked) || (asked.length >= 12 && id.includes(asked))
+  if (requested.includes('@')) return id !== '' && requested.endsWith(`@${id}`)
+  return tagged(own.replace(/@.*/, '')) === tagged(requested) || (requested.length >= 12 && id.includes(requested))
 }

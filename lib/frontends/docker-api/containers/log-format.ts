@@ -4,7 +4,7 @@ import { badRequest } from '../errors.js'
 import type { Query } from '../query.js'
 import { framed } from './frames.js'
 
-export interface LogAsk {
+export interface DockerLogQuery {
   readonly options: {
     readonly follow: boolean
     readonly streams: readonly ('stdout' | 'stderr')[]
@@ -17,7 +17,7 @@ export interface LogAsk {
 }
 
 /** @throws {DockerError} 400 */
-export function logAskOf(query: Query): LogAsk {
+export function logQueryOf(query: Query): DockerLogQuery {
   const streams = (['stdout', 'stderr'] as const).filter((name) => query.flag(name))
   if (streams.length === 0) throw badRequest('Bad parameters: you must choose at least one stream')
   const [tail, since] = [query.text('tail'), query.time('since')]
@@ -36,7 +36,12 @@ export function logAskOf(query: Query): LogAsk {
 }
 
 /** One frame for each line, because `docker service logs` reads the details at the start of every frame. */
-export function lineBytes(line: LogLine, { hasTimestamps, hasDetails }: LogAsk, details: string, isRaw: boolean): Uint8Array {
+export function lineBytes(
+  line: LogLine,
+  { hasTimestamps, hasDetails }: DockerLogQuery,
+  details: string,
+  isRaw: boolean,
+): Uint8Array {
   const time = hasTimestamps ? `${line.at.toISOString().slice(0, -1)}000000Z ` : ''
   const [head, end] = [hasDetails ? `${time}${details} ` : time, line.continues ? '' : '\n']
   const data = line.bytes ? Buffer.concat([Buffer.from(head), line.bytes, Buffer.from(end)]) : Buffer.from(head + line.text + end)

@@ -11,7 +11,7 @@ import { findTask } from '../services/tasks.js'
 import { type ContainerFinder, unlessGone } from './finder.js'
 import { contentTypeOf, framed } from './frames.js'
 import { containerOf } from './identity.js'
-import { type LogAsk, lineBytes, logAskOf } from './log-format.js'
+import { type DockerLogQuery, lineBytes, logQueryOf } from './log-format.js'
 
 /** A followed task that has been silent for this long is checked for its end. */
 const silenceMs = 1_000
@@ -19,7 +19,7 @@ const silenceMs = 1_000
 const knownTasksMax = 100_000
 
 interface Source {
-  readonly ask: LogAsk
+  readonly logQuery: DockerLogQuery
   readonly lines: AsyncIterable<LogLine>
   readonly isRaw: boolean
   /** Undefined drops the line. */
@@ -30,33 +30,38 @@ export function logRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonl
   const { tasks, services } = deps.cluster
   return [
     route('GET /containers/{id}/logs', async (request) => {
-      const ask = logAskOf(request.query)
+      const logQuery = logQueryOf(request.query)
       const { task, template } = await finder.find(request)
-      const lines = linesOfTask(deps, task, ask, request.signal)
+      const lines = linesOfTask(deps, task, logQuery, request.signal)
       return logResponse(request, {
-        ask,
+        logQuery,
         lines,
         isRaw: template.container?.tty ?? false,
         detailsOf: (line) => (isAbout(task, line) ? '' : undefined),
       })
     }),
     route('GET /tasks/{id}/logs', async (request) => {
-      const ask = logAskOf(request.query)
+      const logQuery = logQueryOf(request.query)
       const task = await findTask(deps, request.ref)
       const shown = await shownServicesOf(deps).find(task.service)
       const isRaw = (containerOf(task, shown)?.template ?? shown?.service.spec.task)?.container?.tty ?? false
-      const lines = linesOfTask(deps, task, ask, request.signal)
-      return logResponse(request, { ask, lines, isRaw, detailsOf: (line) => (isAbout(task, line) ? detailsOf(task) : undefined) })
+      const lines = linesOfTask(deps, task, logQuery, request.signal)
+      return logResponse(request, {
+        logQuery,
+        lines,
+        isRaw,
+        detailsOf: (line) => (isAbout(task, line) ? detailsOf(task) : undefined),
+      })
     }),
     route('GET /services/{id}/logs', async (request) => {
       const { query, ref, call, signal } = request
-      const ask = logAskOf(query)
+      const logQuery = logQueryOf(query)
       const { id, spec } = await services.get(ref, call)
       const listed = (await tasks.list({ service: id }, call)).items.filter(({ node }) => node !== undefined)
       const known = new Map<string, string | undefined>(listed.map((task) => [task.id, detailsOf(task)]))
       return logResponse(request, {
-        ask,
-        lines: services.logs(id, { ...ask.options, signal }),
+        logQuery,
+        lines: services.logs(id, { ...logQuery.options, signal }),
         isRaw: spec.task.container?.tty ?? false,
         // `docker service logs` inspects the task of each line, and gives up if that fails. Nodes also keep lines of removed tasks.
         async detailsOf(line) {
@@ -83,14 +88,14 @@ function detailsOf(task: Task): string {
   return `com.docker.swarm.node.id=${node},com.docker.swarm.service.id=${service},com.docker.swarm.task.id=${dockerTaskId(task)}`
 }
 
-function logResponse({ signal, minor }: ApiRequest, { ask, lines, isRaw, detailsOf }: Source): ApiResponse {
+function logResponse({ signal, minor }: ApiRequest, { logQuery, lines, isRaw, detailsOf }: Source): ApiResponse {
   async function* chunks(): AsyncGenerator<Uint8Array> {
     try {
       for await (const line of lines) {
         // Docker says nothing of the lines that it has rotated away.
-        const isLeftOut = line.notice === 'deleted' || (ask.until !== undefined && line.at > ask.until)
+        const isLeftOut = line.notice === 'deleted' || (logQuery.until !== undefined && line.at > logQuery.until)
         const details = isLeftOut ? undefined : await detailsOf(line)
-        if (details !== undefined) yield lineBytes(line, ask, details, isRaw)
+        if (details !== undefined) yield lineBytes(line, logQuery, details, isRaw)
       }
     } catch (error) {
       if (!signal.aborted) yield framed('failure', Buffer.from(`Error grabbing logs: ${messageOf(error)}\n`), isRaw)
@@ -103,10 +108,10 @@ function logResponse({ signal, minor }: ApiRequest, { ask, lines, isRaw, details
 async function* linesOfTask(
   { cluster, clock }: DockerApiDeps,
   task: Task,
-  ask: LogAsk,
+  logQuery: DockerLogQuery,
   signal: AbortSignal,
 ): AsyncGenerator<LogLine> {
-  const { options, until } = ask
+  const { options, until } = logQuery
   const isPast = (): boolean => until !== undefined && clock.wallMs() > until.getTime()
   if (!options.follow || isTerminal(task.observed) || isPast())
     return yield* cluster.tasks.logs(task.id, { ...options, follow: false, signal })

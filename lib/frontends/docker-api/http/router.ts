@@ -17,9 +17,9 @@ export function routerOf(routes: readonly Route[]): (method: string, url: string
   return (method, url) => {
     const [, major, minor = '0', path = '', search = ''] =
       /^(?:\/v(\d+)(?:\.(\d+))?[\d.]*(?=\/))?([^?]*)\??(.*)$/s.exec(url) ?? []
-    const asked = `${method} ${path}`
+    const requestLine = `${method} ${path}`
     for (const { route, form } of table) {
-      const found = form.exec(asked)
+      const found = form.exec(requestLine)
       if (found !== null)
         return { route, ref: decoded(found[1] ?? ''), query: new Query(search), minor: major === '1' ? Number(minor) : apiMinor }
     }

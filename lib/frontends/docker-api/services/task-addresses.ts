@@ -53,7 +53,7 @@ export class TaskAddresses {
   async #learn(ids: readonly string[]): Promise<void> {
     for (let at = 0; at < ids.length; at += idsPerCall) {
       const some = ids.slice(at, at + idsPerCall)
-      const { addresses, obstacle } = await this.#ask(some)
+      const { addresses, obstacle } = await this.#sendRequest(some)
       if (obstacle !== undefined) this.#warn(obstacle)
       for (const id of some) this.#known.set(id, addresses[id])
     }
@@ -76,7 +76,7 @@ export class TaskAddresses {
     for (const [id, address] of this.#known) if (address === undefined) this.#known.delete(id)
     const knownIds = [...this.#known.keys()].slice(0, idsPerCall)
     if (knownIds.length === 0) return
-    const { addresses, obstacle } = await this.#ask(knownIds)
+    const { addresses, obstacle } = await this.#sendRequest(knownIds)
     if (obstacle !== undefined && Object.keys(addresses).length === 0) return
     for (const id of knownIds) {
       if (addresses[id] === undefined) this.#known.delete(id)
@@ -84,7 +84,7 @@ export class TaskAddresses {
     }
   }
 
-  #ask(ids: readonly string[]): Promise<AddressesResponse> {
+  #sendRequest(ids: readonly string[]): Promise<AddressesResponse> {
     const { cluster, stopping: signal, node = '' } = this.#deps
     return cluster.tasks
       .addresses(node, ids, { signal })

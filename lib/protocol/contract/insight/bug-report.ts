@@ -47,7 +47,7 @@ export const peerReportSchema = v.object({
 export type PeerReport = v.InferOutput<typeof peerReportSchema>
 
 /** @internal */
-export type AskPeerReport = (node: string, address: string) => Promise<PeerReport>
+export type PeerReportFetcher = (node: string, address: string) => Promise<PeerReport>
 
 /** @internal */
 export const bugReportMethods = {

@@ -28,7 +28,7 @@ export type BlobStoreRequest = Checked<v.InferOutput<typeof blobRequestSchema>>
 /** The names for `list`, and none for the other requests. */
 export const blobResponseSchema = v.array(name)
 
-export type AskBlobStore = (node: string, request: BlobStoreRequest, signal: AbortSignal) => Promise<readonly string[]>
+export type BlobStoreCaller = (node: string, request: BlobStoreRequest, signal: AbortSignal) => Promise<readonly string[]>
 
 /** The parameters for reading from a blob store. */
 export const blobReadSchema = v.object({ name, offset: count })

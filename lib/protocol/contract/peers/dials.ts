@@ -27,4 +27,4 @@ export const dialResponseSchema = v.array(v.nullable(v.object({ fault })))
 
 export type DialRequest = v.InferOutput<typeof dialRequestSchema>
 export type DialResponse = v.InferOutput<typeof dialResponseSchema>
-export type AskDial = (request: DialRequest) => Promise<unknown>
+export type DialRequester = (request: DialRequest) => Promise<unknown>

@@ -7,7 +7,7 @@ export interface Method {
   /** Default `other`. */
   readonly lane?: CallLane | undefined
   /** The peers that may receive the method, apart from managers. Calls to managers carry secrets, roots and assignments. */
-  readonly alsoAsks?: 'workers' | 'anybody'
+  readonly alsoSentTo?: 'workers' | 'anybody'
   /** Its streams get a larger window. */
   readonly isBulk?: true
 }
@@ -16,8 +16,8 @@ const peers = { manager: 'any', worker: 'any' } as const
 const managers = { manager: 'any' } as const
 const session = { scopes: peers, lane: 'upkeep' } as const
 const relay = { scopes: managers, lane: 'upkeep' } as const
-const bulk = { scopes: peers, alsoAsks: 'workers', isBulk: true } as const
-const agent = { scopes: managers, alsoAsks: 'anybody' } as const
+const bulk = { scopes: peers, alsoSentTo: 'workers', isBulk: true } as const
+const agent = { scopes: managers, alsoSentTo: 'anybody' } as const
 
 export const peerMethods: Readonly<Record<string, Method>> = {
   // Newcomers, and members that ask for another certificate.
@@ -26,7 +26,7 @@ export const peerMethods: Readonly<Record<string, Method>> = {
   'join.credential': { scopes: { ...peers, newcomer: 'any' } },
   'join.managers': {
     scopes: { ...accesses.everybody, key: 'any', newcomer: 'any', returning: 'any', demoted: 'any' },
-    alsoAsks: 'anybody',
+    alsoSentTo: 'anybody',
   },
   'join.renew': { scopes: { manager: 'own', worker: 'own', returning: 'own', demoted: 'own' }, lane: 'upkeep' },
   'join.trust': { scopes: { ...peers, returning: 'any', demoted: 'any' }, lane: 'upkeep' },
@@ -45,7 +45,7 @@ export const peerMethods: Readonly<Record<string, Method>> = {
   'relay.leave': relay,
 
   // The key of a tunnel, through which one node passes connections to the tasks of another.
-  'ingress.ticket': { scopes: peers, alsoAsks: 'workers' },
+  'ingress.ticket': { scopes: peers, alsoSentTo: 'workers' },
 
   // Bulk bytes between any two nodes. The ticket of an offer authorizes them.
   'bulk.read': bulk,

@@ -32,4 +32,4 @@ export interface ProxyResponse {
   readonly addresses?: readonly string[] | undefined
 }
 
-export type AskProxy = (node: string, request: ProxyRequest, signal: AbortSignal) => Promise<unknown>
+export type ProxyCaller = (node: string, request: ProxyRequest, signal: AbortSignal) => Promise<unknown>

@@ -86,7 +86,7 @@ export type TaskRequest = Checked<v.InferOutput<typeof taskRequestSchema>>
 export type TaskResponse = v.InferOutput<typeof taskResponseSchema>
 
 /** Sends a request to a task on a node. */
-export type AskTask = (node: string, task: string, request: TaskRequest, signal: AbortSignal) => AsyncIterable<TaskResponse>
+export type TaskCaller = (node: string, task: string, request: TaskRequest, signal: AbortSignal) => AsyncIterable<TaskResponse>
 
 export function* piecesOf(data: Uint8Array): Generator<Uint8Array> {
   for (let at = 0; at < data.length; at += pieceBytesMax) yield data.subarray(at, at + pieceBytesMax)

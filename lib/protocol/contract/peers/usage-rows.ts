@@ -48,7 +48,7 @@ export type UsageRequest =
       readonly removed?: { readonly owner?: string | undefined; readonly stack?: string | undefined } | undefined
     }
 
-export type AskUsage = (node: string, request: UsageRequest, deadlineMs: number) => Promise<unknown>
+export type UsageCaller = (node: string, request: UsageRequest, deadlineMs: number) => Promise<unknown>
 
 /** A task has figures from its own node, and traffic from every node that passes it requests. */
 export interface TaskUsageRow extends TaskFigures {

@@ -168,14 +168,14 @@ export class Appender {
 
   async #write(batches: readonly WalBatch[]): Promise<void> {
     if (batches.length === 0) return
-    const askedAtMs = this.#clock.now()
-    this.#writingSinceMs = askedAtMs
+    const requestedAtMs = this.#clock.now()
+    this.#writingSinceMs = requestedAtMs
     try {
       await this.#disk.append(batches)
     } finally {
       this.#writingSinceMs = undefined
     }
-    this.#fsyncSeconds.add((this.#clock.now() - askedAtMs) / 1_000)
+    this.#fsyncSeconds.add((this.#clock.now() - requestedAtMs) / 1_000)
     // Use the state that was actually written. `#hardState` may have a newer commit index.
     this.#durable = batches.at(-1)?.hardState ?? this.#durable
   }

@@ -63,13 +63,13 @@ export class Reader {
   }
 
   /** Starts a round for the reads that arrived since the last round began. */
-  ask(): void {
-    this.#ask(this.#reads.nextRound())
+  startRound(): void {
+    this.#sendRequest(this.#reads.nextRound())
   }
 
   /** Repeats the request, because the leader may have changed. */
-  askAgain(): void {
-    this.#ask(this.#reads.askAgain())
+  retry(): void {
+    this.#sendRequest(this.#reads.retry())
   }
 
   onReadStates(readStates: readonly ReadState[]): void {
@@ -82,7 +82,7 @@ export class Reader {
 
   tick(nowMs: number, quorum: () => QuorumStatus): void {
     this.#reads.expire(nowMs, ++this.#ticks, () => noQuorum(quorum()))
-    this.#ask(this.#reads.tick(Math.ceil(this.#options.electionTicks / 2)))
+    this.#sendRequest(this.#reads.tick(Math.ceil(this.#options.electionTicks / 2)))
   }
 
   failAll(error: () => unknown): void {
@@ -98,7 +98,7 @@ export class Reader {
     return done
   }
 
-  #ask(context: Uint8Array | undefined): void {
+  #sendRequest(context: Uint8Array | undefined): void {
     if (context !== undefined) this.#node.readIndex(context)
   }
 

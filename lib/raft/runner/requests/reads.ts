@@ -68,11 +68,11 @@ export class Reads {
   /** Counts a tick. Returns the context for a retry once the round has gone unanswered for `patienceTicks`. */
   tick(patienceTicks: number): Uint8Array | undefined {
     if (!this.#roundOpen || ++this.#ticksOpen < patienceTicks) return undefined
-    return this.askAgain()
+    return this.retry()
   }
 
   /** Opens a new round for the unconfirmed reads, because the previous request may never be answered. */
-  askAgain(): Uint8Array | undefined {
+  retry(): Uint8Array | undefined {
     if (this.#waiting.some(({ index }) => index === undefined)) return this.#open()
     this.#roundOpen = false
     return undefined

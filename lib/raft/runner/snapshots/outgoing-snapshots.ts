@@ -151,7 +151,7 @@ export class OutgoingSnapshots {
     let isOver = false
     /** Reuse the buffers of answered pieces to avoid garbage collection pauses. */
     const free: Buffer[] = []
-    const ask = async (step: SenderStep, request: Buffer): Promise<void> => {
+    const sendRequest = async (step: SenderStep, request: Buffer): Promise<void> => {
       const cancel = this.#parts.clock.after(responseTimeoutMs, () =>
         broken.abort(new Error(`no response within ${responseTimeoutMs} ms`)),
       )
@@ -180,8 +180,8 @@ export class OutgoingSnapshots {
         }
         if (step.type === 'piece') await this.#pay(step.sizeBytes, abortSignal)
         const request = step.type === 'offer' ? offer : await fill(step, free.pop(), digest, reader)
-        const asked: Promise<void> = ask(step, request).finally(() => underWay.delete(asked))
-        underWay.add(asked)
+        const pending: Promise<void> = sendRequest(step, request).finally(() => underWay.delete(pending))
+        underWay.add(pending)
       }
     } finally {
       broken.abort()

@@ -73,7 +73,7 @@ export class Snapshotter {
   #paused: Deferred<SnapshotChunks> | undefined
   #stopped = false
   /** Requests for a snapshot that has not started yet. */
-  #asking: Deferred<number>[] = []
+  #requested: Deferred<number>[] = []
   /** Requests waiting for the snapshot in progress. */
   #awaiting: Deferred<number>[] = []
   taken = 0
@@ -98,10 +98,10 @@ export class Snapshotter {
         }),
       )
     }
-    const asked = deferred<number>()
-    this.#asking.push(asked)
+    const request = deferred<number>()
+    this.#requested.push(request)
     this.#nextIndex = 0
-    return asked.promise
+    return request.promise
   }
 
   /** Begins a snapshot if one is due. The state is captured before this returns, its bytes are written later. */
@@ -113,7 +113,7 @@ export class Snapshotter {
     const meta = { index: applier.appliedIndex, term: storage.term(applier.appliedIndex), confState: applier.conf }
     const beganMs = clock.now()
     this.#underWay = true
-    this.#awaiting = this.#asking.splice(0)
+    this.#awaiting = this.#requested.splice(0)
     this.#scheduleAfter(meta.index)
     let captured: ReturnType<typeof capture>
     try {
@@ -161,7 +161,7 @@ export class Snapshotter {
   #missed({ index }: SnapshotMeta, error: unknown): void {
     this.#underWay = false
     this.failures++
-    for (const asked of this.#awaiting.splice(0)) asked.reject(error)
+    for (const request of this.#awaiting.splice(0)) request.reject(error)
     const reason = messageOf(error)
     debug('snapshot at %d failed: %s', index, reason)
     if (reason !== this.failure && !this.#stopped) notifySafely('onSnapshotFailed', () => this.#parts.warn(reason))
@@ -171,8 +171,8 @@ export class Snapshotter {
   /** Compacts memory and disk once the snapshot is marked. `stale` means that a newer snapshot was installed meanwhile. */
   marked(meta: SnapshotMeta, outcome: 'counts' | 'stale'): void {
     this.#underWay = false
-    for (const asked of this.#awaiting.splice(0)) asked.resolve(meta.index)
-    if (this.#asking.length > 0) this.#nextIndex = 0 // later requests need a snapshot of their own
+    for (const request of this.#awaiting.splice(0)) request.resolve(meta.index)
+    if (this.#requested.length > 0) this.#nextIndex = 0 // later requests need a snapshot of their own
     if (outcome === 'stale') return
     const { storage, disk, failed } = this.#parts
     this.taken++
@@ -185,7 +185,7 @@ export class Snapshotter {
   /** The leader's snapshot at this index took the place of everything before. */
   installed(index: number): void {
     this.#scheduleAfter(index)
-    if (this.#asking.length > 0) this.#nextIndex = 0
+    if (this.#requested.length > 0) this.#nextIndex = 0
   }
 
   /** The newest snapshot is damaged, or older than a member that needs it: another one is due at once. */
@@ -198,7 +198,7 @@ export class Snapshotter {
     this.#stopped = true
     this.#next?.reject(stops())
     this.#paused?.reject(stops())
-    for (const asked of [...this.#asking.splice(0), ...this.#awaiting.splice(0)]) asked.reject(reason)
+    for (const request of [...this.#requested.splice(0), ...this.#awaiting.splice(0)]) request.reject(reason)
   }
 
   /** Resolves when no file is being written. */

@@ -27,7 +27,7 @@ interface Entry {
   /** The last reading of the processor time. */
   cpu?: { readonly seconds: number; readonly atMs: number } | undefined
   /** Set while the driver is being asked. */
-  askedAtMs?: number | undefined
+  requestedAtMs?: number | undefined
   isReadingGauge?: boolean
 }
 
@@ -85,11 +85,11 @@ export class TaskMeter {
 
   async #readResources(entry: Entry, unit: Unit): Promise<void> {
     const { clock } = this.#deps
-    if (entry.askedAtMs !== undefined) {
-      if (clock.now() - entry.askedAtMs > driverMs) entry.resources = {}
+    if (entry.requestedAtMs !== undefined) {
+      if (clock.now() - entry.requestedAtMs > driverMs) entry.resources = {}
       return
     }
-    entry.askedAtMs = clock.now()
+    entry.requestedAtMs = clock.now()
     try {
       const usage = await unit.usage?.()
       const [before, seconds, atMs] = [entry.cpu, amountOf(usage?.cpuSeconds), clock.now()]
@@ -102,7 +102,7 @@ export class TaskMeter {
       entry.hasFailed = true
       entry.resources = {} // the task has just ended, or its engine is away
     }
-    entry.askedAtMs = undefined
+    entry.requestedAtMs = undefined
   }
 }
 

@@ -83,12 +83,12 @@ export function containerUsage(
     const usage = fromFiles?.()
     if (usage?.cpuSeconds !== undefined) return usage
     const query = { stream: false, 'one-shot': true }
-    const asked = (turns.get(engine) ?? Promise.resolve()).then(() =>
+    const pending = (turns.get(engine) ?? Promise.resolve()).then(() =>
       hasExited() ? undefined : engine.read<EngineStats>(`/containers/${id}/stats`, { query, timeoutMs: 5_000 }),
     )
     const rest = (): Promise<void> | undefined => (hasExited() ? undefined : sleep(paceMs, undefined, { ref: false }))
-    turns.set(engine, asked.then(rest, rest))
-    const stats = await asked
+    turns.set(engine, pending.then(rest, rest))
+    const stats = await pending
     return stats && usageOf(stats)
   }
 }

@@ -43,7 +43,7 @@ export interface TaskDataParts {
 }
 
 /** A waiting task asks again after a pause that doubles. A longer limit delays the start after the remedy. */
-const askAgain = { firstMs: 250, maxMs: 2_000 }
+const retryBackoff = { firstMs: 250, maxMs: 2_000 }
 const predecessorPollMs = 250
 
 export class TaskData {
@@ -169,7 +169,7 @@ export class TaskData {
 
   async #admitted(task: Assigned, paths: readonly string[], signal: AbortSignal): Promise<Extract<Admission, { type: 'go' }>> {
     const { engine, host, logger } = this.#parts
-    for (let pauseMs = askAgain.firstMs; ; pauseMs = Math.min(2 * pauseMs, askAgain.maxMs)) {
+    for (let pauseMs = retryBackoff.firstMs; ; pauseMs = Math.min(2 * pauseMs, retryBackoff.maxMs)) {
       let rejection: string | undefined
       try {
         const admission = await host().admit(task.id, paths, signal)

@@ -53,8 +53,8 @@ export function isDuplicate(error: unknown): boolean {
 
 /** The pause before a retry. The bound is how long the driver may overlook that an outage has ended. */
 export function retryMs(attempt: number, error: unknown): number {
-  const askedMs = error instanceof ApiError ? Math.min(error.retryAfterMs, 60_000) : 0
-  return askedMs + backoffMs(attempt, { firstMs: 200, maxMs: 5_000 }, Math.random)
+  const requestedMs = error instanceof ApiError ? Math.min(error.retryAfterMs, 60_000) : 0
+  return requestedMs + backoffMs(attempt, { firstMs: 200, maxMs: 5_000 }, Math.random)
 }
 
 /** Admission webhooks may take 30 s. */

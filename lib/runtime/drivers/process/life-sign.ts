@@ -20,7 +20,7 @@ export class LifeSign {
     this.hide()
     if (!fits(dir)) return
     const unready = join(dir, '.soon')
-    const server = createServer((asker) => asker.destroy())
+    const server = createServer((client) => client.destroy())
     server.on('error', () => {}) // no socket can be made here
     this.#server = server
     try {

@@ -139,7 +139,7 @@ export class ProcessUnit implements Unit {
       await this.#disk.unlessStalled(this.#host.notSpawned())
     }
     // Never signal an empty group, because its id may have been reused.
-    if (this.#state === 'started' && !this.#isGroupEmpty) this.#askToStop(graceMs)
+    if (this.#state === 'started' && !this.#isGroupEmpty) this.#requestStop(graceMs)
     await Promise.race([this.#ended.promise, this.#stopFailure.promise])
   }
 
@@ -177,7 +177,7 @@ export class ProcessUnit implements Unit {
   }
 
   /** A second call may only shorten the grace. */
-  #askToStop(graceMs: number): void {
+  #requestStop(graceMs: number): void {
     const forceAtMs = performance.now() + graceMs
     if (this.#stop === undefined) this.#signal(this.#command.stopSignal)
     else if (this.#stop.atMs <= forceAtMs) return

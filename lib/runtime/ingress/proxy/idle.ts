@@ -13,8 +13,9 @@ export async function idleMsOf(
   direct: Pick<DirectConnections, 'directActivityOf'>,
   services: readonly string[],
 ): Promise<readonly number[]> {
-  const asked = new Set(services)
+  const requested = new Set(services)
   for (const [task, { service }] of [...local.all])
-    if (asked.has(service) && (await direct.directActivityOf(task)) !== undefined) sleepers.recordUse(service, performance.now())
+    if (requested.has(service) && (await direct.directActivityOf(task)) !== undefined)
+      sleepers.recordUse(service, performance.now())
   return services.map((id) => Math.floor(Math.min(sleepers.idleMs(id), local.idleMs(id))))
 }

@@ -12,7 +12,7 @@ interface Queue {
   readonly waiters: Set<Waiter>
   readonly timer: NodeJS.Timeout
   /** Undefined while the leader is being asked. */
-  askAtMs: number | undefined
+  nextRequestAtMs: number | undefined
 }
 
 /** Clients that wait for one service at one node. Each holds a socket and its request's head. Further clients are refused. */
@@ -23,7 +23,7 @@ export const waitersMax = 4_096
  */
 const tryMs = 20
 /** The leader is asked again at this interval for as long as the service sleeps, for example during an election. */
-const askAgainMs = 250
+const retryMs = 250
 
 export class Sleepers {
   readonly #catalog: Catalog
@@ -95,11 +95,11 @@ export class Sleepers {
     const queue = this.#queues.get(service) ?? {
       waiters: new Set(),
       timer: setInterval(() => this.#tick(service), tryMs),
-      askAtMs: 0,
+      nextRequestAtMs: 0,
     }
     this.#queues.set(service, queue)
     if (queue.waiters.size >= waitersMax) throw new Error(`${waitersMax} clients wait for the service to wake already`)
-    this.#askIfDue(service, queue)
+    this.#requestIfDue(service, queue)
     return new Promise((resume) => queue.waiters.add({ untilMs, client, resume }))
   }
 
@@ -122,7 +122,7 @@ export class Sleepers {
     const [queue, nowMs] = [this.#queues.get(service) as Queue, performance.now()]
     this.recordUse(service, nowMs)
     if (queue.waiters.size === 0) this.release(service)
-    else this.#askIfDue(service, queue)
+    else this.#requestIfDue(service, queue)
     let mayTry = this.#catalog.ready(service).length > 0
     for (const waiter of queue.waiters) {
       const isOver = nowMs >= waiter.untilMs || waiter.client?.destroyed === true
@@ -133,15 +133,20 @@ export class Sleepers {
     }
   }
 
-  #askIfDue(service: string, queue: Queue): void {
-    if (!this.#catalog.service(service)?.isAsleep || queue.askAtMs === undefined || performance.now() < queue.askAtMs) return
+  #requestIfDue(service: string, queue: Queue): void {
+    if (
+      !this.#catalog.service(service)?.isAsleep ||
+      queue.nextRequestAtMs === undefined ||
+      performance.now() < queue.nextRequestAtMs
+    )
+      return
     // An earlier wake could overtake the order to stop these tasks, and offer them to the clients again.
     if (this.#catalog.ready(service).length > 0) return
-    queue.askAtMs = undefined
+    queue.nextRequestAtMs = undefined
     void this.#wake(service)
       .catch((error: unknown) => this.#rejections.set(service, messageOf(error)))
       .then(() => {
-        queue.askAtMs = performance.now() + askAgainMs
+        queue.nextRequestAtMs = performance.now() + retryMs
       })
   }
 }

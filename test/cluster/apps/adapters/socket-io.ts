@@ -9,7 +9,7 @@ import { eventually } from '../../support.js'
 import { type Members, serve } from './support.js'
 
 /** Collects the clients' acknowledgements. socket.io never clears one of its timers, which would keep this process for a minute. */
-export function ask(clients: Pick<Server, 'timeout'>): Promise<string[]> {
+export function collectAcks(clients: Pick<Server, 'timeout'>): Promise<string[]> {
   const original = setTimeout
   Object.assign(globalThis, { setTimeout: (...args: Parameters<typeof original>) => original(...args).unref() })
   try {
@@ -24,7 +24,7 @@ interface Client {
   readonly notes: unknown[]
 }
 
-/** A server with one client in `/` and one in `/admin`. The clients record `note` events and acknowledge `ask`. */
+/** A server with one client in `/` and one in `/admin`. The clients record `note` events and acknowledge `collectAcks`. */
 export async function socketServer(t: Test, cluster: Topics, name: string, options: AdapterOptions = {}) {
   const { server, url } = await serve(t)
   const errors: Error[] = []
@@ -55,7 +55,7 @@ export async function testSocketIo(t: Test, members: Members): Promise<void> {
   await Promise.all([a, b, c].map(({ counts }) => counts(3)))
   /** What each client has received since the last call. */
   const received = async () => {
-    await ask(a.io)
+    await collectAcks(a.io)
     return [a, b, c].map(({ notes }) => notes.splice(0))
   }
 
@@ -67,9 +67,9 @@ export async function testSocketIo(t: Test, members: Members): Promise<void> {
   t.strictSame(await received(), [['except', 'local', 'direct'], ['room'], ['except']], 'rooms, in order with direct events')
   await eventually('the other namespace', async () => [a, b, c].every(({ admin }) => admin.notes.join() === 'admin'))
 
-  t.strictSame((await ask(b.io)).sort(), ['a', 'b', 'c'])
-  t.strictSame(await ask(b.io.to('c')), ['c'])
-  t.strictSame(await ask(b.io.local), ['b'])
+  t.strictSame((await collectAcks(b.io)).sort(), ['a', 'b', 'c'])
+  t.strictSame(await collectAcks(b.io.to('c')), ['c'])
+  t.strictSame(await collectAcks(b.io.local), ['b'])
   t.strictSame((await c.io.serverSideEmitWithAck('who')).sort(), ['a', 'b'])
   t.strictSame(await b.names(), ['a', 'b', 'c'])
 

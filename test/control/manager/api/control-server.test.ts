@@ -30,7 +30,7 @@ function follower(
   stopsAfter = Number.POSITIVE_INFINITY,
 ) {
   let nowMs = 0
-  let asked = 0
+  let requests = 0
   const deps = {
     clock: { now: () => nowMs, every: () => () => undefined },
     leaderWaitMs,
@@ -39,14 +39,14 @@ function follower(
     node: 'm1',
     quorum: () => ({ voters: 3, reachable: 1 }),
     leading: () => false,
-    isStopped: () => asked >= stopsAfter,
+    isStopped: () => requests >= stopsAfter,
     leaderNode: () => (leads === 'nobody' ? undefined : leads),
     async leaderChange(waitMs: number) {
       nowMs += waitMs
     },
     forward: async (_to: string, _method: string, _params: unknown, { deadlineMs }: CallHead) => {
       deadlinesMs.push(deadlineMs)
-      return responses[Math.min(asked++, responses.length - 1)]?.((durationMs) => {
+      return responses[Math.min(requests++, responses.length - 1)]?.((durationMs) => {
         nowMs += durationMs
       })
     },
@@ -108,7 +108,7 @@ t.test('a committed outcome settles every attempt of a write', async (t) => {
 t.test('a write to an unresponsive leader is retried on the next leader with the same request id', async (t) => {
   const clock = new ManualClock()
   let leader = 'm2'
-  const asked: string[] = []
+  const requests: string[] = []
   const deps = {
     clock,
     leaderWaitMs: 60_000,
@@ -120,18 +120,18 @@ t.test('a write to an unresponsive leader is retried on the next leader with the
     leaderNode: () => leader,
     leaderChange: async () => undefined,
     forward: (node: string, _method: string, _params: unknown, { requestId, signal }: CallHead) => {
-      asked.push(`${node} ${requestId}`)
+      requests.push(`${node} ${requestId}`)
       if (node === 'm3') return Promise.resolve(7)
       return new Promise((_resolve, reject) => signal?.addEventListener('abort', () => reject(signal.reason)))
     },
   }
   const response = serverOf(deps).call('kv.put', put, { ...head, deadlineMs: 60_000 })
   clock.advance(1_000)
-  t.same(asked, ['m2 r-1'], 'the call waits while the leader is unchanged')
+  t.same(requests, ['m2 r-1'], 'the call waits while the leader is unchanged')
   leader = 'm3'
   clock.advance(1_000)
   t.equal(await response, 7)
-  t.same(asked, ['m2 r-1', 'm3 r-1'])
+  t.same(requests, ['m2 r-1', 'm3 r-1'])
   t.equal(clock.pending, 0)
 })
 

@@ -97,7 +97,7 @@ t.test('an unknown token is checked again after the manager has caught up', asyn
     isBehind = false
   }
   const { server: follower } = await desk(catchUp, { view } as unknown as Store)
-  const ask = async (secret: string) => {
+  const request = async (secret: string) => {
     const keys = await makeKeyPair()
     const { publicKey } = keys
     const binding = randomBytes(32)
@@ -106,9 +106,9 @@ t.test('an unknown token is checked again after the manager has caught up', asyn
     return await follower.credential({ role: 'newcomer' }, { id: 'newclient001', publicKey, proof, token }, binding)
   }
   const { access } = harness.store.view().cluster as Cluster
-  t.match(await ask(tokenSecret(access, { cluster, dataKey }, 'worker')), { role: 'app' })
+  t.match(await request(tokenSecret(access, { cluster, dataKey }, 'worker')), { role: 'app' })
   t.notOk(isBehind)
-  await t.rejects(ask('x'.repeat(26)), { code: 'ERR_SKEIN_BAD_JOIN_SECRET', detail: { part: 'secret' } })
+  await t.rejects(request('x'.repeat(26)), { code: 'ERR_SKEIN_BAD_JOIN_SECRET', detail: { part: 'secret' } })
 })
 
 t.test('a rotation is due after twelve hours, whichever manager leads', async (t) => {
@@ -127,7 +127,7 @@ t.test('a rotation is due after twelve hours, whichever manager leads', async (t
 t.test('a node and its key are recorded in one command, and a record without a key cannot be claimed', async (t) => {
   const { server, harness } = await desk()
   const { cluster, access, dataKey } = authority
-  const ask = async (id: string, role: 'manager' | 'worker', name: string) => {
+  const send = async (id: string, role: 'manager' | 'worker', name: string) => {
     const keys = await makeKeyPair()
     const { publicKey } = keys
     const binding = randomBytes(32)
@@ -140,15 +140,15 @@ t.test('a node and its key are recorded in one command, and a record without a k
   harness.store.onChange((changes) => {
     for (const change of changes) if (change.kind === 'node' && change.type === 'set') seen.push(change.object.certificate?.key)
   })
-  const [request, binding] = await ask('newmanager01', 'manager', 'm2')
+  const [request, binding] = await send('newmanager01', 'manager', 'm2')
   const response = await server.join(request, binding)
   t.same(response.dataKey, dataKey)
   t.same(seen, [fingerprint(request.publicKey)])
   t.match(await server.join(request, binding), { role: 'manager', raftId: response.raftId }, 'a repeated join is idempotent')
   const taken = { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /belongs to another key/ }
-  await t.rejects(server.join(...(await ask('newmanager01', 'worker', 'thief'))), taken)
+  await t.rejects(server.join(...(await send('newmanager01', 'worker', 'thief'))), taken)
   const reinstalled = { code: taken.code, message: /installed anew, run `skein node rm --force m2`/ }
-  await t.rejects(server.join(...(await ask('newmanager02', 'manager', 'm2'))), reinstalled)
+  await t.rejects(server.join(...(await send('newmanager02', 'manager', 'm2'))), reinstalled)
   const half = {
     id: 'halfmanager1',
     role: 'manager',
@@ -159,7 +159,7 @@ t.test('a node and its key are recorded in one command, and a record without a k
     labels: {},
   } as const
   await harness.submit({ op: 'node.create', ...half })
-  await t.rejects(server.join(...(await ask('halfmanager1', 'worker', 'thief'))), taken)
+  await t.rejects(server.join(...(await send('halfmanager1', 'worker', 'thief'))), taken)
 })
 
 t.test('the labels of a joining node are limited, also on a rename, and operator labels are kept', async (t) => {
@@ -253,7 +253,7 @@ t.test('a join succeeds if it is retried while the first request is still commit
     raftIdTaken: () => false,
   })
   const id = 'newcomer0001'
-  const ask = async (keys: KeyPair) => {
+  const request = async (keys: KeyPair) => {
     const binding = randomBytes(32)
     const { publicKey } = keys
     const proof = provePossession(keys, { purpose: 'join', id, publicKey, binding })
@@ -262,8 +262,8 @@ t.test('a join succeeds if it is retried while the first request is still commit
     return await server.join({ id, role: 'worker', secret, ...blank, publicKey, proof }, binding)
   }
   const keys = await makeKeyPair()
-  const responses = Promise.all([ask(keys), ask(keys)])
-  const thief = ask(await makeKeyPair())
+  const responses = Promise.all([request(keys), request(keys)])
+  const thief = request(await makeKeyPair())
   await begun.promise
   committed.resolve()
   t.match(await responses, [

@@ -23,7 +23,7 @@ class SharedCluster {
   }
 
   /** The controller of a leader with this raft id; `settled` resolves when it has nothing to do, or has failed at something. */
-  lead(self: number, asked: (change: ConfChange, o?: WaitOptions) => Promise<ConfState> = (change) => this.#change(change)) {
+  lead(self: number, onChange: (change: ConfChange, o?: WaitOptions) => Promise<ConfState> = (change) => this.#change(change)) {
     const clock = fakeClock()
     let change = (): void => undefined
     const settled = deferred()
@@ -46,7 +46,7 @@ class SharedCluster {
           progress: progress(),
           quorum: { answering: this.conf.voters },
         }),
-        changeConf: asked,
+        changeConf: onChange,
       },
       votes: 'all',
       logger: { debug: () => settled.resolve() },
@@ -89,7 +89,7 @@ t.test('a slow removal is proposed once and recorded as soon as it commits', asy
   const clock = fakeClock()
   const committed = deferred()
   const released = deferred()
-  const asked: string[] = []
+  const requests: string[] = []
   let conf: ConfState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
   const nodes = () =>
     [1, 2, 3].map((raftId) => ({ id: `n${raftId}`, role: 'manager', raftId, becoming: raftId === 3 ? 'worker' : undefined }))
@@ -103,7 +103,7 @@ t.test('a slow removal is proposed once and recorded as soon as it commits', asy
     raft: {
       status: () => ({ id: 1, conf, commitIndex: 10, progress: new Map(), quorum: { answering: [1, 2, 3] } }),
       changeConf: async (change: ConfChange, { deadlineMs = 5_000, signal }: WaitOptions = {}) => {
-        asked.push(change.changes.map(({ type, nodeId }) => `${type}${nodeId}`).join(' '))
+        requests.push(change.changes.map(({ type, nodeId }) => `${type}${nodeId}`).join(' '))
         const unknown = new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', 'the caller no longer waits', { requestId: '' })
         const late = deferred()
         if (deadlineMs < Number.POSITIVE_INFINITY) clock.after(deadlineMs, () => late.reject(unknown))
@@ -122,7 +122,7 @@ t.test('a slow removal is proposed once and recorded as soon as it commits', asy
     clock.advance(1_000)
     await new Promise((resolve) => setImmediate(resolve))
   }
-  t.same(asked, ['r3'])
+  t.same(requests, ['r3'])
   committed.resolve()
   await new Promise((resolve) => setImmediate(resolve))
   clock.advance(0)

@@ -5,15 +5,15 @@ import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 function started(id: number, voters = [1, 2, 3]) {
   const clock = new ManualClock({ wallStartMs: 0 })
   const state = { id, leader: 0, term: 7, role: 'follower' as string, conf: { voters } }
-  const asked: number[] = []
+  const requests: number[] = []
   const linked = new Set([id])
-  const raft = { status: () => state, campaign: () => void asked.push(clock.now()) }
+  const raft = { status: () => state, campaign: () => void requests.push(clock.now()) }
   const election = new FirstElection({ clock, tickMs: 100, raft: raft as never, reachable: () => linked })
   const link = (...ids: readonly number[]): void => {
     for (const each of ids) linked.add(each)
     election.check()
   }
-  return { clock, state, asked, link, linked, election }
+  return { clock, state, requests, link, linked, election }
 }
 
 t.test('managers that start together ask for votes in turn, as soon as all are linked', (t) => {
@@ -22,31 +22,31 @@ t.test('managers that start together ask for votes in turn, as soon as all are l
     [2, 1_240],
     [3, 1_280],
   ] as const) {
-    const { clock, asked, link } = started(id)
+    const { clock, requests, link } = started(id)
     link()
     clock.advance(1_000)
     link(1, 2, 3)
     clock.advance(5_000)
     link()
     clock.advance(5_000)
-    t.strictSame(asked, [atMs], `raft id ${id}, once`)
+    t.strictSame(requests, [atMs], `raft id ${id}, once`)
   }
   t.end()
 })
 
 t.test('if one manager is missing, the others campaign after a delay', (t) => {
-  const { clock, asked, link } = started(2)
+  const { clock, requests, link } = started(2)
   link(3)
   clock.advance(600)
-  t.strictSame(asked, [])
+  t.strictSame(requests, [])
   clock.advance(5_000)
-  t.strictSame(asked, [700])
+  t.strictSame(requests, [700])
   const late = started(2)
   late.link(3)
   late.clock.advance(300)
   late.link(1)
   late.clock.advance(5_000)
-  t.strictSame(late.asked, [540], 'it came')
+  t.strictSame(late.requests, [540], 'it came')
   t.end()
 })
 
@@ -63,11 +63,11 @@ t.test('a manager does not campaign with a leader, without a majority or a vote,
     it.link(2)
     happens(it)
     it.clock.advance(5_000)
-    t.strictSame(it.asked, [], what)
+    t.strictSame(it.requests, [], what)
   }
   const learner = started(4)
   learner.link(1, 2, 3)
   learner.clock.advance(5_000)
-  t.strictSame(learner.asked, [], 'it has no vote')
+  t.strictSame(learner.requests, [], 'it has no vote')
   t.end()
 })

@@ -47,8 +47,8 @@ function sharesOf(sim: RolloutSimulation, balance?: 'source' | 'round-robin'): R
   return shares
 }
 
-function judge(sim: RolloutSimulation, requests: number, errors: number, askedAtMs = sim.nowMs): RolloutSimulation {
-  const traffic = { period: periodOf(sim.web), askedAtMs, canary: { requests, errors }, old: { requests: 500, errors: 5 } }
+function judge(sim: RolloutSimulation, requests: number, errors: number, requestedAtMs = sim.nowMs): RolloutSimulation {
+  const traffic = { period: periodOf(sim.web), requestedAtMs, canary: { requests, errors }, old: { requests: 500, errors: 5 } }
   const { ops } = runPlanner((view, nowMs) => planServices(view, nowMs, undefined, () => traffic), sim.tables, sim.nowMs)
   if (ops.length > 0) sim.apply(...decide(sim.tables, ops))
   return sim

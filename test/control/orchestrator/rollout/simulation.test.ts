@@ -316,7 +316,7 @@ class Simulation {
       { requests: 90, errors: isFaulty ? 30 : 0 },
       { requests: 900, errors: 1 },
     ]
-    return { period: periodOf(this.service), askedAtMs: this.#nowMs, canary, old }
+    return { period: periodOf(this.service), requestedAtMs: this.#nowMs, canary, old }
   }
 
   #checkCanary(was: Service, before: readonly Task[]): void {

@@ -86,7 +86,7 @@ function enginesOver(data: ReadonlyMap<string, string>, freeMiB: number) {
   const disk = { sizeBytes: 1, freeBytes: freeMiB * mebibyte }
   return {
     within: (_ms: number, work: () => unknown) => work(),
-    async ask(_node: string, method: string, { places = [], sources = [] }: { places?: DataPlace[]; sources?: string[] }) {
+    async call(_node: string, method: string, { places = [], sources = [] }: { places?: DataPlace[]; sources?: string[] }) {
       if (method === 'lookAtData') return places.map((location) => ({ state: data.has(keyOf(location)) ? 'data' : 'missing' }))
       if (method === 'inspectData') return sources.map(() => ({ state: 'present', mark: '', writers: [] }))
       return { places: places.map(() => ({ usedBytes: 100 * mebibyte, disk })), engineDisk: disk }

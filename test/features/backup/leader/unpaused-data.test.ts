@@ -20,10 +20,10 @@ async function omissionsOf(script: string, checkCode: number, { cluster } = clus
     clock: systemClock,
     store: { view: () => cluster.tables, submit: async ([op]: readonly Op[]) => cluster.apply(op as Op) },
     engines: {
-      ask: async (_node: string, call: keyof typeof responses) => responses[call],
+      call: async (_node: string, call: keyof typeof responses) => responses[call],
       within: (_ms: number, action: (overdue: AbortSignal) => unknown) => action(signal),
     },
-    async *askTask(_node: string, _task: string, { backupKey }: { readonly backupKey?: string }) {
+    async *callTask(_node: string, _task: string, { backupKey }: { readonly backupKey?: string }) {
       if (backupKey !== undefined) yield { type: 'output', stream: 'stdout', data: Buffer.from('rows') }
       yield { type: 'exit', code: backupKey === undefined ? checkCode : 0 }
     },

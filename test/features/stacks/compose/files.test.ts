@@ -76,14 +76,14 @@ t.test('.env is read as in Compose, and the shell takes precedence', async (t) =
 
 t.test('.env is not read unless a variable needs it', async (t) => {
   const dir = t.testdir({ 'stack.yaml': stackOf('${V}'), '.env': { bin: {} } })
-  const asked: string[] = []
+  const requests: string[] = []
   const read = async (file: string): Promise<Uint8Array> => {
-    asked.push(file)
+    requests.push(file)
     return Buffer.from(stackOf('${V}'))
   }
   const stack = await loadStack('/s/stack.yaml', { stack: 's', env: { V: 'shell' }, read })
   t.equal(stack.services[0]?.task.env?.V, 'shell')
-  t.strictSame(asked, ['/s/stack.yaml'])
+  t.strictSame(requests, ['/s/stack.yaml'])
   const withDirectory = await loadStack(join(dir, 'stack.yaml'), { stack: 's' })
   t.match(withDirectory.warnings, [{ why: /V is not set/ }], 'a directory of that name is a Python environment')
 })

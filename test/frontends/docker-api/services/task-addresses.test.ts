@@ -11,9 +11,9 @@ const [a, b] = [
 
 function setUp(node: string | undefined) {
   const clock = new ManualClock()
-  const seen = { asked: [] as string[], warnings: [] as string[], response: { addresses: {} } as AddressesResponse | Error }
+  const seen = { requests: [] as string[], warnings: [] as string[], response: { addresses: {} } as AddressesResponse | Error }
   const addresses = async (_node: string, ids: readonly string[]): Promise<AddressesResponse> => {
-    seen.asked.push(ids.join())
+    seen.requests.push(ids.join())
     if (seen.response instanceof Error) throw seen.response
     return seen.response
   }
@@ -35,7 +35,7 @@ function setUp(node: string | undefined) {
 
 t.test('a laptop reports no address, and asks nobody', async (t) => {
   const { seen, list } = setUp(undefined)
-  t.same([await list(), seen.asked], [[undefined, undefined], []])
+  t.same([await list(), seen.requests], [[undefined, undefined], []])
 })
 
 t.test('pollers share one question, and only running tasks are asked for', async (t) => {
@@ -44,7 +44,7 @@ t.test('pollers share one question, and only running tasks are asked for', async
   t.same((await Promise.all([list(), list(), list()])).flat().join(''), '121212')
   const ended = { id: 'a', observed: 'failed' } as const
   t.equal((await book.of([ended, { id: 'c', observed: 'starting' }]))(ended), undefined)
-  t.same(seen.asked, ['a,b'])
+  t.same(seen.requests, ['a,b'])
 })
 
 t.test('a task beyond the pool gets one warning, and an address once one is free', async (t) => {

@@ -5,20 +5,20 @@ import { EarlyElection } from '../../../../lib/raft/runner/elections/early-elect
 
 function patient(electionTicks = 10, seed = 1) {
   const status: { raftState: BasicStatus['raftState']; lead: number } = { raftState: 'StateFollower', lead: 2 }
-  let [now, asked] = [0, [] as number[]]
+  let [now, requests] = [0, [] as number[]]
   const impatience = new EarlyElection({
     electionTicks,
     random: seededRandom(seed),
     status: () => status,
-    campaign: () => asked.push(now),
+    campaign: () => requests.push(now),
   })
   return {
     status,
     /** Advances by `ticks` and returns the relative ticks at which the peer campaigned. */
     pass(ticks: number): readonly number[] {
-      asked = []
+      requests = []
       for (now = 1; now <= ticks; now++) impatience.tick()
-      return asked
+      return requests
     },
   }
 }

@@ -5,24 +5,24 @@ import { Reader } from '../../../../lib/raft/runner/requests/reader.js'
 /** A reader whose core never confirms a round by itself. A tick lasts 10 ms, and an election timeout 100 ms. */
 function setUp() {
   let nowMs = 0
-  const asked: Uint8Array[] = []
+  const requests: Uint8Array[] = []
   const options = { clock: { now: () => nowMs }, random: seededRandom(1), tickMs: 10, electionTicks: 10, maxPendingReads: 9 }
-  const node = { readIndex: (context: Uint8Array) => asked.push(context) }
+  const node = { readIndex: (context: Uint8Array) => requests.push(context) }
   const reader = new Reader(node as never, options as never, { appliedIndex: 1 } as never, () => undefined)
   const tickAfter = (ms: number) => {
     nowMs += ms
     reader.tick(nowMs, () => ({ voters: 3, reachable: 3 }) as never)
   }
-  return { reader, asked, tickAfter }
+  return { reader, requests, tickAfter }
 }
 
 t.test('a read outlives a stall of its own process, and is confirmed after it', async (t) => {
-  const { reader, asked, tickAfter } = setUp()
+  const { reader, requests, tickAfter } = setUp()
   const read = reader.confirmed({})
   tickAfter(5_000)
-  reader.ask()
+  reader.startRound()
   tickAfter(10)
-  reader.onReadStates(asked.map((requestCtx) => ({ index: 1, requestCtx })))
+  reader.onReadStates(requests.map((requestCtx) => ({ index: 1, requestCtx })))
   reader.applied()
   await t.resolves(read)
 })

@@ -18,13 +18,13 @@ class Receiving {
   isStored = false
 
   take(request: Uint8Array): PieceResponse {
-    const asked = decodeRequest(request)
-    if (asked.type === 'offer') {
+    const query = decodeRequest(request)
+    if (query.type === 'offer') {
       if (this.isStored) return { type: 'done' }
-      return this.#settle(this.receiver.begin(asked.digest, this.file.length))
+      return this.#settle(this.receiver.begin(query.digest, this.file.length))
     }
-    const { offset, bytes, isIntact } = asked
-    const verdict = this.receiver.piece({ digest: asked.digest, offset, sizeBytes: bytes.length, isIntact })
+    const { offset, bytes, isIntact } = query
+    const verdict = this.receiver.piece({ digest: query.digest, offset, sizeBytes: bytes.length, isIntact })
     if (verdict !== 'write') return verdict
     this.file.push(...bytes)
     return this.#settle(this.receiver.wrote(bytes.length))

@@ -250,7 +250,7 @@ t.test('startup removes unfinished snapshots unless they can be resumed', async 
 t.test('a receiver takes one snapshot at a time: the newest offer counts, a deposed leader is refused', async (t) => {
   const cluster = await clusterFor(t)
   const peer = await cluster.start(2)
-  const ask = async (from: number, request: Uint8Array): Promise<PieceResponse> =>
+  const request = async (from: number, request: Uint8Array): Promise<PieceResponse> =>
     decodeResponse(await peer.runner.receiveSnapshotPiece(from, request))
   const frame = (from: number, term: number, index: number) => {
     const snapshot = { index, term: 3, confState: voters(1, 2, 3), data: new Uint8Array(0) }
@@ -258,21 +258,25 @@ t.test('a receiver takes one snapshot at a time: the newest offer counts, a depo
   }
   const { digest, file } = await fileOf(9)
   const stale = { ...digest, index: 5, sizeBytes: 9000 }
-  t.match(await ask(1, encodeOffer(stale, frame(1, 3, 5))), { type: 'want', offset: 0 })
-  t.match(await ask(3, encodeOffer(digest, frame(3, 4, 9))), { type: 'want', offset: 0 })
-  t.match(await ask(1, encodePiece(stale, 0, file.subarray(0, 10))), { type: 'refused' })
-  t.match(await ask(3, encodePiece(digest, 0, file.subarray(0, 100))), { type: 'want', offset: 100 })
+  t.match(await request(1, encodeOffer(stale, frame(1, 3, 5))), { type: 'want', offset: 0 })
+  t.match(await request(3, encodeOffer(digest, frame(3, 4, 9))), { type: 'want', offset: 0 })
+  t.match(await request(1, encodePiece(stale, 0, file.subarray(0, 10))), { type: 'refused' })
+  t.match(await request(3, encodePiece(digest, 0, file.subarray(0, 100))), { type: 'want', offset: 100 })
   t.strictSame(peer.runner.status().transfers, [{ peer: 3, direction: 'in', index: 9, sizeBytes: file.length, doneBytes: 100 }])
-  t.match(await ask(1, encodeOffer(digest, frame(1, 4, 9))), { type: 'want', offset: 100 }, 'the same bytes from another leader')
-  await t.rejects(ask(7, encodeOffer(digest, frame(1, 4, 9))), { code: 'ERR_SKEIN_BAD_MESSAGE' }, 'not from its sender')
-  await t.rejects(ask(1, encodeOffer({ ...digest, index: 8 }, frame(1, 4, 9))), { code: 'ERR_SKEIN_BAD_MESSAGE' })
-  t.match(await ask(1, encodePiece(digest, 100, file.subarray(100))), { type: 'done' })
+  t.match(
+    await request(1, encodeOffer(digest, frame(1, 4, 9))),
+    { type: 'want', offset: 100 },
+    'the same bytes from another leader',
+  )
+  await t.rejects(request(7, encodeOffer(digest, frame(1, 4, 9))), { code: 'ERR_SKEIN_BAD_MESSAGE' }, 'not from its sender')
+  await t.rejects(request(1, encodeOffer({ ...digest, index: 8 }, frame(1, 4, 9))), { code: 'ERR_SKEIN_BAD_MESSAGE' })
+  t.match(await request(1, encodePiece(digest, 100, file.subarray(100))), { type: 'done' })
   await cluster.until(() => peer.machine.restores === 1)
   t.strictSame(peer.machine.texts, ['a', 'b'])
   await cluster.until(() => peer.runner.status().appliedIndex === 9)
   t.match(peer.runner.status(), { commitIndex: 9, term: 4, leader: 1, conf: { voters: [1, 2, 3] } })
-  t.match(await ask(1, encodeOffer(digest, frame(1, 4, 9))), { type: 'done' }, 'what is known already is not sent')
-  t.match(await ask(3, encodeOffer({ ...digest, index: 99 }, frame(3, 3, 99))), { type: 'refused' }, 'of a term that is over')
+  t.match(await request(1, encodeOffer(digest, frame(1, 4, 9))), { type: 'done' }, 'what is known already is not sent')
+  t.match(await request(3, encodeOffer({ ...digest, index: 99 }, frame(3, 3, 99))), { type: 'refused' }, 'of a term that is over')
 })
 
 t.test('a file that is not what was announced is dropped and asked for anew', async (t) => {
@@ -281,14 +285,14 @@ t.test('a file that is not what was announced is dropped and asked for anew', as
   const { digest, file } = await fileOf(9)
   const snapshot = { index: 9, term: 3, confState: voters(1, 2, 3), data: new Uint8Array(0) }
   const offer = encodeOffer(digest, encodeFrame(frameHead(clusterId), [makeMessage('MsgSnap', 1, 2, 3, { snapshot })]))
-  const ask = async (request: Uint8Array): Promise<PieceResponse> =>
+  const request = async (request: Uint8Array): Promise<PieceResponse> =>
     decodeResponse(await peer.runner.receiveSnapshotPiece(1, request))
-  await ask(offer)
+  await request(offer)
   const wrong = Buffer.from(file)
   wrong[wrong.length - 20] = (wrong[wrong.length - 20] as number) ^ 4
-  t.strictSame(await ask(encodePiece(digest, 0, wrong)), { type: 'again', offset: 0 })
+  t.strictSame(await request(encodePiece(digest, 0, wrong)), { type: 'again', offset: 0 })
   t.equal(peer.machine.restores, 0)
-  t.strictSame(await ask(encodePiece(digest, 0, file)), { type: 'done' })
+  t.strictSame(await request(encodePiece(digest, 0, file)), { type: 'done' })
   await cluster.until(() => peer.machine.restores === 1)
 })
 

@@ -123,9 +123,9 @@ t.test(
     for (let index = 1; index <= 3; index++) {
       storage.append([{ index, term: 1, type: 'EntryNormal', data: new Uint8Array(10) }])
       applier.appliedIndex = index
-      const asked = snapshotter.request()
+      const pending = snapshotter.request()
       snapshotter.startIfDue()
-      await asked.catch((error: unknown) => t.match(error, { message: 'no space' }))
+      await pending.catch((error: unknown) => t.match(error, { message: 'no space' }))
     }
     t.strictSame(snapshotter.seconds.summary, { count: 2, sum: 1.5 + 4.5, max: 4.5 })
   },
@@ -155,9 +155,9 @@ t.test('a failing snapshot does not stop the peer', async (t) => {
     failed: (error) => t.fail(String(error)),
   })
   storage.append([{ index: 1, term: 1, type: 'EntryNormal', data: new Uint8Array(10) }])
-  const asked = snapshotter.request()
+  const pending = snapshotter.request()
   snapshotter.startIfDue()
-  await t.rejects(asked, { message: 'Invalid string length' })
+  await t.rejects(pending, { message: 'Invalid string length' })
   t.equal(snapshotter.failures, 1)
   snapshotter.startIfDue()
   t.equal(snapshotter.failures, 1, 'it is tried again in its time')

@@ -122,14 +122,14 @@ t.test('a denial names the setting of the task that mends it', async (t) => {
 
 t.test("429, a quota's conflict and a lost answer each lead to one pod", async (t) => {
   const { api, reasons, start } = await setUp(t)
-  let askedAtMs = 0
+  let requestedAtMs = 0
   api.overrides.set('POST pods', (response) => {
     api.overrides.clear()
-    askedAtMs = performance.now()
+    requestedAtMs = performance.now()
     return response.writeHead(429, { 'retry-after': '1' }).end('Too many requests\n')
   })
   await start()
-  t.ok(performance.now() - askedAtMs >= 1_000, 'Retry-After is obeyed')
+  t.ok(performance.now() - requestedAtMs >= 1_000, 'Retry-After is obeyed')
   t.same(reasons, ['Kubernetes returned 429: Too many requests'])
   api.reject('POST pods', 409, 'Operation cannot be fulfilled on resourcequotas "small"', 1)
   await start()

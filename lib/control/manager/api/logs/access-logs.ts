@@ -21,10 +21,10 @@ export async function* accessLogs(
   const stopped = anySignal([stop.signal, ...(signal ? [signal] : [])])
   setMaxListeners(0, stopped) // each node adds a listener
   const lines = new Channel<LogLine>(waitingCharsMax, sizeOf)
-  const asked = request.follow ? request : withExtraLine(request)
+  const query = request.follow ? request : withExtraLine(request)
   const pumps = new Map<string, Promise<void>>()
   const pump = async (id: string, node: string): Promise<void> => {
-    const position = new LogPosition(asked)
+    const position = new LogPosition(query)
     let isReported = false
     do {
       try {
@@ -54,7 +54,7 @@ export async function* accessLogs(
     openNew()
     if (request.follow) return yield* lines
     void Promise.all(pumps.values()).then(() => lines.end())
-    const all = await sorted(lines, asked.tail, ({ node }) => node)
+    const all = await sorted(lines, query.tail, ({ node }) => node)
     const wanted = Math.min(all.length, request.tail ?? all.length)
     const lineLimit = isSearch(request) ? Math.min(wanted, searchLimit.lines) : wanted
     yield* all.slice(all.length - lineLimit)

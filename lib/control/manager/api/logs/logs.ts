@@ -17,9 +17,9 @@ import { accessLogs } from './access-logs.js'
 import { mergeLogs } from './merge-logs.js'
 import { type LogScope, rejectConflicts, retainedLogs } from './retained-logs.js'
 
-export async function* logs(deps: ControlDeps, asked: Params<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
+export async function* logs(deps: ControlDeps, query: Params<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
   // Only the leader may set `kept`: it makes a node take an id for that of a service.
-  const { kept: _, ...request } = asked
+  const { kept: _, ...request } = query
   const { signal } = context
   const { store, clock, agentLogs: open } = deps
   const isRetained = levelOf(store.view().cluster) >= 5

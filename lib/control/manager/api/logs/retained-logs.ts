@@ -70,7 +70,7 @@ export async function* retainedLogs(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<LogLine> {
   const { store, agentLogs: open, clock } = deps
-  const askedMs = clock.wallMs()
+  const requestedMs = clock.wallMs()
   const searches = isSearch(request)
   const tasks = scope.tasks()
   const listed = tasks.map((task) => ({ id: taskId(task), node: task.node }))
@@ -103,7 +103,7 @@ export async function* retainedLogs(
     const { beganMs, failure } = byNode.get(node) ?? {}
     if (!covered.has(store.view().taskById(task)?.handle ?? -1)) return untailed
     if (!searches && failure !== undefined && beganMs === undefined) return request
-    return { ...untailed, sinceMs: Math.max(request.sinceMs ?? 0, beganMs ?? askedMs) }
+    return { ...untailed, sinceMs: Math.max(request.sinceMs ?? 0, beganMs ?? requestedMs) }
   }
   const followed = () => scope.tasks().filter(({ node }) => !(searches && byNode.get(node)?.isOlder))
   yield* mergeLogs({ store, clock, tasks: followed, requestFor, open }, request, signal)
@@ -123,7 +123,7 @@ export async function gatherLogs(sources: Sources, scope: LogScope, request: Log
     Array.from(sources.nodes, (node) => {
       const patience = searches ? 'search' : hosts.has(node.id) && !request.follow ? 'listed' : 'other'
       const take = (line: LogLine): void => (listed.has(`${line.task} ${node.id}`) ? apart : together).add(line)
-      return ask(sources, node, scope, withExtraLine(request), { firstMs: firstResponseMs[patience], take, signal })
+      return queryNode(sources, node, scope, withExtraLine(request), { firstMs: firstResponseMs[patience], take, signal })
     }),
   )
   const [ofAll, ofListed] = [together.result(), apart.result()]
@@ -178,7 +178,7 @@ function* nodeNotices(responses: readonly NodeLogResponse[], extent: 'name-nodes
 }
 
 /** Never rejects. */
-async function ask(
+async function queryNode(
   { agentLogs, clock }: Sources,
   node: NodeLogResponse['node'],
   { service, kept, createdAtMs }: LogScope,

@@ -160,7 +160,7 @@ export function keyPathOf(specPath: string): string {
 }
 
 /** Runs one of the cluster's validations locally, so that the error can name the file and line. */
-export function askModel<Value>(location: Place, check: () => Value, diagnostics: Diagnostics): Value | undefined {
+export function validateWithModel<Value>(location: Place, check: () => Value, diagnostics: Diagnostics): Value | undefined {
   try {
     return check()
   } catch (error) {

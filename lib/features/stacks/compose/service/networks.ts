@@ -22,7 +22,7 @@ import {
 } from '../readers.js'
 import { isNothing } from '../source/source.js'
 import type { Source } from '../source/source-tree.js'
-import { askModel } from './check-spec.js'
+import { validateWithModel } from './check-spec.js'
 
 /** By their names in the file. */
 export type StackNetworks = ReadonlyMap<string, FileNetwork>
@@ -69,7 +69,7 @@ export function readStackNetworks(root: Source, stack: string, diagnostics: Diag
     if (routed) {
       const key = fieldAt(field, 'x-skein-routed')
       if (name === defaultNetwork.name || name === 'host') recordError(key, `the network ${name} cannot be routed`, diagnostics)
-      else askModel(key, () => checkRoutedEngine(engine), diagnostics)
+      else validateWithModel(key, () => checkRoutedEngine(engine), diagnostics)
     }
     const brought = { name, labels: { ...declared.labels, [namespaceLabel]: stack }, ...defined({ engine, routed }) }
     return [
@@ -137,7 +137,7 @@ function readSubnet(field: Field, diagnostics: Diagnostics): string | undefined 
   for (const item of listOf(asField)(field, diagnostics) ?? []) {
     const { subnet } = mapOf({ subnet: readScalar }, knownAddressKeys)(item, diagnostics)
     if (subnet === undefined) continue
-    if (first === undefined && askModel(item, () => checkEngineNetwork({ subnet }), emptyDiagnostics())) first = subnet
+    if (first === undefined && validateWithModel(item, () => checkEngineNetwork({ subnet }), emptyDiagnostics())) first = subnet
     else report(item, 'a network has one IPv4 subnet, from /8 to /28', diagnostics)
   }
   return first

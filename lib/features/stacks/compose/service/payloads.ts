@@ -11,7 +11,7 @@ import { type Field, readCount, readText } from '../fields.js'
 import { asField, defined, fieldAt, listOf, mapOf, type Reader, readFileMode, readLabels } from '../readers.js'
 import type { Source } from '../source/source-tree.js'
 import { clientPath } from '../values/mount-text.js'
-import { askModel } from './check-spec.js'
+import { validateWithModel } from './check-spec.js'
 import type { FileContext, PayloadNames } from './file-context.js'
 
 /** A secret or config that a deploy creates, before its data are read. */
@@ -70,8 +70,8 @@ function readDefinition(
   })(field, diagnostics)
   const { name, isExternal } = identityOf(declared, field.key, context.stack)
   if (diagnostics.problems.length > before) return { name, payload: undefined }
-  askModel(fieldAt(field, 'name'), () => checkPayloadName(name, ''), diagnostics)
-  askModel(fieldAt(field, 'labels'), () => checkLabels(declared.labels ?? {}, ''), diagnostics)
+  validateWithModel(fieldAt(field, 'name'), () => checkPayloadName(name, ''), diagnostics)
+  validateWithModel(fieldAt(field, 'labels'), () => checkLabels(declared.labels ?? {}, ''), diagnostics)
   const [origin, second] = [declared.file, declared.content, declared.environment].filter((each) => each !== undefined)
   if (second !== undefined)
     recordError(second.at, 'it can have only one source; set only one of `file`, `content` and `environment`', diagnostics)

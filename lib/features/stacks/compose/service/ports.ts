@@ -6,7 +6,7 @@ import { type Field, readCount, wrong } from '../fields.js'
 import { knownPortKeys } from '../keys.js'
 import { choiceOf, defined, listOf, mapOf, readScalar } from '../readers.js'
 import { valueBytes } from '../source/budget.js'
-import { askModel } from './check-spec.js'
+import { validateWithModel } from './check-spec.js'
 
 const readKeys = mapOf(
   {
@@ -41,7 +41,7 @@ export function readProcessPorts(field: Field, diagnostics: Diagnostics): readon
 function readPort(field: Field, diagnostics: Diagnostics): readonly Port[] | undefined {
   const { source } = field
   if (source.kind === 'scalar') {
-    const ports = askModel(field, () => parsePorts(source.text, ''), diagnostics)
+    const ports = validateWithModel(field, () => parsePorts(source.text, ''), diagnostics)
     // A port becomes a map of up to four values.
     diagnostics.budget.spend(5 * valueBytes * (ports?.length ?? 0), field)
     return ports

@@ -76,9 +76,9 @@ export class Variables {
 
   /** The text with its variables replaced; undefined after a problem. */
   fillIn(text: string, at: Omit<Note, 'why'>, diagnostics: Diagnostics): string | undefined {
-    const asked = new Set<string>()
+    const requested = new Set<string>()
     const result = interpolate(text, (name) => {
-      asked.add(name)
+      requested.add(name)
       return this.#lookUp(name)
     })
     if (!result.ok) {
@@ -92,7 +92,7 @@ export class Variables {
       const why = `the variable ${name} is not set; ${outcome}${this.#unreadableHint()}`
       diagnostics[this.ifMissing].push({ ...at, why })
     }
-    for (const name of asked) {
+    for (const name of requested) {
       for (const unset of this.#unsetIn(name)) {
         const why = `the value of ${name} in .env uses the variable ${unset}, which is not set; for a dollar sign write $$ there, or single quotes`
         diagnostics[this.ifMissing].push({ ...at, why })

@@ -301,12 +301,12 @@ function plainPath(path: string): string {
 function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonly Route[], diagnostics: Diagnostics): void {
   const entryPoints = labels.get(`${name}.entrypoints`)
   const isSecureOnly = entryPoints !== undefined && itemsOf(entryPoints).every((each) => secureEntryPoint.test(each))
-  const asks = tlsOf(labels, name) ?? (isSecureOnly ? entryPoints : undefined)
+  const tlsLabel = tlsOf(labels, name) ?? (isSecureOnly ? entryPoints : undefined)
   const hasCertificate = ({ host }: Route): boolean => open.some((other) => other.host === host && other.tls !== undefined)
   const clear = routes.find((route) => open.some((each) => routeKey(each) === routeKey(route)) && !hasCertificate(route))
-  if (asks === undefined || clear === undefined) return
+  if (tlsLabel === undefined || clear === undefined) return
   const message = `${routeKey(clear)} is served over plain HTTP unless its host has a certificate; give \`tls\` in \`x-skein-routes\``
-  warn(asks.location, message, diagnostics)
+  warn(tlsLabel.location, message, diagnostics)
 }
 
 function wantedService(labels: Labels, router: string): string | undefined {

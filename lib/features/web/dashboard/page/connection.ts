@@ -46,7 +46,7 @@ export async function send(action: Action): Promise<void> {
   })
 }
 
-export async function ask<Name extends keyof Reads>(name: Name, path: string, signal: AbortSignal): Promise<Reads[Name]> {
+export async function fetchApi<Name extends keyof Reads>(name: Name, path: string, signal: AbortSignal): Promise<Reads[Name]> {
   return await (await request(`${name}/${path}`, { signal })).json()
 }
 

@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { Patch, Reads, Rows } from '../protocol.js'
-import { ask, follow } from './connection.js'
+import { fetchApi, follow } from './connection.js'
 
 /** A table is absent until its first rows arrive. `lost` is set while the server is out of reach. */
 export type ClusterState = { readonly [Name in keyof Rows]?: readonly Rows[Name][] } & {
@@ -48,7 +48,7 @@ export function useRead<Name extends keyof Reads>(
     let timer: ReturnType<typeof setTimeout> | undefined
     const read = async (): Promise<void> => {
       try {
-        if (everyMs === undefined || !document.hidden) setState({ answer: await ask(name, path, stop.signal) })
+        if (everyMs === undefined || !document.hidden) setState({ answer: await fetchApi(name, path, stop.signal) })
       } catch (error) {
         if (!stop.signal.aborted) setState((was) => ({ ...was, fault: (error as Error).message }))
       }

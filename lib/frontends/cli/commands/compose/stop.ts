@@ -51,9 +51,9 @@ async function change(
   const { items, stale } = await (await session.cluster()).services.list({ labels: { [stackLabel]: stack } }, session.call)
   const deployed = items.map(({ name }) => name)
   // A manager without a quorum may not know the stack, so the library must respond.
-  const asked = stale ? refs : await resolved(session, stack, refs, deployed)
-  const missing = stale ? [] : asked.filter((name) => !deployed.includes(name))
-  const names = asked.filter((name) => !missing.includes(name))
+  const requested = stale ? refs : await resolved(session, stack, refs, deployed)
+  const missing = stale ? [] : requested.filter((name) => !deployed.includes(name))
+  const names = requested.filter((name) => !missing.includes(name))
   const isEmpty = !stale && (refs.length > 0 ? names : deployed).length === 0
   if (isEmpty || (subcommand === 'start' && missing.length > 0)) return nothingDeployed(session, subcommand, stack, missing)
   if (subcommand === 'stop') await confirmRemote(session, `stop ${names.join(', ') || stack}`, flags)

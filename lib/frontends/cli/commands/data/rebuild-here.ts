@@ -33,10 +33,10 @@ export async function prepareRebuild(
     throw invalidOption('restore', 'it bootstraps a new cluster, so omit it on a node that joins one', target.url)
   const print = (line: string): void => deps.stderr.write(`${visible(line)}\n`)
   // A unit that keeps the flag must start without the passphrase once the data is back.
-  let asked: Promise<string> | undefined
+  let pending: Promise<string> | undefined
   const passphrase = async (): Promise<string> => {
-    asked ??= lineOfStdin(deps, 'set SKEIN_PASSPHRASE, or give it on stdin')
-    return await asked
+    pending ??= lineOfStdin(deps, 'set SKEIN_PASSPHRASE, or give it on stdin')
+    return await pending
   }
   const sourceOf = async () => ({ ...target, passphrase: passphraseIn(deps) ?? (await passphrase()) })
   const isRehearsal = rehearse === true

@@ -29,7 +29,7 @@ export async function confirm(
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for an answer that names no mode */
-export async function askMode({ deps }: Session): Promise<StackMode> {
+export async function promptForMode({ deps }: Session): Promise<StackMode> {
   deps.stderr.write('Which mode, compose or swarm? [swarm] ')
   const answer = new TextDecoder()
     .decode(await deps.readStdin({ line: true, keepsOpen: true }))

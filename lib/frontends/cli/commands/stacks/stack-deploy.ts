@@ -7,7 +7,7 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { reachedText } from '../../print/progress.js'
 import { addressLines, failureWith, outcomeValues } from '../../print/service-outcomes.js'
 import type { Session } from '../../session.js'
-import { askMode, confirm } from './stack-confirm.js'
+import { confirm, promptForMode } from './stack-confirm.js'
 import { type FileFlags, readInMode, readStackFiles } from './stack-files.js'
 import type { PlanFlags } from './stack-plan.js'
 import { doneLines, shownStackCall } from './stack-progress.js'
@@ -31,7 +31,7 @@ export async function deployStack(session: Session, loaded: Stack, flags: Deploy
   let { mode } = flags
   const ask = async (diff: StackDiff): Promise<boolean> => {
     const differsFromCompose = diff.differences.some(({ from }) => from !== 'swarm')
-    if (diff.mode === 'swarm' && differsFromCompose && !flags.yes && session.deps.isTyped) mode = await askMode(session)
+    if (diff.mode === 'swarm' && differsFromCompose && !flags.yes && session.deps.isTyped) mode = await promptForMode(session)
     return diff.mode === (mode ?? diff.mode) && (await confirm(session, diff, flags))
   }
   return await showDeploy(session, async (call) => {

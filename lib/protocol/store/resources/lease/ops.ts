@@ -180,19 +180,19 @@ function rejectWhenFull(
   { tables }: Draft,
   namespace: string | undefined,
   kind: keyof typeof rowsMax,
-  asker: string,
+  requester: string,
   remedy: string,
 ): void {
   if (namespace !== undefined) {
     checkTenantCapacity(tables, namespace, kind === 'lease' ? 'leases' : 'locks', tables.leases.counts(kind), {
-      subject: asker,
+      subject: requester,
       more: 1,
     })
     return
   }
   const limit = rowsMax[kind]
   if (tables.leases.count(kind) < limit) return
-  const message = `${asker}: the cluster has reached its limit of ${limit} ${kind}s; ${remedy}`
+  const message = `${requester}: the cluster has reached its limit of ${limit} ${kind}s; ${remedy}`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: `${kind}s`, size: limit + 1, limit })
 }
 

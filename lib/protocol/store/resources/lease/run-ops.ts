@@ -120,9 +120,9 @@ export function closeSchedules(draft: Draft): void {
   }
 }
 
-function reclaimCapacity(draft: Draft, asker: string): void {
+function reclaimCapacity(draft: Draft, requester: string): void {
   if (forgetIdleDuty(draft, draft.tables.leases.dutiesIn(defaultNamespace))) return
-  const message = `${asker}: the cluster has reached its limit of ${dutiesMax} singletons and schedules; combine some of them`
+  const message = `${requester}: the cluster has reached its limit of ${dutiesMax} singletons and schedules; combine some of them`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'duties', size: dutiesMax + 1, limit: dutiesMax })
 }
 

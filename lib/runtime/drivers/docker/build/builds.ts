@@ -8,7 +8,7 @@ import { engineNameOf } from '../../../../model/data/stored-image.js'
 import { scopedImage, scopeOf } from '../../../../model/tenants/scope.js'
 import type { EngineCalls } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
-import { askHelper, type CredentialHelpers } from '../images/credential-helpers.js'
+import { type CredentialHelpers, queryCredentialHelper } from '../images/credential-helpers.js'
 import { markerTagOf } from '../images/image-marks.js'
 import { transferFailureMessage } from '../images/image-pull.js'
 import { authHeader, eventsOf, failureOf, inspectImage, tagImage } from '../images/image-requests.js'
@@ -195,7 +195,7 @@ class Build {
 async function withHelpedLogins({ helpers }: BuildDeps, order: BuildOrder, signal: AbortSignal): Promise<BuildOrder> {
   const logins = { ...order.logins }
   for (const registry of new Set(order.helped)) {
-    const credentials = await askHelper(helpers, registry, signal)
+    const credentials = await queryCredentialHelper(helpers, registry, signal)
     if (credentials !== undefined) logins[registry] = credentials
   }
   return { ...order, logins }

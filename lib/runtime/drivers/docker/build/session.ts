@@ -45,7 +45,7 @@ export async function openSession(
   const server = process
     .getBuiltinModule('node:http2')
     .createServer()
-    .on('stream', (stream, asked) => void serve(stream, asked, offer))
+    .on('stream', (stream, requestHeaders) => void serve(stream, requestHeaders, offer))
   server.emit('connection', socket)
   return { id, close: () => void socket.destroy() }
 }

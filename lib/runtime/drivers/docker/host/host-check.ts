@@ -75,7 +75,7 @@ export class HostCheck {
       const suspects = findSuspects(await ruleset(), 'input')
       if (suspects.rules === this.#rules) return
       try {
-        this.#recordProbe(suspects, suspects.chains.length === 0 ? 'fine' : await this.#probe({ asksOutside: false }))
+        this.#recordProbe(suspects, suspects.chains.length === 0 ? 'fine' : await this.#probe({ queriesOutside: false }))
       } finally {
         // A probe that cannot run is not repeated for the same rules.
         this.#rules = suspects.rules
@@ -94,7 +94,7 @@ export class HostCheck {
     this.#deps.statusChanged()
   }
 
-  #probe(options: { readonly asksOutside: boolean }): Promise<ProbeResult> {
+  #probe(options: { readonly queriesOutside: boolean }): Promise<ProbeResult> {
     const overdue = new AbortController()
     const timer = setTimeout(() => overdue.abort(), probeMs)
     return probe(this.#deps, options, anySignal([this.#closing.signal, overdue.signal])).finally(() => clearTimeout(timer))
@@ -117,8 +117,8 @@ export class HostCheck {
     const hidden = hiddenBridgesReason(info)
     if (hidden !== undefined) return [...rights, ...onlyLocalNames(hidden, 'use Docker Engine, run by root on Linux')]
     try {
-      const asksOutside = await canQueryOutside()
-      const result = await this.#probe({ asksOutside })
+      const queriesOutside = await canQueryOutside()
+      const result = await this.#probe({ queriesOutside })
       const obstacle = this.#deps.namesObstacle()
       if (obstacle === undefined) return [...rights, ...(await this.#problemsOf(result))]
       const { text, remedy } = driverProblemOf(obstacle)

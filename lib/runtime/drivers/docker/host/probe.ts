@@ -56,14 +56,14 @@ ask(own, () => false).then(async (found) => {
 /** Calls must not overlap. @throws {Error} if the containers cannot run */
 export async function probe(
   deps: ProbeDeps,
-  { asksOutside }: { readonly asksOutside: boolean },
+  { queriesOutside }: { readonly queriesOutside: boolean },
   signal: AbortSignal,
 ): Promise<ProbeResult> {
   const { engine, node } = deps
   const image = `skein.invalid/check:${node}`
   const emptyArchive = Readable.from([Buffer.alloc(1_024)])
   for await (const _ of eventsOf(engine, '/images/create', { query: { fromSrc: '-', repo: image }, file: emptyArchive, signal }));
-  const command = [process.execPath, '-e', script, probeName, ...(asksOutside ? [outsideName] : [])]
+  const command = [process.execPath, '-e', script, probeName, ...(queriesOutside ? [outsideName] : [])]
   const paths = await pathsOfNode()
   const ends = await Promise.allSettled(
     networks.map((network) => run(deps, taskOf(node, network, image, command, paths), signal)),

@@ -13,7 +13,7 @@ export type CredentialHelpers = Readonly<Record<string, string>>
  * Undefined if the registry has no helper, or the helper has no credentials.
  * @throws {Error} that names the helper. Its text never holds what the helper wrote after a success.
  */
-export async function askHelper(
+export async function queryCredentialHelper(
   helpers: CredentialHelpers,
   registry: string,
   signal: AbortSignal,

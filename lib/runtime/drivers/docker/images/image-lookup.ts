@@ -42,7 +42,7 @@ export async function findImage(
  * The node asks by HEAD, because the engine's own look-up counts against Docker Hub's limit of pulls, and Podman has none.
  * The engine is asked where it knows better: with its proxy, its mirrors or its client certificates.
  */
-export async function askRegistry(
+export async function queryRegistry(
   engine: Engine,
   { image, credentials }: EngineCalls['askRegistry'][0],
   signal: AbortSignal,

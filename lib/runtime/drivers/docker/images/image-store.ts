@@ -22,10 +22,10 @@ import type { RetainedContainers } from '../reuse/retained-containers.js'
 import { listSlotVolumes } from '../slot-volumes.js'
 import type { TaskData } from '../task-data.js'
 import { listVolumes, removeVolume } from '../volume-mounts.js'
-import { askHelper, type CredentialHelpers } from './credential-helpers.js'
+import { type CredentialHelpers, queryCredentialHelper } from './credential-helpers.js'
 import { ImageLedger } from './image-ledger.js'
 import { loadImage } from './image-load.js'
-import { accessOf, askRegistry, checkLogin, findImage, isInsecure } from './image-lookup.js'
+import { accessOf, checkLogin, findImage, isInsecure, queryRegistry } from './image-lookup.js'
 import { markerTagOf, variantName } from './image-marks.js'
 import { fitOf, variantConfig, variantFor } from './image-platform.js'
 import { pull } from './image-pull.js'
@@ -53,7 +53,7 @@ export interface StoreDriver {
 }
 
 /** How the leader knows the tasks that wait for a pull. */
-interface Asker {
+interface Requester {
   /** As the task's spec names it. */
   readonly image: string
   readonly namespace: string | undefined
@@ -93,8 +93,9 @@ export class DockerStore implements EngineStore {
     checkLogin: async (login, signal) => checkLogin(this.#engine(), login, signal),
     askRegistry: async (question, signal) => {
       try {
-        const helped = question.isHelped && (await askHelper(this.#helpers, parseImage(question.image).registry, signal))
-        return await askRegistry(this.#engine(), { ...question, ...(helped && { credentials: helped }) }, signal)
+        const helped =
+          question.isHelped && (await queryCredentialHelper(this.#helpers, parseImage(question.image).registry, signal))
+        return await queryRegistry(this.#engine(), { ...question, ...(helped && { credentials: helped }) }, signal)
       } catch (error) {
         if (signal.aborted) throw error
         return { type: 'unreachable', why: messageOf(error) }
@@ -165,7 +166,7 @@ export class DockerStore implements EngineStore {
   connect(host: EngineStoreHost): void {
     // A helper has the rights of the node, which no other namespace than `default` may borrow.
     const credentials: EngineStoreHost['credentials'] = async (image, signal, namespace) =>
-      (namespace === undefined ? await askHelper(this.#helpers, parseImage(image).registry, signal) : undefined) ??
+      (namespace === undefined ? await queryCredentialHelper(this.#helpers, parseImage(image).registry, signal) : undefined) ??
       (await host.credentials(image, signal, namespace))
     this.#host = { ...host, credentials }
   }
@@ -244,20 +245,20 @@ export class DockerStore implements EngineStore {
     own: string,
     signal: AbortSignal,
   ): Promise<ReadyImage> {
-    const asker = { image, namespace: owner.namespace }
-    if (owner.namespace === undefined) return await this.#fetch(asker, engine, image, platform, own, signal)
+    const requester = { image, namespace: owner.namespace }
+    if (owner.namespace === undefined) return await this.#fetch(requester, engine, image, platform, own, signal)
     const lent = await findPulled(engine, scopedImage(owner, image), signal)
     const present = lent && (await forPlatform(engine, lent, platform ?? own, signal))
     if (present !== undefined && fitOf(present.info, platform ?? own) !== 'none') return present
     const pinned = await pinForTenant(engine, image, await this.#host.credentials(image, signal, owner.namespace), signal)
-    const ready = await this.#fetch(asker, engine, pinned, platform, own, signal)
+    const ready = await this.#fetch(requester, engine, pinned, platform, own, signal)
     this.#ledger.hold(ready.info.Id, untilCreatedMs)
     await lendImage({ engine, cluster: this.#host.cluster }, owner, { id: ready.info.Id, name: image }, signal)
     return ready
   }
 
   async #fetch(
-    asker: Asker,
+    requester: Requester,
     engine: Engine,
     name: string,
     platform: string | undefined,
@@ -275,10 +276,10 @@ export class DockerStore implements EngineStore {
     if (present !== undefined && platform === undefined && !name.includes('@')) return present
     // Another platform must not take the digest from the engine's own, and the reverse.
     const isSecond = present !== undefined || wanted !== own
-    const variant = isSecond ? await this.#fetchVariant(asker, engine, name, wanted, signal) : undefined
+    const variant = isSecond ? await this.#fetchVariant(requester, engine, name, wanted, signal) : undefined
     if (variant !== undefined) return variant
     try {
-      await this.#sharePull(asker, engine, name, platform, signal)
+      await this.#sharePull(requester, engine, name, platform, signal)
     } catch (error) {
       if (present === undefined || signal.aborted || (platform !== undefined && fitOf(present.info, wanted) === 'none'))
         throw error
@@ -290,7 +291,7 @@ export class DockerStore implements EngineStore {
 
   /** Pulls one platform of an index by its own digest. Undefined for containerd's store, and if the registry lists no such platform. */
   async #fetchVariant(
-    asker: Asker,
+    requester: Requester,
     engine: Engine,
     image: string,
     platform: string,
@@ -304,13 +305,13 @@ export class DockerStore implements EngineStore {
       const access = await accessOf(
         engine,
         reference.registry,
-        await this.#host.credentials(asker.image, signal, asker.namespace),
+        await this.#host.credentials(requester.image, signal, requester.namespace),
         signal,
       )
       const variant = access && variantFor(await listVariants(reference, access), platform)
       if (variant === undefined) return undefined
       const pinned = image.replace(/@.*/, `@${variant.digest}`)
-      await this.#sharePull(asker, engine, pinned, undefined, signal)
+      await this.#sharePull(requester, engine, pinned, undefined, signal)
       await tagImage(engine, pinned, name, signal)
     }
     return { name, info: describedAs(await engine.read(`/images/${name}/json`, { signal }), platform) }
@@ -318,7 +319,7 @@ export class DockerStore implements EngineStore {
 
   /** The tasks of a namespace that need the same image share one pull. It is cancelled when the last of them stops waiting. */
   async #sharePull(
-    { image: ofTask, namespace }: Asker,
+    { image: ofTask, namespace }: Requester,
     engine: Engine,
     image: string,
     platform: string | undefined,

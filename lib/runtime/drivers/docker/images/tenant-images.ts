@@ -4,12 +4,12 @@ import { anySignal } from '../../../../base/async/any-signal.js'
 import { type Credentials, dockerHub, parseImage, registryErrorMessage } from '../../../../model/data/image.js'
 import { type Scoped, scopedImage } from '../../../../model/tenants/scope.js'
 import type { Engine } from '../engine.js'
-import { accessOf, askRegistry } from './image-lookup.js'
+import { accessOf, queryRegistry } from './image-lookup.js'
 import { markerTagOf } from './image-marks.js'
 import { tagImage } from './image-requests.js'
 
 /** The registry's response is small. A longer wait only delays the reason why a task cannot start. */
-const askWithinMs = 60_000
+const requestTimeoutMs = 60_000
 
 /**
  * Asks the registry with the namespace's own login, because an engine serves a digest that it has without asking anybody.
@@ -23,12 +23,12 @@ export async function pinForTenant(
   stop: AbortSignal,
 ): Promise<string> {
   const reference = parseImage(image)
-  const signal = anySignal([stop, AbortSignal.timeout(askWithinMs)])
+  const signal = anySignal([stop, AbortSignal.timeout(requestTimeoutMs)])
   // A tenant's own registry could claim any digest, so it has to show the manifest. Docker Hub would count that as a pull.
   const access = reference.registry === dockerHub ? undefined : await accessOf(engine, reference.registry, credentials, signal)
   const { hashManifest } = await import('./registry-client.js')
   const response = await (access === undefined
-    ? askRegistry(engine, { image, ...(credentials && { credentials }) }, signal)
+    ? queryRegistry(engine, { image, ...(credentials && { credentials }) }, signal)
     : hashManifest(reference, access))
   if (response.type !== 'found') throw new Error(registryErrorMessage(reference.registry, response, credentials))
   if ((reference.digest ?? response.digest) !== response.digest)

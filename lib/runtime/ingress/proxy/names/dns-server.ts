@@ -88,27 +88,27 @@ export class DnsServer {
 
 /** Asks the servers in turn, and takes the first useful answer of any that was asked. */
 async function forward(query: Buffer, servers: readonly HostPort[], protocol: Protocol): Promise<Buffer | undefined> {
-  const ask = protocol === 'udp' ? askUdp : askTcp
+  const sendRequest = protocol === 'udp' ? queryUdp : queryTcp
   const over = new AbortController()
   const answered = deferred<Buffer | undefined>()
   const deadline = setTimeout(() => answered.resolve(undefined), forwardMs)
   let silence: NodeJS.Timeout | undefined
-  let [asked, failed] = [0, 0]
-  const askNext = (): void => {
-    const server = servers[asked++]
+  let [queried, failed] = [0, 0]
+  const queryNext = (): void => {
+    const server = servers[queried++]
     if (server === undefined || over.signal.aborted) return
     clearTimeout(silence)
-    silence = setTimeout(askNext, Math.min(nextServerMs, forwardMs / servers.length))
-    void ask(query, server, over.signal)
+    silence = setTimeout(queryNext, Math.min(nextServerMs, forwardMs / servers.length))
+    void sendRequest(query, server, over.signal)
       .catch(() => undefined)
       .then((reply) => {
         const code = (reply?.[3] ?? codes.serverFailure) & 15
         if (code !== codes.serverFailure && code !== codes.refused) answered.resolve(reply)
         else if (++failed === servers.length) answered.resolve(undefined)
-        else askNext()
+        else queryNext()
       })
   }
-  askNext()
+  queryNext()
   const reply = await answered.promise
   clearTimeout(deadline)
   clearTimeout(silence)
@@ -117,7 +117,7 @@ async function forward(query: Buffer, servers: readonly HostPort[], protocol: Pr
 }
 
 /** A socket for each query keeps the source port unpredictable (RFC 5452). */
-async function askUdp(query: Buffer, { host, port }: HostPort, signal: AbortSignal): Promise<Buffer | undefined> {
+async function queryUdp(query: Buffer, { host, port }: HostPort, signal: AbortSignal): Promise<Buffer | undefined> {
   const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4').on('error', ignore)
   try {
     socket.connect(port, host)
@@ -131,7 +131,7 @@ async function askUdp(query: Buffer, { host, port }: HostPort, signal: AbortSign
   }
 }
 
-async function askTcp(query: Buffer, server: HostPort, signal: AbortSignal): Promise<Buffer | undefined> {
+async function queryTcp(query: Buffer, server: HostPort, signal: AbortSignal): Promise<Buffer | undefined> {
   const socket = connect({ ...server, signal }).on('error', ignore)
   socket.write(framed(query))
   for await (const reply of messagesOf(socket, 65_535)) return reply

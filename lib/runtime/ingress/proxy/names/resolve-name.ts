@@ -19,7 +19,7 @@ export interface NetworkView {
   containerAddressOf(task: string): string | undefined
 }
 
-export interface Asker {
+export interface DnsClient {
   /** Absent for a container that skein did not start. */
   readonly task?: { readonly id: string; readonly service: string }
   readonly networks: readonly NetworkView[]
@@ -31,35 +31,35 @@ const tasksPrefix = 'tasks.'
 const reverseSuffix = '.in-addr.arpa'
 
 /** Undefined if nothing on the asker's networks has the name. */
-export function resolveDnsName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
+export function resolveDnsName(name: string, client: DnsClient, catalog: Catalog): Found | undefined {
   return (
-    resolveContainerName(name, asker, catalog) ??
-    resolveServiceName(name, asker, catalog) ??
-    resolveTaskList(name, asker, catalog) ??
-    resolveSlotName(name, asker, catalog) ??
-    resolveReverse(name, asker)
+    resolveContainerName(name, client, catalog) ??
+    resolveServiceName(name, client, catalog) ??
+    resolveTaskList(name, client, catalog) ??
+    resolveSlotName(name, client, catalog) ??
+    resolveReverse(name, client)
   )
 }
 
 /** On a routed network, a host name or a task's name means that very container, unless a service has the same name. */
-function resolveContainerName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
-  const found = asker.networks.flatMap((network) => (network.routed?.tasksNamed(name) ?? []).map((task) => ({ task, network })))
+function resolveContainerName(name: string, client: DnsClient, catalog: Catalog): Found | undefined {
+  const found = client.networks.flatMap((network) => (network.routed?.tasksNamed(name) ?? []).map((task) => ({ task, network })))
   if (found.length === 0) return undefined
   const stackOf = ({ service }: { readonly service: string }) => catalog.service(service)?.stack
-  const ofOwnStack = found.filter(({ task }) => asker.task && stackOf(task) === stackOf(asker.task))
+  const ofOwnStack = found.filter(({ task }) => client.task && stackOf(task) === stackOf(client.task))
   const candidates = ofOwnStack.length > 0 ? ofOwnStack : found
   const { network } = candidates[0] as (typeof found)[number]
   const tasks = candidates.filter((each) => each.network === network).map(({ task }) => task)
   // The name may belong to a service of the asker's stack that has no task now, or to one that needs the proxy.
-  const services = (servicesNamed(name, asker, catalog) ?? slotNamed(name, asker, catalog))?.services ?? []
+  const services = (servicesNamed(name, client, catalog) ?? slotNamed(name, client, catalog))?.services ?? []
   const isOfService = services.some(({ id, isAlwaysProxied }) => isAlwaysProxied || tasks.every(({ service }) => service !== id))
   if (isOfService || network.routed?.isServiceName(name)) return undefined
   const addresses = foremost(tasks).flatMap((task) => addressOf(task, network, catalog) ?? [])
   return { addresses, ttlSeconds: ttlSeconds.task }
 }
 
-function resolveServiceName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
-  const meant = servicesNamed(name, asker, catalog)
+function resolveServiceName(name: string, client: DnsClient, catalog: Catalog): Found | undefined {
+  const meant = servicesNamed(name, client, catalog)
   if (meant === undefined) return undefined
   const { network, services } = meant
   // The host name of a routed container that has no task must not lead to a virtual address, which a member would remember.
@@ -69,15 +69,15 @@ function resolveServiceName(name: string, asker: Asker, catalog: Catalog): Found
     (service) =>
       (listsTasks(service)
         ? undefined
-        : (ownAddress(service, asker, network, catalog) ?? network.virtualAddressOf(service.name))) ??
-      taskAddresses(service, asker, network, catalog),
+        : (ownAddress(service, client, network, catalog) ?? network.virtualAddressOf(service.name))) ??
+      taskAddresses(service, client, network, catalog),
   )
   return { addresses, ttlSeconds: services.some(listsTasks) ? ttlSeconds.task : ttlSeconds.service }
 }
 
-function resolveTaskList(name: string, asker: Asker, catalog: Catalog): Found | undefined {
-  const listed = name.startsWith(tasksPrefix) ? servicesNamed(name.slice(tasksPrefix.length), asker, catalog) : undefined
-  const addresses = listed?.services.flatMap((service) => taskAddresses(service, asker, listed.network, catalog))
+function resolveTaskList(name: string, client: DnsClient, catalog: Catalog): Found | undefined {
+  const listed = name.startsWith(tasksPrefix) ? servicesNamed(name.slice(tasksPrefix.length), client, catalog) : undefined
+  const addresses = listed?.services.flatMap((service) => taskAddresses(service, client, listed.network, catalog))
   return addresses && { addresses, ttlSeconds: ttlSeconds.task }
 }
 
@@ -85,28 +85,28 @@ function resolveTaskList(name: string, asker: Asker, catalog: Catalog): Found | 
  * `db-2` means the task in slot 2 of the service with the hostname `db-{{.Task.Slot}}`. The service's own tasks also find one that is
  * starting, because a health check may need a quorum.
  */
-function resolveSlotName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
-  const meant = slotNamed(name, asker, catalog)
+function resolveSlotName(name: string, client: DnsClient, catalog: Catalog): Found | undefined {
+  const meant = slotNamed(name, client, catalog)
   if (meant === undefined) return undefined
   const { network, services, slot } = meant
   const visible = services.flatMap(({ id }) =>
-    id === asker.task?.service ? catalog.tasksOf(id).filter(({ state }) => state !== 'draining') : catalog.ready(id),
+    id === client.task?.service ? catalog.tasksOf(id).filter(({ state }) => state !== 'draining') : catalog.ready(id),
   )
   const tasks = foremost(visible.filter(({ id }) => parseTaskId(id)?.slot === slot))
   const addresses = tasks.flatMap(({ id }) => network.containerAddressOf(id) ?? network.virtualAddressOf(id) ?? [])
   return { addresses, ttlSeconds: ttlSeconds.task }
 }
 
-function slotNamed(name: string, asker: Asker, catalog: Catalog) {
+function slotNamed(name: string, client: DnsClient, catalog: Catalog) {
   for (const { 0: slot, index } of name.matchAll(/[1-9]\d*/g)) {
-    const meant = servicesNamed(`${name.slice(0, index)}#${name.slice(index + slot.length)}`, asker, catalog)
+    const meant = servicesNamed(`${name.slice(0, index)}#${name.slice(index + slot.length)}`, client, catalog)
     if (meant !== undefined) return { ...meant, slot: Number(slot) }
   }
   return undefined
 }
 
 /** No other server knows the addresses of a routed network, so an unused one is not forwarded. */
-function resolveReverse(name: string, { networks }: Asker): Found | undefined {
+function resolveReverse(name: string, { networks }: DnsClient): Found | undefined {
   if (!name.endsWith(reverseSuffix)) return undefined
   const address = name.slice(0, -reverseSuffix.length).split('.').reverse().join('.')
   const range = parseSubnet(`${address}/32`)
@@ -135,7 +135,7 @@ function isDirect({ isAlwaysProxied }: CatalogService, { routed }: NetworkView):
 }
 
 /** Two stacks on a shared network may both have a `db`. The asker's own stack wins, and otherwise its first network. */
-function servicesNamed(name: string, { task, networks }: Asker, catalog: Catalog) {
+function servicesNamed(name: string, { task, networks }: DnsClient, catalog: Catalog) {
   const stack = task && catalog.service(task.service)?.stack
   let first: { readonly network: NetworkView; readonly services: readonly CatalogService[] } | undefined
   for (const network of networks) {
@@ -154,25 +154,25 @@ function preferServing(services: readonly CatalogService[], catalog: Catalog): r
 }
 
 /** A server may bind to its own name, or probe itself by it. That works while its task starts, and always for a single replica. */
-function ownAddress(service: CatalogService, { task }: Asker, network: NetworkView, catalog: Catalog): string | undefined {
+function ownAddress(service: CatalogService, { task }: DnsClient, network: NetworkView, catalog: Catalog): string | undefined {
   if (task?.service !== service.id) return undefined
   const slot = parseTaskId(task.id)?.slot
   const isAlone = catalog.tasksOf(service.id).every(({ id }) => parseTaskId(id)?.slot === slot)
   return isAlone || catalog.task(task.id)?.state === 'starting' ? network.containerAddressOf(task.id) : undefined
 }
 
-function taskAddresses(service: CatalogService, asker: Asker, network: NetworkView, catalog: Catalog): readonly string[] {
-  const tasks = isDirect(service, network) ? routedMembers(service, asker, catalog) : catalog.ready(service.id)
+function taskAddresses(service: CatalogService, client: DnsClient, network: NetworkView, catalog: Catalog): readonly string[] {
+  const tasks = isDirect(service, network) ? routedMembers(service, client, catalog) : catalog.ready(service.id)
   // A client of `tasks.NAME` wakes a sleeping service through the service's own address.
   if (tasks.length === 0 && service.wakeTimeoutMs !== undefined) return [network.virtualAddressOf(service.name) ?? []].flat()
   return tasks.flatMap((task) => addressOf(task, network, catalog) ?? [])
 }
 
 /** Members of a cluster must meet before they are healthy. Other services see starting tasks only while none is ready. */
-function routedMembers({ id }: CatalogService, asker: Asker, catalog: Catalog): readonly CatalogTask[] {
+function routedMembers({ id }: CatalogService, client: DnsClient, catalog: Catalog): readonly CatalogTask[] {
   const tasks = catalog.tasksOf(id)
   const [ready, starting] = [tasks.filter(isReady), tasks.filter((task) => task.routed && isStarting(task))]
-  if (asker.task?.service === id) return [...ready, ...starting]
+  if (client.task?.service === id) return [...ready, ...starting]
   return ready.length > 0 ? preferHealthy(ready, ({ isFailing }) => isFailing) : starting.filter(({ isWithheld }) => !isWithheld)
 }
 

@@ -205,11 +205,13 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   }
 
   /** A client that skein did not start sees only the network on which it asks, and nothing on a shared bridge. */
-  #resolve(name: string, client: string, asked: NetworkBridge): Resolution {
-    if (name === probeName) return { addresses: [dnsAddressOf(asked)], ttlSeconds: 0 }
+  #resolve(name: string, client: string, requested: NetworkBridge): Resolution {
+    if (name === probeName) return { addresses: [dnsAddressOf(requested)], ttlSeconds: 0 }
     const task = this.#containers.at(client)
-    if (task !== undefined && !isOn(task, asked)) return { forwardTo: [] }
-    const networks = (task?.bridges ?? (asked.isShared ? [] : [asked])).flatMap(({ device }) => this.#networks.get(device) ?? [])
+    if (task !== undefined && !isOn(task, requested)) return { forwardTo: [] }
+    const networks = (task?.bridges ?? (requested.isShared ? [] : [requested])).flatMap(
+      ({ device }) => this.#networks.get(device) ?? [],
+    )
     const found = resolveDnsName(name, task ? { task, networks } : { networks }, this.#context.catalog)
     return found ?? { forwardTo: (task?.forwardTo ?? []).map((host) => ({ host, port: 53 })) }
   }

@@ -51,8 +51,8 @@ export function forwardAuth({ forwardAuth: settings }: RouteOptions, service: Ca
     try {
       const options = { headers: questionOf(request, settings, url) as unknown as OutgoingHttpHeaders, signal: overdue.signal }
       const { status, headers, body } = isOutside(url)
-        ? await askOutside(url, options, service)
-        : await askService(url, options, service, deps)
+        ? await queryExternal(url, options, service)
+        : await queryService(url, options, service, deps)
       if (status < 200 || status > 299)
         return request.respond(status, {
           cause: `forward auth returned status ${status}`,
@@ -98,8 +98,13 @@ function headersExcept(headers: readonly string[], unwanted: Pick<RegExp, 'test'
   return headers.filter((_text, index) => !unwanted.test(headers[index - (index % 2)] as string))
 }
 
-async function askService(url: URL, options: RequestOptions, asker: CatalogService, { catalog, dialer }: Deps): Promise<Verdict> {
-  const service = findService(catalog, asker, url.hostname)
+async function queryService(
+  url: URL,
+  options: RequestOptions,
+  requester: CatalogService,
+  { catalog, dialer }: Deps,
+): Promise<Verdict> {
+  const service = findService(catalog, requester, url.hostname)
   const to = destinationAt(service, portByNumber(service, 'tcp', Number(url.port || 80)))
   const client = {
     get destroyed() {
@@ -115,8 +120,8 @@ async function askService(url: URL, options: RequestOptions, asker: CatalogServi
 }
 
 /** Looks only in the asker's namespace: in its stack, then by full name, then on its networks. */
-export function findService(catalog: Catalog, asker: CatalogService, name: string): CatalogService {
-  const { stack, namespace, networks } = asker
+export function findService(catalog: Catalog, requester: CatalogService, name: string): CatalogService {
+  const { stack, namespace, networks } = requester
   const named = (stack === undefined ? undefined : catalog.named(`${stack}_${name}`, namespace)) ?? catalog.named(name, namespace)
   if (named !== undefined) return named
   const own = catalog.services().filter((each) => each.namespace === namespace)
@@ -126,7 +131,7 @@ export function findService(catalog: Catalog, asker: CatalogService, name: strin
   return found
 }
 
-async function askOutside(url: URL, options: RequestOptions, { namespace }: CatalogService): Promise<Verdict> {
+async function queryExternal(url: URL, options: RequestOptions, { namespace }: CatalogService): Promise<Verdict> {
   if (namespace !== undefined) throw new Error(`${url.host} is not a service of namespace ${namespace}`)
   const [send, trust] = url.protocol === 'https:' ? [(await import('node:https')).request, await extraTrust()] : [httpRequest, {}]
   const first = send(url, { ...options, ...trust })

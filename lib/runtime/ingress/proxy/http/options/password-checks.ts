@@ -67,7 +67,7 @@ class PasswordChecks {
     clearTimeout(this.#idle)
     // A map's iterator also reaches the entries that are added meanwhile.
     for (const [owner, [first]] of this.#queues) {
-      if (first !== undefined) await this.#ask(first).then(first.resolve, first.reject)
+      if (first !== undefined) await this.#sendRequest(first).then(first.resolve, first.reject)
       const rest = this.#queues.get(owner)?.slice(1) ?? []
       this.#queues.delete(owner)
       if (rest.length > 0) this.#queues.set(owner, rest)
@@ -77,7 +77,7 @@ class PasswordChecks {
     if (!this.#isPersistent) this.#idle = setTimeout(() => this.#end(), idleMs).unref()
   }
 
-  async #ask({ password, hash }: PasswordCheck): Promise<boolean> {
+  async #sendRequest({ password, hash }: PasswordCheck): Promise<boolean> {
     try {
       const worker = this.#start()
       // A copy, because a small buffer shares its memory with others.

@@ -8,7 +8,7 @@ import { retryClassOf } from '../../../base/retry.js'
 import type { Link, LinkPool } from '../../../overlay/transport/index.js'
 import { Seeds } from './seeds.js'
 
-export interface AskOptions {
+export interface CallManagersOptions {
   readonly pool: LinkPool
   /** The caller's node id, if any. ERR_SKEIN_REMOVED for a different id only rules out the dialled address. */
   readonly node?: string
@@ -65,10 +65,10 @@ const redirectsMax = 3
 
 /**
  * Tries the addresses in turn, each over a dedicated link, and follows redirects to the leader.
- * @throws {SkeinError} a permanent error of `ask` or the dial at once. After `timeoutMs`, a transient error that lists each
+ * @throws {SkeinError} a permanent error of `call` or the dial at once. After `timeoutMs`, a transient error that lists each
  * address with its failure. ERR_SKEIN_ABORTED.
  */
-export async function askManagers<T>(options: AskOptions, ask: (link: Link) => Promise<T>): Promise<T> {
+export async function callManagers<T>(options: CallManagersOptions, call: (link: Link) => Promise<T>): Promise<T> {
   const { pool, addresses, what, timeoutMs, clock, random, signal } = options
   const beganMs = clock.now()
   const endMs = beganMs + timeoutMs
@@ -89,7 +89,7 @@ export async function askManagers<T>(options: AskOptions, ask: (link: Link) => P
       try {
         // A bulk link does not replace an existing link to that peer, so other traffic is not interrupted.
         link = await pool.dial(address, { deadlineMs, purpose: 'bulk', ...(signal && { signal }) })
-        return await orAborted(ask(link))
+        return await orAborted(call(link))
       } catch (error) {
         const isPassing = mayPass(error)
         const isSomebodyElse = link === undefined && (isOfSomebodyElse(error) || isOwnRejection(options.node, error))
@@ -116,7 +116,7 @@ export async function askManagers<T>(options: AskOptions, ask: (link: Link) => P
 }
 
 /** Builds one error that groups the addresses by reason. The code comes from a peer that answered, if there was one. */
-function combinedError({ addresses, what }: AskOptions, missed: ReadonlyMap<string, unknown>): unknown {
+function combinedError({ addresses, what }: CallManagersOptions, missed: ReadonlyMap<string, unknown>): unknown {
   const unknown = addresses instanceof Seeds ? addresses.unknown : []
   const reasons = new Map<string, string[]>()
   const add = (reason: string, address: string): void => void reasons.set(reason, [...(reasons.get(reason) ?? []), address])
