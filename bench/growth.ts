@@ -23,8 +23,8 @@ import type { StoreCommand } from '../lib/protocol/store/command.js'
 import { encodeCommand, Store, snapshotChunks, type Tables } from '../lib/protocol/store/index.js'
 import type { StateMachine } from '../lib/raft/runner/index.js'
 import { RaftDisk } from '../lib/raft/wal/index.js'
+import { measureEventLoopLag } from './event-loop-lag.js'
 import { atMost, machine, print, type Row, readArguments, toTell } from './report.js'
-import { measureTurns } from './turns.js'
 
 const keys = 250_000
 /** Keys written after the newest snapshot: a tenth of the total, a little more than the snapshot rule allows. */
@@ -161,7 +161,7 @@ if (mode === 'start' && startDir !== undefined) {
   const dir = mkdtempSync(join(tmpdir(), 'skein-growth-'))
   try {
     const before = machine()
-    const rows = [...(await measureTurns()), ...(await measure(dir))]
+    const rows = [...(await measureEventLoopLag()), ...(await measure(dir))]
     print({ machine: before, rows }, format, [])
     process.exitCode = rows.every(({ ok }) => ok !== false) ? 0 : 1
   } finally {

@@ -1,6 +1,6 @@
 /**
  * What an idle peer spends on measuring 100 tasks, of 100 services. One manager runs in this process, and its drivers measure and
- * do not measure in turn. `--only processes|containers`, `--tasks N` and `--seconds N` for each turn change the run.
+ * do not measure in turn. `--only processes|containers`, `--tasks N` and `--seconds N` for each round change the run.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'

@@ -32,7 +32,7 @@ export async function startCluster() {
 }
 
 /** Many short rounds in alternating order let both sides meet the same changes in the machine's speed. */
-export async function inTurns(rounds: number, ...sides: readonly (() => Promise<number>)[]): Promise<number[][]> {
+export async function alternateRounds(rounds: number, ...sides: readonly (() => Promise<number>)[]): Promise<number[][]> {
   const figures = sides.map((): number[] => [])
   for (let round = 0; round < rounds; round++)
     for (const at of round % 2 === 0 ? [0, 1] : [1, 0]) figures[at]!.push(await sides[at]!())
@@ -48,9 +48,9 @@ export async function queueRateRows(runs: number): Promise<readonly Row[]> {
   const sides = [own, rival].map((target) => () => jobsPerSecond(target, jobsPerRound))
   let rounds = 0
   const ratesAfter = async (jobs: number): Promise<[number, number]> => {
-    await inTurns(jobs / jobsPerRound - rounds, ...sides)
+    await alternateRounds(jobs / jobsPerRound - rounds, ...sides)
     rounds = Math.max(rounds, jobs / jobsPerRound) + 3 * runs
-    return (await inTurns(3 * runs, ...sides)).map((rates) => Math.round(median(rates))) as [number, number]
+    return (await alternateRounds(3 * runs, ...sides)).map((rates) => Math.round(median(rates))) as [number, number]
   }
   return [
     toTell(`${figure}, cold`, ...(await ratesAfter(warmUpJobs.cold)), 'more'),
@@ -91,8 +91,8 @@ export async function queueBacklogRows(runs: number): Promise<readonly Row[]> {
         return performance.now() - beganMs
       })
     }
-    await inTurns(2, ...sides)
-    const [fewMs, manyMs] = (await inTurns(3 * runs, ...sides)).map((times) => times.reduce((sum, each) => sum + each))
+    await alternateRounds(2, ...sides)
+    const [fewMs, manyMs] = (await alternateRounds(3 * runs, ...sides)).map((times) => times.reduce((sum, each) => sum + each))
     rows.push(atMost(`cost of a job among 500,000 ${kind} ones, beside among 1,000`, rounded(manyMs! / fewMs!), 1.5, '×'))
   }
   return rows

@@ -3,7 +3,7 @@ import { setTimeout } from 'node:timers/promises'
 import { eventually } from '../../test/cluster/support.js'
 import { atMost, type Row, toTell } from '../report.js'
 import { sample } from './queue-loads.js'
-import { inTurns, rounded, startCluster } from './queues.js'
+import { alternateRounds, rounded, startCluster } from './queues.js'
 
 type Cluster = Awaited<ReturnType<typeof startCluster>>
 
@@ -59,8 +59,10 @@ export async function scheduleRows(runs: number): Promise<readonly Row[]> {
   await fill(many, 100_000, 0)
   await fill(few, 10_000, 3)
   const sides = [few, many].map((cluster) => () => costOfFiring(cluster))
-  await inTurns(1, ...sides) // V8 compiles the hot code
-  const [fewUs, manyUs] = (await inTurns(4 * runs, ...sides)).map((all) => all.reduce((sum, each) => sum + each) / all.length)
+  await alternateRounds(1, ...sides) // V8 compiles the hot code
+  const [fewUs, manyUs] = (await alternateRounds(4 * runs, ...sides)).map(
+    (all) => all.reduce((sum, each) => sum + each) / all.length,
+  )
   return [
     toTell("one firing among 10,000 schedules, µs of the managers' CPU time", rounded(fewUs!), null, 'less'),
     toTell("one firing among 100,000 schedules, µs of the managers' CPU time", rounded(manyUs!), null, 'less'),

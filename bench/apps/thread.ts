@@ -8,7 +8,7 @@ import { lacksRelease } from '../../test/support/earlier-releases.js'
 import { atLeast, atMost, median, type Row, skipped } from '../report.js'
 import type { Commands } from './app.js'
 import { hostMs } from './queue-loads.js'
-import { inTurns, rounded } from './queues.js'
+import { alternateRounds, rounded } from './queues.js'
 
 const processes = (options: object) => new AppProcesses<Commands>(new URL('./app.js', import.meta.url), options)
 
@@ -19,8 +19,8 @@ async function leaderOf(cluster: AppProcesses<Commands>) {
 
 /** The first side's rate, as a multiple of the second's. */
 async function ratioRow(figure: string, least: number, runs: number, sides: readonly (() => Promise<number>)[]): Promise<Row> {
-  await inTurns(3, ...sides) // V8 compiles the hot code
-  const [ours = 0, theirs = 0] = (await inTurns(5 * runs, ...sides)).map((rates) => Math.round(median(rates)))
+  await alternateRounds(3, ...sides) // V8 compiles the hot code
+  const [ours = 0, theirs = 0] = (await alternateRounds(5 * runs, ...sides)).map((rates) => Math.round(median(rates)))
   return atLeast(`${figure} (${ours} and ${theirs})`, rounded(ours / theirs), least, '×')
 }
 

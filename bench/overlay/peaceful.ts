@@ -1,7 +1,7 @@
 /** Targets T8 to T13: false deaths and steady-state cost, with the same seed counts as the other targets. */
 import { resolveSwimOptions, suspicionBounds } from '../../lib/overlay/swim/index.js'
 import type { Peace, ScenarioOptions } from '../../test/lab/sim/overlay/index.js'
-import { keepPeace, type OverlaySim, pauseInTurns, stallAtRandom } from '../../test/lab/sim/overlay/index.js'
+import { keepPeace, type OverlaySim, pauseRepeatedly, stallAtRandom } from '../../test/lab/sim/overlay/index.js'
 import { atMost, median, type Row } from '../report.js'
 import { type Cell, fullSeeds, type RecordResult, round, sizes } from './cells.js'
 
@@ -105,7 +105,7 @@ function pauseKinds(): Kind[] {
       targets: ['T9'],
       members,
       lastingMs: disturbedMs(members),
-      disturb: pauseInTurns(paused, seconds * 1000, 500),
+      disturb: pauseRepeatedly(paused, seconds * 1000, 500),
       short,
       rows: (runs, of) => [atMost(figure, deathsOf(runs), 0, `(${of}${rival === null ? '' : '; memberlist: one run'})`, rival)],
     }

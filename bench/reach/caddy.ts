@@ -14,7 +14,7 @@ import { processorMicros, type Rival, startRival } from './rivals.js'
 const run = promisify(execFile)
 export const caddy = process.env.CADDY ?? 'caddy'
 const host = hosts[0]
-const turnSeconds = 4
+const roundSeconds = 4
 /** V8 needs about this many requests to optimise the proxy. */
 const warmUpRequests = 30_000
 /** 32 requests are under way in both, which is also the number of idle connections that Caddy keeps to a server. */
@@ -50,13 +50,13 @@ export async function besideCaddy({ runs }: Settings): Promise<readonly Row[]> {
     rival = await startCaddy(dir, pem, peer.endpoints.list()[0]?.ports[0] ?? 0, { core: last, hasLog: true })
     const rows: Row[] = []
     for (const load of loads) {
-      const [ours, theirs]: [Turn[], Turn[]] = [[], []]
+      const [ours, theirs]: [Round[], Round[]] = [[], []]
       for (const proxy of [skein, rival]) await measure(proxy, load, ['-n', String(warmUpRequests)])
-      for (let turn = 0; turn < runs; turn++) {
+      for (let round = 0; round < runs; round++) {
         ours.push(await measure(skein, load))
         theirs.push(await measure(rival, load))
       }
-      const of = (turns: Turn[], key: keyof Turn): number => Math.round(median(turns.map((each) => each[key])))
+      const of = (rounds: Round[], key: keyof Round): number => Math.round(median(rounds.map((each) => each[key])))
       rows.push(timesRival(load.figure, of(ours, 'rate'), of(theirs, 'rate'), load.times, 'more'))
       rows.push(toTell("  the proxy's processor time per request, µs", of(ours, 'cost'), of(theirs, 'cost'), 'less'))
     }
@@ -69,7 +69,7 @@ export async function besideCaddy({ runs }: Settings): Promise<readonly Row[]> {
   }
 }
 
-interface Turn {
+interface Round {
   readonly rate: number
   readonly cost: number
 }
@@ -134,12 +134,12 @@ export async function startCaddy(
 async function measure(
   { port, pid }: Pick<Rival, 'port' | 'pid'>,
   { scheme, offset, args }: (typeof loads)[number],
-  length = ['-D', String(turnSeconds)],
-): Promise<Turn> {
+  length = ['-D', String(roundSeconds)],
+): Promise<Round> {
   const before = processorMicros(pid)
   const { stdout } = await run('h2load', [...args, ...length, `${scheme}://${host}:${port + offset}/`])
   const done = Number(/ (\d+) succeeded, 0 failed, 0 errored/.exec(stdout)?.[1])
   const isRightProtocol = scheme === 'http' || stdout.includes('protocol: h2')
   if (!(done > 0 && isRightProtocol && stdout.includes(' 0 3xx'))) throw new Error(`requests have failed:\n${stdout}`)
-  return { rate: done / turnSeconds, cost: (processorMicros(pid) - before) / done }
+  return { rate: done / roundSeconds, cost: (processorMicros(pid) - before) / done }
 }

@@ -24,7 +24,7 @@ type Proxied = HostPort & { readonly pid: number }
 /** `remote` is the published port of a node without the task, so its traffic passes an encrypted tunnel. */
 type Paths = Readonly<Record<'skein' | 'remote' | 'bare', Proxied>> & { readonly haproxy: Proxied | undefined }
 
-const turnMs = 800
+const roundMs = 800
 /** V8 needs about this many connections to optimise a Node proxy. Before that, each costs twice as much. */
 const warmUpConnections = 5_000
 
@@ -57,7 +57,7 @@ export async function speed({ runs }: Settings): Promise<readonly Row[]> {
   })
 }
 
-/** The first turn warms up and does not count. */
+/** The first round warms up and does not count. */
 async function compare(
   figure: string,
   unit: string,
@@ -65,18 +65,18 @@ async function compare(
   runs: number,
   work: (to: HostPort) => Promise<number>,
 ): Promise<Row[]> {
-  const turns: { readonly name: string; readonly rate: number; readonly cost: number }[] = []
+  const rounds: { readonly name: string; readonly rate: number; readonly cost: number }[] = []
   for (let run = 0; run <= runs; run++) {
     for (const [name, path] of Object.entries(paths)) {
       if (path === undefined) continue
       const [beganMs, before] = [performance.now(), processorMicros(path.pid)]
       const done = await work(path)
       const rate = (1000 * done) / (performance.now() - beganMs)
-      if (run > 0) turns.push({ name, rate, cost: (processorMicros(path.pid) - before) / done })
+      if (run > 0) rounds.push({ name, rate, cost: (processorMicros(path.pid) - before) / done })
     }
   }
   const of = (name: keyof Paths, key: 'rate' | 'cost' = 'rate'): number =>
-    Math.round(median(turns.filter((turn) => turn.name === name).map((turn) => turn[key])))
+    Math.round(median(rounds.filter((round) => round.name === name).map((round) => round[key])))
   const beside = (name: keyof Paths, rival: string, times: number): Row[] => [
     timesRival(`${figure}, beside ${rival}`, of('skein'), of(name), times, 'more'),
     toTell(`  the proxy's processor time per ${unit}, µs`, of('skein', 'cost'), of(name, 'cost'), 'less'),
@@ -91,7 +91,7 @@ async function compare(
 }
 
 async function connections(to: HostPort): Promise<number> {
-  const untilMs = performance.now() + turnMs
+  const untilMs = performance.now() + roundMs
   let count = 0
   const client = async (): Promise<void> => {
     for (; performance.now() < untilMs; count++) await requestOnce(to)
@@ -104,7 +104,7 @@ async function megabytes({ host, port }: HostPort): Promise<number> {
   const onread = { buffer: Buffer.alloc(1 << 20), callback: () => true }
   const sockets = Array.from({ length: 4 }, () => connect({ host, port, onread }))
   for (const socket of sockets) socket.write('GET /bulk HTTP/1.1\r\nHost: web\r\n\r\n')
-  await sleep(turnMs)
+  await sleep(roundMs)
   return sockets.reduce((sum, socket) => sum + socket.destroy().bytesRead, 0) / 1e6
 }
 

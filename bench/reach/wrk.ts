@@ -15,7 +15,7 @@ import { converged, firstResponse, hosts, httpPort, requestOnce, type Settings, 
 
 const run = promisify(execFile)
 const host = hosts[0]
-const turnSeconds = 4
+const roundSeconds = 4
 const postScript = `wrk.method = "POST"\nwrk.body = string.rep("x", 200)\n`
 /** The bars are multiples of each rival's rate. */
 const loads: readonly { name: string; isPost?: true; isTls?: true; bars: { caddy?: number; released?: number } }[] = [
@@ -47,9 +47,9 @@ export async function besideRivalsByWrk({ runs }: Settings): Promise<readonly Ro
         ],
         rates: [] as number[],
       }))
-      for (const { args } of sides) await rateOf(args, 2 * turnSeconds) // V8 compiles the hot code meanwhile
-      for (let turn = 0; turn < runs; turn++)
-        for (const { args, rates } of turn % 2 === 0 ? sides : sides.toReversed()) rates.push(await rateOf(args, turnSeconds))
+      for (const { args } of sides) await rateOf(args, 2 * roundSeconds) // V8 compiles the hot code meanwhile
+      for (let round = 0; round < runs; round++)
+        for (const { args, rates } of round % 2 === 0 ? sides : sides.toReversed()) rates.push(await rateOf(args, roundSeconds))
       const [own = 0, ofCaddy = 0, ofReleased = 0] = sides.map(({ rates }) => median(rates))
       const row = (rivalName: string, rate: number, bar: number | undefined): Row => {
         const figure = `${name} by route, a second, beside ${rivalName}`

@@ -22,7 +22,7 @@ export interface ComparedRow extends Row {
 const worseMax = 0.15
 
 /** One side leaves garbage and unwritten pages to the next, so the order alternates. */
-export async function inTurn<Side, Sample>(
+export async function alternate<Side, Sample>(
   sides: Pair<Side>,
   rounds: number,
   sample: (side: Side) => Promise<Sample>,

@@ -13,18 +13,18 @@ import { lockTimesMs, putsPerSecond } from '../apps/loads.js'
 import { runTasks } from '../many-tasks/run.js'
 import { converged, firstResponse, webTask } from '../reach/cluster.js'
 import { median } from '../report.js'
-import { type ComparedRow, compared, eachOf, inTurn, type Pair } from './comparison.js'
+import { alternate, type ComparedRow, compared, eachOf, type Pair } from './comparison.js'
 
 type Builds = Pair<string>
 
 const run = promisify(execFile)
 const entryOf = (build: string): string => pathToFileURL(join(build, 'index.js')).href
-/** Many short turns let both sides meet the same changes in the machine's speed. */
-const turnMs = 400
+/** Many short rounds let both sides meet the same changes in the machine's speed. */
+const roundMs = 400
 
 export async function startRows(builds: Builds, runs: number): Promise<ComparedRow[]> {
   const program = fileURLToPath(new URL('start.js', import.meta.url))
-  const starts = await inTurn(builds, 5 * runs, async (build) => {
+  const starts = await alternate(builds, 5 * runs, async (build) => {
     const { stdout } = await run(process.execPath, [program, entryOf(build)])
     return JSON.parse(stdout) as { wallMs: number; cpuMs: number }
   })
@@ -51,7 +51,7 @@ export async function idleRows(builds: Builds, runs: number): Promise<ComparedRo
   await sleep(19_000) // V8 collects the garbage of the start after 8 s, or after 16 s
   for (const [role, sides] of Object.entries(apps)) {
     const forMs = 2_000
-    const usages = await inTurn(sides, runs, async (app) => {
+    const usages = await alternate(sides, runs, async (app) => {
       const before = await app.call('usage')
       await sleep(forMs)
       const { cpuMs, megabytes } = await app.call('usage')
@@ -76,8 +76,8 @@ export async function callRows(builds: Builds, runs: number): Promise<ComparedRo
   await using released = await clusterOf(builds.released)
   type Side = typeof ours
   const puts = (clients: number) => (side: Side) =>
-    putsPerSecond((key, value) => side.client.kv.put(key, value), { clients, forMs: turnMs })
-  const reads = (side: Side) => putsPerSecond((key) => side.client.kv.get(key), { clients: 16, forMs: turnMs })
+    putsPerSecond((key, value) => side.client.kv.put(key, value), { clients, forMs: roundMs })
+  const reads = (side: Side) => putsPerSecond((key) => side.client.kv.get(key), { clients: 16, forMs: roundMs })
   const rows: ComparedRow[] = []
   for (const [name, better, sample] of [
     ['kv.put over connect(), 64 clients, a second', 'more', puts(64)],
@@ -87,10 +87,10 @@ export async function callRows(builds: Builds, runs: number): Promise<ComparedRo
     ['a lock acquired and released, ms', 'less', async (side: Side) => median(await lockTimesMs(side.client, 100))],
     ['jobs a second', 'more', (side: Side) => side.leader.call('jobs', 3_000)],
   ] as const) {
-    await inTurn({ ours, released }, 4, sample) // V8 compiles the hot code meanwhile
-    rows.push(compared({ name, better }, await inTurn({ ours, released }, 5 * runs, sample)))
+    await alternate({ ours, released }, 4, sample) // V8 compiles the hot code meanwhile
+    rows.push(compared({ name, better }, await alternate({ ours, released }, 5 * runs, sample)))
   }
-  const commands = await inTurn({ ours, released }, 5 * runs, async ({ build, url }) => {
+  const commands = await alternate({ ours, released }, 5 * runs, async ({ build, url }) => {
     const beganMs = performance.now()
     await run(process.execPath, [join(build, 'cli.js'), 'service', 'ls'], { env: { ...process.env, SKEIN_CONNECT: url } })
     return performance.now() - beganMs
@@ -101,14 +101,16 @@ export async function callRows(builds: Builds, runs: number): Promise<ComparedRo
 export async function routeRows(builds: Builds, runs: number): Promise<ComparedRow[]> {
   await using ours = await siteOf(builds.ours)
   await using released = await siteOf(builds.released)
-  const sample = ({ request }: typeof ours) => putsPerSecond(request, { clients: 32, forMs: turnMs })
-  await inTurn({ ours, released }, 8, sample)
-  return [compared({ name: 'requests by route, a second', better: 'more' }, await inTurn({ ours, released }, 5 * runs, sample))]
+  const sample = ({ request }: typeof ours) => putsPerSecond(request, { clients: 32, forMs: roundMs })
+  await alternate({ ours, released }, 8, sample)
+  return [
+    compared({ name: 'requests by route, a second', better: 'more' }, await alternate({ ours, released }, 5 * runs, sample)),
+  ]
 }
 
 /** One run for each side, whatever `runs` is: a run takes most of a minute. */
 export async function taskRows(builds: Builds): Promise<ComparedRow[]> {
-  const runs = await inTurn(builds, 1, (build) => runTasks(join(build, 'index.js'), 100_000, 20))
+  const runs = await alternate(builds, 1, (build) => runTasks(join(build, 'index.js'), 100_000, 20))
   return [
     compared(
       { name: '100,000 tasks run, s', better: 'less' },

@@ -8,7 +8,7 @@ import { lastRelease } from '../../test/support/earlier-releases.js'
 import { putsPerSecond } from '../apps/loads.js'
 import { firstResponse, webTask } from '../reach/cluster.js'
 import { median, type Row, timesRival } from '../report.js'
-import { compared, inTurn, type Pair } from './comparison.js'
+import { alternate, compared, type Pair } from './comparison.js'
 import { requestRoute } from './measures.js'
 import { hopsProgram, type Network, startHop, twoHosts } from './two-hosts.js'
 
@@ -42,10 +42,10 @@ export async function proxyRows(builds: Pair<string>, runs: number): Promise<Row
   const sides = { ours, released }
   const agent = new Agent({ keepAlive: true })
   const memoryAfter = async (name: string, work: (side: typeof ours) => Promise<unknown>) => {
-    const samples = await inTurn(sides, 2 * runs + 1, (side) => work(side).then(() => proxyMegabytes(side.managerPid)))
+    const samples = await alternate(sides, 2 * runs + 1, (side) => work(side).then(() => proxyMegabytes(side.managerPid)))
     return compared({ name: `${name}, resident MB`, better: 'less' }, samples)
   }
-  await inTurn(sides, 1, ({ httpPort }) => firstResponse(() => requestRoute(httpPort, agent)))
+  await alternate(sides, 1, ({ httpPort }) => firstResponse(() => requestRoute(httpPort, agent)))
   await sleep(10_000) // V8 collects the garbage of the start after 8 s
   const idle = await memoryAfter('an idle proxy', () => sleep(100))
   const loaded = [
@@ -70,8 +70,8 @@ async function againstRelay(build: string, rounds: number) {
 }
 
 async function medians(ports: Pair<number>, rounds: number, sample: (port: number) => Promise<number>) {
-  await inTurn(ports, 1, (port) => firstResponse(() => pingMs(port, 0)).then(() => sample(port)))
-  const { ours, released } = await inTurn(ports, rounds, sample)
+  await alternate(ports, 1, (port) => firstResponse(() => pingMs(port, 0)).then(() => sample(port)))
+  const { ours, released } = await alternate(ports, rounds, sample)
   return [Math.round(median(ours)), Math.round(median(released))] as const
 }
 

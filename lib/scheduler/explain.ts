@@ -14,7 +14,7 @@ import type { Rule } from './affinity.js'
 import { type Filters, rejectionCode, type Scarcity } from './filters.js'
 import type { Group } from './groups.js'
 import type { NodeTable, OccupiedPort } from './node-table.js'
-import type { Turn } from './turn.js'
+import type { QueuePosition } from './queue-position.js'
 
 /** One reason why nodes take no task of a group. `nodes` is their number, `names` the first three. */
 export type PlacementReason = { readonly nodes: number; readonly names: readonly string[] } & (
@@ -47,7 +47,7 @@ export interface PlacementReport {
   /** The leader's time of the pass. */
   readonly atMs: number
   /** Set if the group lacks capacity in a cluster with namespaces or priorities. It names other namespaces. */
-  readonly turn?: Turn
+  readonly queuePosition?: QueuePosition
 }
 
 const namesMax = 3

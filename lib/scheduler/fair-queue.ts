@@ -11,8 +11,8 @@ import { returnsToItsNode } from '../protocol/store/resources/volume/slot-querie
 import type { View } from '../protocol/store/view.js'
 import type { Group } from './groups.js'
 import type { NodeTable } from './node-table.js'
+import { aheadNamedMax, type QueuePosition, type Waiter } from './queue-position.js'
 import type { PlacementStep } from './step.js'
-import { aheadNamedMax, type Turn, type Waiter } from './turn.js'
 
 type PlaceGroup = (group: Group) => Iterable<PlacementStep>
 
@@ -124,12 +124,17 @@ export class FairQueue {
     const largest = this.#largestHolder()
     const ahead: Waiter[] = []
     for (const { group, waiter } of waiting) {
-      const turn: Turn = { own: waiter, ahead: ahead.slice(0, aheadNamedMax), aheadCount: ahead.length, largest }
+      const queuePosition: QueuePosition = {
+        own: waiter,
+        ahead: ahead.slice(0, aheadNamedMax),
+        aheadCount: ahead.length,
+        largest,
+      }
       let lacksCapacity = false
       for (const { ops, report } of this.#place({ ...group, tasks: this.#left.get(group) ?? [] })) {
         const waits = report?.reasons.some(({ kind }) => kind === 'cpu' || kind === 'memory' || kind === 'generic') === true
         lacksCapacity ||= waits
-        yield { ops, report: report && waits ? { ...report, turn } : report }
+        yield { ops, report: report && waits ? { ...report, queuePosition } : report }
       }
       if (lacksCapacity) ahead.push(waiter)
     }
@@ -141,7 +146,7 @@ export class FairQueue {
     return { namespace, service: group.spec.name, priority: priorityOf(this.#view, group), share, weight }
   }
 
-  #largestHolder(): Turn['largest'] {
+  #largestHolder(): QueuePosition['largest'] {
     let largest = { namespace: defaultNamespace, share: this.#shareOf(defaultNamespace) }
     for (const namespace of this.#table.reservedByNamespace.keys()) {
       const share = this.#shareOf(namespace)

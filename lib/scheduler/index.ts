@@ -27,9 +27,9 @@ export {
   specReader,
 } from './groups.js'
 export { bindingsOfPath, tiedTo } from './neighbours.js'
+export { describeQueuePosition, type QueuePosition } from './queue-position.js'
 export { speaksAgainstNode } from './rank.js'
 export { capacityFor, obstacleFor, placementSteps } from './scheduler.js'
 export { awaitsBoot, awaitsNode, isDrawnToNode, isUnresponsive, volumeGiverOf } from './staying.js'
 export { couldRun, hasCapacityFor, hasCapacityToReplace } from './suitable.js'
-export { describeTurn, type Turn } from './turn.js'
 export { homesFor, reportKeyOf } from './volumes.js'

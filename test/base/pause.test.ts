@@ -3,7 +3,7 @@ import t from 'tap'
 import { pause } from '../../lib/base/pause.js'
 import { ManualClock } from '../../lib/lab/testing/manual-clock.js'
 
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 /** Tracks whether the promise has resolved. */
 function watched(wait: Promise<void>): { isOver: boolean } {
@@ -19,15 +19,15 @@ t.test('a pause lasts for the given time and cleans up after itself', async (t) 
   const { signal } = new AbortController()
   const watch = watched(pause(clock, 1_000, signal))
   clock.advance(999)
-  await turn()
+  await tick()
   t.notOk(watch.isOver)
   clock.advance(1)
-  await turn()
+  await tick()
   t.ok(watch.isOver)
   t.equal(getEventListeners(signal, 'abort').length, 0)
   const plain = watched(pause(clock, 10))
   clock.advance(10)
-  await turn()
+  await tick()
   t.ok(plain.isOver, 'without a signal too')
 })
 
@@ -36,11 +36,11 @@ t.test('an abort ends a pause early, and an aborted signal skips the pause', asy
   const stop = new AbortController()
   const watch = watched(pause(clock, 1_000, stop.signal))
   stop.abort()
-  await turn()
+  await tick()
   t.ok(watch.isOver)
   t.equal(clock.pending, 0)
   const late = watched(pause(clock, 1_000, stop.signal))
-  await turn()
+  await tick()
   t.ok(late.isOver)
   t.equal(clock.pending, 0)
   t.equal(getEventListeners(stop.signal, 'abort').length, 0)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { compared, inTurn } from '../../bench/releases/comparison.js'
+import { alternate, compared } from '../../bench/releases/comparison.js'
 
 t.test('a row fails only when this build is worse by more than 15 %', async (t) => {
   for (const [better, ours, ok] of [
@@ -27,7 +27,7 @@ t.test('a row has medians, their ratio and the spread of each side', async (t) =
 
 t.test('the sides take turns at going first', async (t) => {
   let count = 0
-  t.same(await inTurn({ ours: 'a', released: 'b' }, 2, async (side) => `${side}${count++}`), {
+  t.same(await alternate({ ours: 'a', released: 'b' }, 2, async (side) => `${side}${count++}`), {
     ours: ['a0', 'a3'],
     released: ['b1', 'b2'],
   })

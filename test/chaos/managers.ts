@@ -89,9 +89,9 @@ export class Managers {
     const { signal } = this.#stopping
     const id = this.#ids.get(machine)
     if (id === undefined) throw new Error('it never reported its node id')
-    for (let turn = 0; ; turn++) {
+    for (let attempt = 0; ; attempt++) {
       signal.throwIfAborted()
-      const { nodes } = this.#deps.clientOf(others[turn % others.length] as Machine)
+      const { nodes } = this.#deps.clientOf(others[attempt % others.length] as Machine)
       try {
         return await nodes.remove(id, { force: true, deadlineMs: 5_000, signal })
       } catch (error) {

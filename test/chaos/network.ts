@@ -107,8 +107,8 @@ export async function resendAfter(network: Network, peer: number, ms: number): P
 /** A 10.x.y that no interface of this machine has. */
 function freeNet(): string {
   const { stdout } = spawnSync('ip', ['-4', '-o', 'addr'], { encoding: 'utf8' })
-  for (let turn = 0; ; turn++) {
-    const subnet = (process.pid + turn) % 32_768
+  for (let attempt = 0; ; attempt++) {
+    const subnet = (process.pid + attempt) % 32_768
     const net = `10.${128 + (subnet >> 8)}.${subnet & 255}`
     if (!stdout.includes(`${net}.`)) return net
   }

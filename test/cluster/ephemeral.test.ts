@@ -20,7 +20,7 @@ t.test('a killed ephemeral worker is replaced at once by a new worker of the sam
     return items.find(({ observed, desired }) => observed === 'running' && desired === 'running')?.id
   }
   const task = await eventually('its task runs', running)
-  for (let turn = 0; turn < 2; turn++) {
+  for (let round = 0; round < 2; round++) {
     latest.kill()
     latest = await Laptop.start(t, worker)
   }

@@ -197,9 +197,9 @@ t.test('each role may call exactly its methods, and learns and changes nothing o
     ])
   }
   // All calls at once would use up each other's deadlines on a busy machine.
-  const inTurn = limited(32)
+  const limit = limited(32)
   const tryAll = (methods: readonly AnyMethod[]) =>
-    Promise.all(methods.flatMap((method) => tenants.map((tenant) => inTurn(() => tryMethod(method, tenant)))))
+    Promise.all(methods.flatMap((method) => tenants.map((tenant) => limit(() => tryMethod(method, tenant)))))
   const writes = methodNames.filter((method) => traitsOf(method).effect === 'write')
   // These make objects of the caller's own under the foreign names, which another method would then find.
   const creating = writes.filter((method) => /\.(create|ensure|puts?|increment|transaction|login|reserve|add)$/.test(method))

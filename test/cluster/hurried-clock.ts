@@ -2,7 +2,7 @@ import { ManualClock } from '../../lib/lab/testing/manual-clock.js'
 
 const stepMs = 5
 /** A longer turn of the event loop counts as this long. */
-const turnMsMax = 20
+const tickMsMax = 20
 
 /**
  * A clock that runs several times faster, timers included. All timeouts shrink in proportion. It slows down when the process
@@ -15,7 +15,7 @@ export class HurriedClock extends ManualClock {
     let lastMs = performance.now()
     setInterval(() => {
       const nowMs = performance.now()
-      const passedMs = Math.min(nowMs - lastMs, turnMsMax)
+      const passedMs = Math.min(nowMs - lastMs, tickMsMax)
       lastMs = nowMs
       this.advance(Math.round(passedMs * times))
     }, stepMs).unref()

@@ -1,10 +1,10 @@
-import { setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as tick } from 'node:timers/promises'
 import t from 'tap'
 import { Outages } from './site/outages.js'
 
 t.test('a push and two outages never overlap a stop or a start, whenever each begins', async (t) => {
-  const after = async (turns: number) => {
-    for (let left = turns; left > 0; left--) await turn()
+  const after = async (ticks: number) => {
+    for (let left = ticks; left > 0; left--) await tick()
   }
   const faults: string[] = []
   for (let pushAt = 0; pushAt < 12; pushAt++)
@@ -17,7 +17,7 @@ t.test('a push and two outages never overlap a stop or a start, whenever each be
         state = to
       }
       const outages = new Outages({ start: change('down', 'up'), stop: change('up', 'down') })
-      const away = () => outages.during(turn)
+      const away = () => outages.during(tick)
       const push = () => outages.between(change('up', 'up'))
       await Promise.all([after(pushAt).then(push), after(1).then(away), after(secondAt).then(away)])
       await push()

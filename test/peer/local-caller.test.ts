@@ -4,7 +4,7 @@ import { ManualClock } from '../../lib/lab/testing/manual-clock.js'
 import { OwnCaller, type OwnManager } from '../../lib/peer/local-caller.js'
 import type { ControlCaller, Params, Result } from '../../lib/protocol/contract/control.js'
 
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 /** A fake watch that reports the version it was resumed from, then stays idle until aborted. */
 function source(name: string, requests: string[], version: number): ControlCaller {
@@ -36,10 +36,10 @@ t.test('a watch resumes when its peer is promoted, cut off and demoted', async (
     for await (const { version } of caller.stream('watch', {}, undefined)) seen.push(version)
   })()
   const then = async (change: Partial<typeof state>): Promise<void> => {
-    await turn()
+    await tick()
     Object.assign(state, change)
     clock.advance(1_000)
-    await turn()
+    await tick()
   }
   await then({ isManager: true })
   await then({ isCutOff: true })

@@ -154,7 +154,7 @@ export class Town {
   async #step(): Promise<void> {
     this.clock.advance(stepMs)
     // Let pending handshakes and datagrams finish before time advances.
-    for (let turn = 0; turn < 3; turn++) {
+    for (let tick = 0; tick < 3; tick++) {
       this.datagrams.deliver()
       await new Promise((resolve) => setImmediate(resolve))
     }

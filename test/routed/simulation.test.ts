@@ -11,7 +11,7 @@ import { isInUse } from '../../lib/model/routed/allocate.js'
 import type { RoutedPlan } from '../../lib/model/routed/plan.js'
 import { isTerminal } from '../../lib/model/tasks/task.js'
 import { formatIPv4, overlaps, subnetOf } from '../../lib/model/traffic/subnet.js'
-import { snapshotInTurns, tablesFromChunks } from '../../lib/protocol/store/snapshot.js'
+import { snapshotChunksAsync, tablesFromChunks } from '../../lib/protocol/store/snapshot.js'
 import { reportOf } from '../../lib/runtime/routed/report.js'
 import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 import { createRouted, engineNode, onNetwork, report } from './support.js'
@@ -149,7 +149,7 @@ t.test('no two containers share an address, no route leads astray, and no addres
       'all tasks run once the faults end',
     )
     // A new leader may have only a snapshot.
-    const restored = await tablesFromChunks(snapshotInTurns(tables))
+    const restored = await tablesFromChunks(snapshotChunksAsync(tables))
     for (const node of hosts.keys()) {
       assert.deepEqual(routedPlanOf(restored, node), routedPlanOf(tables, node))
       assert.deepEqual(restored.routedAddresses('a', node), tables.routedAddresses('a', node))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import { describeTurn, summaryOf } from '../../lib/scheduler/index.js'
+import { describeQueuePosition, summaryOf } from '../../lib/scheduler/index.js'
 import { gib, reserving, TenantCluster } from '../protocol/store/tenant-cluster.js'
 import { planPlacement } from './plan-placement.js'
 
@@ -126,10 +126,13 @@ t.test('a report says who waits for whom, and names other namespaces only to tho
   const { cluster, ids } = contest([{ cpus: 1 }, { cpus: 4, priority: 1 }], 9, 18)
   const [small, large] = ids.map((id) => planPlacement(cluster.tables, 0).explanations.get(`${id}.1`)!)
   t.match([small, large], [{ unplaced: 29 }, { unplaced: 28 }])
-  t.match(describeTurn(small!.turn!, true), /waits behind app1 of namespace n1 \(higher priority\).* n0 holds 11%.* n1 holds 89%/)
-  t.match(describeTurn(small!.turn!, false), /waits behind tasks of another namespace \(higher priority\)/)
-  t.notMatch(describeTurn(small!.turn!, false) + summaryOf(small!), /n1|app1|89/)
-  t.match(describeTurn(large!.turn!, false), /first in line.*smaller tasks that fit go first/)
+  t.match(
+    describeQueuePosition(small!.queuePosition!, true),
+    /waits behind app1 of namespace n1 \(higher priority\).* n0 holds 11%.* n1 holds 89%/,
+  )
+  t.match(describeQueuePosition(small!.queuePosition!, false), /waits behind tasks of another namespace \(higher priority\)/)
+  t.notMatch(describeQueuePosition(small!.queuePosition!, false) + summaryOf(small!), /n1|app1|89/)
+  t.match(describeQueuePosition(large!.queuePosition!, false), /first in line.*smaller tasks that fit go first/)
 })
 
 t.test('a task that waits for the port of a stopping task is not told its name across namespaces', async (t) => {

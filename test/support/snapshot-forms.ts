@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 type Read = () => readonly Uint8Array[]
 
 async function later(): Promise<void> {
-  for (let turn = 0; turn < 20; turn++) await setImmediate()
+  for (let tick = 0; tick < 20; tick++) await setImmediate()
 }
 
 export const snapshotForms = {

@@ -159,7 +159,7 @@ for (const mode of stackModes)
     folder.exists = false
     crashes.dispatchEvent(new Event('crash'))
     // More attempts than the task history holds.
-    for (let turn = 0; turn < 10; turn++) {
+    for (let round = 0; round < 10; round++) {
       await pass(500)
       await client.services.scale('web', 1)
     }

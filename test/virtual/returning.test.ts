@@ -82,7 +82,7 @@ t.test(
     const dir = freshDir(t)
     const worker = await startPeer(t, { dir, name: 'w', join: await manager.invite('worker') })
     await worker.stop()
-    for (let turn = 0; turn < 5; turn++) await rotateRoot(manager)
+    for (let round = 0; round < 5; round++) await rotateRoot(manager)
     const rejection = {
       code: 'ERR_SKEIN_BAD_CERTIFICATE',
       detail: { reason: 'unknown-root' },

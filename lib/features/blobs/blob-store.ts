@@ -114,7 +114,7 @@ export class BlobStore {
       case 'finish':
         return await finish(dir, request.part, request.file)
       case 'copy':
-        return await this.#copyInTurn(dir, request, signal)
+        return await this.#enqueueCopy(dir, request, signal)
       case 'verify': {
         const path = join(dir, request.file)
         // A copy that cannot be read is as useless as a damaged one, but it may be readable later.
@@ -129,11 +129,11 @@ export class BlobStore {
     }
   }
 
-  async #copyInTurn(dir: string, request: Request<'copy'>, signal: AbortSignal): Promise<void> {
+  async #enqueueCopy(dir: string, request: Request<'copy'>, signal: AbortSignal): Promise<void> {
     const copy = () => this.#copy(dir, request, signal)
-    const turn = (this.#copies.get(request.file) ?? Promise.resolve()).then(copy, copy)
-    this.#copies.set(request.file, turn)
-    await turn.finally(() => this.#copies.get(request.file) === turn && this.#copies.delete(request.file))
+    const queued = (this.#copies.get(request.file) ?? Promise.resolve()).then(copy, copy)
+    this.#copies.set(request.file, queued)
+    await queued.finally(() => this.#copies.get(request.file) === queued && this.#copies.delete(request.file))
   }
 
   /** Goes on with what an earlier attempt has left. */

@@ -29,7 +29,7 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
   const exists = ({ id, name }: NamespaceRef): boolean => name === defaultNamespace || store.view().namespace(name)?.id === id
   const tidy = (): void => current?.tidy(exists, cacheBytes(), clock.now())
   /** One confirmation can release the scans of many callers. Run in one turn of the event loop, they would delay heartbeats. */
-  const scanTurn = (): Promise<void> => {
+  const awaitScanTick = (): Promise<void> => {
     scans = scans.then(() => setImmediate())
     return scans
   }
@@ -48,7 +48,7 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
       if (!isOn()) await levelReached(store, [{ what: 'cache', level: cacheLevel }], clock, { deadlineMs }).catch(() => undefined)
       // A deposed leader would serve values that its successor has replaced, and would acknowledge deletes in vain.
       await deps.linearizable(Math.min(deadlineMs, deps.leaderWaitMs))
-      if (batch.ops.some(isScan)) await scanTurn()
+      if (batch.ops.some(isScan)) await awaitScanTick()
       if (term.aborted || !deps.leading()) throw deps.notLeader()
       if (!isOn()) return { results: batch.ops.map(() => null) }
       const owner =

@@ -36,7 +36,7 @@ export async function takeSnapshot(
   const collect = async (): Promise<void> => {
     const chunks: unknown = await machine.snapshot()
     if (types.isUint8Array(chunks)) throw new Error('expected an iterable of chunks; use a generator')
-    for await (const chunk of inTurns(chunks as AsyncIterable<unknown>, clock)) {
+    for await (const chunk of withYields(chunks as AsyncIterable<unknown>, clock)) {
       if (over.signal.aborted) return
       if (!types.isUint8Array(chunk)) throw new Error(`expected each chunk as a Uint8Array, got ${typeof chunk}`)
       if (writer.sizeBytes + lengthBytes + chunk.length > checkpointBytesMax)
@@ -65,13 +65,13 @@ export async function restoreSnapshot(
 ): Promise<{ readonly results: Results; readonly isUnread: boolean }> {
   const chunks = chunksOf(pieces)
   const results = Results.load(chunks.next().value as Buffer)
-  const outcome = await restoreFrom(inTurns(chunks, clock), (all) =>
+  const outcome = await restoreFrom(withYields(chunks, clock), (all) =>
     machine.restore(all, version === undefined ? {} : { version }),
   )
   return { results, isUnread: outcome === 'unread' }
 }
 
-async function* inTurns<T>(items: Iterable<T> | AsyncIterable<T>, clock: Clock): AsyncGenerator<T> {
+async function* withYields<T>(items: Iterable<T> | AsyncIterable<T>, clock: Clock): AsyncGenerator<T> {
   let untilMs = clock.now() + sliceMs
   for await (const item of items) {
     yield item

@@ -63,7 +63,7 @@ export class Adder {
   }
 
   /** Removes, cancels or promotes a job after the earlier additions of its id, and before the later ones. */
-  inTurn<T>(id: string, remove: () => Promise<T>): Promise<T> {
+  serially<T>(id: string, remove: () => Promise<T>): Promise<T> {
     return tracked(this.#removals, [id], this.#additions.get(id)?.then(remove, remove) ?? remove())
   }
 

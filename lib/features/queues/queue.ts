@@ -42,7 +42,7 @@ import { Worker, type WorkerTerms } from './worker.js'
 
 /** 82 bits. A collision with any of a million kept jobs would drop the new job, so the 62 bits of other ids are too few. */
 const newId = customAlphabet('0123456789abcdefghijklmnopqrstuvwxyz', 16)
-const encodedPerTurn = 10 * jobsPerCommand
+const encodedPerTick = 10 * jobsPerCommand
 const addOptions = [...jobOptions, 'checks', 'writes', ...sharedOptions]
 const manyOptions = ['checks', 'writes', ...sharedOptions]
 const itemOptions = ['data', ...jobOptions]
@@ -130,10 +130,10 @@ export function createQueue<Data = unknown, Result = unknown>(
       const jobs: NewJob[] = []
       const replaces: boolean[] = []
       // The app may change a long list while it is being encoded.
-      const taken = items.length > encodedPerTurn ? copyInput(items) : items
+      const taken = items.length > encodedPerTick ? copyInput(items) : items
       for (const [at, item] of taken.entries()) {
         // Encoding a long list at once would keep this process from renewing its leases.
-        if (at > 0 && at % encodedPerTurn === 0) await setImmediate()
+        if (at > 0 && at % encodedPerTick === 0) await setImmediate()
         const own = `${manyLabel}: jobs.${at}`
         if (typeof item !== 'object' || item === null || !('data' in item))
           throw unexpected(own, 'data', 'expected { data }', item)
@@ -162,7 +162,7 @@ export function createQueue<Data = unknown, Result = unknown>(
   /** Waits for a pending add of the same job. */
   const changeJob = async <O>(call: string, id: string, o: O, change: (o: O) => Promise<number>): Promise<boolean> => {
     const copy = copyInput(o)
-    return (await adder.inTurn(nameOf(`${label}: ${call}`, 'id', id), () => change(copy))) > 0
+    return (await adder.serially(nameOf(`${label}: ${call}`, 'id', id), () => change(copy))) > 0
   }
 
   return {

@@ -14,7 +14,7 @@ export interface Start {
 }
 
 /** The loop turns after this much work. Each turn costs a millisecond, and splits the reports of quick jobs. */
-const turnAfterMs = 50
+const yieldAfterMs = 50
 /** A renewal needs several turns, so a round trip follows this much work. It must be well below the shortest lease. */
 const roundTripAfterMs = 250
 
@@ -33,7 +33,7 @@ export class Starter {
   readonly #starts: Start[] = []
   readonly #atBreak: (() => void)[] = []
   #state: 'idle' | 'starting' | 'resting' = 'idle'
-  #sinceTurnMs = 0
+  #sinceYieldMs = 0
   #sinceRoundTripMs = 0
 
   constructor(clock: Clock) {
@@ -62,16 +62,16 @@ export class Starter {
     soon(() => {
       const nowMs = this.#clock.now()
       start.attempt.started()
-      this.#sinceTurnMs += nowMs - beganMs
-      if (this.#sinceTurnMs < turnAfterMs) this.#next(nowMs)
+      this.#sinceYieldMs += nowMs - beganMs
+      if (this.#sinceYieldMs < yieldAfterMs) this.#next(nowMs)
       else void this.#rest(start)
     })
   }
 
   async #rest({ roundTrip }: Start): Promise<void> {
     this.#enter('resting')
-    this.#sinceRoundTripMs += this.#sinceTurnMs
-    this.#sinceTurnMs = 0
+    this.#sinceRoundTripMs += this.#sinceYieldMs
+    this.#sinceYieldMs = 0
     await pause(this.#clock, 1)
     if (this.#sinceRoundTripMs >= roundTripAfterMs) {
       this.#sinceRoundTripMs = 0

@@ -57,7 +57,7 @@ export class WorkerSession {
   readonly #unlisten: () => void
   /** By job. A revocation can overtake the response that brings its job. */
   #revoked: ReadonlyMap<string, Revocation> | undefined
-  #turns = 0
+  #exchangeCount = 0
   /** The jobs that the exchange in flight may bring. */
   #taking = 0
   /** The leader may have taken jobs for the next turn, which only an exchange can hand back. */
@@ -108,7 +108,7 @@ export class WorkerSession {
       for (const attempt of this.#running) this.#checkRevoked(attempt)
     }
     // The first exchange also lets the leader take jobs early.
-    const isFirst = this.#turns === 0 && this.lease.hasHandBack
+    const isFirst = this.#exchangeCount === 0 && this.lease.hasHandBack
     if (!(typeof notice === 'object' ? notice.isReady : notice) && !isFirst) return
     this.#isWoken = true
     this.#exchangeSoon()
@@ -159,12 +159,12 @@ export class WorkerSession {
     this.#isWoken = false
     this.#owesExchange = false
     this.#taking = take
-    const [{ queue }, turn] = [this.#deps, `${this.id}.${this.#turns++}`]
+    const [{ queue }, turn] = [this.#deps, `${this.id}.${this.#exchangeCount++}`]
     try {
       const request = { queue, lease: this.lease.id, worker: this.id, turn, ends, take, ...(this.mayBlock && mayBlock) }
       const notes = reports.flatMap(({ update }) => update ?? [])
       // Only a leader of level 8 tells a worker of the jobs that its predecessor has taken early.
-      const nextTurn = this.lease.hasHandBack ? `${this.id}.${this.#turns}` : undefined
+      const nextTurn = this.lease.hasHandBack ? `${this.id}.${this.#exchangeCount}` : undefined
       const ignorable = marked({ ...(notes.length > 0 && { notes }), ...(nextTurn !== undefined && { nextTurn }) })
       const jobs = await this.lease.call('queues.exchange', { ...request, ...ignorable })
       this.#owesExchange = nextTurn !== undefined && jobs.length < take

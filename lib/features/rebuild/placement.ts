@@ -68,15 +68,18 @@ export function planRebuild(view: View, archives: readonly Archive[], machines: 
   const fitting = (group: Group) => sites.filter((site) => obstacleOf(view, group, site) === undefined)
   const [mounted, leftOver] = [mountedData(view), leftOverData(view)]
   // What a removed slot or service has left must not take the path or the space of data that a task waits for.
-  const turnOf = (group: Group) => (ownNamesOf(group).length === 0 ? 2 : group.names.some((name) => mounted.has(name)) ? 0 : 1)
-  const rankOf = (group: Group) => (turnOf(group) === 1 ? Math.min(...group.names.map((name) => returnRank(view, name))) : 0)
+  const groupRank = (group: Group) => (ownNamesOf(group).length === 0 ? 2 : group.names.some((name) => mounted.has(name)) ? 0 : 1)
+  const rankOf = (group: Group) => (groupRank(group) === 1 ? Math.min(...group.names.map((name) => returnRank(view, name))) : 0)
   // Data that has a node of its own name goes first, then the data with the fewest choices, then the largest. Unchanged files come last.
   const groups = lost
     .map((group) => withItsStack(view, group, stacks))
     .map((group) => ({ group, rank: rankOf(group), choices: view.nodeByName(group.oldNode) ? 0 : fitting(group).length }))
     .sort(
       (a, b) =>
-        turnOf(a.group) - turnOf(b.group) || a.rank - b.rank || a.choices - b.choices || bytesOf([b.group]) - bytesOf([a.group]),
+        groupRank(a.group) - groupRank(b.group) ||
+        a.rank - b.rank ||
+        a.choices - b.choices ||
+        bytesOf([b.group]) - bytesOf([a.group]),
     )
   const volumes = groups.flatMap(({ group }) => {
     const existing = existingData(view, group, sites)

@@ -42,9 +42,9 @@ export async function* stackLogs(deps: LogDeps, stack: string, o: StackLogOption
   const names = refs && membersNamed(stack, refs, known)
   const chosen = (services: readonly Service[]) => services.filter(({ name }) => names?.includes(name) ?? true)
   if (o.follow) return yield* follow(deps, async (signal) => chosen(await list(signal)), options)
-  const inTurn = limited(readsAtOnceMax)
+  const limit = limited(readsAtOnceMax)
   const sources = chosen(all).flatMap((service) => [preDeployLines(deps, service, options), linesOf(deps, service, options)])
-  const lines = (await Promise.all(sources.map((source) => inTurn(() => gathered(source))))).flat()
+  const lines = (await Promise.all(sources.map((source) => limit(() => gathered(source))))).flat()
   yield* lines.filter(({ notice }) => notice === undefined).sort((a, b) => a.at.getTime() - b.at.getTime())
   yield* lines.filter(({ notice }) => notice !== undefined)
 }

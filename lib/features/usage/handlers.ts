@@ -137,12 +137,12 @@ async function queryNodes(
   const passing = usage.rows().filter(({ service, row }) => row.traffic !== undefined && services.has(service))
   for (const { node, service } of [...tasks.map(({ names }) => names), ...passing])
     if (store.view().node(node)?.state !== 'down') targets.set(node, (targets.get(node) ?? new Set<string>()).add(service))
-  const [inTurn, endMs] = [limited(nodesAtOnce), clock.now() + responseTimeoutMs]
+  const [limit, endMs] = [limited(nodesAtOnce), clock.now() + responseTimeoutMs]
   const queryNode = (node: string, ids: ReadonlySet<string>) =>
     usage.call(node, { type: 'tasks', services: [...ids] }, Math.max(1, endMs - clock.now()), (response) =>
       read(readTaskUsageRows, response),
     )
-  return await Promise.all([...targets].map(async ([node, ids]) => [node, await inTurn(() => queryNode(node, ids))] as const))
+  return await Promise.all([...targets].map(async ([node, ids]) => [node, await limit(() => queryNode(node, ids))] as const))
 }
 
 const { compare } = new Intl.Collator('en', { numeric: true })

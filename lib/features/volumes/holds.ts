@@ -31,7 +31,7 @@ export class VolumeHolds {
   readonly #deps: ControlDeps
   readonly #told = new Map<string, Told>()
   /** By node, the last request. Requests take turns, so that an older list cannot overtake a newer one. */
-  readonly #turns = new Map<string, Promise<void>>()
+  readonly #queueTails = new Map<string, Promise<void>>()
 
   constructor(deps: ControlDeps) {
     this.#deps = deps
@@ -76,22 +76,22 @@ export class VolumeHolds {
     const { store, engines, clock } = this.#deps
     const view = store.view()
     const holds = [...view.services()].flatMap((service) => holdsFor(view, service))
-    const turns = nodes.map(async (node) => {
+    const requests = nodes.map(async (node) => {
       const names = namesOn(holds, node)
       const [list, told] = [[node.stateAtMs, ...names].join(), this.#told.get(node.id)]
-      const before = this.#turns.get(node.id)
+      const before = this.#queueTails.get(node.id)
       if (told?.list === list && clock.now() < told.againAtMs) return await before
       const entry = { list, againAtMs: clock.now() + repeatMs }
       this.#told.set(node.id, entry)
-      const turn = Promise.resolve(before).then(async () => {
+      const queued = Promise.resolve(before).then(async () => {
         const responses = await engines.callAll([node], 'holdVolumes', { names }, lookUpMs, signal)
         if (responses.length > 0 && names.length === 0) entry.againAtMs = Number.POSITIVE_INFINITY
-        if (this.#turns.get(node.id) === turn) this.#turns.delete(node.id)
+        if (this.#queueTails.get(node.id) === queued) this.#queueTails.delete(node.id)
       })
-      this.#turns.set(node.id, turn)
-      await turn
+      this.#queueTails.set(node.id, queued)
+      await queued
     })
-    await Promise.all(turns)
+    await Promise.all(requests)
   }
 }
 

@@ -47,7 +47,7 @@ export class HitCounts {
 
   decrement(client: string): Promise<void> {
     const [{ kv }, key] = [this.#keys, this.#keys.keyOf(client)]
-    return this.#keys.inTurn(key, async (remaining) => {
+    return this.#keys.serially(key, async (remaining) => {
       const rejected = this.#rejected.get(key)
       if (rejected !== undefined && rejected.count > 0 && rejected.endMs > systemClock.wallMs()) return void rejected.count--
       if (((await this.#read(key, remaining))?.totalHits ?? 0) <= 0) return
@@ -63,7 +63,7 @@ export class HitCounts {
 
   reset(client: string): Promise<void> {
     const key = this.#keys.keyOf(client)
-    return this.#keys.inTurn(key, async (remaining) => {
+    return this.#keys.serially(key, async (remaining) => {
       await this.#keys.kv.delete(key, remaining())
       this.#rejected.delete(key)
     })
@@ -75,7 +75,7 @@ export class HitCounts {
   }
 
   #openBatch(key: string): Batch {
-    const counted = this.#keys.inTurn(key, (remaining) => {
+    const counted = this.#keys.serially(key, (remaining) => {
       this.#batches.delete(key)
       return this.#count(key, batch.size, remaining)
     })

@@ -14,7 +14,7 @@ export class KeySpace {
   readonly prefix: string
   readonly #clock: Clock
   readonly #deadlineMs: number
-  readonly #lastTurns = new Map<string, Promise<unknown>>()
+  readonly #queueTails = new Map<string, Promise<unknown>>()
 
   constructor(kv: KV & { readonly [clockKey]?: Clock }, prefix: string, deadlineMs = 10_000) {
     this.kv = kv
@@ -40,14 +40,14 @@ export class KeySpace {
   }
 
   /** Runs the operations on one key in order, so that they do not conflict. Waiting counts against the time limit. */
-  inTurn<T>(key: string, work: (remaining: Remaining) => Promise<T>): Promise<T> {
+  serially<T>(key: string, work: (remaining: Remaining) => Promise<T>): Promise<T> {
     const remaining = this.begin()
-    const result = (this.#lastTurns.get(key) ?? Promise.resolve()).then(() => work(remaining))
+    const result = (this.#queueTails.get(key) ?? Promise.resolve()).then(() => work(remaining))
     const forget = (): void => {
-      if (this.#lastTurns.get(key) === turn) this.#lastTurns.delete(key)
+      if (this.#queueTails.get(key) === queued) this.#queueTails.delete(key)
     }
-    const turn = result.then(forget, forget)
-    this.#lastTurns.set(key, turn)
+    const queued = result.then(forget, forget)
+    this.#queueTails.set(key, queued)
     return result
   }
 

@@ -39,7 +39,7 @@ export class Sessions {
    */
   save(id: string, revise: Revision): Promise<boolean> {
     const [{ kv }, key] = [this.#keys, this.#keys.keyOf(id)]
-    return this.#keys.inTurn(key, async (remaining) => {
+    return this.#keys.serially(key, async (remaining) => {
       for (;;) {
         const entry = await kv.get(key, remaining())
         const stored = liveRecord(key, entry)
@@ -61,7 +61,7 @@ export class Sessions {
 
   destroy(id: string): Promise<void> {
     const key = this.#keys.keyOf(id)
-    return this.#keys.inTurn(key, (remaining) => this.#keys.kv.delete(key, remaining()))
+    return this.#keys.serially(key, (remaining) => this.#keys.kv.delete(key, remaining()))
   }
 
   async *all(): AsyncGenerator<SessionRecord> {

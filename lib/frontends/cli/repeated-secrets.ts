@@ -40,10 +40,10 @@ export async function repeatedSecrets(
   const candidates = [...Array.from(texts, (text) => Buffer.from(text)), ...configs.values()].filter(
     ({ length }) => length > 0 && length <= payloadBytesMax.secret,
   )
-  const inTurn = limited(callsAtOnceMax)
+  const limit = limited(callsAtOnceMax)
   const found: Uint8Array[] = []
   for (const { id } of secrets) {
-    const matches = await Promise.all(candidates.map((data) => inTurn(() => cluster.secrets.matches(id, data, call))))
+    const matches = await Promise.all(candidates.map((data) => limit(() => cluster.secrets.matches(id, data, call))))
     found.push(...candidates.filter((_, at) => matches[at]))
   }
   return found

@@ -7,7 +7,7 @@ import { mapOf, string, struct } from './decode.js'
 import { badRequest, outOfSequence, rpcError } from './errors.js'
 import { dockerNodeOf } from './node-json.js'
 import { type ApiRequest, type DockerApiDeps, empty, json, type Route, route } from './route.js'
-import { labelChange, UpdateTurns } from './services/updates.js'
+import { labelChange, UpdateQueue } from './services/updates.js'
 import { trustOf } from './trust.js'
 
 /** `Name` is ignored: a node keeps the name that it joined with. */
@@ -17,7 +17,7 @@ const availabilityCalls = { active: 'activate', pause: 'pause', drain: 'drain' }
 export function nodeRoutes(deps: DockerApiDeps): readonly Route[] {
   const { cluster, reads } = deps
   const readTrust = trustOf(deps)
-  const turns = new UpdateTurns()
+  const updates = new UpdateQueue()
   const all = async (): Promise<readonly Node[]> => (await reads.get('nodes', () => cluster.nodes.list())).items
 
   /** Scripts also name a node by its host, which is not always its name. */
@@ -57,7 +57,7 @@ export function nodeRoutes(deps: DockerApiDeps): readonly Route[] {
     const availability = oneOf('Availability', Availability, ['active', 'pause', 'drain'])
     checkLabels(Labels)
     const { id } = await find(ref, call)
-    await turns.take(id, async () => {
+    await updates.take(id, async () => {
       const node = await cluster.nodes.get(id, call)
       if (node.version !== version) throw outOfSequence()
       // The changes that the cluster most often refuses come first, so that a rejection leaves the labels alone.

@@ -13,7 +13,7 @@ import { usersIn } from './in-use.js'
 import { metaOf } from './meta.js'
 import { type ApiRequest, type DockerApiDeps, empty, json, type Route, route } from './route.js'
 import { noteFor, sentIn } from './services/sent-note.js'
-import { labelChange, UpdateTurns } from './services/updates.js'
+import { labelChange, UpdateQueue } from './services/updates.js'
 
 const driver = struct({ Name: string, Options: mapOf(string) })
 const payloadSpec = struct({ Name: string, Labels: mapOf(string), Data: bytes, Driver: driver, Templating: driver })
@@ -29,7 +29,7 @@ export function payloadRoutes(deps: DockerApiDeps): readonly Route[] {
 }
 
 function routesOf({ cluster, rights, logger }: DockerApiDeps, kind: PayloadKind, payloads: Secrets | Configs): readonly Route[] {
-  const turns = new UpdateTurns()
+  const updates = new UpdateQueue()
 
   /** A viewer may list configs, but not get one, because that returns the data. */
   async function find(ref: string, call: Call): Promise<Payload> {
@@ -89,7 +89,7 @@ function routesOf({ cluster, rights, logger }: DockerApiDeps, kind: PayloadKind,
     const { id, name } = first
     const added = Data?.length ? await labelsForData(cluster, kind, first, Data, call) : {}
     if (Name !== name || added === undefined) throw rpcError('InvalidArgument', 'only updates to Labels are allowed')
-    await turns.take(id, async () => {
+    await updates.take(id, async () => {
       const now = await payloads.get(id, call)
       if (now.version !== version) throw outOfSequence()
       const labels = labelChange(now.labels, { ...Labels, ...added })

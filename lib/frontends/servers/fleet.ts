@@ -74,7 +74,7 @@ export async function openServers(targets: readonly string[], o: SshOptions) {
   const opened: AsyncDisposable[] = []
   const failures = new Map<string, unknown>()
   // Only one ssh can ask on the terminal, so each first tries without questions.
-  const [prompting, inTurn] = [limited(1), limited(16)]
+  const [prompting, limit] = [limited(1), limited(16)]
   const open = async (target: string): Promise<Server> => {
     const shell = await openShell(target, { ...o, mayPrompt: false }).catch((error: unknown) => {
       const canPrompt =
@@ -86,7 +86,7 @@ export async function openServers(targets: readonly string[], o: SshOptions) {
     opened.push(shell)
     return { shell, info: await inspect(shell) }
   }
-  const all = [...new Set(targets)].map((target) => inTurn(() => open(target)).catch((error) => void failures.set(target, error)))
+  const all = [...new Set(targets)].map((target) => limit(() => open(target)).catch((error) => void failures.set(target, error)))
   const servers = (await Promise.all(all)).filter((server) => server !== undefined)
   const close = async () => void (await Promise.all(opened.map((shell) => shell[Symbol.asyncDispose]())))
   if (o.signal?.aborted) await close()

@@ -62,8 +62,8 @@ export function isVoter({ raft }: Pick<Node, 'raft'>): boolean {
   return raft === 'voter' || raft === 'leader'
 }
 
-/** Lower turns come first: a step that was begun, a peer that is down, the followers, the workers, and then the leader. */
-export function turnOf({ role, raft, state }: Member, isBegun: boolean): number {
+/** Lower ranks come first: a step that was begun, a peer that is down, the followers, the workers, and then the leader. */
+export function upgradeRank({ role, raft, state }: Member, isBegun: boolean): number {
   return [isBegun, state === 'down', role === 'manager' && raft !== 'leader', role === 'worker', true].indexOf(true)
 }
 

@@ -35,7 +35,7 @@ import { withTargets } from './records.js'
 import { hasRoutedNetwork } from './routing.js'
 import { routingNeed, routingObstacles } from './routing-plan.js'
 import { serverError } from './ssh.js'
-import { gateObstacles, holderOf, isVoter, ownHold, restartedTasks, turnOf, weakened } from './upgrade-plan.js'
+import { gateObstacles, holderOf, isVoter, ownHold, restartedTasks, upgradeRank, weakened } from './upgrade-plan.js'
 import { routingJobs, runRoutingJobs, withRoutingSteps } from './upgrade-routing.js'
 import { beginSwitch, endSwitch, nodeVersionIn, type Running, removeOldVersions, runningOn, switchBack } from './upgrade-steps.js'
 
@@ -182,7 +182,7 @@ async function undoSwitch(server: Server, o: UpgradeOptions): Promise<ServerChan
 async function describe(client: Client, due: readonly Job[], nodes: readonly Node[], o: UpgradeOptions) {
   const all = client.namespace(allNamespaces)
   const [{ items: tasks }, { items: services }] = await Promise.all([all.tasks.list(), all.services.list()])
-  const servers = inTurn(due, nodes).map(({ info, node, running, folder, source }) => {
+  const servers = inUpgradeOrder(due, nodes).map(({ info, node, running, folder, source }) => {
     const { target, current, unit } = info
     const [installed, files] = [installedNode(info), outdatedFiles(info, folder)]
     const keepsNode = folder === current || source.from === installed?.path
@@ -209,9 +209,10 @@ async function describe(client: Client, due: readonly Job[], nodes: readonly Nod
   return { servers: nodes.filter((node) => holderOf(node) === 'upgrade').map(({ name }) => ({ target: name, steps })), notes: [] }
 }
 
-function inTurn(jobs: readonly Job[], nodes: readonly Node[]): Job[] {
-  const turn = ({ node, running }: Job) => turnOf(nodes.find(({ id }) => id === node.id) ?? node, running.previous !== undefined)
-  return jobs.toSorted((a, b) => turn(a) - turn(b))
+function inUpgradeOrder(jobs: readonly Job[], nodes: readonly Node[]): Job[] {
+  const rank = ({ node, running }: Job) =>
+    upgradeRank(nodes.find(({ id }) => id === node.id) ?? node, running.previous !== undefined)
+  return jobs.toSorted((a, b) => rank(a) - rank(b))
 }
 
 async function backUp(client: Client, { backup, passphrase: input, signal, onProgress }: UpgradeOptions): Promise<void> {
@@ -227,7 +228,7 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
   const services = async () => (await client.namespace(allNamespaces).services.list()).items
   for (let left = due; left.length > 0; ) {
     // The leader may have changed since the plan.
-    const [job, ...rest] = inTurn(left, (await client.nodes.list()).items) as [Job, ...Job[]]
+    const [job, ...rest] = inUpgradeOrder(left, (await client.nodes.list()).items) as [Job, ...Job[]]
     const { info, running, folder } = job
     if (needsRestart(job) && running.pid !== undefined)
       await waitFor(job, 'gate', 'it cannot be stopped safely', gateMs, o, () => checkGate(client, job, jobs))

@@ -178,9 +178,9 @@ export class SimNode {
   refused(by: RaftId): void {
     if (this.#sim.hooks.evidence === 'ignored') return
     this.drive(() => {
-      const turn = this.#succession?.dead(by)
-      if (turn === undefined) return
-      this.#sim.after(turn * STAGGER, { type: 'turn', node: this.id, life: this.#life })
+      const rank = this.#succession?.dead(by)
+      if (rank === undefined) return
+      this.#sim.after(rank * STAGGER, { type: 'turn', node: this.id, life: this.#life })
     })
   }
 

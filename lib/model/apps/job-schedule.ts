@@ -42,7 +42,7 @@ export interface JobScheduleRecord {
   readonly plannedAtMs: number
   /** True unless `dueMs` directly follows the end of the last span in `used`. */
   readonly isAfterGap: boolean
-  /** The times of a cron expression that have had their turn. They stay used if the clock is set back. The current span is last. */
+  /** The times of a cron expression that have fired. They stay used if the clock is set back. The current span is last. */
   readonly used: readonly Span[]
   readonly lastJob: string | undefined
   /** Set while the job that is due cannot be added. */

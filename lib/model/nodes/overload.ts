@@ -8,7 +8,7 @@ import { limits, listOf, span } from './host-measures.js'
 /** One Raft tick by default. A call needs several turns of the event loop, and waits this long for each. */
 export const lagLimitMs = 100
 /** Writing and syncing the log waits for the event loop up to this many times. */
-export const turnsPerSync = 4
+export const ticksPerSync = 4
 const busyCpu = 0.9
 
 export interface Load {
@@ -25,7 +25,7 @@ interface LoadedNode {
 
 /** True if the lag exceeds its limit, or explains a slow log. */
 export function isLagging({ sustainedLagMs = 0, syncMs = 0 }: Load = {}): boolean {
-  return sustainedLagMs >= lagLimitMs || (syncMs >= limits.syncMs.watch && turnsPerSync * sustainedLagMs >= syncMs)
+  return sustainedLagMs >= lagLimitMs || (syncMs >= limits.syncMs.watch && ticksPerSync * sustainedLagMs >= syncMs)
 }
 
 export function describeLag({ name, load: { sustainedLagMs = 0, cpu = 0 } = {} }: LoadedNode): string {

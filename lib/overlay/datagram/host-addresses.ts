@@ -4,7 +4,7 @@ export type LookupHost = (host: string) => Promise<readonly string[]>
 interface Entry {
   addresses: readonly string[]
   /** Index of the address to try next while no address has responded. */
-  turn: number
+  cursor: number
   requestedMs: number
   /** A lookup is in progress. */
   isPending: boolean
@@ -63,14 +63,14 @@ export class HostAddresses {
     if (addresses.length < 2) return addresses[0]
     // Only arriving packets rotate the generations, so both are stale after a long silence.
     const [now, before] = this.#nowMs() - this.#heardSinceMs > 2 * knownMs ? [] : this.#heard
-    return addresses.find((each) => now?.has(each) || before?.has(each)) ?? addresses[entry.turn++ % addresses.length]
+    return addresses.find((each) => now?.has(each) || before?.has(each)) ?? addresses[entry.cursor++ % addresses.length]
   }
 
   /** Never rejects. */
   async #lookUp(host: string, known: Entry | undefined): Promise<void> {
     const entry: Entry = {
       addresses: known?.addresses ?? [],
-      turn: known?.turn ?? 0,
+      cursor: known?.cursor ?? 0,
       requestedMs: this.#nowMs(),
       isPending: true,
     }

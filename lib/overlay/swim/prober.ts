@@ -350,7 +350,7 @@ export class Prober {
     const after = table.successors(id, options.observers, isAlive)
     const isLinkedOnly = profile?.lanes === 'stream'
     const near = isLinkedOnly
-      ? inTurns(openFirst(shuffle(random, after)), openFirst(shuffle(random, before)))
+      ? interleave(openFirst(shuffle(random, after)), openFirst(shuffle(random, before)))
       : shuffle(random, [...before, ...after])
     const nearMax = isLinkedOnly ? options.relays : options.relays - 1
     const fits = (member: MemberRecord): boolean =>
@@ -479,7 +479,7 @@ function openFirst(members: readonly MemberRecord[]): MemberRecord[] {
 }
 
 /** Interleaves two lists. */
-function inTurns<T>(one: readonly T[], other: readonly T[]): T[] {
+function interleave<T>(one: readonly T[], other: readonly T[]): T[] {
   const longest = Math.max(one.length, other.length)
   return Array.from({ length: longest }, (_, at) => [...one.slice(at, at + 1), ...other.slice(at, at + 1)]).flat()
 }

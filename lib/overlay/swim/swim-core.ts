@@ -471,8 +471,8 @@ export class SwimCore {
     timers.cancel(this.#nextHeal)
     this.#healsFor = table.deadCount
     if (this.#healsFor === 0) return
-    const turnMs = healMs * Math.max(1, table.hereCount / this.#healsFor)
-    this.#nextHeal = this.#local.after(turnMs * (0.5 + random()), () => this.#heal())
+    const intervalMs = healMs * Math.max(1, table.hereCount / this.#healsFor)
+    this.#nextHeal = this.#local.after(intervalMs * (0.5 + random()), () => this.#heal())
   }
 
   /** Pings a random dead member, in case a partition healed or its host came back. */

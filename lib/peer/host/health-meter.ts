@@ -1,6 +1,6 @@
 /** Samples this peer's health: free disk space, log sync time, datagram connectivity and certificate expiry. */
 
-import { isLagging, turnsPerSync } from '../../model/nodes/overload.js'
+import { isLagging, ticksPerSync } from '../../model/nodes/overload.js'
 import { isStalled } from '../../model/nodes/stalled-disk.js'
 import type { OwnHealth } from '../../protocol/contract/peers/worker-rows.js'
 import type { Summary } from '../../raft/index.js'
@@ -80,7 +80,7 @@ export class HealthMeter {
     const count = (now?.count ?? 0) - (before?.count ?? 0)
     if (now === undefined || count === 0) return
     const meanMs = (1_000 * (now.sum - (before?.sum ?? 0))) / count
-    const ownMs = isLagging({ sustainedLagMs: lagMs, syncMs: meanMs }) ? Math.max(1, meanMs - turnsPerSync * lagMs) : meanMs
+    const ownMs = isLagging({ sustainedLagMs: lagMs, syncMs: meanMs }) ? Math.max(1, meanMs - ticksPerSync * lagMs) : meanMs
     const { totalMs = meanMs, diskMs = ownMs } = this.#sync ?? {}
     this.#sync = { totalMs: totalMs + newest * (meanMs - totalMs), diskMs: diskMs + newest * (ownMs - diskMs) }
   }

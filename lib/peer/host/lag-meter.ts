@@ -15,7 +15,7 @@ const [samplesRetained, samplesDropped] = [15, 3]
 export class LagMeter {
   readonly #clock: Pick<Clock, 'now'>
   readonly #samples: number[] = Array(samplesRetained).fill(0)
-  #turnMs = 0
+  #tickMs = 0
 
   constructor(clock: Pick<Clock, 'now'>) {
     this.#clock = clock
@@ -24,8 +24,8 @@ export class LagMeter {
   /** @param lateMs How late the calling timer fired. */
   sample(lateMs: number): Lag {
     this.#samples.shift()
-    this.#samples.push(Math.max(lateMs, this.#turnMs))
-    this.#timeTurn()
+    this.#samples.push(Math.max(lateMs, this.#tickMs))
+    this.#timeTick()
     const counted = this.#samples.toSorted((a, b) => b - a).slice(samplesDropped)
     return {
       latestMs: Math.max(...this.#samples.slice(-2)),
@@ -34,11 +34,11 @@ export class LagMeter {
   }
 
   /** A timer is punctual on a blocked thread if its period is a multiple of the blocks. The length of one turn shows them. */
-  #timeTurn(): void {
+  #timeTick(): void {
     real.setImmediate(() => {
       const startMs = this.#clock.now()
       real.setImmediate(() => {
-        this.#turnMs = this.#clock.now() - startMs
+        this.#tickMs = this.#clock.now() - startMs
       })
     })
   }

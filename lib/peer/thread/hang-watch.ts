@@ -7,18 +7,18 @@ interface HangDeps {
   /** Resolves in a turn of the app's event loop. */
   ping(): Promise<void>
   /** Changes while the loop turns. The response to a ping can wait behind two blocks in a row. */
-  turns(): number
+  ticks(): number
   /** A hang is reported again after each `hangMs`. */
   changed(state: 'hangs' | 'runs'): void
 }
 
-export function watchHangs({ clock, hangMs, ping, turns, changed }: HangDeps): void {
+export function watchHangs({ clock, hangMs, ping, ticks, changed }: HangDeps): void {
   const everyMs = Math.min(hangMs / 10, 1_000)
   // Ticks are counted, so a pause of the whole process does not count against the app.
   const ticksMax = Math.ceil(hangMs / everyMs)
-  let [unanswered, seen] = [0, turns()]
+  let [unanswered, seen] = [0, ticks()]
   clock.every(everyMs, () => {
-    const count = turns()
+    const count = ticks()
     if (count !== seen && unanswered <= ticksMax) unanswered = Math.min(unanswered, 1)
     seen = count
     if (unanswered > 0 && unanswered % ticksMax === 0) changed('hangs')

@@ -58,7 +58,7 @@ export class Host {
       clock: systemClock,
       hangMs,
       ping: () => this.channel.tell('ping'),
-      turns: () => Atomics.load(cells, cell.turns),
+      ticks: () => Atomics.load(cells, cell.turns),
       changed: (state) => this.#appIs(state),
     })
   }

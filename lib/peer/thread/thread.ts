@@ -45,8 +45,8 @@ export class Thread {
     this.channel = new CallChannel(ports.calls)
     this.channel.serve({ ping: () => undefined, notices: (notices) => this.#takeNotices(notices) })
     setMaxListeners(0, this.ended)
-    const endTurns = systemClock.every(o.hangMs / 60, () => Atomics.add(this.cells, cell.turns, 1))
-    whenAborted(this.ended, endTurns)
+    const stopTicking = systemClock.every(o.hangMs / 60, () => Atomics.add(this.cells, cell.turns, 1))
+    whenAborted(this.ended, stopTicking)
     ports.urgent.on('message', (message) => this.#takeUrgent(message))
     worker.on('error', (error) => this.#died(error)).on('exit', (code) => this.#died(`exit code ${code}`))
   }

@@ -20,7 +20,7 @@ export function brokenInvariants(tables: Tables): readonly string[] {
 }
 
 /** Like `brokenInvariants`, but yields to the event loop. The tables must not change while it runs. */
-export async function brokenInvariantsInTurns(tables: Tables): Promise<readonly string[]> {
+export async function brokenInvariantsAsync(tables: Tables): Promise<readonly string[]> {
   const broken: string[] = []
   for (const message of violations(tables)) {
     if (message === undefined) await setImmediate()

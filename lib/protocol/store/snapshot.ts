@@ -7,7 +7,7 @@ import { SkeinError } from '../../base/errors.js'
 import { setImmediate } from '../../base/timers.js'
 import { decode, encodeLent } from '../../base/wire/codec.js'
 import { anything, array, natural, read, string } from '../../base/wire/decode.js'
-import { brokenInvariantsInTurns } from './invariants.js'
+import { brokenInvariantsAsync } from './invariants.js'
 import { packRow, unpackRow } from './row-codec.js'
 import type { Row } from './rows.js'
 import { Tables } from './tables.js'
@@ -19,7 +19,7 @@ const formatVersion = 1
 const frameBytesMax = 4 * 1024 * 1024
 const lengthBytes = 4
 /** A chunk can hold ten thousand small rows. This many take a millisecond or two. */
-const rowsPerTurn = 500
+const rowsPerTick = 500
 
 /** A snapshot of the tables at the time of the call. Rows are immutable, so chunks can be encoded lazily. */
 export function snapshotChunks(tables: Tables): Iterable<Uint8Array> {
@@ -27,15 +27,15 @@ export function snapshotChunks(tables: Tables): Iterable<Uint8Array> {
 }
 
 /** Like `snapshotChunks`, but yields to the event loop every few milliseconds. */
-export function snapshotInTurns(tables: Tables): AsyncIterable<Uint8Array> {
-  return inTurns(chunksOf(tables.rows(), tables.version))
+export function snapshotChunksAsync(tables: Tables): AsyncIterable<Uint8Array> {
+  return withYields(chunksOf(tables.rows(), tables.version))
 }
 
 function* withoutPauses(steps: Iterable<Uint8Array | undefined>): Generator<Uint8Array> {
   for (const chunk of steps) if (chunk !== undefined) yield chunk
 }
 
-async function* inTurns(steps: Iterable<Uint8Array | undefined>): AsyncGenerator<Uint8Array> {
+async function* withYields(steps: Iterable<Uint8Array | undefined>): AsyncGenerator<Uint8Array> {
   for (const chunk of steps) {
     if (chunk !== undefined) yield chunk
     await setImmediate()
@@ -49,7 +49,7 @@ function* chunksOf(rows: Iterable<Row>, version: number): Generator<Uint8Array |
   writer.add(encodeLent([format, formatVersion, version]))
   for (const row of rows) {
     writer.add(encodeLent(packRow(row)))
-    if (++count % rowsPerTurn === 0) yield undefined
+    if (++count % rowsPerTick === 0) yield undefined
     while (writer.sizeBytes >= snapshotChunkBytes) yield writer.takeChunk()
   }
   writer.add(encodeLent(['end', count]))
@@ -123,7 +123,7 @@ class SnapshotReader {
 
   async finish(): Promise<Tables> {
     if (this.#state !== 'done') throw rejection(`it ends early, after ${this.#rows} rows`)
-    const broken = await brokenInvariantsInTurns(this.#tables)
+    const broken = await brokenInvariantsAsync(this.#tables)
     if (broken.length > 0) throw rejection(`it does not hold together: ${broken.join('; ')}`)
     return this.#tables
   }

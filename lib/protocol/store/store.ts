@@ -22,7 +22,7 @@ import { OpenRun, type PutRun } from './put-run.js'
 import { fingerprintsLevel } from './resources/request/rows.js'
 import { decide } from './resources/service/decide.js'
 import type { Row, RowKind } from './rows.js'
-import { snapshotInTurns, tablesFromChunks } from './snapshot.js'
+import { snapshotChunksAsync, tablesFromChunks } from './snapshot.js'
 import { Tables } from './tables.js'
 import type { View } from './view.js'
 import type { Change, StoreChange } from './watch/changes.js'
@@ -184,7 +184,7 @@ export class Store implements AsyncDisposable {
 
   /** A snapshot of the tables as of this call. Encoding is lazy and yields to the event loop between chunks. */
   snapshot(): AsyncIterable<Uint8Array> {
-    return snapshotInTurns(this.#tables)
+    return snapshotChunksAsync(this.#tables)
   }
 
   /**

@@ -18,7 +18,7 @@ export class Succession {
   /** The forgotten leader; undefined once another leader is known. */
   #lost: RaftId | undefined
   /** The term in which `dead` assigned this peer a turn; undefined when no turn is pending. */
-  #turnIn: number | undefined
+  #scheduledInTerm: number | undefined
   /** The term in which this peer was already a candidate when its turn came. */
   #countingIn = 0
 
@@ -38,22 +38,22 @@ export class Succession {
       this.#node.forgetLeader()
     } else if (lead !== 0 && lead !== self) this.#lost = undefined
     const isVacant = this.#node.basicStatus().lead === 0
-    if (this.#lost !== id || !isVacant || this.#turnIn !== undefined) return undefined
-    const turn = this.#node
+    if (this.#lost !== id || !isVacant || this.#scheduledInTerm !== undefined) return undefined
+    const rank = this.#node
       .status()
       .config.voters.filter((voter) => voter !== id)
       .sort((a, b) => a - b)
       .indexOf(self)
-    if (turn < 0) return undefined
-    this.#turnIn = term
-    return turn
+    if (rank < 0) return undefined
+    this.#scheduledInTerm = term
+    return rank
   }
 
   /** Call when the turn returned by `dead` has come. Campaigns unless a leader appeared or the term changed meanwhile. */
   turn(): void {
     const { lead, raftState, term } = this.#node.basicStatus()
-    const isOurs = this.#turnIn === term && lead === 0
-    this.#turnIn = undefined
+    const isOurs = this.#scheduledInTerm === term && lead === 0
+    this.#scheduledInTerm = undefined
     if (!isOurs) return
     const wasCounting = this.#countingIn === term
     this.#countingIn = raftState === 'StateCandidate' ? term : 0

@@ -19,13 +19,14 @@ import {
   type Snapshot,
 } from '../core/index.js'
 import { RaftDisk, type Repair, type WalContents } from '../wal/index.js'
+import { CycleScheduler } from './cycle-scheduler.js'
 import { Appender } from './disk/appender.js'
 import { alignMachine, beginLog, loadStorage } from './disk/bootstrap.js'
 import { StuckDisk } from './disk/stuck-disk.js'
 import { EarlyElection } from './elections/early-elections.js'
 import { IdlePace } from './elections/idle-pace.js'
 import { provesLeadership, StallGrace } from './elections/stall-grace.js'
-import { SuccessionTurns } from './elections/succession.js'
+import { SuccessionTimer } from './elections/succession.js'
 import { takeover } from './elections/takeover.js'
 import { Ticker } from './elections/ticker.js'
 import { makeCore } from './make-core.js'
@@ -41,7 +42,6 @@ import { IncomingSnapshots } from './snapshots/incoming-snapshots.js'
 import { isTooOldFor, OutgoingSnapshots } from './snapshots/outgoing-snapshots.js'
 import { Snapshotter } from './snapshots/snapshotter.js'
 import { Contacts, type QuorumStatus, type RaftRunnerStatus, runnerStatusOf } from './status.js'
-import { Turns } from './turns.js'
 import { copyFrame, hasSnapshot, Inbox } from './wire/inbox.js'
 import { RaftOutbox } from './wire/outbox.js'
 import { encodeFrame, frameHead } from './wire/raft-codec.js'
@@ -72,7 +72,7 @@ export class RaftRunner implements AsyncDisposable {
   readonly #stragglers: Stragglers
   readonly #incoming: IncomingSnapshots
   readonly #outgoing: OutgoingSnapshots
-  readonly #succession: SuccessionTurns
+  readonly #succession: SuccessionTimer
   readonly #earlyElection: EarlyElection
   readonly #stuckDisk: StuckDisk
   readonly #ticker: Ticker
@@ -91,7 +91,7 @@ export class RaftRunner implements AsyncDisposable {
   #phase: Phase = 'opened'
   #failure: unknown
   #stopped: Promise<void> | undefined
-  readonly #turns = new Turns(() => this.#takeTurn())
+  readonly #cycles = new CycleScheduler(() => this.#runCycle())
   #knowsVoters = false
   readonly #counts = new RunnerCounts()
 
@@ -122,7 +122,7 @@ export class RaftRunner implements AsyncDisposable {
       respond: (responses) => this.#deliver(responses),
       restore: (snapshot) => this.#restore(snapshot),
       marked: (meta, outcome) => this.#snapshotter.marked(meta, outcome),
-      turn: () => this.#takeTurn(),
+      runCycle: () => this.#runCycle(),
       wake: () => this.#wake(),
       failed: (error) => this.#fail(error),
     })
@@ -170,8 +170,8 @@ export class RaftRunner implements AsyncDisposable {
       stored: (message) => this.#snapshotStored(message),
     })
     this.#reader = new Reader(this.#node, options, this.#applier, () => this.#wake())
-    this.#succession = new SuccessionTurns(this.#node, clock, (turn) => {
-      this.#guard(turn)
+    this.#succession = new SuccessionTimer(this.#node, clock, (campaign) => {
+      this.#guard(campaign)
       this.#wake()
     })
     this.#earlyElection = new EarlyElection({
@@ -221,7 +221,7 @@ export class RaftRunner implements AsyncDisposable {
     assert(this.#phase === 'opened', 'a runner starts once')
     this.#phase = 'running'
     this.#ticker.start()
-    this.#takeTurn()
+    this.#runCycle()
   }
 
   /** Waits for the current write, rejects pending proposals with an unknown outcome and closes the log. Idempotent. */
@@ -440,11 +440,11 @@ export class RaftRunner implements AsyncDisposable {
   // --- the loop
 
   #wake(): void {
-    if (this.#phase === 'running') this.#turns.afterPoll()
+    if (this.#phase === 'running') this.#cycles.afterPoll()
   }
 
   /** Carries out the core's pending work: sends messages, starts writes and applies committed entries. */
-  #takeTurn(): void {
+  #runCycle(): void {
     if (this.#phase !== 'running') return
     const untilMs = this.#options.clock.now() + sliceMs
     this.#guard(() => {
@@ -535,7 +535,7 @@ export class RaftRunner implements AsyncDisposable {
       this.#age(ticks)
       this.#pace.ticked()
     })
-    this.#takeTurn()
+    this.#runCycle()
   }
 
   /** Advances everything that counts ticks, apart from the election timers. */
@@ -564,7 +564,7 @@ export class RaftRunner implements AsyncDisposable {
     this.#counts.reconfigured(this.#applier.conf, conf)
     const tell = (): void => this.#proposals.resolve(entry.index, entry.term, copyConf(conf))
     // A remaining voter replies once the commit index is durable. A former voter does not need that index, and must reply now
-    // because stepping down in this turn fails its pending proposals.
+    // because stepping down in this cycle fails its pending proposals.
     if (conf.voters.includes(this.#options.id)) void this.#appender.committed().then(tell)
     else tell()
     this.#outgoing.keepTo(conf)
@@ -656,7 +656,7 @@ export class RaftRunner implements AsyncDisposable {
   #silence(cause: unknown): void {
     this.#ticker.stop()
     this.#succession.stop()
-    this.#turns.cancel()
+    this.#cycles.cancel()
     this.#snapshotter.stop(stopped(cause))
     this.#guard(() => this.#outbox.close(cause === undefined && this.#phase !== 'failed' ? 'sent' : 'dropped'))
     this.#outgoing.end()

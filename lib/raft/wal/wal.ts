@@ -69,7 +69,7 @@ export class Wal {
   readonly #sealed: Sealed[]
   #segment: Segment
   readonly #scratch = new Scratch()
-  #turn: Promise<unknown> = Promise.resolve()
+  #queueTail: Promise<unknown> = Promise.resolve()
   /** Number of running and queued operations. */
   #underWay = 0
   #failure: SkeinError | SkeinBug | undefined
@@ -191,10 +191,10 @@ export class Wal {
 
   /** Waits for pending operations, then closes the file. Idempotent. */
   async close(): Promise<void> {
-    if (this.#closed) return void (await this.#turn)
+    if (this.#closed) return void (await this.#queueTail)
     this.#closed = true
-    this.#turn = this.#turn.then(() => this.#segment.close()).catch(() => undefined) // everything promised is already synced
-    await this.#turn
+    this.#queueTail = this.#queueTail.then(() => this.#segment.close()).catch(() => undefined) // everything promised is already synced
+    await this.#queueTail
   }
 
   async #append(batches: readonly WalBatch[]): Promise<void> {
@@ -233,8 +233,8 @@ export class Wal {
   /** Runs operations one at a time, in order, starting immediately when idle. After one fails, all later operations fail. */
   #exclusive<T>(operation: () => Promise<T>): Promise<T> {
     if (this.#closed) return Promise.reject(new SkeinError('ERR_SKEIN_STOPPED', 'the log is closed', { what: 'log' }))
-    const result = this.#underWay++ === 0 ? this.#operation(operation) : this.#turn.then(() => this.#operation(operation))
-    this.#turn = result.catch(() => undefined) // the caller has the error; the next in turn finds #failure
+    const result = this.#underWay++ === 0 ? this.#operation(operation) : this.#queueTail.then(() => this.#operation(operation))
+    this.#queueTail = result.catch(() => undefined) // the caller has the error; the next in turn finds #failure
     return result
   }
 

@@ -30,7 +30,7 @@ const setAsideDir = 'written'
 export class TaskFolders {
   readonly #parts: TaskFoldersParts
   /** One unpacking or removal at a time leaves the disk to the log and to running tasks. */
-  readonly #inTurn = limited(1)
+  readonly #serially = limited(1)
   /** The folders that are whole, in the order of their last use. */
   readonly #ready = new Set<string>()
   readonly #syncs = new Set<Promise<void>>()
@@ -49,7 +49,7 @@ export class TaskFolders {
     this.#users = users
     for (const name of await this.#list()) {
       if ((await this.#timeOf(name, 'synced')) !== undefined) this.#ready.add(name)
-      else void this.#inTurn(() => this.#retire(name))
+      else void this.#serially(() => this.#retire(name))
     }
   }
 
@@ -57,7 +57,7 @@ export class TaskFolders {
   async prepare(task: FolderUser['task'], signal: AbortSignal): Promise<string> {
     const name = nameOf(task)
     // A restart does not wait for the unpacking of another folder.
-    if (!this.#ready.has(name)) await this.#inTurn(() => this.#unpack(task, signal))
+    if (!this.#ready.has(name)) await this.#serially(() => this.#unpack(task, signal))
     this.#ready.delete(name)
     this.#ready.add(name)
     return join(this.#root as string, name, parts.code, task.spec.workingDir ?? '')
@@ -67,7 +67,7 @@ export class TaskFolders {
   sweep(): void {
     if (this.#ready.size === 0 || this.#isSweepDue || this.#isClosed) return
     this.#isSweepDue = true
-    void this.#inTurn(async () => {
+    void this.#serially(async () => {
       this.#isSweepDue = false
       for (const name of [...this.#ready]) {
         if (this.#isClosed || neededFolders(this.#users(), [...this.#ready]).has(name)) continue
@@ -79,7 +79,7 @@ export class TaskFolders {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#inTurn(() => Promise.all(this.#syncs))
+    await this.#serially(() => Promise.all(this.#syncs))
     if (this.#parts.dir === undefined && this.#root !== undefined)
       await rm(this.#root, { recursive: true, force: true }).catch(() => {})
   }

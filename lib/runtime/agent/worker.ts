@@ -33,7 +33,7 @@ import { cleanupQuietMs, type TaskPayloads, TaskRunner } from './task-runner.js'
 import { type HaltReason, isStopWanted } from './task-states.js'
 import type { TaskRoutes, TaskTraffic } from './task-traffic.js'
 import type { TaskWitness } from './task-witness.js'
-import { inTurns } from './turns.js'
+import { inTickBatches } from './tick-batches.js'
 import { within } from './waits.js'
 
 export interface WorkerOptions {
@@ -128,7 +128,7 @@ export class Worker {
     for (const { task, report } of found) if (!isTerminal(report.state)) this.#generic.restore(task)
     await db.write({ put: found.filter(({ report }, index) => report !== rows[index]?.report) })
     if (found.some(({ report }) => rank(report.state) < rank('starting'))) this.writes.holdStarts()
-    await inTurns(found, async (some) => {
+    await inTickBatches(found, async (some) => {
       for (const { task, report } of this.#closing ? [] : some) {
         this.#report(task, report)
         if (units.has(task.id)) this.observer.adopted(task.id)
@@ -192,7 +192,7 @@ export class Worker {
     const { type, set, remove, routes: catalog = type === 'complete' ? emptyCatalog : undefined } = assignments
     if (catalog !== undefined) this.#options.traffic?.updateCatalog(catalog)
     if (assignments.routedPlan !== undefined || type === 'complete') this.#options.routes?.setPlan(assignments.routedPlan ?? null)
-    await inTurns(set, (some) => {
+    await inTickBatches(set, (some) => {
       this.#forgetOthers(some, assignments.checksSpecs === true)
       return this.#assign(some)
     })
@@ -208,7 +208,7 @@ export class Worker {
     }
     const wanted = new Set(set.map(({ id }) => id))
     const unwanted = type === 'complete' ? [...this.#runners.keys()] : remove
-    await inTurns(
+    await inTickBatches(
       unwanted.filter((id) => !wanted.has(id)),
       async (some) => this.forget(some),
     )
@@ -294,7 +294,7 @@ export class Worker {
     this.#closing = true
     this.#fence.close()
     const halts: Promise<void>[] = []
-    await inTurns([...this.#runners.values()], async (some) => {
+    await inTickBatches([...this.#runners.values()], async (some) => {
       halts.push(...some.map((runner) => this.#guarded(runner.halt(reason))))
       for (const { task, report } of some) this.#options.witness?.saw({ ...task, desired: 'remove' }, report)
     })

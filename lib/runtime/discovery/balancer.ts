@@ -29,9 +29,9 @@ export class Balancer {
   readonly #avoidedUntilMs = new Map<string, number>()
   readonly #withdrawn = new Set<string>()
   /** The next position for round robin, by service. */
-  readonly #turns = new Map<string, number>()
+  readonly #cursors = new Map<string, number>()
   /** With one position for both versions, a share of 50 percent would skip every second task. */
-  readonly #canaryTurns = new Map<string, number>()
+  readonly #canaryCursors = new Map<string, number>()
   /** By service, the percent of a choice that is owed to its canaries. */
   readonly #owed = new Map<string, number>()
 
@@ -40,7 +40,8 @@ export class Balancer {
     this.#random = random
     catalog.observe(({ removed }) => {
       for (const id of removed)
-        for (const each of [this.#avoidedUntilMs, this.#withdrawn, this.#turns, this.#canaryTurns, this.#owed]) each.delete(id)
+        for (const each of [this.#avoidedUntilMs, this.#withdrawn, this.#cursors, this.#canaryCursors, this.#owed])
+          each.delete(id)
     })
   }
 
@@ -57,7 +58,7 @@ export class Balancer {
     const tasks = near === undefined ? ofVersion : nearest(ofVersion, near)
     if (tasks.length === 1) return tasks[0]
     return balance === 'round-robin'
-      ? this.#nextInTurn(service, tasks, ofVersion !== all && tasks[0]?.canary ? this.#canaryTurns : this.#turns)
+      ? this.#nextRoundRobin(service, tasks, ofVersion !== all && tasks[0]?.canary ? this.#canaryCursors : this.#cursors)
       : this.#lessBusyOfTwo(tasks)
   }
 
@@ -118,10 +119,10 @@ export class Balancer {
     return owed >= 100
   }
 
-  #nextInTurn(service: string, tasks: readonly CatalogTask[], turns: Map<string, number>): CatalogTask | undefined {
-    const turn = turns.get(service) ?? 0
-    turns.set(service, turn + 1)
-    return tasks[turn % tasks.length]
+  #nextRoundRobin(service: string, tasks: readonly CatalogTask[], cursors: Map<string, number>): CatalogTask | undefined {
+    const cursor = cursors.get(service) ?? 0
+    cursors.set(service, cursor + 1)
+    return tasks[cursor % tasks.length]
   }
 
   /** With two random choices, nodes that count only their own connections do not all rush to the same task. */

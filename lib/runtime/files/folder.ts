@@ -90,9 +90,9 @@ async function namesInside(folder: string, realFolder: string, files: readonly s
 }
 
 function withModesByContent(entries: readonly TarEntry[], onDisk: (path: string) => Buffer): Promise<readonly TarEntry[]> {
-  const inTurn = limited(atOnce)
+  const limit = limited(atOnce)
   const withMode = async (entry: TarEntry): Promise<TarEntry> =>
-    entry.type === 'file' ? { ...entry, mode: await inTurn(() => modeByContent(onDisk(entry.path))) } : entry
+    entry.type === 'file' ? { ...entry, mode: await limit(() => modeByContent(onDisk(entry.path))) } : entry
   return Promise.all(entries.map(withMode))
 }
 

@@ -24,7 +24,7 @@ class Calendar extends JumpingClock {
     return () => this.#waits.delete(action)
   }
 
-  turn(byMs: number): void {
+  advanceBy(byMs: number): void {
     this.jump(byMs)
     const waits = [...this.#waits]
     this.#waits.clear()
@@ -107,12 +107,12 @@ await t.test(
     })()
     const term = (await first.clusterStatus()).term
 
-    calendar.turn(4 * dayMs)
+    calendar.advanceBy(4 * dayMs)
     const links = await settled(transport)
     t.ok(links.size >= 5, `${links.size} links`)
     t.same(await serials(), before, 'none before the window begins')
 
-    calendar.turn(6 * dayMs) // past the end of the renewal window
+    calendar.advanceBy(6 * dayMs) // past the end of the renewal window
     await eventually('everybody has another one', async () => {
       const now = await serials()
       return now.every((serial, at) => serial !== before[at])
@@ -126,7 +126,7 @@ await t.test(
     t.same(new Set(states.filter((state) => state !== 'ready')), new Set(), 'nobody was missed')
 
     // The original certificates expire now, so only renewed ones can work.
-    calendar.turn(83 * dayMs)
+    calendar.advanceBy(83 * dayMs)
     const late = await start({ name: 'w3', join: asWorker })
     await late.kv.put('still', 'one cluster')
     t.equal((await second.nodes.list()).items.length, 5)
@@ -211,7 +211,7 @@ t.test(
     const certificate = async (): Promise<Uint8Array | undefined> => (await new KeyStore(dir).read(undefined))?.certificate
     const before = await certificate()
 
-    leaders.turn(3 * dayMs)
+    leaders.advanceBy(3 * dayMs)
     const day = (clock: Calendar): string => new Date(clock.wallMs()).toISOString().slice(0, 10)
     const names = new RegExp(`a manager whose clock says ${day(leaders)}.*this machine’s clock says ${day(others)}`)
     const joining = createPeerOver({ clock: others }, { name: 'w2', dir: freshDir(t), join })
@@ -222,7 +222,7 @@ t.test(
     t.same(await certificate(), before, 'the node keeps its old certificate')
     t.equal(worker.role, 'worker')
 
-    leaders.turn(-3 * dayMs)
+    leaders.advanceBy(-3 * dayMs)
     await eventually('it is one', async () => worker.role === 'manager')
     await worker.kv.put('still', 'one cluster')
     const newcomer = await createPeerOver({ clock: others }, { name: 'w3', dir: freshDir(t), join })

@@ -198,10 +198,10 @@ t.test('a root rotation revokes a stolen manager join string and operator certif
   /** Keeps requesting the join string, each time with a new certificate, until no more certificates are issued. */
   const steal = async ({ address }: Peer): Promise<unknown> => {
     const certified = [await client(t, old)]
-    for (let turn = 0; ; turn++) {
+    for (let attempt = 0; ; attempt++) {
       try {
         const link = await (certified.at(-1) as LinkPool).dial(address)
-        const envelope = { params: { role: 'manager' }, requestId: `${address} ${turn}`, deadlineMs: 5_000, forwarded: false }
+        const envelope = { params: { role: 'manager' }, requestId: `${address} ${attempt}`, deadlineMs: 5_000, forwarded: false }
         for (let attempt = 0; attempt < 20; attempt++)
           heard.add(secretOf((await link.call('control.invite', envelope)) as string))
         link.close('asked')

@@ -81,12 +81,12 @@ function hold(release: string, slot: number) {
 async function underLoad(t: Test, action: () => Promise<unknown>): Promise<void> {
   const requests: Promise<boolean>[] = []
   let repeated = 0
-  const request = async (turn: number): Promise<boolean> => {
+  const request = async (attempt: number): Promise<boolean> => {
     for (const tried = new Set<string>(); ; repeated++) {
       const urls = endpoints()
         .map(urlOf)
         .filter((url) => !tried.has(url))
-      const url = urls[turn % urls.length]
+      const url = urls[attempt % urls.length]
       if (url === undefined) return false
       if (await fetchText(url).catch(() => false)) return true
       tried.add(url)

@@ -11,7 +11,7 @@ import { digestOf, makeKeyPair, type OwnCertificate } from '../../../lib/protoco
 
 const authority = await TestAuthority.make()
 const keys = await makeKeyPair()
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 const { certificate } = authority.credentials('worker', 'worker000001').state.own as OwnCertificate
 const taken = { certificate, trust: authority.trust, version: 1, name: 'w1', role: 'worker', managers: [] }
@@ -66,7 +66,7 @@ async function joinBy(dial: (address: string) => Promise<unknown>, addresses: re
     },
   )
   while (end === undefined && clock.now() < 120_000) {
-    for (let count = 0; count < 5; count++) await turn()
+    for (let count = 0; count < 5; count++) await tick()
     if (end === undefined) clock.advance(100)
   }
   return { end, atMs: clock.now(), left: clock.pending }

@@ -90,8 +90,8 @@ function request(
   const waits = (reason: string): void => void messages.push(reason)
   const options = { pool, addresses, what: 'join', timeoutMs, clock, random: seededRandom(1), signal, waits }
   const response = callManagers(options, async (link) => await link.call('join.join', {}))
-  const turn = setInterval(() => clock.advance(500), 1)
-  return { dialled, messages, response: response.finally(() => clearInterval(turn)) }
+  const ticker = setInterval(() => clock.advance(500), 1)
+  return { dialled, messages, response: response.finally(() => clearInterval(ticker)) }
 }
 
 const link = (respond: () => Promise<unknown>): Link => ({ call: respond, close: () => undefined }) as unknown as Link

@@ -18,7 +18,7 @@ function setUp(found: DialResult | Deferred<DialResult>) {
   })
   const pass = async (ms: number): Promise<void> => {
     clock.advance(ms)
-    for (let turn = 0; turn < 5; turn++) await new Promise(setImmediate)
+    for (let tick = 0; tick < 5; tick++) await new Promise(setImmediate)
   }
   return { clock, dialled, refused, confirmations, pass }
 }
@@ -72,6 +72,6 @@ t.test('when a thousand links end together, 64 nodes are dialled at a time', asy
   t.equal(dialled.length, 64)
   response.resolve('refused')
   await pass(0)
-  for (let turn = 0; refused.length < 1_000 && turn < 1_000; turn++) await pass(0)
+  for (let tick = 0; refused.length < 1_000 && tick < 1_000; tick++) await pass(0)
   t.equal(refused.length, 1_000)
 })

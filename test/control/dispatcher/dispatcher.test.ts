@@ -51,10 +51,10 @@ async function setUp(
       settled = true
     }
     work.then(done, done)
-    await turns()
+    await flush()
     for (let tries = 0; !settled && tries < 10; tries++) {
       harness.clock.advance(10)
-      await turns()
+      await flush()
     }
     return work
   }
@@ -74,14 +74,14 @@ async function setUp(
     pass: async (ms: number) => {
       for (let passed = 0; passed < ms; passed += 50) {
         harness.clock.advance(Math.min(50, ms - passed))
-        await turns()
+        await flush()
       }
     },
   }
 }
 
-async function turns(): Promise<void> {
-  for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate)
+async function flush(): Promise<void> {
+  for (let tick = 0; tick < 10; tick++) await new Promise(setImmediate)
 }
 
 t.test('a manager that does not lead refuses every call', async (t) => {
@@ -246,7 +246,7 @@ t.test('the leader marks no node down right after its own stall', async (t) => {
   dispatcher.start()
   const { session } = await open(a, hello)
   clock.stall(10_000)
-  await turns()
+  await flush()
   t.equal(states()[0], 'ready')
   await dispatcher.beat(a, session)
   await pass(2900)

@@ -74,7 +74,7 @@ async function changeLeader(t: Test, membershipAt: (nowMs: () => number) => Memb
       clock.advance(stepMs)
       for (const action of agenda.get(Math.floor(clock.now() / stepMs)) ?? []) action()
       agenda.delete(Math.floor(clock.now() / stepMs))
-      for (let turn = 0; turn < 4; turn++) await new Promise(setImmediate)
+      for (let tick = 0; tick < 4; tick++) await new Promise(setImmediate)
     }
     openAtOnce = Math.max(openAtOnce, counts.open - before)
   }

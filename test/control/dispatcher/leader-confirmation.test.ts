@@ -5,8 +5,8 @@ import { LeaderConfirmation } from '../../../lib/control/dispatcher/leader-confi
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { SetClock } from '../../base/set-clock.js'
 
-async function turns(): Promise<void> {
-  for (let turn = 0; turn < 4; turn++) await Promise.resolve()
+async function flush(): Promise<void> {
+  for (let tick = 0; tick < 4; tick++) await Promise.resolve()
 }
 
 function begun(clock = new ManualClock()) {
@@ -28,14 +28,14 @@ t.test('a confirmation counts from the start of its round, not from the end', as
   t.equal(standing.agoMs(), undefined, 'not before the first')
   clock.advance(900)
   rounds[0]?.resolve()
-  await turns()
+  await flush()
   t.equal(standing.agoMs(), 900)
   clock.advance(100)
   t.equal(rounds.length, 2)
   t.equal(standing.agoMs(), 1_000, 'the second is not confirmed yet')
   clock.advance(50)
   rounds[1]?.resolve()
-  await turns()
+  await flush()
   t.equal(standing.agoMs(), 50)
   standing.end()
   t.equal(clock.pending, 0)
@@ -44,11 +44,11 @@ t.test('a confirmation counts from the start of its round, not from the end', as
 t.test('without a quorum the confirmation ages, and rounds are retried one at a time', async (t) => {
   const { clock, rounds, standing } = begun()
   rounds[0]?.resolve()
-  await turns()
+  await flush()
   clock.advance(5_000)
   t.equal(rounds.length, 2, 'the second has no answer')
   rounds[1]?.reject(new Error('no quorum'))
-  await turns()
+  await flush()
   clock.advance(1_000)
   t.equal(rounds.length, 3)
   t.equal(standing.agoMs(), 6_000)
@@ -59,7 +59,7 @@ t.test('a confirmation also ages while the machine is suspended', async (t) => {
   const clock = new SetClock()
   const { rounds, standing } = begun(clock)
   rounds[0]?.resolve()
-  await turns()
+  await flush()
   clock.aheadMs = 3_600_000
   t.equal(standing.agoMs(), 3_600_000)
   standing.end()

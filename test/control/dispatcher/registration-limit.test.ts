@@ -94,7 +94,7 @@ t.test(
     for (let passedMs = 0; passedMs < 36_000; passedMs += 200) {
       const now = due.splice(0).filter((each) => (each.atMs <= clock.now() ? true : void due.push(each)))
       for (const { id, session } of now) action(id, session)
-      for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate)
+      for (let tick = 0; tick < 3; tick++) await new Promise(setImmediate)
       clock.advance(200)
       await new Promise(setImmediate)
     }

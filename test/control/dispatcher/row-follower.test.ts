@@ -4,7 +4,7 @@ import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { Rows, TaskRow } from '../../../lib/protocol/contract/peers/worker-rows.js'
 import type { View } from '../../../lib/protocol/store/view.js'
 
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 t.test('after a failed proposal the old watch is closed and a new watch starts', async (t) => {
   const clock = new ManualClock()
@@ -29,10 +29,10 @@ t.test('after a failed proposal the old watch is closed and a new watch starts',
   }
   const ended = followRows({ rows, clock, view: () => ({}) as View, record }, term.signal)
   for (let second = 0; second < 60; second++) {
-    await turn()
+    await tick()
     clock.advance(1_000)
   }
-  await turn()
+  await tick()
   t.same(watching, { begun: 51, now: 1 })
   term.abort()
   await ended

@@ -20,8 +20,8 @@ function make(options: { readonly itemsMax?: number; readonly waitingMax?: numbe
   return { clock, batch, proposed, values: () => proposed.map((each) => each.values) }
 }
 
-const turns = async (): Promise<void> => {
-  for (let turn = 0; turn < 5; turn++) await Promise.resolve()
+const flush = async (): Promise<void> => {
+  for (let tick = 0; tick < 5; tick++) await Promise.resolve()
 }
 
 t.test('the first status after an idle period is proposed at once, and later statuses are batched', async (t) => {
@@ -30,7 +30,7 @@ t.test('the first status after an idle period is proposed at once, and later sta
   t.same(values(), [[1]])
   proposed[0]?.response.resolve()
   await first
-  await turns()
+  await flush()
   clock.advance(10)
   const later = Promise.all([batch.add([['b', 2]]), batch.add([['c', 3]])])
   clock.advance(39)
@@ -55,7 +55,7 @@ t.test('statuses with the same key are merged, and each reporter waits for the m
   t.equal(proposed.length, 1, 'one proposal at a time')
   proposed[0]?.response.resolve()
   await under
-  await turns()
+  await flush()
   t.same(values()[1], [5])
   proposed[1]?.response.resolve()
   await Promise.all(two)
@@ -71,10 +71,10 @@ t.test('a full batch is proposed at once, split at itemsMax', async (t) => {
   ])
   proposed[0]?.response.resolve()
   await first
-  await turns()
+  await flush()
   t.same(values(), [[1], [2, 3]])
   proposed[1]?.response.resolve()
-  await turns()
+  await flush()
   t.same(values()[2], [4])
   proposed[2]?.response.resolve()
   await rest
@@ -90,7 +90,7 @@ t.test('a full queue refuses statuses, and a failed proposal rejects all its rep
   await t.rejects(batch.add([['d', 1]]), { code: 'ERR_SKEIN_BUSY' })
   proposed[0]?.response.reject(new Error('no quorum'))
   await t.rejects(first, { message: 'no quorum' })
-  await turns()
+  await flush()
   clock.advance(50)
   proposed[1]?.response.resolve()
   await waiting
@@ -107,7 +107,7 @@ t.test('closing rejects waiting and new statuses, and waits for the proposal in 
   })
   await t.rejects(waiting, reason)
   await t.rejects(batch.add([['c', 1]]), reason)
-  await turns()
+  await flush()
   t.equal(closed, false)
   proposed[0]?.response.resolve()
   await Promise.all([first, closing])

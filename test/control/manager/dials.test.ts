@@ -1,4 +1,4 @@
-import { setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as tick } from 'node:timers/promises'
 import t from 'tap'
 import { checkDiallable, checkOthersLinked } from '../../../lib/control/manager/dials/guards.js'
 import { Survey, type SurveyDeps } from '../../../lib/control/manager/dials/survey.js'
@@ -67,7 +67,7 @@ function surveyOf(size: number) {
     for (let at = 0; at < seconds; at++) {
       const before = counts.dials
       clock.advance(1_000)
-      await turn()
+      await tick()
       most = Math.max(most, counts.dials - before)
     }
     return most
@@ -97,7 +97,7 @@ t.test('a worker without trouble dials the managers in every fourth turn, and wh
   }
   t.same(rounds, [7, 7, 7, 10, 7], 'six dials between the managers, one of the worker, and three by it')
   closed.add('n1')
-  await survey.turn('n3')
+  await survey.runRound('n3')
   t.equal(survey.book.failures('n3'), 1)
   closed.clear()
   await pass(3)

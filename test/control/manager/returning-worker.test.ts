@@ -40,7 +40,7 @@ async function setUp(t: { teardown(action: () => unknown): void }) {
   const pass = async (ms: number): Promise<void> => {
     for (let passedMs = 0; passedMs < ms; passedMs += 100) {
       clock.advance(100)
-      for (let turn = 0; turn < 8; turn++) await new Promise(setImmediate)
+      for (let tick = 0; tick < 8; tick++) await new Promise(setImmediate)
     }
   }
 

@@ -155,7 +155,7 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
   const waitMs = fencedAfterMs({ ...plainTask, stopGraceMs: graceMs }, afterMs)
   for (;;) {
     clock.advance(stepMs)
-    for (let turn = 0; turn < 4; turn++) await Promise.resolve()
+    for (let tick = 0; tick < 4; tick++) await Promise.resolve()
     const leader = led.at(-1) as Leader
     if (leader.contacts.silentMs('worker') >= waitMs) break
     assert(clock.now() < 600_000, 'at last another is started')

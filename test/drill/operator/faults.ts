@@ -8,7 +8,7 @@ import { rejoin, replaceData, waitForData } from './remedies.js'
 import { restartPeer } from './restarts.js'
 
 /** A host is switched and restarted by one fault at a time. Its cable and its disk can fail during any of them. */
-const turns = new WeakMap<Host, Promise<unknown>>()
+const queueTails = new WeakMap<Host, Promise<unknown>>()
 
 export async function playFault(operator: Operator, fault: Fault, scene: Scene): Promise<void> {
   const { judge, site, story } = operator
@@ -29,9 +29,9 @@ export async function playFault(operator: Operator, fault: Fault, scene: Scene):
     repaired()
   }
   if (fault.kind === 'cut-cable' || fault.kind === 'fill-disk') return await play()
-  const turn = (turns.get(host) ?? Promise.resolve()).then(play)
-  turns.set(host, turn)
-  await turn
+  const queued = (queueTails.get(host) ?? Promise.resolve()).then(play)
+  queueTails.set(host, queued)
+  await queued
 }
 
 type Loss = Exclude<Fault['kind'], 'registry-away' | 'restart-peer'>

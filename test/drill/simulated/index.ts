@@ -24,11 +24,11 @@ export interface Played {
 }
 
 /** Virtual time moves only while the process has nothing else to do, so years cannot overlap. */
-const inTurn = limited(1)
+const serially = limited(1)
 
 /** The same seed and steps give the same story. Without `steps`, the seed draws them. */
 export function simulate({ seed, steps = yearOf(seed) }: { seed: number; steps?: readonly Step[] }): Promise<Played> {
-  return inTurn(() => withCollectableSignals(() => playInSimulation(new DrillSimulation(seed), steps, seed % 5 === 0)))
+  return serially(() => withCollectableSignals(() => playInSimulation(new DrillSimulation(seed), steps, seed % 5 === 0)))
 }
 
 /** The shortest list, with the simplest actions, that breaks the same promise with this seed. */

@@ -70,17 +70,17 @@ export class Time {
       void Promise.allSettled([work]).then(() => {
         isOver = true
       })
-      const turn = (): void => {
+      const step = (): void => {
         try {
           const isBusy = process.getActiveResourcesInfo().includes('Immediate')
           if (!isBusy && !isOver) this.#fireNext()
-          if (isBusy || !isOver) setImmediate(turn)
+          if (isBusy || !isOver) setImmediate(step)
           else resolve(work)
         } catch (error) {
           reject(error)
         }
       }
-      setImmediate(turn)
+      setImmediate(step)
     })
   }
 

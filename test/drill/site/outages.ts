@@ -10,7 +10,7 @@ export class Outages {
   readonly #server: Server
   readonly #open = new Set<Promise<void>>()
   #stops = 0
-  #turn: Promise<unknown> = Promise.resolve()
+  #queueTail: Promise<unknown> = Promise.resolve()
 
   constructor(server: Server) {
     this.#server = server
@@ -26,18 +26,18 @@ export class Outages {
   /** Runs `work` while the server answers: after the outages that have begun, and before later outages. */
   async between<T>(work: () => Promise<T>): Promise<T> {
     while (this.#open.size > 0) await Promise.all(this.#open)
-    return await this.#inTurn(work)
+    return await this.#serially(work)
   }
 
   async #play(outage: () => Promise<unknown>): Promise<void> {
-    await this.#inTurn(async () => this.#stops++ === 0 && this.#server.stop())
+    await this.#serially(async () => this.#stops++ === 0 && this.#server.stop())
     await outage()
-    await this.#inTurn(async () => --this.#stops === 0 && this.#server.start())
+    await this.#serially(async () => --this.#stops === 0 && this.#server.start())
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(work)
-    this.#turn = Promise.allSettled([result])
+  #serially<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#queueTail.then(work)
+    this.#queueTail = Promise.allSettled([result])
     return result
   }
 }

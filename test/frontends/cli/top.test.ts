@@ -1,4 +1,4 @@
-import { setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as tick } from 'node:timers/promises'
 import t from 'tap'
 import { topLines } from '../../../lib/frontends/cli/print/top-view.js'
 import type { Usage } from '../../../lib/index.js'
@@ -40,7 +40,7 @@ t.test('on a terminal, top redraws until Ctrl-C, and shows no old figures after 
   const ended = run(deps, 'top services')
   const frames = () => deps.out().split('\x1b[H').slice(1)
   while (frames().length < 3) {
-    await turn()
+    await tick()
     deps.clock.advance(2_000)
   }
   deps.signal('SIGINT')

@@ -7,7 +7,7 @@ import { get } from 'node:https'
 import { connect } from 'node:net'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextTick } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../lib/base/logger.js'
@@ -113,7 +113,7 @@ t.test('a stream waits for a client that does not read, and ends when the client
     route('GET /endless', async () => stream('text/plain', endless())),
   )
   const response = await api.open('GET /endless')
-  for (let turn = 0; turn < 500; turn++) await nextTurn()
+  for (let tick = 0; tick < 500; tick++) await nextTick()
   t.ok(pulled > 0 && pulled < 50, `${pulled} chunks were pulled`)
   response.destroy()
   await ended.promise
@@ -124,7 +124,7 @@ t.test('an upgraded connection has its body read, and stays open for output afte
     const first = await body(String)
     return hijack('raw', async (input, output) => {
       const rest = await text(input.iterator({ destroyOnReturn: false }))
-      await nextTurn()
+      await nextTick()
       output.write(`${first}${rest}`.toUpperCase())
     })
   })

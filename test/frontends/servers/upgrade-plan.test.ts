@@ -4,8 +4,8 @@ import {
   holderOf,
   ownHold,
   restartedTasks,
-  turnOf,
   type UpgradeCheckInput,
+  upgradeRank,
   weakened,
 } from '../../../lib/frontends/servers/upgrade-plan.js'
 import { findLevel, holdLabel, ownSoftware } from '../../../lib/model/level.js'
@@ -64,8 +64,14 @@ t.test('the gate never takes unknown for good', async (t) => {
 })
 
 t.test('a begun step comes first, and the leader last', async (t) => {
-  const turns = [turnOf(a, true), turnOf({ ...w, state: 'down' }, false), turnOf(b, false), turnOf(w, false), turnOf(a, false)]
-  t.same(turns, [0, 1, 2, 3, 4])
+  const ranks = [
+    upgradeRank(a, true),
+    upgradeRank({ ...w, state: 'down' }, false),
+    upgradeRank(b, false),
+    upgradeRank(w, false),
+    upgradeRank(a, false),
+  ]
+  t.same(ranks, [0, 1, 2, 3, 4])
 })
 
 t.test("an upgrade's hold holds the level, and differs from a user's", async (t) => {

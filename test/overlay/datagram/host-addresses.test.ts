@@ -15,37 +15,37 @@ function setUp() {
     },
     () => time.nowMs,
   )
-  const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
-  return { requests, hosts, time, turn, response: (host: string) => responses.get(host) as Deferred<readonly string[]> }
+  const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+  return { requests, hosts, time, tick, response: (host: string) => responses.get(host) as Deferred<readonly string[]> }
 }
 
 t.test('a name lookup never blocks, runs once and is cached', async (t) => {
-  const { requests, hosts, time, turn, response } = setUp()
+  const { requests, hosts, time, tick, response } = setUp()
   for (let packet = 0; packet < 100; packet++) t.equal(hosts.find('a'), undefined)
   t.same(requests, ['a'])
   response('a').resolve(['10.0.0.1'])
-  await turn()
+  await tick()
   t.equal(hosts.find('a'), '10.0.0.1')
   time.nowMs = 15_001
   t.equal(hosts.find('a'), '10.0.0.1', 'the old answer counts until the new one is there')
   t.same(requests, ['a', 'a'])
   response('a').resolve(['10.0.0.2'])
-  await turn()
+  await tick()
   t.equal(hosts.find('a'), '10.0.0.2')
 })
 
 t.test('a hanging resolver gets at most two concurrent lookups, and cached names stay', async (t) => {
-  const { requests, hosts, time, turn, response } = setUp()
+  const { requests, hosts, time, tick, response } = setUp()
   hosts.find('known')
   response('known').resolve(['10.0.0.1'])
-  await turn()
+  await tick()
   time.nowMs = 20_000
   for (let at = 0; at < 1_000; at++) hosts.find(`dead${at}`)
   t.equal(requests.length, 3)
   t.equal(hosts.find('known'), '10.0.0.1')
   response('dead0').reject(new Error('ENOTFOUND'))
   response('dead1').resolve(['10.0.0.9'])
-  await turn()
+  await tick()
   t.equal(hosts.find('dead0'), undefined)
   t.equal(hosts.find('dead1'), '10.0.0.9')
   for (let at = 0; at < 1_000; at++) hosts.find(`dead${at}`)
@@ -54,14 +54,14 @@ t.test('a hanging resolver gets at most two concurrent lookups, and cached names
 })
 
 t.test('a failed lookup is retried later and keeps the cached addresses', async (t) => {
-  const { requests, hosts, time, turn, response } = setUp()
+  const { requests, hosts, time, tick, response } = setUp()
   hosts.find('a')
   response('a').resolve(['10.0.0.1'])
-  await turn()
+  await tick()
   time.nowMs = 16_000
   hosts.find('a')
   response('a').reject(new Error('EAI_AGAIN'))
-  await turn()
+  await tick()
   t.equal(hosts.find('a'), '10.0.0.1')
   time.nowMs = 40_000
   hosts.find('a')
@@ -69,11 +69,11 @@ t.test('a failed lookup is retried later and keeps the cached addresses', async 
 })
 
 t.test('a name’s addresses are tried in turn, and an address is kept while it answers', async (t) => {
-  const { hosts, time, turn, response } = setUp()
+  const { hosts, time, tick, response } = setUp()
   const addresses = ['2001:db8::1', '10.0.0.1', '10.0.0.2']
   hosts.find('a')
   response('a').resolve(addresses)
-  await turn()
+  await tick()
   const next = (): (string | undefined)[] => addresses.map(() => hosts.find('a'))
   t.same(next(), addresses)
   hosts.heard('10.0.0.9')
@@ -92,20 +92,20 @@ t.test('a name’s addresses are tried in turn, and an address is kept while it 
 })
 
 t.test('a flood of forged senders is not remembered without end', async (t) => {
-  const { hosts, turn, response } = setUp()
+  const { hosts, tick, response } = setUp()
   hosts.find('a')
   response('a').resolve(['10.0.0.1', '10.0.0.2'])
-  await turn()
+  await tick()
   for (let at = 0; at < 20_000; at++) hosts.heard(`10.1.${at >> 8}.${at & 255}`)
   hosts.heard('10.0.0.2')
   t.not(hosts.find('a'), hosts.find('a'), 'each in turn, which works as well')
 })
 
 t.test('where nothing arrives any more every address is tried again', async (t) => {
-  const { hosts, time, turn, response } = setUp()
+  const { hosts, time, tick, response } = setUp()
   hosts.find('a')
   response('a').resolve(['2001:db8::1', '10.0.0.1'])
-  await turn()
+  await tick()
   hosts.heard('2001:db8::1')
   t.equal(hosts.find('a'), hosts.find('a'))
   time.nowMs = 31_000

@@ -10,7 +10,7 @@ import {
   resolveSwimOptions,
   SwimCore,
 } from '../../../lib/overlay/swim/index.js'
-import { keepPeace, OverlaySim, pauseInTurns } from '../../lab/sim/overlay/index.js'
+import { keepPeace, OverlaySim, pauseRepeatedly } from '../../lab/sim/overlay/index.js'
 import { newsOf, others } from './watching.js'
 
 t.test('moby#26946, consul#19965: a member whose datagrams are filtered stays alive, says so, and takes it back', async (t) => {
@@ -371,7 +371,7 @@ t.test('T9: members that stop for up to 25 s, over and over, are never declared 
     [128, 16],
   ] as const) {
     for (const pausedMs of [8000, 25_000]) {
-      const peace = keepPeace({ members, seed: 25 }, 60_000, pauseInTurns(count, pausedMs, 500))
+      const peace = keepPeace({ members, seed: 25 }, 60_000, pauseRepeatedly(count, pausedMs, 500))
       t.equal(peace.falseDead, 0, `${count} of ${members}, ${pausedMs} ms`)
     }
   }

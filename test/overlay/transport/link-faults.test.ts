@@ -1,4 +1,4 @@
-import { setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as tick } from 'node:timers/promises'
 import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
@@ -65,10 +65,10 @@ async function pair() {
 /** Everything that is under way arrives. */
 async function pass(clock: ManualClock): Promise<void> {
   for (let times = 0; times < 5; times++) {
-    await turn()
+    await tick()
     clock.advance(1)
   }
-  await turn()
+  await tick()
 }
 
 t.test('a silent fault holds messages and delivers them in order after healing', async (t) => {
@@ -177,7 +177,7 @@ t.test('a test connection to a faulty peer times out or is refused at once', asy
     saw = response
   })
   clock.advance(499)
-  await turn()
+  await tick()
   t.equal(saw, undefined)
   clock.advance(1)
   await tried

@@ -191,7 +191,7 @@ t.test('a listener that closes leaves no timer behind, however far each connecti
     const gaveUp = new AbortController()
     const dialling = new WsTransport({ clock: systemClock }).dial(listener.address, client, gaveUp.signal)
     const dialled = dialling.then((connection) => connection.destroy())
-    for (let turn = 0; turn < opened; turn++) await setImmediate()
+    for (let tick = 0; tick < opened; tick++) await setImmediate()
     const closing = listener.close()
     const rejected = await Promise.allSettled(sockets)
     for (const socket of rejected) if (socket.status === 'fulfilled') socket.value.destroy()

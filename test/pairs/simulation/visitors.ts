@@ -23,7 +23,7 @@ export class Visitors {
   readonly #requests: Load[] = []
   readonly #waiting = new Set<Visitor>()
   #arrivalsMs: number[] = []
-  #turn = 0
+  #cursor = 0
 
   constructor(sim: PairSimulation) {
     this.#sim = sim
@@ -69,7 +69,7 @@ export class Visitors {
   #arrive(count: number): void {
     const { hosts, time, judge } = this.#sim
     for (let left = count; left > 0; left--) {
-      const host = hosts[this.#turn++ % hosts.length]
+      const host = hosts[this.#cursor++ % hosts.length]
       const proxy = proxyAt(host)
       if (host === undefined || !proxy?.hasCatalog) continue
       this.#arrivalsMs.push(time.nowMs)

@@ -32,7 +32,7 @@ function setUp(more: Partial<AddressDeps> = {}) {
   const pass = async (ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 1_000) {
       clock.advance(1_000)
-      for (let turn = 0; turn < 3; turn++) await new Promise((resolve) => setImmediate(resolve))
+      for (let tick = 0; tick < 3; tick++) await new Promise((resolve) => setImmediate(resolve))
     }
   }
   return { clock, stopping, machine, told, warned, pass }

@@ -137,13 +137,13 @@ export function simulateFounding(o: SimOptions): SimResult {
 
   const live = (process: Process): void => {
     const { start } = process
-    const turn = (): void => {
+    const step = (): void => {
       if (!process.up || process.start !== start) return
       for (const { at } of processes) if (at !== process.at) request(process, at, { type: 'hello' })
       carryOut(process, process.core.tick(nowMs))
-      after(300 + below(random, 400), turn)
+      after(300 + below(random, 400), step)
     }
-    turn()
+    step()
   }
   const raise = (process: Process): void => {
     if (process.up) return

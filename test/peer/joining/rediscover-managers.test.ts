@@ -46,7 +46,7 @@ function setUp(names: string[] | undefined, manager?: { leaderNode(): string | u
   const pass = async (ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 500) {
       clock.advance(500)
-      for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
+      for (let tick = 0; tick < 5; tick++) await new Promise((resolve) => setImmediate(resolve))
     }
   }
   return { rediscovery, clock, here, linked, rejections, demoted, follower, dialled, pass, managers: () => managers }

@@ -10,7 +10,7 @@ import { SetClock } from '../../base/set-clock.js'
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
 
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 t.test('a control file that is not yet valid is rewritten at intervals until the clock is corrected', async (t) => {
   const authority = await TestAuthority.make()
@@ -38,7 +38,7 @@ t.test('a control file that is not yet valid is rewritten at intervals until the
   /** Disk writes take real time. A check during a write does nothing. */
   const check = async (): Promise<void> => {
     clock.advance(5_000)
-    await turn()
+    await tick()
   }
   for (let passed = 0; passed < 10 * minuteMs; passed += 5_000) await check()
   t.ok(issued > 1 && issued <= 11, `${issued} in ten minutes`)
@@ -47,7 +47,7 @@ t.test('a control file that is not yet valid is rewritten at intervals until the
   while (issued === before) await check()
   for (let passed = 0; passed < hourMs; passed += 5_000) await check()
   t.equal(issued, before + 1, `and then not before half of ${lifetimes.nodeMs / hourMs} hours is over`)
-  while (!readFileSync(join(path, 'control.json'), 'utf8').includes(last)) await turn()
+  while (!readFileSync(join(path, 'control.json'), 'utf8').includes(last)) await tick()
   await file.stop()
   t.notOk(existsSync(join(path, 'control.json')))
 })
@@ -72,7 +72,7 @@ t.test('a new root causes an immediate rewrite, retried until a certificate from
     },
   })
   const until = async (count: number): Promise<void> => {
-    while (issued < count) await turn()
+    while (issued < count) await tick()
   }
   file.check()
   t.equal(issued, 0, 'not before it is started')
@@ -85,19 +85,19 @@ t.test('a new root causes an immediate rewrite, retried until a certificate from
   // No certificate from the new root is available yet.
   while (issued < 3) {
     clock.advance(5_000)
-    await turn()
+    await tick()
   }
   issuing = after
   const tried = issued
   while (issued === tried) {
     clock.advance(5_000)
-    await turn()
+    await tick()
   }
-  while (!readFileSync(join(path, 'control.json'), 'utf8').includes(last)) await turn()
+  while (!readFileSync(join(path, 'control.json'), 'utf8').includes(last)) await tick()
   const settled = issued
   for (let checks = 0; checks < 20; checks++) {
     clock.advance(5_000)
-    await turn()
+    await tick()
   }
   t.equal(issued, settled, 'then it is good')
   await file.stop()

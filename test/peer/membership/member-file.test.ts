@@ -9,8 +9,8 @@ import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { type MemberSnapshot, readSnapshot, type SavedMember } from '../../../lib/overlay/swim/index.js'
 import { loadSavedMembers, MemberFile } from '../../../lib/peer/membership/member-file.js'
 
-const turns = async (): Promise<void> => {
-  for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
+const flush = async (): Promise<void> => {
+  for (let tick = 0; tick < 5; tick++) await new Promise((resolve) => setImmediate(resolve))
 }
 
 /** A list of `number` members. Their shared epoch counts the changes. */
@@ -51,7 +51,7 @@ function setUp(number = 3) {
       file.changed()
       const begun = writes.length
       clock.advance(everyMs)
-      await turns()
+      await flush()
       if (writes.length > begun && Number.isFinite(writeMs)) clock.after(writeMs, () => writes.at(-1)?.end.resolve())
     }
   }
@@ -63,16 +63,16 @@ t.test('no writes queue behind a hung disk, and the next write has the latest st
   await live(600_000, { everyMs: 1_000, writeMs: Number.POSITIVE_INFINITY })
   t.same([writes.length, group.snapshots, clock.pending], [1, 1, 0])
   writes[0]?.end.resolve()
-  await turns()
+  await flush()
   clock.advance(10_000)
-  await turns()
+  await flush()
   t.same([writes.length, writes[1]?.epoch], [2, group.epoch])
   writes[1]?.end.resolve()
-  await turns()
+  await flush()
   clock.advance(600_000)
   t.equal(writes.length, 2, 'and nothing more, as nothing has changed')
   const stopped = file.stop()
-  await turns()
+  await flush()
   writes[2]?.end.resolve()
   await stopped
 })
@@ -100,10 +100,10 @@ t.test('a suspicion, or a member that is slow for a while, writes nothing', asyn
     const before = writes.length
     file.heard(type)
     clock.advance(10_000)
-    await turns()
+    await flush()
     t.equal(writes.length, before + 1, type)
     writes.at(-1)?.end.resolve()
-    await turns()
+    await flush()
   }
 })
 
@@ -115,10 +115,10 @@ t.test('stop saves the current state once, after the pending write', async (t) =
   const stopped = file.stop()
   group.epoch = 78
   file.changed()
-  await turns()
+  await flush()
   t.equal(writes.length, 1, 'one at a time')
   writes[0]?.end.resolve()
-  await turns()
+  await flush()
   t.equal(writes[1]?.epoch, 77)
   writes[1]?.end.resolve()
   await Promise.all([stopped, file.stop()])
@@ -130,10 +130,10 @@ t.test('a failed write is logged once and retried until it succeeds', async (t) 
   file.changed()
   for (let time = 0; time < 4; time++) {
     clock.advance(10_000)
-    await turns()
+    await flush()
     if (time < 3) writes.at(-1)?.end.reject(new Error('ENOSPC'))
     else writes.at(-1)?.end.resolve()
-    await turns()
+    await flush()
   }
   t.equal(writes.length, 4)
   t.same(warnings, ['the member list could not be saved'])

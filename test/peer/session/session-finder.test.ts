@@ -216,12 +216,12 @@ t.test('a session that is over leaves no listener and no timer behind', async (t
 })
 
 /** Lets pending promises settle. */
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 async function pass(clock: ManualClock, ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 250) {
     clock.advance(250)
-    await turn()
+    await tick()
   }
 }
 

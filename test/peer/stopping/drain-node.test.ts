@@ -31,7 +31,7 @@ async function drain(fails: number, { before = 'active', timeoutMs = 10_000, isA
     isOver = true
   })
   while (!isOver && clock.now() < 60_000) {
-    for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve))
+    for (let tick = 0; tick < 10; tick++) await new Promise((resolve) => setImmediate(resolve))
     if (!isOver) clock.advance(100)
   }
   return { atMs: clock.now(), did }

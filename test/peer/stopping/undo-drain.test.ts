@@ -1,4 +1,4 @@
-import { setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as tick } from 'node:timers/promises'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
@@ -25,7 +25,7 @@ function drained({ failures = 0, diskFailures = 0, refusedAs = '' } = {}) {
   const undraining = new Undraining({ node: 'n', nodes, clock, logger: silentLogger, done })
   const pass = async (ms: number): Promise<void> => {
     clock.advance(ms)
-    for (let times = 0; times < 5; times++) await turn()
+    for (let times = 0; times < 5; times++) await tick()
   }
   return { undraining, did, clock, pass }
 }

@@ -63,13 +63,13 @@ t.test('what waits for a blocked app is bounded, and the newest event arrives', 
 
 t.test('an app hangs once a ping is unanswered for hangMs, and runs again with the answer', async (t) => {
   const states: string[] = []
-  let [tick, response, turns] = [(): void => undefined, deferred(), 0]
+  let [tick, response, ticks] = [(): void => undefined, deferred(), 0]
   const clock = { ...systemClock, every: (_: number, action: () => void) => (tick = action) }
   watchHangs({
     clock,
     hangMs: 60_000,
     ping: () => response.promise,
-    turns: () => turns,
+    ticks: () => ticks,
     changed: (state) => void states.push(state),
   })
   for (const [seconds, expected] of [
@@ -85,7 +85,7 @@ t.test('an app hangs once a ping is unanswered for hangMs, and runs again with t
     t.same(states.splice(0), expected)
   }
   for (let second = 1; second <= 100; second++) {
-    if (second === 50) turns++
+    if (second === 50) ticks++
     tick()
   }
   t.same(states, [], 'two blocks in a row do not add up')
@@ -109,17 +109,17 @@ t.test('the time limit of a call leaves out blocks, and still ends', async (t) =
   const every = (_: number, action: () => void) => (tick = action)
   const clock = callClockOver({ ...systemClock, now: () => timers.now(), after: timers.after.bind(timers), every }, ended.signal)
   const beganMs = clock.now()
-  const turnsOf = (count: number, eachMs: number): void => {
-    for (let turn = 0; turn < count; turn++) {
+  const runTicks = (count: number, eachMs: number): void => {
+    for (let loopTick = 0; loopTick < count; loopTick++) {
       timers.advance(eachMs)
       tick()
     }
   }
   const [, cancel] = [2_000, 2_100].map((ms) => clock.after(ms, () => firedAt.push(clock.now() - beganMs)))
-  turnsOf(4, 15_000)
+  runTicks(4, 15_000)
   t.same([clock.now() - beganMs, firedAt], [600, []])
   cancel?.()
-  turnsOf(20, 100)
+  runTicks(20, 100)
   t.same(firedAt, [2_000])
   ended.abort()
   timers.advance(1_000)

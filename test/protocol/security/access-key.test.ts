@@ -16,10 +16,10 @@ const bytes = () => Buffer.from(Array.from({ length: 32 }, (_, at) => (at < belo
 const sample = () => ({ anchor: bytes().toString('hex'), secret: bytes(), addresses: ['10.0.0.1:7470', '[::1]:7470'] })
 
 t.test('a key reads back as it was written, also in quotes or in another case', async (t) => {
-  for (let turn = 0; turn < 50; turn++) {
+  for (let round = 0; round < 50; round++) {
     const key = sample()
     const text = formatAccessString(key)
-    const input = [text, ` "${text}"\n`, text.toLowerCase()][turn % 3] as string
+    const input = [text, ` "${text}"\n`, text.toLowerCase()][round % 3] as string
     t.strictSame([isAccessString(input), parseAccessString(input)], [true, key])
   }
 })
@@ -28,7 +28,7 @@ t.test('a key with a changed, lost or added character is refused without being s
   const text = formatAccessString(sample())
   const [from, to] = ['skein://SKN-A1-'.length, text.indexOf('@')]
   const passed: string[] = []
-  for (let turn = 0; turn < 2_000; turn++) {
+  for (let round = 0; round < 2_000; round++) {
     const at = from + below(random, to - from)
     const damaged = text.slice(0, at) + ['a', '7', '-', 'é', '', ' '][below(random, 6)] + text.slice(at + below(random, 2))
     try {

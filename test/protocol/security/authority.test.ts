@@ -71,7 +71,7 @@ t.test('the right token secret is accepted, and any other is refused with the re
   t.equal(checkSecret(rotated, context, 'worker', tokenSecret(rotated, context, 'worker')), undefined)
   t.equal(tokenSecret(rotated, context, 'manager'), tokenSecret(access, context, 'manager'), 'the other one stays')
   let many = rotated
-  for (let turn = 0; turn < 40; turn++) many = rotateToken(many, context, 'worker', random)
+  for (let round = 0; round < 40; round++) many = rotateToken(many, context, 'worker', random)
   t.equal(many.revoked.length, 16, 'what is remembered is bounded')
   t.match(checkSecret(many, context, 'worker', secret), { detail: { part: 'secret' } })
 })

@@ -226,7 +226,7 @@ t.test('all peers trust each other during a root rotation, and afterwards the ol
     'a node that was offline uses the cross-certificate',
   )
   // The node misses two more rotations.
-  for (let turn = 0; turn < 2; turn++) rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), random))
+  for (let round = 0; round < 2; round++) rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), random))
   t.match(judge(oldTrust, rotating.credentials('manager', 'laterrenewed'), 'acceptor'), { role: 'manager' }, 'by three crosses')
   t.match(judge(rotating.trust, sleeper), { role: 'returning' })
   const forged = await TestAuthority.make('cluster00002')
@@ -235,7 +235,7 @@ t.test('all peers trust each other during a root rotation, and afterwards the ol
     detail: { reason: 'unknown-root' },
   })
   // Once its root is no longer kept, the node is refused.
-  for (let turn = 0; turn < 3; turn++) rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), random))
+  for (let round = 0; round < 3; round++) rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), random))
   t.throws(() => judge(rotating.trust, sleeper), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'unknown-root' },

@@ -228,7 +228,7 @@ class RecordingStorage extends MemoryStorage implements Storage {
   }
   /** Every write begun so far is done. */
   async settled(): Promise<void> {
-    for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate)
+    for (let tick = 0; tick < 20; tick++) await new Promise(setImmediate)
   }
 }
 

@@ -259,7 +259,7 @@ t.test('a single peer acknowledges nothing before its disk has it', async (t) =>
   })
   await requested.promise
   // Were anything acknowledged before the sync, these turns would be time enough.
-  for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve))
+  for (let tick = 0; tick < 50; tick++) await new Promise((resolve) => setImmediate(resolve))
   t.notOk(done)
   t.strictSame(leader.machine.texts, ['first'], 'nor is it applied')
   gate.resolve()
@@ -327,7 +327,7 @@ t.test('aborting cancels a queued proposal and leaves an appended one with an un
   const later = new AbortController()
   const write = leader.runner.propose(bytes('y'), { signal: later.signal })
   const read = leader.runner.read({ signal: later.signal })
-  await new Promise((turn) => setImmediate(turn)) // it is in the log now
+  await new Promise((tick) => setImmediate(tick)) // it is in the log now
   later.abort()
   await t.rejects(write, { code: 'ERR_SKEIN_OUTCOME_UNKNOWN' })
   await t.rejects(read, { code: 'ERR_SKEIN_ABORTED' })
@@ -356,7 +356,7 @@ t.test('after stop, calls are refused and pending proposals have an unknown outc
   cluster.isolate(leader.id)
   const write = t.rejects(leader.runner.propose(bytes('x')), { code: 'ERR_SKEIN_OUTCOME_UNKNOWN' })
   const read = t.rejects(leader.runner.read(), { code: 'ERR_SKEIN_STOPPED' })
-  await new Promise((turn) => setImmediate(turn)) // the write is in the log now
+  await new Promise((tick) => setImmediate(tick)) // the write is in the log now
   const tooLate = t.rejects(leader.runner.propose(bytes('z')), { code: 'ERR_SKEIN_STOPPED' }, 'never proposed')
   await leader.runner.stop()
   await tooLate

@@ -287,6 +287,6 @@ export function lastingStorage(): LastingStorage {
 }
 
 /** Lets everything that is ready run. */
-export async function settle(turns = 20): Promise<void> {
-  for (let turn = 0; turn < turns; turn++) await new Promise((resolve) => setImmediate(resolve))
+export async function settle(ticks = 20): Promise<void> {
+  for (let tick = 0; tick < ticks; tick++) await new Promise((resolve) => setImmediate(resolve))
 }

@@ -100,7 +100,7 @@ t.test('only ticks without an answer count against the other end', async (t) => 
   const afterTicks = async (count: number): Promise<number> => {
     for (let tick = 0; tick < count; tick++) {
       near.tick()
-      for (let turn = 0; turn < 3; turn++) await setImmediate()
+      for (let tick = 0; tick < 3; tick++) await setImmediate()
     }
     return near.unansweredTicks
   }

@@ -70,7 +70,7 @@ export class ClientLinks implements ManagersInReach {
   readonly #stopping = new AbortController()
   #current: Link | undefined
   #dialing: Promise<Link> | undefined
-  #turn = 0
+  #cursor = 0
   /** Why the access key has ended. That is final, so no manager is asked again. */
   #ended: unknown
 
@@ -187,7 +187,7 @@ export class ClientLinks implements ManagersInReach {
 
   async #dialNext(deadlineMs: number): Promise<Link> {
     const addresses = [...new Set([...(await this.#seeds.list(deadlineMs)), ...this.#discovered])]
-    const first = this.#turn % addresses.length
+    const first = this.#cursor % addresses.length
     this.#known = [...addresses.slice(first), ...addresses.slice(0, first)]
     const signal = this.stopping
     let last: unknown = this.#unreachable(this.#seeds.unknown.map(({ said, why }) => `(${said}: ${why})`).join(' '))
@@ -197,7 +197,7 @@ export class ClientLinks implements ManagersInReach {
     let absent: unknown
     // The loop also visits addresses that are appended while it runs.
     for (const address of this.#known) {
-      this.#turn++
+      this.#cursor++
       try {
         const link = await this.#dialOne(address, { deadlineMs, signal })
         if (link.identity.role === 'manager') {

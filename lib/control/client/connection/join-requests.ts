@@ -68,11 +68,11 @@ async function retryUntilFree({ keys, root: _, request, ...options }: JoinAttemp
   /** The leader's latest response, if that response was that the name's holder is silent but not yet down. */
   let silence: SkeinError | undefined
   /** Rotates through the managers that a worker suggests, because some may be down. */
-  let turn = 0
+  let cursor = 0
   const sendRequest = async (link: Link): Promise<JoinResponse> => {
     if (link.identity.role !== 'manager') {
       const named = await managersAsOf(link)
-      throw noManager(link, named[turn++ % named.length])
+      throw noManager(link, named[cursor++ % named.length])
     }
     const proof = provePossession(keys, { purpose: 'join', id: request.id, publicKey, binding: link.binding })
     try {

@@ -99,10 +99,10 @@ export class ServiceOutcomes {
 
   async #readAgain(): Promise<void> {
     const { services } = this.#flow.cluster
-    const [inTurn, signal] = [limited(readsMax), AbortSignal.timeout(readWithinMs)]
+    const [limit, signal] = [limited(readsMax), AbortSignal.timeout(readWithinMs)]
     const hasTime = (this.#flow.remainingMs ?? readWithinMs) >= readWithinMs
     const read = async ({ id, name }: Service): Promise<void> => {
-      this.#services.set(name, await inTurn(() => services.get(id, hasTime ? this.#flow.call : { signal })))
+      this.#services.set(name, await limit(() => services.get(id, hasTime ? this.#flow.call : { signal })))
     }
     // A failed reading must not replace the outcome. The service is then shown as it was written.
     await Promise.allSettled(this.services.map(read))

@@ -15,7 +15,7 @@ const batchCalls = 16
 const waitingMax = 100_000
 
 interface Waiting {
-  readonly turn: Deferred<number>
+  readonly admitted: Deferred<number>
   readonly sinceMs: number
   readonly waitMs: number
 }
@@ -40,9 +40,9 @@ export class Admission {
   enter(waitMs: number): Promise<number> | undefined {
     if (!this.#hasBacklog && this.#hasTime()) return void this.#start()
     this.#hasBacklog = true
-    const turn = deferred<number>()
-    if (!this.#waiting.push({ turn, sinceMs: this.#clock.now(), waitMs })) turn.reject(overloaded())
-    return turn.promise
+    const admitted = deferred<number>()
+    if (!this.#waiting.push({ admitted, sinceMs: this.#clock.now(), waitMs })) admitted.reject(overloaded())
+    return admitted.promise
   }
 
   #hasTime(): boolean {
@@ -52,10 +52,10 @@ export class Admission {
   #start(): void {
     if (this.#started++ > 0) return
     this.#sliceEndMs = this.#clock.now() + sliceMs
-    real.setImmediate(() => void this.#nextTurn())
+    real.setImmediate(() => void this.#nextTick())
   }
 
-  async #nextTurn(): Promise<void> {
+  async #nextTick(): Promise<void> {
     this.#started = 0
     while (this.#waiting.size > 0 && this.#hasTime()) {
       for (let count = 0; count < batchCalls; count++) this.#release(this.#waiting.shift())
@@ -68,8 +68,8 @@ export class Admission {
     if (call === undefined) return
     this.#start()
     const waitedMs = this.#clock.now() - call.sinceMs
-    if (waitedMs > call.waitMs) call.turn.reject(overloaded())
-    else call.turn.resolve(waitedMs)
+    if (waitedMs > call.waitMs) call.admitted.reject(overloaded())
+    else call.admitted.resolve(waitedMs)
   }
 }
 

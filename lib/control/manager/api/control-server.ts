@@ -166,7 +166,7 @@ export class ControlServer implements ControlCaller {
     const traits = traitsOf(method)
     if (traits.effect === 'read') {
       await this.#deps.linearizable(Math.min(head.deadlineMs, this.#deps.leaderWaitMs))
-      if (traits.isList) await this.#listTurn()
+      if (traits.isList) await this.#awaitListTick()
     } else this.#requireQuorum(method)
     return await this.#handle(method, params, head)
   }
@@ -227,7 +227,7 @@ export class ControlServer implements ControlCaller {
   }
 
   /** Serves one list per event loop turn. One Raft round can release hundreds of reads, which would delay heartbeats. */
-  async #listTurn(): Promise<void> {
+  async #awaitListTick(): Promise<void> {
     this.#lists = this.#lists.then(() => setImmediate())
     await this.#lists
   }

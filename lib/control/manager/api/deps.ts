@@ -17,7 +17,7 @@ import type { Status } from '../../../protocol/contract/status.js'
 import type { Why } from '../../../protocol/contract/tasks.js'
 import type { Sealed } from '../../../protocol/store/backup-rule.js'
 import type { Store } from '../../../protocol/store/store.js'
-import type { Turn } from '../../../scheduler/index.js'
+import type { QueuePosition } from '../../../scheduler/index.js'
 import type { Survey } from '../dials/survey.js'
 import type { Engines } from '../engines/engines.js'
 import type { Features } from '../feature.js'
@@ -74,7 +74,7 @@ export interface ControlDeps extends LiveClusterState {
   checkDemotable(node: NodeRecord): void
   placement(task: TaskRecord): Why['placement']
   /** A pending task's position among those that wait for capacity. */
-  turn(task: TaskRecord): Turn | undefined
+  queuePosition(task: TaskRecord): QueuePosition | undefined
   /** Why a runnable task has not been started yet. Only the leader knows. */
   waitsFor(task: TaskRecord): string | undefined
   /** What the nodes have observed of their tasks. Only the leader knows. */

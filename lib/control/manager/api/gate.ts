@@ -51,11 +51,11 @@ export class Gate {
       let head = placed(method, requested)
       const { server, relay, own, admission } = this.#deps
       // Renewals, locks and status probes never wait behind an app's reads and writes.
-      const turn = server() && laneOf(wireNameOf(method)) === 'other' ? admission.enter(head.deadlineMs / 2) : undefined
-      if (turn !== undefined) {
+      const admitted = server() && laneOf(wireNameOf(method)) === 'other' ? admission.enter(head.deadlineMs / 2) : undefined
+      if (admitted !== undefined) {
         // A caller in this process may reuse its buffers as soon as the call returns.
         if (origin === 'process') params = decode(encode(params), Number.POSITIVE_INFINITY) as Params<M>
-        head = { ...head, deadlineMs: Math.ceil(head.deadlineMs - (await turn)) }
+        head = { ...head, deadlineMs: Math.ceil(head.deadlineMs - (await admitted)) }
       }
       if (origin === 'process') return await own.call(method, params, head)
       const here = server()

@@ -208,11 +208,11 @@ function removalOf(view: View, id: string): Op {
  * A request with more environment variables than this yields to the event loop between its steps. Smaller requests are proposed
  * in arrival order.
  */
-const variablesPerTurn = 10_000
+const variablesPerTick = 10_000
 
 /** Yields to the event loop if the spec is large. The spec may not have been validated yet. */
 async function pauseIfLarge({ task }: { readonly task?: Partial<ServiceSpec['task']> | null }): Promise<void> {
-  if (Object.keys(task?.env ?? {}).length <= variablesPerTurn) return
+  if (Object.keys(task?.env ?? {}).length <= variablesPerTick) return
   // Yield twice: the first `setImmediate` still runs in the loop iteration that read the message.
   await setImmediate()
   await setImmediate()

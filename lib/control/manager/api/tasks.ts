@@ -14,7 +14,7 @@ import { findNode, findService, findTask } from '../../../protocol/store/index.j
 import { newestTask } from '../../../protocol/store/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { type NamespaceView, within } from '../../../protocol/store/within.js'
-import { describeTurn } from '../../../scheduler/index.js'
+import { describeQueuePosition } from '../../../scheduler/index.js'
 import type { ControlDeps } from './deps.js'
 import type { Handlers } from './handlers.js'
 import { bySlotNewestFirst, type LiveClusterState, presentTask, serviceNameOf } from './present/present.js'
@@ -244,8 +244,8 @@ function explainTask(view: View, record: TaskRecord, deps: ControlDeps, principa
   const desired = task.desired === 'running' ? '' : ` (desired: ${task.desired})`
   const reason = deps.waitsFor(record) ?? (taskText(task) || 'no reason recorded')
   const volumes = deps.features().offers.dataHint(record, reason)
-  const turn = record.observed === 'pending' ? deps.turn(record) : undefined
-  const line = turn === undefined ? '' : `; ${describeTurn(turn, homeOf(principal) === undefined)}`
+  const queuePosition = record.observed === 'pending' ? deps.queuePosition(record) : undefined
+  const line = queuePosition === undefined ? '' : `; ${describeQueuePosition(queuePosition, homeOf(principal) === undefined)}`
   const stop = view.service(record.service)?.stopped
     ? `; the service is stopped: skein service start ${task.serviceName} starts it`
     : ''

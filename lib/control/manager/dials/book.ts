@@ -1,7 +1,7 @@
 /**
- * The results of dials, and which node is due for a turn. Pure.
+ * The results of dials, and which node is due for a round. Pure.
  *
- * In its turn a node dials the hubs, which are the voters and a few standby managers. The leader dials each node that is no hub.
+ * In its round a node dials the hubs, which are the voters and a few standby managers. The leader dials each node that is no hub.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { type Dial, isFailed } from '../../../model/nodes/dials.js'
@@ -9,29 +9,29 @@ import type { Node } from '../../../model/nodes/node.js'
 
 export type Site = Pick<Node, 'id' | 'address' | 'state' | 'version'>
 
-interface Turn {
+interface Round {
   readonly stamp: string
   dueMs: number
   /** When the node last dialled the hubs. */
   hubsAtMs: number
 }
 
-/** The shortest time between the turns of a node without trouble. It grows by a second for each node beyond 30. */
+/** The shortest time between the rounds of a node without trouble. It grows by a second for each node beyond 30. */
 const periodMs = 30_000
-/** The hubs try each other in every turn, so another node's good dials of them last this long. Each costs both ends about 10 ms. */
+/** The hubs try each other in every round, so another node's good dials of them last this long. Each costs both ends about 10 ms. */
 const hubDialsLastMs = 150_000
-/** After a failure the turns come this many times as often, so that a repair shows soon. */
+/** After a failure the rounds come this many times as often, so that a repair shows soon. */
 const haste = 3
 /** A new failure is tried again after this time, because a stalled host looks like a firewall. */
 const confirmMs = 3_000
-/** The turns that one call of `due` begins, apart from those of hubs. */
-const turnsMax = { first: 10, repeated: 2 }
+/** The rounds that one call of `due` begins, apart from those of hubs. */
+const roundsMax = { first: 10, repeated: 2 }
 /** The dials of this many nodes with trouble are reported. */
 const troubledMax = 200
 
 export class DialBook {
   readonly #dials = new Map<string, Dial>()
-  readonly #turns = new Map<string, Turn>()
+  readonly #rounds = new Map<string, Round>()
   #hubs: readonly string[] = []
   #hubStamp = ''
   #sites: ReadonlyMap<string, Site> = new Map()
@@ -44,7 +44,7 @@ export class DialBook {
     this.#sites = new Map(sites.map((site) => [site.id, site]))
     this.#hubs = hubs.map(({ id }) => id)
     this.#hubStamp = hubs.map(({ id, address, state }) => `${id} ${address} ${state === 'down'}`).join()
-    for (const id of this.#turns.keys()) if (!this.#sites.has(id)) this.#turns.delete(id)
+    for (const id of this.#rounds.keys()) if (!this.#sites.has(id)) this.#rounds.delete(id)
     this.adopt([...this.#dials.values()])
   }
 
@@ -107,7 +107,7 @@ export class DialBook {
     return [...this.#sites.keys()].filter((id) => this.#isUp(id) && this.#resultsOf(id).some((dial) => !dial || dial.isInferred))
   }
 
-  /** The failures among the dials of a node's turn. */
+  /** The failures among the dials of a node's round. */
   failures(node: string): number {
     return this.#resultsOf(node).filter((dial) => dial?.fault !== undefined).length
   }
@@ -115,41 +115,44 @@ export class DialBook {
   /** Call once a second. A node is due at once when its record or a hub has changed; the latest records come first. */
   due(nowMs: number): readonly string[] {
     const ready = [...this.#sites.values()].filter(({ state }) => state === 'ready')
-    const dueMs = ({ id }: Site): number => this.#turns.get(id)?.dueMs ?? 0
-    const isNew = ({ id }: Site): boolean => this.#turns.get(id)?.stamp !== this.#stampOf(id)
+    const dueMs = ({ id }: Site): number => this.#rounds.get(id)?.dueMs ?? 0
+    const isNew = ({ id }: Site): boolean => this.#rounds.get(id)?.stamp !== this.#stampOf(id)
     const due = ready.filter((site) => dueMs(site) <= nowMs || (Number.isFinite(dueMs(site)) && isNew(site)))
     const others = due.filter(({ id }) => !this.isHub(id))
     const first = others.filter(isNew).sort((a, b) => b.version - a.version)
     const repeated = others.filter((site) => !isNew(site)).sort((a, b) => dueMs(a) - dueMs(b))
     const hubs = due.filter(({ id }) => this.isHub(id))
-    return [...hubs, ...first.slice(0, turnsMax.first), ...repeated.slice(0, turnsMax.repeated)].map(({ id }) => id)
+    return [...hubs, ...first.slice(0, roundsMax.first), ...repeated.slice(0, roundsMax.repeated)].map(({ id }) => id)
   }
 
-  /** Whether a node has no trouble, and its dials of the hubs will last until its next turn. */
+  /** Whether a node has no trouble, and its dials of the hubs will last until its next round. */
   maySkipHubs(node: string, nowMs: number): boolean {
-    const turn = this.#turns.get(node)
-    if (this.isHub(node) || turn?.stamp !== this.#stampOf(node)) return false
+    const round = this.#rounds.get(node)
+    if (this.isHub(node) || round?.stamp !== this.#stampOf(node)) return false
     const isWell = this.#resultsOf(node).every((dial) => dial !== undefined && dial.fault === undefined)
-    return isWell && nowMs + this.#restMs(node) < turn.hubsAtMs + hubDialsLastMs
+    return isWell && nowMs + this.#restMs(node) < round.hubsAtMs + hubDialsLastMs
   }
 
-  /** Returns the function that ends the turn. */
-  beginTurn(node: string, { skipsHubs }: { readonly skipsHubs: boolean }): (nowMs: number, outcome: 'whole' | 'partial') => void {
-    const turn = { stamp: this.#stampOf(node), dueMs: Number.POSITIVE_INFINITY, hubsAtMs: this.#turns.get(node)?.hubsAtMs ?? 0 }
+  /** Returns the function that ends the round. */
+  beginRound(
+    node: string,
+    { skipsHubs }: { readonly skipsHubs: boolean },
+  ): (nowMs: number, outcome: 'whole' | 'partial') => void {
+    const round = { stamp: this.#stampOf(node), dueMs: Number.POSITIVE_INFINITY, hubsAtMs: this.#rounds.get(node)?.hubsAtMs ?? 0 }
     const before = this.failures(node)
-    this.#turns.set(node, turn)
+    this.#rounds.set(node, round)
     return (nowMs, outcome) => {
       const failures = this.failures(node)
       const restMs = this.#restMs(node)
-      if (!skipsHubs) turn.hubsAtMs = nowMs
-      turn.dueMs = nowMs + (failures > before ? confirmMs : failures > 0 || outcome === 'partial' ? restMs / haste : restMs)
+      if (!skipsHubs) round.hubsAtMs = nowMs
+      round.dueMs = nowMs + (failures > before ? confirmMs : failures > 0 || outcome === 'partial' ? restMs / haste : restMs)
     }
   }
 
   /** Makes one node due, or all. */
   hurry(node?: string): void {
-    if (node === undefined) this.#turns.clear()
-    else this.#turns.delete(node)
+    if (node === undefined) this.#rounds.clear()
+    else this.#rounds.delete(node)
   }
 
   #restMs(node: string): number {

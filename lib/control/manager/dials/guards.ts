@@ -16,7 +16,7 @@ export async function checkDiallable(deps: GuardDeps, node: Node): Promise<void>
   const { survey } = deps
   const last = survey.book.dialOf(node.id)
   if (node.role === 'manager' || (last !== undefined && last.fault === undefined)) return
-  await survey.turn(node.id)
+  await survey.runRound(node.id)
   const fault = survey.book.dialOf(node.id)?.fault
   if (fault === undefined) return
   const message = `node ${node.name} is unreachable (${fault}), and a manager must accept connections: ${remedyFor(deps, [node])}`
@@ -26,7 +26,7 @@ export async function checkDiallable(deps: GuardDeps, node: Node): Promise<void>
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export async function checkOthersLinked(deps: GuardDeps, view: View, { id, name }: Node): Promise<void> {
   const { survey } = deps
-  await Promise.all([...new Set(survey.fatalCuts(id).flat())].map((each) => survey.turn(each)))
+  await Promise.all([...new Set(survey.fatalCuts(id).flat())].map((each) => survey.runRound(each)))
   const cut = survey.fatalCuts(id)
   if (cut.length === 0) return
   const remedy = remedyFor(

@@ -152,7 +152,7 @@ export class Survey {
     const chosen = up.sort((a, b) => rank(a) - rank(b)).slice(0, this.#hubs.length + freshMax)
     const late = new Set(chosen.map(({ id }) => id))
     await settlesWithin(
-      Promise.all([...late].map((id) => this.turn(id).then(() => late.delete(id)))),
+      Promise.all([...late].map((id) => this.runRound(id).then(() => late.delete(id)))),
       clock,
       head.deadlineMs * shareOfDeadline,
     )
@@ -161,11 +161,11 @@ export class Survey {
   }
 
   /** Has the node dial the hubs, and dials the node unless it is a hub. Never rejects. */
-  async turn(id: string, { skipsHubs } = { skipsHubs: false }): Promise<void> {
+  async runRound(id: string, { skipsHubs } = { skipsHubs: false }): Promise<void> {
     const { node: self, store, clock } = this.#deps
     const [node, { book }] = [store.view().node(id), this]
     if (node === undefined) return
-    const end = book.beginTurn(id, { skipsHubs })
+    const end = book.beginRound(id, { skipsHubs })
     const before = book.dialOf(id)?.fault
     const hubs = this.#hubs.filter((hub) => hub.id !== id && (hub.state !== 'down' || this.#deps.pool.link(hub.id)))
     const areWhole = await Promise.all([
@@ -189,7 +189,7 @@ export class Survey {
     }
     const nowMs = this.#deps.clock.now()
     for (const id of book.due(nowMs))
-      if (this.#leads || book.isHub(id)) void this.turn(id, { skipsHubs: book.maySkipHubs(id, nowMs) })
+      if (this.#leads || book.isHub(id)) void this.runRound(id, { skipsHubs: book.maySkipHubs(id, nowMs) })
     if (!this.#leads || this.#shared === book.notable) return
     this.#shared = book.notable
     for (const { id } of this.#hubs) void this.#sendRequest(id, [])

@@ -40,14 +40,14 @@ export class FirstElection {
       return
     }
     const linked = conf.voters.filter((voter) => reachable().has(voter)).sort((a, b) => a - b)
-    const [turn, isWhole] = [linked.indexOf(id), linked.length === conf.voters.length]
-    const mayCampaign = turn >= 0 && linked.length * 2 > conf.voters.length
+    const [rank, isWhole] = [linked.indexOf(id), linked.length === conf.voters.length]
+    const mayCampaign = rank >= 0 && linked.length * 2 > conf.voters.length
     if (mayCampaign && this.#waiting?.isWhole === isWhole) return
     this.#waiting?.cancel()
     this.#waiting = undefined
     if (!mayCampaign) return
     const ticks = isWhole ? quietTicks : quietTicks + companyTicks
-    const cancel = clock.after(ticks * tickMs + turn * staggerMs, () => {
+    const cancel = clock.after(ticks * tickMs + rank * staggerMs, () => {
       this.stop()
       const now = raft.status()
       // A newer term means that another manager has campaigned and may have won.

@@ -44,8 +44,8 @@ export function backupScheduleController(deps: FeatureDeps): ControllerLoop {
         if (store.view().backupSchedule()?.target !== schedule.target) replaced.abort()
       })
       try {
-        const turn = new Turn(deps, schedule, anySignal([signal, replaced.signal]))
-        await turn.check({ mayPrune: untilRunMs <= 0 && (await turn.run()) })
+        const round = new ScheduleRound(deps, schedule, anySignal([signal, replaced.signal]))
+        await round.check({ mayPrune: untilRunMs <= 0 && (await round.run()) })
         checkAtMs = clock.now() + checkIntervalMs
       } catch (error) {
         if (!replaced.signal.aborted) throw error
@@ -58,7 +58,7 @@ export function backupScheduleController(deps: FeatureDeps): ControllerLoop {
 }
 
 /** One run or check. Faults of the target are recorded, so only a failure to record is thrown. */
-class Turn {
+class ScheduleRound {
   readonly #deps: FeatureDeps
   readonly #schedule: ScheduleRecord
   readonly #signal: AbortSignal

@@ -22,9 +22,9 @@ export function scheduleHandlers(
   const [{ store, clock }, { submit, once }] = [deps, deps.writer]
   // Each change builds on the one before it. None waits for a target during its turn, because a target may hang.
   const changes = new Semaphore(1)
-  const markInTurn = markingInTurn(deps)
+  const markSerially = createSerialMarker(deps)
   const mark = (location: BackupTarget, context: CallContext) =>
-    callBeforeDeadline(deps, location.url, context, (signal) => markInTurn(location, signal))
+    callBeforeDeadline(deps, location.url, context, (signal) => markSerially(location, signal))
   return {
     'backups.schedule': ({ url, s3, salt, key, ...named }, context) =>
       once(context, async () => {
@@ -76,8 +76,8 @@ function rejectBadTimes({ cron, timezone }: Pick<ScheduleRecord, Rule>): void {
 }
 
 /** Calls for one directory take turns, or each would give a new directory a marker of its own. */
-function markingInTurn(deps: FeatureDeps): (location: BackupTarget, signal: AbortSignal) => Promise<string> {
-  const turns = new Map<string, Semaphore>()
+function createSerialMarker(deps: FeatureDeps): (location: BackupTarget, signal: AbortSignal) => Promise<string> {
+  const locks = new Map<string, Semaphore>()
   return async (location, signal) => {
     const [was, id] = [deps.store.view().backupSchedule(), idOfTarget(location)]
     // The scheduled directory must get no new marker while its mount is missing.
@@ -85,12 +85,12 @@ function markingInTurn(deps: FeatureDeps): (location: BackupTarget, signal: Abor
       was?.target === id ? guardedTarget(deps, { ...unsealTarget(deps, was), ...location }) : targetOf(deps, location)
     const mark = () => markTarget(deps, target, { isInUse: was?.target === id && !was.isPaused, signal })
     if (!isDirectory(location.url)) return await mark()
-    const turn = turns.get(id) ?? new Semaphore(1)
-    turns.set(id, turn)
+    const lock = locks.get(id) ?? new Semaphore(1)
+    locks.set(id, lock)
     try {
-      return await turn.pass(mark)
+      return await lock.pass(mark)
     } finally {
-      if (turn.isIdle) turns.delete(id)
+      if (lock.isIdle) locks.delete(id)
     }
   }
 }

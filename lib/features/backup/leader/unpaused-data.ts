@@ -59,7 +59,7 @@ export class UnpausedData {
     const { omissions } = remarks
     if (nodeLevelOf(node) < modesLevel)
       throw transferError(`the backup mode ${mode} needs a newer release on ${node.name}; upgrade that node`)
-    const chunks = mode === 'live' ? this.#live(binding, node, omissions, signal) : this.#inTurn(choice, node, remarks, signal)
+    const chunks = mode === 'live' ? this.#live(binding, node, omissions, signal) : this.#serially(choice, node, remarks, signal)
     for await (const bytes of chunks) yield { type: 'data', bytes }
     if (remarks.misfit === undefined) return yield { type: 'archived', binding, omissions }
     // The error makes the backup incomplete also for an older client, which does not keep the archive.
@@ -82,7 +82,7 @@ export class UnpausedData {
     }
   }
 
-  async *#inTurn(choice: ModeChoice, node: Node, remarks: Remarks, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  async *#serially(choice: ModeChoice, node: Node, remarks: Remarks, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const [{ clock }, { binding, setting }] = [this.#deps, choice]
     const untilMs = clock.now() + (setting.timeoutMs ?? defaultCommandTimeoutMs)
     while (this.#running.has(binding)) {

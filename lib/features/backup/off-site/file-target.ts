@@ -25,10 +25,10 @@ const outageCodes = new Set<unknown>([
 ])
 
 export function fileTarget(url: string, root: string): Target {
-  const inTurn = queues.get(root) ?? limited(2)
-  queues.set(root, inTurn)
+  const limit = queues.get(root) ?? limited(2)
+  queues.set(root, limit)
   const run = async <T>(signal: AbortSignal | undefined, action: () => Promise<T>): Promise<T> => {
-    const work = inTurn(() => Promise.resolve(throwIfAborted(signal)).then(action))
+    const work = limit(() => Promise.resolve(throwIfAborted(signal)).then(action))
     try {
       return await (signal === undefined ? work : abortable(work, signal, 'backup'))
     } catch (error) {

@@ -36,7 +36,7 @@ export class BlobController {
   /** The nodes that have listed their blob stores, each with the start of the peer that did so. */
   readonly #swept = new Map<string, string>()
   readonly #sweeping = new Set<string>()
-  readonly #inTurn = limited(sweepsAtOnceMax)
+  readonly #limit = limited(sweepsAtOnceMax)
   #changed = deferred()
   /** False until the first blob appears. Until then no node is asked anything. */
   #isActive: boolean
@@ -181,7 +181,7 @@ export class BlobController {
     this.#swept.set(id, start)
     const sweep = async (): Promise<void> => {
       try {
-        await this.#inTurn(() => this.#sweep(id))
+        await this.#limit(() => this.#sweep(id))
       } catch {
         // The node is asked again after a pause, so that other rounds do not ask it in a tight loop.
         await pause(this.#deps.clock, retryMs.other, this.loop.signal)

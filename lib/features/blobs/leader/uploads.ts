@@ -27,7 +27,7 @@ export class Uploads {
   readonly #signal: AbortSignal
   readonly #progress = new Map<string, Progress>()
   /** The last write of each blob. Two clients may send the same blob at once. */
-  readonly #turns = new Map<string, Promise<unknown>>()
+  readonly #queueTails = new Map<string, Promise<unknown>>()
 
   constructor(deps: BlobDeps, signal: AbortSignal) {
     this.#deps = deps
@@ -38,9 +38,9 @@ export class Uploads {
   write(namespace: string, digest: string, offset: number, data: Uint8Array): Promise<number | null> {
     const key = blobKey(namespace, digest)
     const write = () => this.#write(namespace, digest, offset, data)
-    const turn = (this.#turns.get(key) ?? Promise.resolve()).then(write, write)
-    this.#turns.set(key, turn)
-    return turn.finally(() => this.#turns.get(key) === turn && this.#turns.delete(key))
+    const queued = (this.#queueTails.get(key) ?? Promise.resolve()).then(write, write)
+    this.#queueTails.set(key, queued)
+    return queued.finally(() => this.#queueTails.get(key) === queued && this.#queueTails.delete(key))
   }
 
   /** Forgets the uploads that were abandoned and collected. */

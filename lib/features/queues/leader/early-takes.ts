@@ -17,7 +17,7 @@ export interface EarlyTakeDeps {
 }
 
 /** The exchange that a worker has promised to make, at the latest when it stops. */
-export interface NextTurn {
+export interface NextExchange {
   readonly namespace: string
   readonly queue: string
   readonly lease: string
@@ -32,7 +32,7 @@ export interface TakeListener {
 }
 
 interface Take {
-  readonly next: NextTurn
+  readonly next: NextExchange
   readonly listener: TakeListener
   /** Whether the command was applied. Never rejects. */
   readonly committed: Promise<boolean>
@@ -56,7 +56,7 @@ export class EarlyTakes {
   }
 
   /** False if the worker has to take the jobs itself. */
-  begin(next: NextTurn, take: number, listener: TakeListener): boolean {
+  begin(next: NextExchange, take: number, listener: TakeListener): boolean {
     const [{ store, clock, leaseLeftMs }, { namespace, queue, lease, turn }] = [this.#deps, next]
     const [{ queues, leases }, beganMs] = [store.view(), clock.now()]
     // A start would count towards the rate even if it is withdrawn.
@@ -82,12 +82,12 @@ export class EarlyTakes {
   }
 
   /** Call this as soon as an exchange arrives. Undefined unless the turn's jobs were taken early and are still the worker's. */
-  collect(turn: NextTurn): Promise<boolean> | undefined {
-    return this.#uncollected.size === 0 ? undefined : this.#remove(turn)?.committed
+  collect(exchange: NextExchange): Promise<boolean> | undefined {
+    return this.#uncollected.size === 0 ? undefined : this.#remove(exchange)?.committed
   }
 
   /** For a worker that is late or gone. Never rejects. */
-  async withdraw(next: NextTurn): Promise<void> {
+  async withdraw(next: NextExchange): Promise<void> {
     await this.#uncollected.get(keyOf(next))?.committed
     const take = this.#remove(next)
     if (take !== undefined && this.#putBack(next)) take.listener.withdrawn()
@@ -95,27 +95,27 @@ export class EarlyTakes {
 
   /** A command that is submitted next finds the queue's uncollected jobs waiting, so it can remove them or keep them from starting. */
   withdrawFrom(queue: string): void {
-    for (const next of this.#turnsOf(queue)) if (this.#putBack(next)) this.#remove(next)
+    for (const next of this.#exchangesOf(queue)) if (this.#putBack(next)) this.#remove(next)
   }
 
   /** The number of a queue's jobs that are taken, and not collected. */
   countIn(queue: string): number {
     const { queues } = this.#deps.store.view()
-    return this.#turnsOf(queue).reduce((sum, { lease, turn }) => sum + queues.takenIn(lease, turn).length, 0)
+    return this.#exchangesOf(queue).reduce((sum, { lease, turn }) => sum + queues.takenIn(lease, turn).length, 0)
   }
 
   stop(): void {
     for (const { next } of this.#uncollected.values()) this.#remove(next)
   }
 
-  #turnsOf(queue: string): readonly NextTurn[] {
+  #exchangesOf(queue: string): readonly NextExchange[] {
     return Array.from(this.#uncollected.values(), ({ next }) => next).filter(
       (next) => keyIn(next.namespace, next.queue) === queue,
     )
   }
 
   /** False if the turn has no jobs. If the command fails, they stay with the worker, which has promised to ask. */
-  #putBack(next: NextTurn): boolean {
+  #putBack(next: NextExchange): boolean {
     const [{ store }, { lease, turn }] = [this.#deps, next]
     const jobs = store.view().queues.takenIn(lease, turn)
     if (jobs.length === 0) return false
@@ -124,7 +124,7 @@ export class EarlyTakes {
     return true
   }
 
-  #remove(next: NextTurn): Take | undefined {
+  #remove(next: NextExchange): Take | undefined {
     const take = this.#uncollected.get(keyOf(next))
     take?.cancelTimer?.()
     this.#uncollected.delete(keyOf(next))
@@ -132,10 +132,10 @@ export class EarlyTakes {
   }
 }
 
-function exchangeOf({ namespace, queue, lease, turn, mayBlock }: NextTurn) {
+function exchangeOf({ namespace, queue, lease, turn, mayBlock }: NextExchange) {
   return { op: 'queue.exchange', queue, lease, turn, ...(mayBlock && { mayBlock }), ...inNamespace(namespace) } as const
 }
 
-function keyOf({ namespace, lease, turn }: NextTurn): string {
+function keyOf({ namespace, lease, turn }: NextExchange): string {
   return `${namespace} ${lease} ${turn}`
 }

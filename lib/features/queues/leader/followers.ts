@@ -7,7 +7,7 @@ import type { Params } from '../../../protocol/contract/control.js'
 import { nextFor, startable } from '../../../protocol/store/resources/queue/queries.js'
 import type { QueueView } from '../../../protocol/store/resources/queue/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
-import { type EarlyTakeDeps, EarlyTakes, type NextTurn, wakeTimeoutMs } from './early-takes.js'
+import { type EarlyTakeDeps, EarlyTakes, type NextExchange, wakeTimeoutMs } from './early-takes.js'
 import { Feed } from './feed.js'
 import { revocationsFor } from './present.js'
 
@@ -28,7 +28,7 @@ interface Follower {
   /** The exchange that arrived last. */
   latest?: Exchange
   /** Undefined while an exchange is under way. */
-  next: NextTurn | undefined
+  next: NextExchange | undefined
   /** It was too slow for an early take, and gets none until this time. */
   slowUntilMs: number
 }
@@ -104,8 +104,8 @@ export class Followers {
   }
 
   /** @param isRepeated The store knows the request, so the worker may be past the turn that it names next. */
-  arrived(worker: string, turn: NextTurn, isRepeated: boolean): Exchange {
-    const [queue, early] = [keyIn(turn.namespace, turn.queue), this.earlyTakes.collect(turn)]
+  arrived(worker: string, nextExchange: NextExchange, isRepeated: boolean): Exchange {
+    const [queue, early] = [keyIn(nextExchange.namespace, nextExchange.queue), this.earlyTakes.collect(nextExchange)]
     const exchange: Exchange = {
       early,
       done: (free, nextTurn) => {
@@ -116,7 +116,7 @@ export class Followers {
         follower.woken = undefined
         if (follower.latest === exchange) {
           follower.mustExchange = false
-          follower.next = nextTurn === undefined || free === 0 ? undefined : { ...turn, turn: nextTurn }
+          follower.next = nextTurn === undefined || free === 0 ? undefined : { ...nextExchange, turn: nextTurn }
         }
         followers.delete(worker)
         followers.set(worker, follower)
@@ -124,7 +124,7 @@ export class Followers {
       },
     }
     const follower = this.#byQueue.get(queue)?.get(worker)
-    if (follower !== undefined && (early !== undefined || !isRepeated || follower.next?.turn === turn.turn)) {
+    if (follower !== undefined && (early !== undefined || !isRepeated || follower.next?.turn === nextExchange.turn)) {
       follower.latest = exchange
       follower.next = undefined
     }

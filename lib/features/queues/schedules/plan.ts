@@ -10,7 +10,7 @@ type NextCron = typeof nextCronMs
 /** A clock that is behind by less, as that of a new leader may be, only makes jobs that much later. */
 const setBackMs = 1_000
 
-/** The first time after `nowMs` that has not had its turn. */
+/** The first time after `nowMs` that has not fired. */
 export function firstDueMs(timing: Timing, used: readonly Span[], nowMs: number, next = nextCronMs): number | undefined {
   if (!('cron' in timing)) return nowMs + timing.everyMs
   for (let afterMs = nowMs; ; ) {
@@ -59,7 +59,7 @@ function stepOf(
   if (act === 'replan' && dueMs <= nowMs) return { act, nextMs: dueMs, isAfterGap: schedule.isAfterGap }
   if (!('cron' in timing)) {
     const phaseMs = (nowMs - dueMs) % timing.everyMs
-    // After the clock was set back, the old phase would lead to times that have had their turn.
+    // After the clock was set back, the old phase would lead to times that have fired.
     return { act, nextMs: nowMs + timing.everyMs + (act === 'fire' ? -phaseMs : Number(phaseMs === 0)) }
   }
   try {

@@ -26,8 +26,8 @@ export async function pullStack(deps: ClientDeps, source: StackSource, o: StackP
   const builtImages = new Set(whole.services.flatMap(({ name, task }) => (isBuilder(whole, name) ? task.image : [])))
   const unnamed = whole.builds.flatMap(({ service, hasImage }) => (hasImage ? [] : service))
   const wanted = selected.services.filter(({ name, task }) => task.image !== undefined && !unnamed.includes(name))
-  const inTurn = limited(pinsAtOnceMax)
-  const results = await Promise.all(wanted.map((spec) => inTurn(() => resolved(flow, spec))))
+  const limit = limited(pinsAtOnceMax)
+  const results = await Promise.all(wanted.map((spec) => limit(() => resolved(flow, spec))))
   const failures = results.flatMap(({ spec, why }) => (why === undefined || builtImages.has(spec.task.image) ? [] : why))
   if (failures.length > 0) {
     const message = ['not all images could be pulled; nothing was changed', ...failures].join('\n  ')

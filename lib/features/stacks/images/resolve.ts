@@ -43,12 +43,12 @@ export async function withImagesPinned(
     services.filter((spec) => builds.some(({ service }) => service === spec.name)).map(({ task }) => task.image),
   )
   const running = new Map(current.map(({ name, spec }) => [name, spec]))
-  const inTurn = limited(pinsAtOnceMax)
+  const limit = limited(pinsAtOnceMax)
   return await Promise.all(
     services.map(async (spec) =>
       spec.task.image !== undefined && toBuild.has(spec.task.image)
         ? withImageOf(running.get(spec.name), spec)
-        : await inTurn(async () => withImagePinned(flow, pull === 'missing' ? await withLocalImage(flow, spec) : spec)),
+        : await limit(async () => withImagePinned(flow, pull === 'missing' ? await withLocalImage(flow, spec) : spec)),
     ),
   )
 }

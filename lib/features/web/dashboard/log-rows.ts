@@ -57,8 +57,8 @@ export async function* logRows(
 
 /** @param sign 1 reads the oldest lines, and -1 the newest. */
 async function pageOf(sources: readonly Source[], grep: string, count: number, sign: 1 | -1) {
-  const inTurn = limited(searchesAtOnce)
-  const responses = await Promise.all(sources.map((source) => inTurn(() => wholeMilliseconds(source, grep, count, sign))))
+  const limit = limited(searchesAtOnce)
+  const responses = await Promise.all(sources.map((source) => limit(() => wholeMilliseconds(source, grep, count, sign))))
   const all = responses.flatMap(({ lines }) => lines).sort((a, b) => msOf(a) - msOf(b))
   // The page ends where the first response ends, or where it has enough.
   const ends = responses.flatMap(({ nextMs }) => nextMs ?? [])

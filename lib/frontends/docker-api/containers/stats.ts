@@ -21,7 +21,7 @@ interface Sample {
 }
 
 export function statsRoute({ cluster, clock, reads }: DockerApiDeps, finder: ContainerFinder): Route {
-  const inTurn = limited(measurementsMax)
+  const limit = limited(measurementsMax)
   return route('GET /containers/{id}/stats', async (request) => {
     const { query, signal } = request
     const container = await finder.find(request)
@@ -29,7 +29,7 @@ export function statsRoute({ cluster, clock, reads }: DockerApiDeps, finder: Con
     const nanoCores = nodes.items.find(({ id }) => id === container.task.node)?.description?.resources.cpuNanos ?? 0
     const cores = Math.max(1, Math.ceil(nanoCores / 1e9))
     const measure = (): Promise<UnitStats | undefined> =>
-      inTurn(() => cluster.tasks.stats(container.task.id, { signal })).catch((error: unknown) => {
+      limit(() => cluster.tasks.stats(container.task.id, { signal })).catch((error: unknown) => {
         // As in Docker, a container that does not run has empty figures. So has a task whose driver measures nothing.
         if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined
         throw error

@@ -32,7 +32,7 @@ const idsPerCall = 10_000
 
 export class TaskAddresses {
   readonly #deps: TaskAddressDeps
-  readonly #inTurn = limited(1)
+  readonly #serially = limited(1)
   /** By id. Undefined for an owner that got none. */
   readonly #known = new Map<string, string | undefined>()
   #isRenewing = false
@@ -46,7 +46,7 @@ export class TaskAddresses {
   async of(owners: readonly Owner[]): Promise<(owner: Owner) => string | undefined> {
     const isDue = ({ observed = 'running' }: Owner): boolean => observed === 'running' && this.#deps.node !== undefined
     const missing = () => owners.flatMap((owner) => (isDue(owner) && !this.#known.has(owner.id) ? owner.id : []))
-    if (missing().length > 0) await this.#inTurn(() => this.#learn(missing()))
+    if (missing().length > 0) await this.#serially(() => this.#learn(missing()))
     return (owner) => (isDue(owner) ? this.#known.get(owner.id) : undefined)
   }
 

@@ -11,16 +11,16 @@ export function labelChange(was: Labels, wanted: Labels): Record<string, string 
  * skein's calls for these objects take no version, so the server compares it first. Updates of one object take turns, so that of
  * two with the same version only the first succeeds.
  */
-export class UpdateTurns {
+export class UpdateQueue {
   readonly #last = new Map<string, Promise<unknown>>()
 
   async take(id: string, update: () => Promise<unknown>): Promise<void> {
-    const turn = (this.#last.get(id) ?? Promise.resolve()).then(update, update)
-    this.#last.set(id, turn)
+    const queued = (this.#last.get(id) ?? Promise.resolve()).then(update, update)
+    this.#last.set(id, queued)
     try {
-      await turn
+      await queued
     } finally {
-      if (this.#last.get(id) === turn) this.#last.delete(id)
+      if (this.#last.get(id) === queued) this.#last.delete(id)
     }
   }
 }

@@ -157,7 +157,7 @@ export class Player {
     if (this.isFinished) return
     this.notice = ''
     if (!this.isPlaying) this.previousMomentMs = nowMs
-    if (this.#isTold) this.#turnTo(this.epilogue + 1)
+    if (this.#isTold) this.#showEpilogue(this.epilogue + 1)
     else if (!this.isPlaying && !reducedMotion.matches) this.toggle()
     else {
       this.#playTo(nowMs + skipMaxMs)
@@ -168,7 +168,7 @@ export class Player {
 
   /** Returns to the previous key moment. */
   back(): void {
-    if (this.epilogue > 0) this.#turnTo(this.epilogue - 1)
+    if (this.epilogue > 0) this.#showEpilogue(this.epilogue - 1)
     else {
       this.#stop()
       this.timeline.seek(Math.max(0, this.timeline.cluster.nowMs - stepMs))
@@ -314,11 +314,11 @@ export class Player {
   #pause(): void {
     this.#stop()
     const { cluster, link } = this.timeline
-    if (link.isPresenting && this.#isTold && !this.isFinished && this.moment?.atMs !== cluster.nowMs) this.#turnTo(1)
+    if (link.isPresenting && this.#isTold && !this.isFinished && this.moment?.atMs !== cluster.nowMs) this.#showEpilogue(1)
   }
 
   /** The question and the answer stand over the moment that they speak of. The slide before them is the end of the run. */
-  #turnTo(epilogue: number): void {
+  #showEpilogue(epilogue: number): void {
     const { askedAtMs, endMs } = this.lesson!
     this.epilogue = epilogue
     this.timeline.seek(epilogue > 0 ? askedAtMs : endMs)

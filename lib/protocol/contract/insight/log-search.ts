@@ -13,7 +13,7 @@ export interface LogLimit {
 export const searchLimit: LogLimit = { lines: 10_000, chars: 16 * 1024 * 1024 }
 
 /** Lines can pass from a driver to a reader without any I/O. After this many, the event loop gets a turn. */
-export const linesPerTurn = 500
+export const linesPerTick = 500
 
 export function isSearch({ grep, untilMs, head }: LogRequest): boolean {
   return grep !== undefined || untilMs !== undefined || head !== undefined

@@ -14,8 +14,8 @@ export interface AppenderHooks {
   /** Reports whether this peer's own snapshot is now the current one (`counts`) or was superseded (`stale`). */
   marked(meta: SnapshotMeta, outcome: 'counts' | 'stale'): void
   /** Called after a write, so that the runner can process the delivered responses before the next write starts. */
-  turn(): void
-  /** Schedules a runner turn after responses were delivered without a call to `turn`. */
+  runCycle(): void
+  /** Schedules a runner cycle after responses were delivered without a call to `runCycle`. */
   wake(): void
   failed(error: unknown): void
 }
@@ -121,7 +121,7 @@ export class Appender {
     this.#running = this.#run().then(
       (outcome) => {
         this.#busy = false
-        if (outcome === 'written') this.#hooks.turn()
+        if (outcome === 'written') this.#hooks.runCycle()
         this.kick()
       },
       (error: unknown) => {

@@ -5,14 +5,14 @@ import { type RaftId, Succession, type SuccessionCore } from '../../core/index.j
 const staggerMs = 40
 
 /** The timer for fast failover. The decisions are made in core/succession.ts. */
-export class SuccessionTurns {
+export class SuccessionTimer {
   readonly #succession: Succession
   readonly #clock: Clock
-  readonly #runGuarded: (turn: () => void) => void
-  #cancelTurn: (() => void) | undefined
+  readonly #runGuarded: (campaign: () => void) => void
+  #cancelTimer: (() => void) | undefined
 
-  /** @param runGuarded Runs the turn when its timer fires. */
-  constructor(node: SuccessionCore, clock: Clock, runGuarded: (turn: () => void) => void) {
+  /** @param runGuarded Runs the campaign when its timer fires. */
+  constructor(node: SuccessionCore, clock: Clock, runGuarded: (campaign: () => void) => void) {
     this.#succession = new Succession(node)
     this.#clock = clock
     this.#runGuarded = runGuarded
@@ -20,14 +20,14 @@ export class SuccessionTurns {
 
   /** Reports that the process of `id` is dead. May be called repeatedly. */
   dead(id: RaftId): void {
-    const turn = this.#succession.dead(id)
-    if (turn === undefined) return
-    this.#cancelTurn = this.#clock.after(turn * staggerMs, () => {
+    const rank = this.#succession.dead(id)
+    if (rank === undefined) return
+    this.#cancelTimer = this.#clock.after(rank * staggerMs, () => {
       this.#runGuarded(() => this.#succession.turn())
     })
   }
 
   stop(): void {
-    this.#cancelTurn?.()
+    this.#cancelTimer?.()
   }
 }

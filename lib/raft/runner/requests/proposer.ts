@@ -15,7 +15,7 @@ interface Command {
 }
 
 /**
- * Submits proposals to the core or rejects them. Accepted proposals wait in `Proposals`. Commands are batched per turn, because
+ * Submits proposals to the core or rejects them. Accepted proposals wait in `Proposals`. Commands are batched per cycle, because
  * the core sends an append for every call.
  */
 export class Proposer {

@@ -19,7 +19,7 @@ export class Reader {
   /** Reads that a majority confirmed. */
   confirmedCount = 0
 
-  /** @param wake Schedules a runner turn, which submits the waiting reads. */
+  /** @param wake Schedules a runner cycle, which submits the waiting reads. */
   constructor(node: RawNode, options: ResolvedRunnerOptions, applier: Applier, wake: () => void) {
     this.#node = node
     this.#options = options

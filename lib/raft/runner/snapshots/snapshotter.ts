@@ -46,7 +46,7 @@ export interface SnapshotterParts {
   /** Records a durable snapshot file in the log. `marked` is called afterwards. */
   mark(meta: SnapshotMeta): void
   failed(error: unknown): void
-  /** Asks for a turn, because entries can be applied again. */
+  /** Asks for a cycle, because entries can be applied again. */
   wake(): void
   /** Tells of a failed snapshot whose reason differs from the last one's. */
   warn(reason: string): void

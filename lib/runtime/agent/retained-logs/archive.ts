@@ -59,7 +59,7 @@ export class LogArchive {
   readonly #shares = new Map<string, Share>()
   /** The segments that may grow. A segment of an earlier process, or one with a failed write, may end in a torn record. */
   readonly #growing = new WeakMap<Segment, { isInLine: boolean }>()
-  readonly #inTurn = limited(1)
+  readonly #serially = limited(1)
   #usedBytes = 0
   #nextFlush: Promise<void> | undefined
   #cancelGather: (() => void) | undefined
@@ -73,12 +73,12 @@ export class LogArchive {
 
   /** Finds the segments of earlier processes in the background. Writes and `flush` wait for that. */
   open(): void {
-    void this.#inTurn(async () => {
+    void this.#serially(async () => {
       for (const segment of (await this.options.store.list()).sort((a, b) => a.number - b.number)) this.#enter(segment)
       for (const share of this.#shares.values()) share.deletedMs = deletedEarlierMs(share)
       await this.#sweep()
     })
-    this.#cancelSweep = this.options.clock.every(sweepMs, () => void this.#inTurn(() => this.#sweep()))
+    this.#cancelSweep = this.options.clock.every(sweepMs, () => void this.#serially(() => this.#sweep()))
   }
 
   async close(): Promise<void> {
@@ -108,7 +108,7 @@ export class LogArchive {
   flush(): Promise<void> {
     this.#cancelGather?.()
     this.#cancelGather = undefined
-    this.#nextFlush ??= this.#inTurn(async () => {
+    this.#nextFlush ??= this.#serially(async () => {
       await Promise.resolve() // the assignment above comes first
       this.#nextFlush = undefined
       for (const [service, share] of this.#shares) {
@@ -129,7 +129,7 @@ export class LogArchive {
   purge(isGone: (namespaceId: string) => boolean | undefined): Promise<void> {
     // `isGone` knows nothing of a namespace that is created while this call waits for its turn.
     const known = new Set(this.#shares.values())
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       for (const share of this.#shares.values()) {
         if (share.namespaceId === undefined || (!known.has(share) && share.segments.size === 0)) continue
         share.isPurged = isGone(share.namespaceId) ?? share.isPurged ?? false

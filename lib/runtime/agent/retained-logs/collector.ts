@@ -9,7 +9,7 @@ import { settlesWithin } from '../../../base/pause.js'
 import { setImmediate } from '../../../base/timers.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import { isTerminal, rank, type TaskState } from '../../../model/tasks/task.js'
-import { linesPerTurn } from '../../../protocol/contract/insight/log-search.js'
+import { linesPerTick } from '../../../protocol/contract/insight/log-search.js'
 import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
 import type { Unit } from '../../drivers/driver.js'
 import { recordsOf } from '../../drivers/task-log.js'
@@ -44,7 +44,7 @@ export class LogCollector {
   /** Running tasks that nobody reads, in the order of their next poll. */
   readonly #silent = new Set<Entry>()
   /** A start of the peer finds thousands of ended tasks at once. */
-  readonly #inTurn = limited(8)
+  readonly #limit = limited(8)
   #cancelPoll: (() => void) | undefined
   #isClosed = false
 
@@ -147,7 +147,7 @@ export class LogCollector {
     }
     entry.reading = (async () => {
       if (reading !== undefined) await bounded(reading)
-      await this.#inTurn(() => bounded(this.#copy(entry, 'present')))
+      await this.#limit(() => bounded(this.#copy(entry, 'present')))
     })()
     return entry.reading
   }
@@ -171,7 +171,7 @@ export class LogCollector {
         if (signal.aborted) break
         watch?.saw(line)
         await archive.add(service, id, recordsOf(line), entry.task.spec.namespaceId)
-        if (++count % linesPerTurn === 0) await setImmediate()
+        if (++count % linesPerTick === 0) await setImmediate()
       }
       return count
     } catch (error) {

@@ -11,7 +11,7 @@ import {
   LineMatcher,
   type LogFilter,
   type LogLimit,
-  linesPerTurn,
+  linesPerTick,
   matching,
   searchResultBuffer,
   textTest,
@@ -73,7 +73,7 @@ export async function* searchRetainedLogs(
     if (signal.aborted) return
     const { lines, isCut } = found.result()
     for (const [index, line] of lines.entries()) {
-      if (index % linesPerTurn === linesPerTurn - 1) await setImmediate()
+      if (index % linesPerTick === linesPerTick - 1) await setImmediate()
       yield line
     }
     if (late.signal.aborted) yield marked('late')
@@ -184,7 +184,7 @@ async function* paced(lines: AsyncIterable<UnitLogLine>, signal: AbortSignal): A
   let count = 0
   for await (const line of lines) {
     if (signal.aborted) return
-    if (++count % linesPerTurn === 0) await setImmediate()
+    if (++count % linesPerTick === 0) await setImmediate()
     yield line
   }
 }

@@ -39,7 +39,7 @@ export interface ContainerParts {
   readonly logStore: LogStore
   readonly logger: Logger
   /** Limits how many heavy requests the engine gets at once. */
-  inTurn<T>(request: () => Promise<T>): Promise<T>
+  limit<T>(request: () => Promise<T>): Promise<T>
   hasLiveRestore(): boolean
   wasPausedWithin(ms: number): boolean
   /** Reports a failed request, which may mean that the engine is in trouble. */
@@ -219,7 +219,7 @@ export class ContainerUnit implements Unit {
   }
 
   async #start(signal: AbortSignal): Promise<void> {
-    const { engine, task, inTurn, failed } = this.#parts
+    const { engine, task, limit, failed } = this.#parts
     let attachment: Attachment | undefined
     const unwanted = anySignal([signal, this.#stopping.signal])
     const start = async (attempt: 'first' | 'again'): Promise<void> => {
@@ -230,7 +230,7 @@ export class ContainerUnit implements Unit {
       } catch (error) {
         if (!unwanted.aborted) throw error
       }
-      await inTurn(async () => {
+      await limit(async () => {
         if (unwanted.aborted)
           throw new SkeinError('ERR_SKEIN_ABORTED', legacyTaskText({ code: 'never-started' }), { what: 'start' })
         this.#parts.entered('starting')

@@ -12,7 +12,7 @@ const mount = '/sys/fs/cgroup'
 /** A call costs the engine several milliseconds. At this pace that is about 1 % of a core, and 100 containers take 50 s. */
 const paceMs = 500
 /** By engine, the end of the last call's pause. */
-const turns = new WeakMap<object, Promise<unknown>>()
+const queueTails = new WeakMap<object, Promise<unknown>>()
 
 /**
  * Returns a function that reads the cgroup of a container, of version 1 or 2. Undefined if the process is not in that container:
@@ -83,11 +83,11 @@ export function containerUsage(
     const usage = fromFiles?.()
     if (usage?.cpuSeconds !== undefined) return usage
     const query = { stream: false, 'one-shot': true }
-    const pending = (turns.get(engine) ?? Promise.resolve()).then(() =>
+    const pending = (queueTails.get(engine) ?? Promise.resolve()).then(() =>
       hasExited() ? undefined : engine.read<EngineStats>(`/containers/${id}/stats`, { query, timeoutMs: 5_000 }),
     )
     const rest = (): Promise<void> | undefined => (hasExited() ? undefined : sleep(paceMs, undefined, { ref: false }))
-    turns.set(engine, pending.then(rest, rest))
+    queueTails.set(engine, pending.then(rest, rest))
     const stats = await pending
     return stats && usageOf(stats)
   }

@@ -89,7 +89,7 @@ export class DockerDriver {
   /** By task, the logs that are still in the engine because it was away when their tasks ended. */
   readonly #uncopied = new Map<string, ContainerLog>()
   readonly #unadopted = new Map<string, KeptLog>()
-  readonly #inTurn = limited(requestsAtOnceMax)
+  readonly #limit = limited(requestsAtOnceMax)
   /** The tasks whose containers are wanted. Any other container of this node is a leftover, unless it is retained. */
   readonly #tasks = new Set<string>()
   /** Preparations and sweeps under way. `close` waits for them, because they may still have something to remove. */
@@ -348,7 +348,7 @@ export class DockerDriver {
 
   async #createConnected(task: Assigned, made: Made, signal: AbortSignal): Promise<void> {
     const [{ dir }, { networks, ...around }] = [this.#host, made.plan as Plan]
-    made.id = await this.#inTurn(() => this.#create(task, { ...around, retained: this.retained.ledger.keyOf(task) }, signal))
+    made.id = await this.#limit(() => this.#create(task, { ...around, retained: this.retained.ledger.keyOf(task) }, signal))
     if (dir === undefined || task.spec.selfFenceAfterMs !== undefined || task.spec.attach !== undefined) {
       const own = dir === undefined ? networks.filter(({ bridge }) => bridge !== undefined && !bridge.isShared) : []
       this.#guard.watch(task.id, { container: made.id, networks: own.map((network) => network.id), dir: made.files?.dir })
@@ -443,7 +443,7 @@ export class DockerDriver {
       forwardsPorts: this.#watch.info !== undefined && hidesBridges(this.#watch.info),
       logStore: this.#logStore,
       logger: this.#host.logger,
-      inTurn: this.#inTurn,
+      limit: this.#limit,
       hasLiveRestore: () => this.#watch.hasLiveRestore,
       wasPausedWithin: (ms) => this.#pauses.wasWithin(id(), ms),
       failed: () => this.#failed(),
@@ -491,7 +491,7 @@ export class DockerDriver {
       if (this.retained.ledger.claimedBy(task.id)) {
         await this.retained.release(task.id, ending).catch(later)
         await this.data.release(task.id).catch(later)
-      } else if (container !== undefined) await this.#inTurn(() => this.#dispose(container, task.id)).catch(later)
+      } else if (container !== undefined) await this.#limit(() => this.#dispose(container, task.id)).catch(later)
       else if (!this.#uncopied.has(task.id)) this.data.forget(task.id)
     })
   }

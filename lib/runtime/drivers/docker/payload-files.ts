@@ -34,7 +34,7 @@ export class PayloadFiles {
   /** By directory, the digest of the task that has it now. A reused container's directory is named after its first task. */
   readonly #heirs = new Map<string, string>()
   /** Keeps a removal out of a directory that passes to another task. */
-  readonly #inTurn = limited(1)
+  readonly #serially = limited(1)
 
   constructor(memory: string, node: string) {
     this.#memory = memory
@@ -62,7 +62,7 @@ export class PayloadFiles {
 
   /** Moves a task's files to the paths that an existing container mounts. */
   moveInto(task: string, written: WrittenFiles, container: Dockerode.ContainerInspectInfo): Promise<WrittenFiles> {
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       if (written.dir === undefined) return written
       const dir = this.adopt(task, container)
       if (dir === undefined) throw new Error(`its secrets and configs were mounted from another directory than ${this.#root}`)
@@ -108,13 +108,13 @@ export class PayloadFiles {
 
   async remove({ id, spec, secrets, configs }: Assigned): Promise<void> {
     if (spec.secrets.length + spec.configs.length + secrets.size + configs.size === 0) return
-    await this.#inTurn(async () => this.#removeAll((await this.#list()).filter(({ task }) => task === digest(id))))
+    await this.#serially(async () => this.#removeAll((await this.#list()).filter(({ task }) => task === digest(id))))
     for (const [dir, task] of this.#heirs) if (task === digest(id)) this.#heirs.delete(dir)
   }
 
   /** Removes the files of all other tasks. Reads `tasks` after listing the files, so that a task that starts meanwhile is safe. */
   async keepOnly(tasks: ReadonlySet<string>): Promise<void> {
-    await this.#inTurn(async () => {
+    await this.#serially(async () => {
       const found = await this.#list()
       const retained = new Set([...tasks].map(digest))
       await this.#removeAll(found.filter(({ task }) => !retained.has(task)))

@@ -37,7 +37,7 @@ interface Use {
 }
 
 interface Volume {
-  readonly inTurn: ReturnType<typeof limited>
+  readonly serially: ReturnType<typeof limited>
   readonly uses: Set<Use>
   /** The version that the volume was last seen to have. */
   digest?: string | undefined
@@ -47,7 +47,7 @@ interface Volume {
 
 const volumesAt = '/.skein-files'
 /** Peers that share an engine take turns. A container that is older than this was left by a peer that died. */
-const othersTurn = { pollMs: 200, maxMs: 600_000 }
+const otherPeerWait = { pollMs: 200, maxMs: 600_000 }
 
 export class SentFiles {
   readonly #parts: SentFilesParts
@@ -151,7 +151,7 @@ export class SentFiles {
     const copyToWatch: WatchedCopy = {
       source,
       open: (work) =>
-        volume.inTurn(() => (isReadable ? work({ engine, container, at, signal }) : this.#opened(use, work, signal))),
+        volume.serially(() => (isReadable ? work({ engine, container, at, signal }) : this.#opened(use, work, signal))),
       report: (isData) => this.#report(task, { type: 'checked', copy, isData }),
     }
     void import('./copy-watch.js').then(
@@ -178,7 +178,7 @@ export class SentFiles {
   }
 
   #volume({ volume: name }: Pick<Use, 'volume'>): Volume {
-    const volume = this.#volumes.get(name) ?? { inTurn: limited(1), uses: new Set() }
+    const volume = this.#volumes.get(name) ?? { serially: limited(1), uses: new Set() }
     this.#volumes.set(name, volume)
     return volume
   }
@@ -197,7 +197,7 @@ export class SentFiles {
       volume.digest = undefined
       const { blobs } = this.#parts
       if (blobs === undefined) throw new Error('this driver has no peer from which to get files')
-      const file = await blobs.file(task.id, digest, signal ?? AbortSignal.timeout(othersTurn.maxMs))
+      const file = await blobs.file(task.id, digest, signal ?? AbortSignal.timeout(otherPeerWait.maxMs))
       try {
         const retained = await mergeInto(location, state, { name: source, digest, archive: () => createReadStream(file.path) })
         volume.digest = digest
@@ -208,7 +208,7 @@ export class SentFiles {
       }
     }
     try {
-      await volume.inTurn(async () => {
+      await volume.serially(async () => {
         // What this peer remembers holds only while a container keeps the volume from being removed or replaced.
         if (!(isHeld() && volume.digest === (digest ?? volume.digest))) await this.#opened(use, merge, signal)
       })
@@ -241,9 +241,9 @@ export class SentFiles {
           remove(created.Id),
         )
       const other = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${name}/json`).catch(ignoring(404))
-      if (other && (other.Config.Labels[label.node] === node || Date.now() - Date.parse(other.Created) > othersTurn.maxMs))
+      if (other && (other.Config.Labels[label.node] === node || Date.now() - Date.parse(other.Created) > otherPeerWait.maxMs))
         await remove(other.Id)
-      await sleep(othersTurn.pollMs)
+      await sleep(otherPeerWait.pollMs)
     }
   }
 
@@ -276,7 +276,7 @@ export class SentFiles {
 
   async #drop(name: string): Promise<void> {
     const volume = this.#volume({ volume: name })
-    await volume.inTurn(async () => {
+    await volume.serially(async () => {
       if (volume.uses.size > 0) return
       await this.#parts.engine.call('DELETE', `/volumes/${name}`).catch(ignoring(404, 409))
       if (volume.uses.size === 0) this.#volumes.delete(name)

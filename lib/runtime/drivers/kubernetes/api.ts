@@ -68,7 +68,7 @@ export class Api {
   readonly #settings: KubernetesSettings
   readonly #agent = new Agent({ keepAlive: true })
   readonly #closing = new AbortController()
-  readonly #inTurn = limited(callsAtOnceMax)
+  readonly #limit = limited(callsAtOnceMax)
   readonly closed: AbortSignal = this.#closing.signal
   #awayAtMs = Number.NEGATIVE_INFINITY
 
@@ -79,7 +79,7 @@ export class Api {
 
   /** One attempt. @throws {ApiError} */
   call<T>(method: string, path: string, call: Call = {}): Promise<T> {
-    return this.#inTurn(async () => {
+    return this.#limit(async () => {
       const response = await this.open(method, path, call)
       const timer = setTimeout(() => response.destroy(), responseTimeoutMs)
       try {

@@ -29,7 +29,7 @@ export class PodMeter {
   /** The uid of the peer's pod. */
   readonly #owner: Promise<string>
   #list: { readonly atMs: number; readonly pods: Promise<ReadonlyMap<string, PodMetrics> | undefined> } | undefined
-  #turn: Promise<unknown> = Promise.resolve()
+  #queueTail: Promise<unknown> = Promise.resolve()
 
   constructor(api: Api, owner: Promise<string>) {
     this.#api = api
@@ -72,7 +72,7 @@ export class PodMeter {
   async #readCgroup(where: Container, exited: AbortSignal): Promise<UnitUsage | undefined> {
     let text = ''
     const onOutput = (_: string, data: Uint8Array) => (text = (text + Buffer.from(data).toString()).slice(0, 4_096))
-    const read = this.#turn.then(async () => {
+    const read = this.#queueTail.then(async () => {
       if (exited.aborted) return
       const signal = AbortSignal.timeout(10_000)
       await execIn(this.#api, where, grep, { signal, onOutput }).catch((error: unknown) => {
@@ -80,7 +80,7 @@ export class PodMeter {
       })
     })
     const rest = () => exited.aborted || this.#api.pause(paceMs)
-    this.#turn = read.then(rest, rest)
+    this.#queueTail = read.then(rest, rest)
     await read
     return cgroupUsageOf(text)
   }

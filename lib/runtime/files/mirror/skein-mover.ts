@@ -26,7 +26,7 @@ const grafts = new Map(JSON.parse(process.env.GRAFTS ?? '[]') as readonly [strin
 const receiver = new Receiver(roots, grafts)
 let attributes: Attributes | undefined
 let remote = new RemoteIndex()
-let turn: Promise<unknown> = Promise.resolve()
+let queueTail: Promise<unknown> = Promise.resolve()
 // The peer may die before it connects.
 const unheld = setTimeout(() => process.exit(1), 60_000)
 
@@ -43,7 +43,7 @@ async function serve(socket: Socket): Promise<void> {
     clearTimeout(unheld)
     for (const event of ['end', 'close']) socket.on(event, () => process.exit(0))
     socket.resume()
-  } else turn = turn.then(() => pipeline(respond(command, socket), socket)).catch(() => socket.destroy())
+  } else queueTail = queueTail.then(() => pipeline(respond(command, socket), socket)).catch(() => socket.destroy())
 }
 
 async function* respond(command: MoverCommand, socket: Socket): AsyncGenerator<Buffer> {

@@ -43,7 +43,7 @@ export class LocalAddresses {
     string,
     { readonly namespace: string | undefined; readonly stack: string; readonly atMs: number }
   >()
-  readonly #inTurn = limited(1)
+  readonly #serially = limited(1)
 
   constructor(deps: AddressesDeps) {
     this.#deps = deps
@@ -80,7 +80,7 @@ export class LocalAddresses {
 
   /** All users of a service's port share one local port. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
   take(user: string, { namespace, service, portName }: Omit<LocalAddress, 'localPort'>): Promise<number> {
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       const address = { ...inNamespace(namespace), service, portName }
       const name = nameOf(address)
       const localPort = this.#byName.get(name)?.address.localPort ?? (await this.#deps.ports.free(name))

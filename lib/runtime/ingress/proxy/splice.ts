@@ -13,13 +13,19 @@ interface Traffic {
   atMs: number
   /** The end that sent last, and the last two times at which the sender changed. */
   sender: Duplex | undefined
-  turnAtMs: number
-  earlierTurnAtMs: number
+  senderChangedAtMs: number
+  previousChangeAtMs: number
 }
 
 /** Passes bytes both ways, with backpressure. An end passes as an end, and a failure as a reset. */
 export function splice(a: Duplex, b: Duplex): void {
-  const last = { ends: [a, b], atMs: performance.now(), sender: undefined, turnAtMs: -Infinity, earlierTurnAtMs: -Infinity }
+  const last = {
+    ends: [a, b],
+    atMs: performance.now(),
+    sender: undefined,
+    senderChangedAtMs: -Infinity,
+    previousChangeAtMs: -Infinity,
+  }
   traffic.set(a, last).set(b, last)
   forward(a, b, last)
   forward(b, a, last)
@@ -41,7 +47,7 @@ export function activityOf(stream: Duplex): Activity {
   const last = traffic.get(stream)
   if (last === undefined || last.ends.some((end) => end.writableLength > 0)) return { silentMs: 0, exchangeMs: Infinity }
   const nowMs = performance.now()
-  return { silentMs: nowMs - last.atMs, exchangeMs: nowMs - last.earlierTurnAtMs }
+  return { silentMs: nowMs - last.atMs, exchangeMs: nowMs - last.previousChangeAtMs }
 }
 
 function forward(from: Duplex, to: Duplex, last: Traffic): void {
@@ -50,8 +56,8 @@ function forward(from: Duplex, to: Duplex, last: Traffic): void {
     last.atMs = performance.now()
     if (last.sender !== from) {
       last.sender = from
-      last.earlierTurnAtMs = last.turnAtMs
-      last.turnAtMs = last.atMs
+      last.previousChangeAtMs = last.senderChangedAtMs
+      last.senderChangedAtMs = last.atMs
     }
     if (to.write(chunk)) return
     from.pause()

@@ -7,8 +7,8 @@ function server(costMs: number) {
   let nowMs = 0
   const [admission, served] = [new Admission({ now: () => nowMs }), [] as number[]]
   async function call(number: number, waitMs = Number.POSITIVE_INFINITY): Promise<void> {
-    const turn = admission.enter(waitMs)
-    if (turn !== undefined) await turn
+    const admitted = admission.enter(waitMs)
+    if (admitted !== undefined) await admitted
     nowMs += costMs
     served.push(number)
   }

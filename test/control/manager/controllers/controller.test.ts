@@ -12,7 +12,7 @@ function setUp() {
   const [clock, listeners] = [new ManualClock(), new Set<ChangeListener>()]
   const onChange = (listener: ChangeListener) => listeners.add(listener) && (() => listeners.delete(listener))
   const deps = { clock, logger: silentLogger, store: { view: () => ({}), onChange } as never }
-  const turn = () => new Promise((resolve) => setImmediate(resolve))
+  const tick = () => new Promise((resolve) => setImmediate(resolve))
   const rounds: number[] = []
   return {
     deps,
@@ -34,13 +34,13 @@ function setUp() {
           kinds.map((kind) => ({ kind }) as Change),
           1,
         )
-      await turn()
+      await tick()
     },
     async pass(seconds: number) {
-      await turn()
+      await tick()
       for (let second = 0; second < seconds; second++) {
         clock.advance(1_000)
-        await turn()
+        await tick()
       }
     },
   }

@@ -4,7 +4,7 @@ import { ephemeralController, shownMs } from '../../../../lib/control/manager/co
 import type { Op } from '../../../../lib/protocol/store/command.js'
 import { found, openHarness } from '../../../protocol/store/harness.js'
 
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 const worker = (id: string, isEphemeral: boolean): Op[] => [
   {
@@ -29,7 +29,7 @@ t.test('a node restored from a backup is kept, so that it gets its labels when i
   const controller = ephemeralController({ store, clock, logger: silentLogger, silence: () => 2 * shownMs })
   controller.start()
   clock.advance(2 * shownMs)
-  await turn()
+  await tick()
   t.equal([...store.view().nodes()].length, 1)
   await controller.stop()
 })
@@ -57,7 +57,7 @@ t.test('ephemeral workers are forgotten a day after they went down, whatever fai
   controller.start()
   const pass = async (ms: number): Promise<void> => {
     clock.advance(ms)
-    await turn()
+    await tick()
   }
   await pass(shownMs - 1)
   t.equal(names().length, 2)

@@ -31,22 +31,22 @@ function setUp() {
     },
   }
   const controller = keyringController({ store: store as unknown as Store, clock, logger: silentLogger }, desk)
-  const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+  const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
   const pass = async (ms: number): Promise<void> => {
     clock.advance(ms)
-    await turn()
+    await tick()
   }
   const changed = async (): Promise<void> => {
     for (const follow of followers) follow([], 1)
-    await turn()
+    await tick()
   }
-  return { clock, rotations, state, controller, pass, changed, turn, followers }
+  return { clock, rotations, state, controller, pass, changed, tick, followers }
 }
 
 t.test('a leader makes the first keys at once, and the next every twelve hours', async (t) => {
-  const { controller, rotations, pass, turn, clock, followers } = setUp()
+  const { controller, rotations, pass, tick, clock, followers } = setUp()
   controller.start()
-  await turn()
+  await tick()
   t.same(rotations, [0])
   await pass(rotationPeriodMs - 1)
   t.same(rotations, [0])
@@ -58,10 +58,10 @@ t.test('a leader makes the first keys at once, and the next every twelve hours',
 })
 
 t.test('setting the wall clock back does not postpone a rotation', async (t) => {
-  const { controller, rotations, pass, turn, state, clock, changed } = setUp()
+  const { controller, rotations, pass, tick, state, clock, changed } = setUp()
   state.dueAtMs = rotationPeriodMs
   controller.start()
-  await turn()
+  await tick()
   // From now on the record reports a full period remaining at every check.
   Object.defineProperty(state, 'dueAtMs', { get: () => clock.now() + 30_000, set: () => undefined, configurable: true })
   await changed()
@@ -76,10 +76,10 @@ t.test('setting the wall clock back does not postpone a rotation', async (t) => 
 })
 
 t.test('a new leader keeps the existing keys, and waits if there is no cluster record', async (t) => {
-  const { controller, rotations, state, pass, changed, turn } = setUp()
+  const { controller, rotations, state, pass, changed, tick } = setUp()
   Object.assign(state, { isFounded: false, dueAtMs: 5_000 })
   controller.start()
-  await turn()
+  await tick()
   state.isFounded = true
   await changed()
   t.same(rotations, [])
@@ -89,10 +89,10 @@ t.test('a new leader keeps the existing keys, and waits if there is no cluster r
 })
 
 t.test('a failed rotation is retried once', async (t) => {
-  const { controller, rotations, state, pass, changed, turn } = setUp()
+  const { controller, rotations, state, pass, changed, tick } = setUp()
   state.failures = 2
   controller.start()
-  await turn()
+  await tick()
   await pass(5_000)
   t.same(rotations, [])
   await pass(5_000)

@@ -132,7 +132,7 @@ function play(seed: number): readonly string[] {
     () => tables.service(tool) && attempt({ op: 'service.remove', id: tool }),
     () => attempt({ op: 'transfer.abandon', id: `m${serial - 1}`, as: 'cancelled', reason: '' }),
   ]
-  const turn = (action: () => unknown): void => {
+  const runStep = (action: () => unknown): void => {
     action()
     write()
     cluster.nowMs += 300
@@ -140,7 +140,7 @@ function play(seed: number): readonly string[] {
       assert.equal(disks.get(`${homeOf(tables, name)?.node} ${name}`), count, `${name} has lost writes`)
   }
   write()
-  for (let step = 0; step < 200; step++) turn(step < 2 ? move : pick(random() < 0.08 ? upsets : progress))
+  for (let step = 0; step < 200; step++) runStep(step < 2 ? move : pick(random() < 0.08 ? upsets : progress))
   for (const id of nodes)
     attempt({ op: 'node.status', id, state: 'ready', message: '' }, { op: 'node.update', id, availability: 'active' })
   cluster.update(db, mounting(1, ['aa', 'bb']))
@@ -151,8 +151,8 @@ function play(seed: number): readonly string[] {
   for (let round = 0; isOpen(); round++) {
     assert(round < 200, 'the move never ends, or leaves data behind')
     for (const action of progress) {
-      turn(action)
-      while (late.length > 0) turn(() => late.shift()?.())
+      runStep(action)
+      while (late.length > 0) runStep(() => late.shift()?.())
     }
   }
   assert.equal(disks.size, truth.size, 'a node has data that nothing knows of')

@@ -109,7 +109,7 @@ export function keepPeace(
 }
 
 /** `count` members stop and go on, over and over: stopped for `pausedMs`, awake for `awakeMs`. */
-export function pauseInTurns(count: number, pausedMs: number, awakeMs: number): (sim: OverlaySim) => void {
+export function pauseRepeatedly(count: number, pausedMs: number, awakeMs: number): (sim: OverlaySim) => void {
   return (sim) => {
     for (let index = 0; index < count; index++) {
       const again = (): void => {

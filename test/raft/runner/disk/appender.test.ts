@@ -31,7 +31,7 @@ async function setUp(t: Test) {
   const { disk } = await open(files)
   const storage = new MemoryStorage()
   const log: string[] = []
-  const turn = { next: deferred() }
+  const cycle = { next: deferred() }
   const restoring = { gate: { promise: Promise.resolve() } }
   const appender = new Appender(disk, storage, { term: 0, vote: 0, commit: 0 }, new ManualClock(), {
     respond: (responses) => log.push(...responses.map(({ index }) => `${index}`)),
@@ -40,17 +40,17 @@ async function setUp(t: Test) {
       log.push(`restore ${index}`)
     },
     marked: ({ index }, outcome) => void log.push(`mark ${index} ${outcome}`),
-    turn: () => turn.next.resolve(),
-    wake: () => turn.next.resolve(),
+    runCycle: () => cycle.next.resolve(),
+    wake: () => cycle.next.resolve(),
     failed: (error) => {
       log.push(`failed ${(error as { code?: string }).code}`)
-      turn.next.resolve()
+      cycle.next.resolve()
     },
   })
   t.teardown(() => appender.stop().catch(() => undefined)) // a failed disk was the point of the test
   const done = async () => {
-    await turn.next.promise
-    turn.next = deferred()
+    await cycle.next.promise
+    cycle.next = deferred()
   }
   return { files, disk, storage, appender, log, done, restoring }
 }

@@ -17,30 +17,30 @@ function leaderOf(count: number) {
     send: (to: number, frame: Uint8Array) => !!frames.set(to, [...(frames.get(to) ?? []), decodeFrame(frameHead('c'), frame)]),
     sendSnapshotPiece: () => Promise.reject(new Error('no snapshots')),
   }
-  const turn = (): void => {
+  const runCycle = (): void => {
     for (const message of leader.take()) outbox.push(message)
     stragglers.check()
     outbox.flush()
   }
   const outbox = new RaftOutbox(
     { clusterId: 'c', transport, clock },
-    { wake: turn, unreachable: () => undefined, isStraggler: (to) => stragglers.has(to) },
+    { wake: runCycle, unreachable: () => undefined, isStraggler: (to) => stragglers.has(to) },
   )
   return {
     leader,
     clock,
     outbox,
-    turn,
+    runCycle,
     write(): void {
       leader.propose('x')
-      turn()
+      runCycle()
     },
     /** Delivers a follower's frames and its answers. Returns the number of entries in each frame. */
     exchange(id: number): number[] {
       const arrived = frames.get(id)?.splice(0) ?? []
       for (const message of arrived.flat()) peers.deliver(message)
       for (const message of peers.peer(id).take()) peers.deliver(message)
-      turn()
+      runCycle()
       return arrived.map((frame) => frame.flatMap(({ entries }) => entries).length)
     },
   }
@@ -88,13 +88,13 @@ t.test('a quorum always gets its entries at once, whichever followers answered f
 })
 
 t.test('a heartbeat or a stop releases what is held, and leaves no timer', async (t) => {
-  const { leader, clock, outbox, turn, write, exchange } = leaderOf(3)
+  const { leader, clock, outbox, runCycle, write, exchange } = leaderOf(3)
   write()
   exchange(2)
   exchange(3)
   write()
   leader.tick()
-  turn()
+  runCycle()
   t.same(exchange(3), [0, 1])
   write()
   exchange(2)

@@ -11,7 +11,7 @@ import {
   BoundedLines,
   isSearch,
   type LogLimit,
-  linesPerTurn,
+  linesPerTick,
   searchResultBuffer,
 } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine, LogRequest, NodeLine } from '../../../../protocol/contract/insight/logs.js'
@@ -92,7 +92,7 @@ export async function* retainedLogs(
   // The responses have the earlier lines of these tasks. Tasks that come later are followed from their start.
   const covered = new Set(scope.tasks().map(({ handle }) => handle))
   for (const [index, line] of lines.sort(byTime).entries()) {
-    if (index % linesPerTurn === linesPerTurn - 1) await setImmediate()
+    if (index % linesPerTick === linesPerTick - 1) await setImmediate()
     if (stopped.aborted) return
     yield line
   }

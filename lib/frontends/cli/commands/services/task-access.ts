@@ -101,11 +101,11 @@ export async function printStats(
   { skipsEnded }: { readonly skipsEnded: boolean },
 ): Promise<ExitCode> {
   const { tasks } = await session.cluster()
-  const inTurn = limited(measurementsMax)
+  const limit = limited(measurementsMax)
   let code: ExitCode = exitCodes.done
   const measure = async ({ id, name, nodeName }: Task): Promise<readonly Row[]> => {
     try {
-      return [{ id, name, nodeName, ...(await inTurn(() => tasks.stats(id, { signal: session.signal }))) }]
+      return [{ id, name, nodeName, ...(await limit(() => tasks.stats(id, { signal: session.signal }))) }]
     } catch (error) {
       // A list of everything leaves out tasks that cannot be measured, and tasks that have just ended.
       if (skipsEnded && isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what !== 'stats') return []

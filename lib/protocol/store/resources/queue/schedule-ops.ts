@@ -131,9 +131,9 @@ function fire(
   const [{ tables, atMs }, { queue, data, priority, group, policy, lastJob }] = [draft, schedule]
   const [id, namespace, index] = [`${schedule.id}@${dueMs}`, namespaceOfKey(queue), tables.queues.index(queue)]
   const last = lastJob === undefined ? undefined : index.get(lastJob)
-  const hasHadTurn = index.get(id) !== undefined || ('cron' in schedule.timing && spanAround(schedule.used, dueMs) !== undefined)
+  const hasFired = index.get(id) !== undefined || ('cron' in schedule.timing && spanAround(schedule.used, dueMs) !== undefined)
   const isPurging = namespace !== undefined && tables.namespace(namespace)?.isPurging
-  if (hasHadTurn || isPurging || (last !== undefined && (!isFinished(last) || last.hold !== undefined)))
+  if (hasFired || isPurging || (last !== undefined && (!isFinished(last) || last.hold !== undefined)))
     return skip(draft, schedule)
   const more = { jobs: 1, bytes: id.length + group.length + data.length }
   if (!full.has(namespace)) evict(draft, namespace, more)

@@ -17,7 +17,7 @@ import { lendImage, lendTag } from '../images/tenant-images.js'
 import { type BuildOrder, buildImage } from './builders.js'
 import type { BuildCache } from './cache.js'
 import { ContextFile } from './context-file.js'
-import { giveName, inTurnFor } from './name-turns.js'
+import { giveName, withNameLock } from './name-lock.js'
 import { BuildLog } from './output.js'
 import { buildForTenant, type TenantDeps, underPublicName } from './tenant-build.js'
 
@@ -102,7 +102,7 @@ class Build {
       const { id, ...end } = await ledger.withOwnTag(engine, async (tag) => {
         const image = scopedImage(order, order.settings.image)
         await ledger.bring(engine, image, undeployedMs, signal, () => this.#build(deps, order, tag), tag)
-        return await inTurnFor(engine, image, signal, () => this.#publish(deps, order, tag))
+        return await withNameLock(engine, image, signal, () => this.#publish(deps, order, tag))
       })
       this.#end = order.store === undefined ? end : { saved: await this.#save(deps, order, id) }
     } catch (error) {
@@ -143,7 +143,7 @@ class Build {
     const [{ image }, { signal }] = [order.settings, this.#cancelled]
     await lendImage(deps, order, { id, name: image }, signal)
     if (!order.push) return {}
-    const digest = await inTurnFor(deps.engine, image, signal, () => underPublicName(deps.engine, id, image, push))
+    const digest = await withNameLock(deps.engine, image, signal, () => underPublicName(deps.engine, id, image, push))
     await lendImage(deps, order, { id, name: `${image}@${digest}` }, signal)
     return { digest }
   }

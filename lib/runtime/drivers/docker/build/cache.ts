@@ -11,7 +11,7 @@ const fileName = 'builds.json'
 
 export class BuildCache {
   readonly #dir: () => string | undefined
-  readonly #inTurn = limited(1)
+  readonly #serially = limited(1)
   #generations: readonly Generation[] | undefined
 
   constructor(dir: () => string | undefined) {
@@ -20,7 +20,7 @@ export class BuildCache {
 
   /** Records what a build added, also a failed build, and removes what that build has superseded. */
   trim(engine: Engine, build: Omit<Generation, 'records'>, signal: AbortSignal): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       const query = { type: 'build-cache' }
       const { BuildCache: listed } = await engine.read<{ BuildCache?: CacheRecord[] | null }>('/system/df', { query, signal })
       const { generations, records, stages } = planCache(this.#generations ?? (await this.#load()), build, listed ?? [])

@@ -16,7 +16,7 @@ import { lendImage, pinForTenant } from '../images/tenant-images.js'
 import { fetchSkippedLayers } from './base-layers.js'
 import { type BuildJob, buildClassic, dockerfileOf } from './builders.js'
 import { platformArgs } from './choose-builder.js'
-import { giveName } from './name-turns.js'
+import { giveName } from './name-lock.js'
 import { confineDockerfile, isPlainTrigger } from './tenant-dockerfile.js'
 
 export interface TenantDeps {
@@ -80,7 +80,7 @@ async function fetchBase({ cluster, ledger }: TenantDeps, job: BuildJob, { image
 
 /**
  * An engine pushes only an image that has the registry's name. So the image gets that name for the time of the push, and a marker
- * that hides the name from this cluster's other look-ups. Call it through `inTurnFor`.
+ * that hides the name from this cluster's other look-ups. Call it through `withNameLock`.
  * @throws {Error} if the name is in use on this engine
  */
 export async function underPublicName<T>(engine: Engine, id: string, image: string, push: () => Promise<T>): Promise<T> {

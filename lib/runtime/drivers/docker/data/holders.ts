@@ -13,7 +13,7 @@ export class Holders {
   readonly #node: string
   readonly #wanted: Set<string>
   readonly #held = new Set<string>()
-  readonly #inTurn = limited(1)
+  readonly #serially = limited(1)
 
   /** @param wanted The tasks whose containers the driver's sweep leaves alone. */
   constructor(engine: Engine, node: string, wanted: Set<string>) {
@@ -24,7 +24,7 @@ export class Holders {
 
   /** Holds those of the volumes that exist, and no others. */
   hold(volumes: readonly string[], signal: AbortSignal): Promise<null> {
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       for (const volume of volumes) if (await findVolume(this.#engine, volume, signal)) await this.#create(volume, signal)
       for (const volume of this.#held) if (!volumes.includes(volume)) await this.#remove(volume, signal)
       return null
@@ -33,7 +33,7 @@ export class Holders {
 
   /** Leaves all holders to the next sweep. Resolves with false if there were none. */
   abandon(): Promise<boolean> {
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       for (const volume of this.#held) this.#wanted.delete(this.#nameOf(volume))
       return this.#held.size > 0
     })

@@ -11,7 +11,7 @@ type Order = DataCalls['startPass'][0]
 
 export class Incoming extends Session {
   readonly #passes = new Map<number, PassReport>()
-  #turn: Promise<void> = Promise.resolve()
+  #queueTail: Promise<void> = Promise.resolve()
   #current: PassReport = { doneBytes: 0, totalBytes: 0 }
   /** The ticket of the sender that knows what is here. */
   #taught: string | undefined
@@ -22,7 +22,7 @@ export class Incoming extends Session {
 
   /** A pass that an earlier leader began goes on, and the new one then has little to do. */
   start(order: Order): void {
-    this.#turn = this.#turn.then(async () => {
+    this.#queueTail = this.#queueTail.then(async () => {
       const outcome = await this.#pass(order).catch(async (error: unknown) => {
         await this.close()
         // This is the text of Node and Docker for ENOSPC.
@@ -41,7 +41,7 @@ export class Incoming extends Session {
 
   async read(pass: number): Promise<PassReport> {
     this.touch()
-    await Promise.race([this.#turn, sleep(1_000, undefined, { ref: false })])
+    await Promise.race([this.#queueTail, sleep(1_000, undefined, { ref: false })])
     return this.#passes.get(pass) ?? this.#current
   }
 

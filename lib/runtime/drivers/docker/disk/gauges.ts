@@ -31,15 +31,15 @@ export function byteGauge(engine: Engine, signal: AbortSignal): Gauge {
   return {
     diskSpaceAt,
     measure(trees, containers) {
-      const inTurn = limited(walksAtOnceMax)
+      const limit = limited(walksAtOnceMax)
       let byEngine: Promise<Sizes> | undefined
       const ofTree = async (tree: Tree): Promise<Sizes> => {
-        if (isPath(tree.source) || (await canWalk(tree))) return await inTurn(() => sizeOfTree(tree, signal))
+        if (isPath(tree.source) || (await canWalk(tree))) return await limit(() => sizeOfTree(tree, signal))
         byEngine ??= sizesByEngine(engine, signal)
         const sizeBytes = (await byEngine).get(tree.source)
         return new Map(sizeBytes === undefined ? [] : [[tree.source, sizeBytes]])
       }
-      return merged([...trees.map(ofTree), ...containers.map((each) => inTurn(() => ofContainer(each)))])
+      return merged([...trees.map(ofTree), ...containers.map((each) => limit(() => ofContainer(each)))])
     },
   }
 }
@@ -52,10 +52,10 @@ export function inodeGauge(signal: AbortSignal): Gauge {
       return disk?.files ? { freeBytes: disk.ffree * inodeBytes, totalBytes: disk.files * inodeBytes } : undefined
     },
     measure(trees, containers) {
-      const inTurn = limited(walksAtOnceMax)
+      const limit = limited(walksAtOnceMax)
       const layers = containers.flatMap(({ container, layerDir }) => (layerDir ? { source: container, path: layerDir } : []))
       const unit = { flag: '--inodes', bytes: inodeBytes }
-      return merged([...trees, ...layers].map((tree) => inTurn(() => sizeOfTree(tree, signal, unit))))
+      return merged([...trees, ...layers].map((tree) => limit(() => sizeOfTree(tree, signal, unit))))
     },
   }
 }

@@ -21,7 +21,7 @@ const listFile = 'retired-volumes'
 
 export class RetiredVolumes {
   readonly #deps: RetiredDeps
-  readonly #inTurn = limited(1)
+  readonly #serially = limited(1)
   /** In the order of their deletion. No task gets any of them again, so an outdated list does no harm. */
   #names: readonly string[] | undefined
   #loop: Promise<void> | undefined
@@ -58,7 +58,7 @@ export class RetiredVolumes {
   /** Deletes volumes until the disk has space, or none is left. Resolves with true if it has deleted any. Never rejects. */
   relieve(): Promise<boolean> {
     const { engine, logger, root, closing } = this.#deps
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       let hasDeleted = false
       for (const name of this.#names ?? []) {
         const space = await diskSpaceAt(root() ?? '')

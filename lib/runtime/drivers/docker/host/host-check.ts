@@ -30,7 +30,7 @@ export class HostCheck {
   /** Names the firewall and the rule to add, while that firewall blocks containers. */
   obstacle: string | undefined
   readonly #deps: HostDeps
-  readonly #inTurn = limited(1)
+  readonly #serially = limited(1)
   readonly #closing = new AbortController()
   /** The rules that were last probed. */
   #rules = ''
@@ -55,7 +55,7 @@ export class HostCheck {
 
   /** Callers share a check that is under way. Never rejects. */
   check(): Promise<readonly HostProblem[]> {
-    this.#checking ??= this.#inTurn(() => this.#check()).finally(() => {
+    this.#checking ??= this.#serially(() => this.#check()).finally(() => {
       this.#checking = undefined
     })
     return this.#checking
@@ -64,13 +64,13 @@ export class HostCheck {
   async close(): Promise<void> {
     clearInterval(this.#timer)
     this.#closing.abort()
-    await this.#inTurn(async () => undefined)
+    await this.#serially(async () => undefined)
   }
 
   #recheck(): Promise<void> {
     if (this.#lastCheck !== undefined && performance.now() - this.#lastCheck.atMs < checkIntervalMs.fresh)
       return this.#lastCheck.done
-    const done = this.#inTurn(async () => {
+    const done = this.#serially(async () => {
       if (this.#closing.signal.aborted) return
       const suspects = findSuspects(await ruleset(), 'input')
       if (suspects.rules === this.#rules) return

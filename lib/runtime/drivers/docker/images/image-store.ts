@@ -187,7 +187,7 @@ export class DockerStore implements EngineStore {
         localImage === undefined
           ? await this.#fetchFor(spec, engine, image, platform, `${Os}/${Arch}`, signal)
           : localImage.stored !== undefined
-            ? await this.#loadInTurn(engine, id, spec, { ...localImage, stored: localImage.stored }, signal)
+            ? await this.#enqueueLoad(engine, id, spec, { ...localImage, stored: localImage.stored }, signal)
             : await forPlatform(
                 engine,
                 await findLocal(engine, spec, localImage, this.#host.nodeName?.(), signal),
@@ -210,7 +210,7 @@ export class DockerStore implements EngineStore {
   }
 
   /** A task that finds a load under way waits for it, and loads only if that one was cancelled or has failed. */
-  async #loadInTurn(
+  async #enqueueLoad(
     engine: Engine,
     task: string,
     owner: Scoped,
@@ -230,10 +230,10 @@ export class DockerStore implements EngineStore {
       await tagImage(engine, info.Id, markerTagOf(cluster, 'lent', info.Id, name), signal)
       return { name, info }
     }
-    const turn = (this.#loads.get(name) ?? Promise.resolve()).then(load, load)
-    this.#loads.set(name, turn)
-    const forget = (): boolean => this.#loads.get(name) === turn && this.#loads.delete(name)
-    return await abortable(turn.finally(forget), signal, 'load')
+    const queued = (this.#loads.get(name) ?? Promise.resolve()).then(load, load)
+    this.#loads.set(name, queued)
+    const forget = (): boolean => this.#loads.get(name) === queued && this.#loads.delete(name)
+    return await abortable(queued.finally(forget), signal, 'load')
   }
 
   /** A namespace that has had the image on this node needs no registry. */

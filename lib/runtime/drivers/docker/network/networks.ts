@@ -61,7 +61,7 @@ export class Networks {
   }
 
   survey(info: EngineInfo, signal: AbortSignal): ReturnType<typeof surveyNetworks> {
-    return this.#inTurn(() => surveyNetworks(this.#engine, this.#node, info, signal))
+    return this.#serially(() => surveyNetworks(this.#engine, this.#node, info, signal))
   }
 
   /** Call before `join` for a new container. Rejects if one of its routed networks does not work on this node. */
@@ -90,7 +90,7 @@ export class Networks {
     this.#hold(task)
     const attachments: Attachment[] = []
     for (const network of networksOf(task)) {
-      const bridge = await this.#inTurn(() => this.#ensure(withRoutedSettings(this.#node, network), task.spec)).catch(
+      const bridge = await this.#serially(() => this.#ensure(withRoutedSettings(this.#node, network), task.spec)).catch(
         (cause: unknown) => {
           throw new Error(`network ${network.name}: ${messageOf(cause)}`, { cause })
         },
@@ -116,7 +116,7 @@ export class Networks {
 
   /** Removes this node's unused networks. Rejects if one has to stay, for example because a foreign container has joined it. */
   prune(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       const failures: unknown[] = []
       for (const { Id, Labels } of await this.#engine.read<Listed[]>('/networks', { query: { filters: ofNode(this.#node) } })) {
         const network = Labels?.[label.network] ?? ''
@@ -137,7 +137,7 @@ export class Networks {
   }
 
   /** Changes run one at a time, so that a removal never overtakes a task that joins. */
-  #inTurn<T>(change: () => Promise<T>): Promise<T> {
+  #serially<T>(change: () => Promise<T>): Promise<T> {
     const result = this.#queue.then(change)
     this.#queue = result.catch(() => {}) // the caller gets the error
     return result

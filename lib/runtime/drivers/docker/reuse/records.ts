@@ -64,7 +64,7 @@ const storedRecords = array(
 
 export class RecordFile {
   readonly #path: string
-  readonly #inTurn = limited(1)
+  readonly #serially = limited(1)
   #written = '[]'
 
   /** @param dir The driver's directory. */
@@ -84,7 +84,7 @@ export class RecordFile {
 
   /** @param current Called when the write has its turn, so that one write serves all waiting callers. */
   write(current: () => readonly ContainerRecord[]): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       const text = JSON.stringify(current())
       if (text === this.#written) return
       await mkdir(dirname(this.#path), { recursive: true, mode: 0o700 })

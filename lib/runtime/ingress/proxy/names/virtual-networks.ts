@@ -31,7 +31,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   readonly #range: TaskRange
   /** By device. */
   readonly #networks = new Map<string, VirtualNetwork>()
-  readonly #inTurn = limited(1)
+  readonly #serially = limited(1)
   readonly #repairs = setInterval(() => this.#inBackground(() => this.#repair()), repairMs).unref()
   #due: NodeJS.Timeout | undefined
   /** The rules belong to the next proxy. */
@@ -71,7 +71,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
     this.#containers.set(task, container)
     if (container === undefined) this.#direct.forget(task)
     if (container?.running === undefined) this.refresh() // no rule may name an address that the engine gives out again
-    await this.#inTurn(async () => {
+    await this.#serially(async () => {
       if (container === undefined) await this.#closeUnused()
       else await this.#sync(container.bridges)
     })
@@ -80,7 +80,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   /** Responds with the addresses in the order of `tasks`, and with '' for a task that gets none. */
   async addressesOf(tasks: readonly string[]): Promise<ProxyResponse> {
     await this.#range.awaitCatalog(tasks)
-    return await this.#inTurn(async () => {
+    return await this.#serially(async () => {
       if (this.#isFrozen) throw new Error('its proxy is ending')
       const result = await this.#range.assign(tasks)
       await this.#syncIsolation()
@@ -112,7 +112,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
 
   /** Resolves when the changes under way are made. After that the rules stay as they are, until `thaw`. */
   freeze(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       this.#isFrozen = true
     })
   }
@@ -125,7 +125,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   }
 
   finish(): void {
-    void this.#inTurn(async () => {
+    void this.#serially(async () => {
       this.#endsLast ||= !this.#isFrozen
       this.#isFrozen = true
     })
@@ -239,7 +239,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   }
 
   #inBackground(work: () => Promise<void>): Promise<void> {
-    return this.#inTurn(work).catch((error: unknown) =>
+    return this.#serially(work).catch((error: unknown) =>
       this.#context.warn(`could not update the virtual addresses: ${messageOf(error)}`),
     )
   }

@@ -154,7 +154,7 @@ t.test('a reader that stops reading stops the writers: no queue grows', async (t
   const { sources } = setUp({ [first as string]: flood() }, [task(1, 'n1')])
   const lines = mergeLogs(sources, { follow: true }, undefined)
   await lines.next()
-  for (let turn = 0; turn < 5_000; turn++) await Promise.resolve()
+  for (let tick = 0; tick < 5_000; tick++) await Promise.resolve()
   t.ok(written <= 2_100, `${written} lines were taken for one read`)
   await lines.return(undefined)
 })

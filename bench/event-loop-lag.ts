@@ -8,7 +8,7 @@ import { atMost, type Row } from './report.js'
 const replicas = 100_000
 /** Close to the limit for one request. */
 const variables = 19_900
-const turnMaxMs = 100
+const tickMaxMs = 100
 
 /** Runs in a child process: a drained manager that reports its longest turn since the previous query. */
 async function manage(): Promise<void> {
@@ -39,7 +39,7 @@ function usedMs(): number {
   return (user + system) / 1_000
 }
 
-export async function measureTurns(): Promise<readonly Row[]> {
+export async function measureEventLoopLag(): Promise<readonly Row[]> {
   const manager = fork(fileURLToPath(import.meta.url), ['manage'])
   const [url] = (await once(manager, 'message')) as [string]
   const rows: Row[] = []
@@ -51,7 +51,7 @@ export async function measureTurns(): Promise<readonly Row[]> {
   const during = async (what: string, action: () => Promise<unknown>): Promise<void> => {
     await longest()
     await action()
-    rows.push(atMost(`longest turn of a manager, ${what}`, Math.round(await longest()), turnMaxMs, 'ms'))
+    rows.push(atMost(`longest turn of a manager, ${what}`, Math.round(await longest()), tickMaxMs, 'ms'))
   }
   const client = await connect(url)
   try {

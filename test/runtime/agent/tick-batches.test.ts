@@ -1,21 +1,21 @@
 import t from 'tap'
-import { inTurns } from '../../../lib/runtime/agent/turns.js'
+import { inTickBatches } from '../../../lib/runtime/agent/tick-batches.js'
 
 t.test('the workers of one process together take at most 500 items in a turn, each in its own order', async (t) => {
-  let [inTurn, most, isOver] = [0, 0, false]
-  const nextTurn = (): void => {
-    inTurn = 0
-    if (!isOver) setImmediate(nextTurn)
+  let [inTick, most, isOver] = [0, 0, false]
+  const nextTick = (): void => {
+    inTick = 0
+    if (!isOver) setImmediate(nextTick)
   }
-  setImmediate(nextTurn)
+  setImmediate(nextTick)
   const lists = [0, 10, 45, ...new Array<number>(30).fill(120)].map((length) => Array.from({ length }, (_, at) => at))
   const done = await Promise.all(
     lists.map(async (items) => {
       const seen: number[] = []
-      await inTurns(items, async (some) => {
+      await inTickBatches(items, async (some) => {
         seen.push(...some)
-        inTurn += some.length
-        most = Math.max(most, inTurn)
+        inTick += some.length
+        most = Math.max(most, inTick)
       })
       return seen
     }),

@@ -1,7 +1,7 @@
 import { real } from '../../base/timers.js'
 
-/** Schedules the runner's next turn. Requests before that turn share it. */
-export class Turns {
+/** Schedules the runner's next cycle. Requests before that cycle share it. */
+export class CycleScheduler {
   readonly #take: () => void
   #immediate: NodeJS.Immediate | undefined
 

@@ -3,19 +3,19 @@ import { abortable } from '../../../../base/async/abort.js'
 import { canonicalImage, parseImage } from '../../../../model/data/image.js'
 import type { Engine } from '../engine.js'
 
-/** The end of the last turn with each name, by engine. */
-const lastTurns = new WeakMap<Engine, Map<string, Promise<unknown>>>()
+/** The end of the queue for each name, by engine. */
+const queueTails = new WeakMap<Engine, Map<string, Promise<unknown>>>()
 
-export async function inTurnFor<T>(engine: Engine, image: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
-  const [name, last] = [canonicalImage(parseImage(image)), lastTurns.get(engine) ?? new Map<string, Promise<unknown>>()]
+export async function withNameLock<T>(engine: Engine, image: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+  const [name, last] = [canonicalImage(parseImage(image)), queueTails.get(engine) ?? new Map<string, Promise<unknown>>()]
   const before = last.get(name) ?? Promise.resolve()
   const own = abortable(before, signal, 'build').then(work)
   const end: Promise<unknown> = Promise.allSettled([before, own]).then(() => last.get(name) === end && last.delete(name))
-  lastTurns.set(engine, last.set(name, end))
+  queueTails.set(engine, last.set(name, end))
   return await own
 }
 
-/** Call this in the name's turn. */
+/** Call this while holding the name's lock. */
 export async function giveName(engine: Engine, ref: string, image: string, signal: AbortSignal): Promise<void> {
   const { registry, repository, tag } = parseImage(image)
   await engine.call('POST', `/images/${ref}/tag`, { query: { repo: `${registry}/${repository}`, tag }, signal })

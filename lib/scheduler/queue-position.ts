@@ -10,7 +10,7 @@ export interface Waiter {
   readonly weight: number
 }
 
-export interface Turn {
+export interface QueuePosition {
   readonly own: Waiter
   /** The first `aheadNamedMax` of the `aheadCount` services that get capacity earlier. */
   readonly ahead: readonly Waiter[]
@@ -22,7 +22,7 @@ export interface Turn {
 export const aheadNamedMax = 3
 
 /** @param seesAll False for a caller who may learn no name and no number of another namespace. */
-export function describeTurn({ own, ahead, aheadCount, largest }: Turn, seesAll: boolean): string {
+export function describeQueuePosition({ own, ahead, aheadCount, largest }: QueuePosition, seesAll: boolean): string {
   const isSeen = ({ namespace }: Pick<Waiter, 'namespace'>): boolean => seesAll || namespace === own.namespace
   const names = ahead.map((other) => {
     if (!isSeen(other)) return `tasks of another namespace (${causeOf(other, own)})`
