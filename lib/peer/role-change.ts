@@ -88,10 +88,10 @@ export class RoleChange {
 
   async #show(keys: KeyPair, response: RenewResponse): Promise<void> {
     const { own, pool } = this.#deps
-    const shown = own.credentials.role
+    const presentedRole = own.credentials.role
     await own.certified(keys, response, () => {
       // Existing links are still authenticated with the old role.
-      if (mustRenew({ role: response.was }) || shown !== own.credentials.role) pool.renewLinks('new certificate')
+      if (mustRenew({ role: response.was }) || presentedRole !== own.credentials.role) pool.renewLinks('new certificate')
     })
   }
 

@@ -63,9 +63,9 @@ export function formatText(report: ChaosReport): string {
 
 export function formatJson(report: ChaosReport): string {
   const { history, verdict, ...rest } = report
-  const shown = verdict.outcome === 'violated' ? { ...verdict, history: verdict.history.map(describeOperation) } : verdict
+  const displayed = verdict.outcome === 'violated' ? { ...verdict, history: verdict.history.map(describeOperation) } : verdict
   const failures = failuresOf(report)
-  return `${JSON.stringify({ ...rest, verdict: shown, recorded: history.length, failures, ok: failures.length === 0 })}\n`
+  return `${JSON.stringify({ ...rest, verdict: displayed, recorded: history.length, failures, ok: failures.length === 0 })}\n`
 }
 
 export function describeRecovery({ after, firstWriteMs, servedMs, votersMs }: Recovery): string {

@@ -97,7 +97,7 @@ const tenants = await Promise.all(
 
 /** The error's code, or `answered`, and all that the caller has learned. */
 async function attempt(caller: LinkCaller, method: AnyMethod, params: unknown, namespace?: string) {
-  const shown = (value: unknown) =>
+  const format = (value: unknown) =>
     inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null }) +
     JSON.stringify(value, (_, each) => (each instanceof Uint8Array ? Buffer.from(each).toString() : each))
   try {
@@ -106,14 +106,14 @@ async function attempt(caller: LinkCaller, method: AnyMethod, params: unknown, n
       const response = await caller.call(method, params as never, head)
       // The trail also has these attempts, with the names that they have sent.
       const ofOthers = () => (response as Result<'audit.list'>).items.filter(({ by }) => !by.startsWith('key shop/'))
-      return { code: 'answered', text: shown(method === 'audit.list' ? ofOthers() : response) }
+      return { code: 'answered', text: format(method === 'audit.list' ? ofOthers() : response) }
     }
     for await (const item of caller.stream(method, params as never, undefined, { namespace }))
-      return { code: 'answered', text: shown(item) }
+      return { code: 'answered', text: format(item) }
     return { code: 'answered', text: '' }
   } catch (error) {
     const { code, message, detail } = error as { code: string; message: string; detail: unknown }
-    return { code, text: message + shown(detail) }
+    return { code, text: message + format(detail) }
   }
 }
 

@@ -25,11 +25,11 @@ export class Report {
 
   *lines(): Generator<string> {
     // Unused entries say nothing about a single case.
-    const isShown = (each: Rule | ExpectedRejection): boolean => this.cases > 1 || this.#uses.has(each)
-    if (expectedRejections.some(isShown)) yield '\nExpected refusals'
-    for (const each of expectedRejections.filter(isShown))
+    const isVisible = (each: Rule | ExpectedRejection): boolean => this.cases > 1 || this.#uses.has(each)
+    if (expectedRejections.some(isVisible)) yield '\nExpected refusals'
+    for (const each of expectedRejections.filter(isVisible))
       yield `${String(this.#usesOf(each)).padStart(6)}  ${each.reason}: ${each.when}`
-    yield* usageLines(exceptions.filter(isShown), (rule) => this.#usesOf(rule))
+    yield* usageLines(exceptions.filter(isVisible), (rule) => this.#usesOf(rule))
     const { passed, knownBugs, failed } = this.#counts
     yield `\n${this.cases} cases: ${passed} passed, ${failed} failed, ${knownBugs} met a known bug`
   }

@@ -40,16 +40,16 @@ class Disk {
   /** Runs a process on this directory. It receives a renewal if its keys or identity do not match the desired role. */
   async run(response: RoleResponse): Promise<{ readonly role: NodeRole; readonly failed: unknown }> {
     let failed: unknown
-    let shown = this.keys
+    let presented = this.keys
     let running: number | undefined
     const deps = {
       own: {
         credentials: {
           get role() {
-            return shown
+            return presented
           },
         },
-        certified: async () => this.write(() => (this.keys = shown = response.role)),
+        certified: async () => this.write(() => (this.keys = presented = response.role)),
       },
       pool: { renewLinks: () => undefined },
       logger: { debug() {}, info() {}, warn() {}, error() {} },
@@ -85,10 +85,10 @@ class Disk {
     }
     const roles = new RoleChange(deps as unknown as RoleChangeDeps)
     const isTold = (): boolean =>
-      shown !== this.identity.role || shown !== response.role || this.identity.raftId !== response.raftId
+      presented !== this.identity.role || presented !== response.role || this.identity.raftId !== response.raftId
     try {
       await roles.begin()
-      if (isTold()) await roles.renewed({} as KeyPair, { ...response, was: shown } as unknown as RenewResponse)
+      if (isTold()) await roles.renewed({} as KeyPair, { ...response, was: presented } as unknown as RenewResponse)
     } catch (error) {
       failed ??= error
     }

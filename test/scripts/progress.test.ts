@@ -4,7 +4,7 @@ import { deferred } from '../../lib/base/async/deferred.js'
 const { Progress } = await import(new URL('../../../scripts/test/progress.mjs', import.meta.url).href)
 
 /** What is written first while one job of two has ended and the other runs. */
-async function shown(out: object): Promise<string> {
+async function outputOf(out: object): Promise<string> {
   const written = deferred<string>()
   const progress = new Progress({ ...out, write: written.resolve }, 1)
   progress.files = { done: new Set(['a', 'b']), total: 5 }
@@ -15,10 +15,10 @@ async function shown(out: object): Promise<string> {
 }
 
 t.test('a log gets whole plain lines while a file runs', async (t) => {
-  t.match(await shown({}), /^\[\d+:\d\d\] 2\/5 files \(ok 3, not ok 1\); running second\n$/)
+  t.match(await outputOf({}), /^\[\d+:\d\d\] 2\/5 files \(ok 3, not ok 1\); running second\n$/)
 })
 
 t.test('a terminal gets one line that fits, and that the next one replaces', async (t) => {
   process.env.TERM = 'xterm'
-  t.equal((await shown({ isTTY: true, columns: 17 })).replace(/:\d\d/, ':00'), '\r\x1b[K[0:00] 2/5 files')
+  t.equal((await outputOf({ isTTY: true, columns: 17 })).replace(/:\d\d/, ':00'), '\r\x1b[K[0:00] 2/5 files')
 })

@@ -43,7 +43,7 @@ export async function follow(t: Test, page: string, { terminals, varying = [] }:
   return transcript
 
   async function take(step: Step, terminal: Terminal, mayFail: boolean): Promise<string> {
-    const shown = step.kind === 'file' ? [] : step.shown
+    const expected = step.kind === 'file' ? [] : step.expected
     const command =
       step.kind === 'file'
         ? `cat > ${step.path} <<'END_OF_FILE'\n${step.text}END_OF_FILE`
@@ -51,9 +51,9 @@ export async function follow(t: Test, page: string, { terminals, varying = [] }:
     for (const untilMs = performance.now() + patienceMs; ; await sleep(250)) {
       const { code, output } = await terminal.type(command)
       for (const warning of unexplainedWarnings(page, output, varying)) unexplained.add(`${command}\n  ${warning}`)
-      if ((code === 0 || mayFail) && fits(shown, output, varying)) return output
+      if ((code === 0 || mayFail) && fits(expected, output, varying)) return output
       if (!/ # repeat /.test(command) || performance.now() > untilMs)
-        throw new Error(`${command}\nexited ${code} and printed:\n${output}\nThe page shows:\n${shown.join('\n')}`)
+        throw new Error(`${command}\nexited ${code} and printed:\n${output}\nThe page shows:\n${expected.join('\n')}`)
     }
   }
 
@@ -65,12 +65,12 @@ export async function follow(t: Test, page: string, { terminals, varying = [] }:
   }
 }
 
-export function fits(shown: readonly string[], output: string, varying: readonly RegExp[]): boolean {
+export function fits(expected: readonly string[], output: string, varying: readonly RegExp[]): boolean {
   const tidy = (lines: readonly string[]): string[] =>
     lines
       .map((line) => varying.reduce((text, part, at) => text.replace(part, `<${at}>`), line.trim()).replace(/\s+/g, ' '))
       .filter((line) => line !== '')
-  const [wanted, left] = [tidy(shown), tidy(output.split('\n'))]
+  const [wanted, left] = [tidy(expected), tidy(output.split('\n'))]
   for (const line of wanted.filter((each) => each !== '…')) {
     const at = left.findIndex((each) => patternOf(line).test(each))
     if (at === -1) return false

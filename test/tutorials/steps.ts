@@ -3,7 +3,7 @@
 /** `terminals` are the names in the prompt: `h1,h2#` gives two, and `$` gives the empty name. */
 export type Step = { readonly terminals: readonly string[] } & (
   | { readonly kind: 'file'; readonly path: string; readonly text: string }
-  | { readonly kind: 'command'; readonly command: string; readonly shown: readonly string[] }
+  | { readonly kind: 'command'; readonly command: string; readonly expected: readonly string[] }
 )
 
 /**
@@ -23,9 +23,9 @@ export function stepsOf(page: string): Step[] {
 
 function commandsOf(block: string): Step[] {
   return block.split(/^(?=\$ |\w[\w,]*# )/m).map((part) => {
-    const [first = '', ...shown] = part.trimEnd().split('\n')
+    const [first = '', ...expected] = part.trimEnd().split('\n')
     const [, prompt, command] = /^([\w,]*)[$#] (.*)/.exec(first) ?? []
     if (prompt === undefined || command === undefined) throw new Error(`this line has no prompt: ${first}`)
-    return { kind: 'command', terminals: prompt.split(','), command, shown }
+    return { kind: 'command', terminals: prompt.split(','), command, expected }
   })
 }

@@ -14,10 +14,10 @@ export function providerMessage(text: string, secrets: readonly (string | undefi
 /** Also hides the signatures of requests, and Amazon's names of accounts and resources. */
 export function withoutSecrets(text: string, secrets: readonly (string | undefined)[]): string {
   const forms = secrets.flatMap((secret) => (secret ? [secret, encodeURIComponent(secret.toWellFormed())] : []))
-  let shown = text
+  let redacted = text
   for (const form of forms.sort((a, b) => b.length - a.length))
-    shown = shown.replaceAll(form.length < distinctChars ? wholeWord(form) : form, hidden)
-  return shown.replace(/\b((?:Credential|Signature|Security-Token)=|arn:)[^\s&,"']+/gi, `$1${hidden}`)
+    redacted = redacted.replaceAll(form.length < distinctChars ? wholeWord(form) : form, hidden)
+  return redacted.replace(/\b((?:Credential|Signature|Security-Token)=|arn:)[^\s&,"']+/gi, `$1${hidden}`)
 }
 
 function wholeWord(word: string): RegExp {

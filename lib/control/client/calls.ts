@@ -123,7 +123,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
 /** Options of calls that may wait. */
 export const waiting = { own: ['wait'] } as const
 /** Read-only fields of returned objects. They are ignored on input, so an existing object can serve as a template. */
-export const shownKeys = ['id', 'version', 'createdAt', 'updatedAt', 'stale', 'sizeBytes']
+export const readOnlyKeys = ['id', 'version', 'createdAt', 'updatedAt', 'stale', 'sizeBytes']
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkFollowOptions(call: string, o: FollowOptions | undefined): void {

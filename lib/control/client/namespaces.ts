@@ -2,7 +2,7 @@ import { allNamespaces, expectedNamespace, namespaceForm } from '../../model/ten
 import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { ControlCaller, Params } from '../../protocol/contract/control.js'
 import type { Namespaces } from '../../protocol/contract/namespaces.js'
-import { byFilter, type Calls, shownKeys } from './calls.js'
+import { byFilter, type Calls, readOnlyKeys } from './calls.js'
 import { removalsOver } from './purge.js'
 
 const settingKeys = ['labels', 'quota', 'defaults', 'allow', 'hosts', 'ports', 'priorityMax', 'weight', 'blockMetadata']
@@ -11,7 +11,7 @@ export function namespacesOver(calls: Calls): Namespaces {
   const { call } = calls
   return {
     async create(spec, o) {
-      rejectUnknownOptions('namespaces.create', spec, ['name', 'adopt', ...settingKeys], shownKeys)
+      rejectUnknownOptions('namespaces.create', spec, ['name', 'adopt', ...settingKeys], readOnlyKeys)
       const { name, labels = {}, adopt, ...settings } = spec
       return await call('namespaces.create', { name, labels, settings, ...(adopt !== undefined && { adopt }) }, o)
     },

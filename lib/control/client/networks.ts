@@ -2,12 +2,12 @@
 
 import { rejectUnknownOptions } from '../../protocol/contract/call-options.js'
 import type { NetworkSpec, Networks } from '../../protocol/contract/networks.js'
-import { byFilter, type Calls, shownKeys } from './calls.js'
+import { byFilter, type Calls, readOnlyKeys } from './calls.js'
 
 export function networksOver({ call }: Calls): Networks {
   return {
     async create(spec: NetworkSpec, o) {
-      rejectUnknownOptions('networks.create', spec, ['name', 'labels', 'engine', 'note', 'routed'], shownKeys)
+      rejectUnknownOptions('networks.create', spec, ['name', 'labels', 'engine', 'note', 'routed'], readOnlyKeys)
       const { name, labels = {}, engine, note, routed = false } = spec
       return await call(
         'networks.create',

@@ -8,7 +8,7 @@ import { rejectUnknownOptions, withoutRequestId } from '../../protocol/contract/
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Params } from '../../protocol/contract/control.js'
 import type { PayloadSpec } from '../../protocol/contract/data/payloads.js'
-import { byFilter, type Calls, shownKeys } from './calls.js'
+import { byFilter, type Calls, readOnlyKeys } from './calls.js'
 
 export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'configs'> {
   return {
@@ -24,7 +24,7 @@ export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'config
       },
       list: async (filter = {}, o) => await call('secrets.list', ...byFilter('secrets.list', filter, o)),
       async update(ref, change, o) {
-        rejectUnknownOptions('secrets.update', change, ['labels'], [...shownKeys, 'name', 'data', 'note'])
+        rejectUnknownOptions('secrets.update', change, ['labels'], [...readOnlyKeys, 'name', 'data', 'note'])
         return await call('secrets.update', { ref, labels: change.labels }, o)
       },
       remove: async (ref, o) => void (await call('secrets.remove', { ref }, o)),
@@ -34,7 +34,7 @@ export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'config
       get: (ref, o) => call('configs.get', { ref }, o),
       list: async (filter = {}, o) => await call('configs.list', ...byFilter('configs.list', filter, o)),
       async update(ref, change, o) {
-        rejectUnknownOptions('configs.update', change, ['labels'], [...shownKeys, 'name', 'data', 'note'])
+        rejectUnknownOptions('configs.update', change, ['labels'], [...readOnlyKeys, 'name', 'data', 'note'])
         return await call('configs.update', { ref, labels: change.labels }, o)
       },
       remove: async (ref, o) => void (await call('configs.remove', { ref }, o)),
@@ -47,7 +47,7 @@ export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'config
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_OPTION
  */
 function newPayload(kind: PayloadKind, spec: PayloadSpec): Params<'secrets.create'> {
-  rejectUnknownOptions(`${kind}s.create`, spec, ['name', 'data', 'labels', 'note'], shownKeys)
+  rejectUnknownOptions(`${kind}s.create`, spec, ['name', 'data', 'labels', 'note'], readOnlyKeys)
   const { name, data, labels = {}, note } = spec
   // The spec may be an instance of a class, which the boundary does not copy.
   return { name, data: copyInput(checkPayload(kind, toBytes(data))), labels, ...(note !== undefined && { note }) }

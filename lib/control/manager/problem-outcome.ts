@@ -2,7 +2,7 @@
 
 import { isEphemeralWorker, type Node } from '../../model/nodes/node.js'
 import type { Service } from '../../model/spec/service.js'
-import type { Service as Shown } from '../../protocol/contract/service-state.js'
+import type { Service as PublicService } from '../../protocol/contract/service-state.js'
 import { presentService } from './api/present/present.js'
 import { nodeProblemId, type ProblemContext } from './problem-context.js'
 
@@ -56,15 +56,15 @@ export function nodeOutcome(
 export function serviceOutcome(
   { view }: ProblemContext,
   id: string,
-  judge: (shown: Shown, service: Service) => ProblemOutcome,
+  judge: (presented: PublicService, service: Service) => ProblemOutcome,
 ): ProblemOutcome {
   const service = view.service(id)
   if (service === undefined) return closed('the service was removed')
   if (service.stopped !== undefined) return closed('the service was stopped')
-  const shown = presentService(view, service)
-  return isSwitchedOff(shown) ? closed('the service was scaled to 0') : judge(shown, service)
+  const presented = presentService(view, service)
+  return isSwitchedOff(presented) ? closed('the service was scaled to 0') : judge(presented, service)
 }
 
-export function isSwitchedOff({ desired, asleep, job }: Shown): boolean {
+export function isSwitchedOff({ desired, asleep, job }: PublicService): boolean {
   return desired === 0 && !asleep && job === undefined
 }

@@ -43,7 +43,7 @@ export function backupClient(
         const done = await (await loaded()).run(deps, target, o)
         return ofScope.length === 0 ? done : { ...done, warnings: [...ofScope, ...done.warnings] }
       },
-      plan: async (o) => (await loaded()).shownPlan(await call('backups.plan', {}, o)),
+      plan: async (o) => (await loaded()).presentBackupPlan(await call('backups.plan', {}, o)),
       async schedule(spec, o) {
         const warnings = await (await loaded()).schedule(deps, spec, patient(o))
         return { ...(await schedule(o)), warnings: [...ofScope, ...warnings] }

@@ -18,8 +18,8 @@ import type { BackupRun, BackupTarget, RunSource, StoredRun } from '../../protoc
 export async function listBackups(source: BackupTarget & Pick<RunSource, 'signal'>): Promise<readonly StoredRun[]> {
   rejectUnknownOptions('listBackups', source, ['url', 's3', 'signal'], ['passphrase'])
   const target = copyInput(source)
-  const { listRuns, openTarget, shownRun } = await import('./off-site/calls.js')
-  return (await listRuns(openTarget(target, systemClock), target.signal)).map(shownRun)
+  const { listRuns, openTarget, presentStoredRun } = await import('./off-site/calls.js')
+  return (await listRuns(openTarget(target, systemClock), target.signal)).map(presentStoredRun)
 }
 
 /**

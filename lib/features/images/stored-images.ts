@@ -39,13 +39,13 @@ export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Wri
         [{ op: 'image.tag', ...inNamespace(namespace), name, digest, ...info, isBuilt }],
         isMoved ? context : unfenced(context),
       )
-      return shown(store.view(), { name, digest, isBuilt, updatedAtMs: deps.clock.wallMs(), ...inNamespace(namespace) })
+      return present(store.view(), { name, digest, isBuilt, updatedAtMs: deps.clock.wallMs(), ...inNamespace(namespace) })
     },
     'images.list': async (_params, { namespace, seesAll }) => {
       const view = store.view()
       const tags = seesAll ? view.imageTags() : view.imageTagsIn(namespace)
       const earlier = earlierImages(view, seesAll ? view.services() : view.servicesIn(namespace))
-      return { items: [...Array.from(tags, (tag) => shown(view, tag)), ...earlier], version: view.version, stale: false }
+      return { items: [...Array.from(tags, (tag) => present(view, tag)), ...earlier], version: view.version, stale: false }
     },
     'images.remove': ({ name: inputName, force }, context) =>
       once(context, async () => {
@@ -66,7 +66,7 @@ export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Wri
   }
 }
 
-function shown(view: View, tag: ImageTag): StoredImage {
+function present(view: View, tag: ImageTag): StoredImage {
   const { name, digest, namespace, updatedAtMs } = tag
   const blobs = [...new Set(withLayers(view, [digest], namespace))]
   return {
@@ -93,7 +93,7 @@ function earlierImages(view: View, services: Iterable<Service>): readonly Stored
   const tags = [...services].flatMap((service) => tagOf(service) ?? [])
   const earlier = tags.filter(({ name, digest, namespace }) => view.imageTag(name, namespace)?.digest !== digest)
   const distinct = new Map(earlier.map((tag) => [`${tag.namespace} ${tag.name} ${tag.digest}`, tag]))
-  return Array.from(distinct.values(), (tag) => ({ ...shown(view, tag), isEarlier: true }))
+  return Array.from(distinct.values(), (tag) => ({ ...present(view, tag), isEarlier: true }))
 }
 
 /** The stored image that the service runs, with the name under which it was deployed. */

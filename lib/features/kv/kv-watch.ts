@@ -50,8 +50,8 @@ async function* changesOf(
     try {
       for await (const change of caller.stream('watch', { ...reached, ...filter }, signal)) {
         reached = { ...rest, since: change.version }
-        const shown = keyChangeOf(change)
-        if (!('key' in shown) || shown.key.startsWith(prefix)) yield shown
+        const keyChange = keyChangeOf(change)
+        if (!('key' in keyChange) || keyChange.key.startsWith(prefix)) yield keyChange
       }
       return
     } catch (error) {

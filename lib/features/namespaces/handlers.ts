@@ -29,7 +29,7 @@ export function namespaceHandlers(
   const view = () => store.view()
   const recordOf = (name: string): NamespaceRecord =>
     name === defaultNamespace ? defaultOf(view()) : findNamespace(view(), name)
-  const shown = (name: string): NamespaceDetail => ({ ...present(recordOf(name)), usage: usageOf(view(), name) })
+  const detailOf = (name: string): NamespaceDetail => ({ ...present(recordOf(name)), usage: usageOf(view(), name) })
   return {
     'namespaces.create': async ({ name, labels, settings: input = {}, adopt }, context) => {
       const settings = checkSettings(input, quotas)
@@ -49,11 +49,11 @@ export function namespaceHandlers(
       const isUndecided =
         settings.blockMetadata === undefined && engines.nodes().length > 0 && levelOf(view().cluster) >= blockMetadataLevel
       const warning = `in a cloud, the containers of ${name} can reach the metadata service, which may hold credentials or a join string; block it with skein namespace update ${name} --block-metadata`
-      return { ...shown(name), ...(earlier && { earlier }), ...(isUndecided && { warning }) }
+      return { ...detailOf(name), ...(earlier && { earlier }), ...(isUndecided && { warning }) }
     },
     'namespaces.get': async ({ name }, { principal }) => {
       rejectForeign(principal, name, 'namespaces.get')
-      return shown(name)
+      return detailOf(name)
     },
     'namespaces.list': async ({ filter }, { principal }) => {
       const home = homeOf(principal)
@@ -75,7 +75,7 @@ export function namespaceHandlers(
         ],
         context,
       )
-      return shown(name)
+      return detailOf(name)
     },
     'namespaces.check': async (change, context) => ({ items: checkChange(view(), context, change as CheckedChange) }),
     'namespaces.remove': async ({ name }, context) => {

@@ -21,7 +21,7 @@ const elections = 3
 
 export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Handlers<keyof typeof problemMethods> {
   const [{ store }, { submit, once }] = [deps, deps.writer]
-  const shown = (): Webhook | null => {
+  const present = (): Webhook | null => {
     const [record, spec, failure] = [store.view().webhook(), monitor.spec(), monitor.collector.webhookFailure]
     if (record === undefined) return null
     const url = spec === undefined ? '' : withoutPassword(spec.url)
@@ -36,11 +36,11 @@ export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Han
       const seesCluster = principal.key?.namespace === undefined && (isClusterWide === true || homeOf(principal) !== undefined)
       return monitor.collector.list({ seesCluster, ...(!isClusterWide && { namespace }) })
     },
-    'webhook.get': async () => shown(),
+    'webhook.get': async () => present(),
     'webhook.set': async (spec, context) => {
       const receiver = (monitor.spec()?.url === spec.url && store.view().webhook()?.receiver) || idFrom(context.requestId)
       await submit([{ op: 'webhook.set', receiver, sealed: deps.sealSecret(webhookId, toBytes(JSON.stringify(spec))) }], context)
-      return shown() ?? Promise.reject(noWebhook())
+      return present() ?? Promise.reject(noWebhook())
     },
     'webhook.remove': (_, context) => once(context, () => submit([{ op: 'webhook.remove' }], context)),
     'webhook.test': async () => {

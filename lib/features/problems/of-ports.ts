@@ -14,7 +14,7 @@ import {
 } from '../../control/manager/problem-outcome.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import { type ClosedPort, closedPortsMax, everyPort, publishedName } from '../../model/traffic/closed-port.js'
-import type { Service as Shown } from '../../protocol/contract/service-state.js'
+import type { Service as PublicService } from '../../protocol/contract/service-state.js'
 import { isWatched } from './listener-watch.js'
 
 /** A port is closed for a moment while it changes hands, or while the proxy restarts. */
@@ -24,7 +24,7 @@ const graceMs = 5_000
 type ClosedEverywhere = (name: string) => (ClosedPort & { readonly node: string; readonly nodeName: string }) | undefined
 
 /** The names of the ports at which visitors from outside reach the service. */
-export function entrancesOf({ spec, ports = [] }: Shown): readonly string[] {
+export function entrancesOf({ spec, ports = [] }: PublicService): readonly string[] {
   return [
     ...(spec.routes ?? []).map(({ tls }) => (tls === undefined ? 'http' : 'https')),
     ...ports.flatMap(({ mode, published, protocol }) =>
@@ -88,34 +88,34 @@ export function closedEverywhere(context: ProblemContext): ClosedEverywhere {
   return (name) => (known.has(name) ? known : known.set(name, find(name))).get(name)
 }
 
-export function ofReach(shown: Shown, closedPorts: ClosedEverywhere): Found | undefined {
-  const port = entrancesOf(shown).map(closedPorts).find(Boolean)
-  if (port === undefined || isSwitchedOff(shown)) return undefined
+export function ofReach(presented: PublicService, closedPorts: ClosedEverywhere): Found | undefined {
+  const port = entrancesOf(presented).map(closedPorts).find(Boolean)
+  if (port === undefined || isSwitchedOff(presented)) return undefined
   return {
-    id: `reach/${shown.id}`,
+    id: `reach/${presented.id}`,
     kind: 'route',
     severity: 'critical',
-    title: `No node accepts traffic for ${qualifiedName(shown, shown.name)}`,
+    title: `No node accepts traffic for ${qualifiedName(presented, presented.name)}`,
     detail: `on ${port.nodeName}: ${port.why}`,
     remedy: "have the cluster's admin open that port on a node, or change the service's routes and ports",
-    scope: namespaceOf(shown),
-    service: shown.id,
+    scope: namespaceOf(presented),
+    service: presented.id,
     graceMs,
     causes: [`ports/${port.node}/${port.name}`],
   }
 }
 
-export function ofListener({ listeningOf }: ProblemContext, shown: Shown): Found | undefined {
-  const [{ id, name, running }, result] = [shown, listeningOf(shown.id)]
+export function ofListener({ listeningOf }: ProblemContext, presented: PublicService): Found | undefined {
+  const [{ id, name, running }, result] = [presented, listeningOf(presented.id)]
   if (result.state !== 'refused' || result.atMs - result.sinceMs < graceMs || running === 0) return undefined
   return {
     id: `listener/${id}`,
     kind: 'route',
     severity: 'critical',
-    title: `${qualifiedName(shown, name)} runs, but accepts no connection`,
+    title: `${qualifiedName(presented, name)} runs, but accepts no connection`,
     detail: result.why,
     remedy: `read its output with skein service logs ${name}; skein service restart ${name} starts new tasks`,
-    scope: namespaceOf(shown),
+    scope: namespaceOf(presented),
     service: id,
     causes: [`tasks/${id}`, `route/${id}`],
   }
@@ -131,8 +131,8 @@ export function endOfListener(context: ProblemContext, id: string, sinceMs: numb
 }
 
 export function endOfReach(context: ProblemContext, id: string): ProblemOutcome {
-  return serviceOutcome(context, id, (shown) => {
-    const [names, all] = [entrancesOf(shown), reports(context)]
+  return serviceOutcome(context, id, (presented) => {
+    const [names, all] = [entrancesOf(presented), reports(context)]
     if (names.length === 0) return closed('the service no longer has a route or a published port')
     const isOpen = (name: string): boolean => all.some(({ ports }) => ports !== undefined && !entryFor(name, ports))
     return names.every(isOpen) ? recovered : unknown('no node has reported its port as open')

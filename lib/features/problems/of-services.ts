@@ -8,7 +8,7 @@ import { isOneOff } from '../../model/spec/one-off.js'
 import { resolveDependency } from '../../model/spec/order.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
-import type { Service as Shown } from '../../protocol/contract/service-state.js'
+import type { Service as PublicService } from '../../protocol/contract/service-state.js'
 import { isPaused } from '../../protocol/store/resources/cluster/rebuild.js'
 import { ofCrashes } from './of-crashes.js'
 import { ofMigration } from './of-migrations.js'
@@ -30,19 +30,19 @@ export function* findServices(context: ProblemContext, nodes: ReadonlyMap<string
   for (const service of context.view.services()) {
     // The caller of a one-off job gets its outcome, and a pre-deploy job shows in the gate of its service.
     if (isOneOff(service.spec) || isPaused(context.view, service)) continue
-    const shown = presentService(context.view, service)
-    const rollout = ofRollout(context, service, shown) ?? ofPort(service, shown)
-    const mayHaveTasks = shown.job === undefined ? shown.desired > 0 : shown.job.state === 'running'
-    const tasks = mayHaveTasks ? ofTasks(context, service, shown, nodes, slotsMax) : undefined
-    const isFromRollout = rollout !== undefined && shown.rollout?.phase !== 'rolled-back' && tasks?.causes === undefined
+    const presented = presentService(context.view, service)
+    const rollout = ofRollout(context, service, presented) ?? ofPort(service, presented)
+    const mayHaveTasks = presented.job === undefined ? presented.desired > 0 : presented.job.state === 'running'
+    const tasks = mayHaveTasks ? ofTasks(context, service, presented, nodes, slotsMax) : undefined
+    const isFromRollout = rollout !== undefined && presented.rollout?.phase !== 'rolled-back' && tasks?.causes === undefined
     const found = [rollout, tasks && isFromRollout ? { ...tasks, causes: [rollout.id] } : tasks]
     const others = [
-      ofMigration(context, service) ?? ofJob(context, service, shown),
+      ofMigration(context, service) ?? ofJob(context, service, presented),
       mayHaveTasks ? ofCrashes(context, service) : undefined,
-      ofNoNode(service, shown),
-      ofReach(shown, closedPorts),
-      ofListener(context, shown),
-      ofErrors(context, service, shown, nodes),
+      ofNoNode(service, presented),
+      ofReach(presented, closedPorts),
+      ofListener(context, presented),
+      ofErrors(context, service, presented, nodes),
     ]
     for (const each of [...found, ...others]) if (each !== undefined) yield each
   }
@@ -66,7 +66,7 @@ function blockersOf(view: ProblemContext['view'], service: Service): readonly st
 function ofRollout(
   { view, nowMs }: ProblemContext,
   service: Service,
-  { name, rollout: shown, gate, why = '', running }: Shown,
+  { name, rollout: presentedRollout, gate, why = '', running }: PublicService,
 ): Found | undefined {
   const [common, subject, { rollout }] = [about(service, 'rollout'), qualifiedName(service, name), service]
   const logsHint = (task: string | undefined): string =>
@@ -89,9 +89,9 @@ function ofRollout(
       causes: blockersOf(view, service).flatMap((id) => [tasksProblemId(id), `job/${id}`, `rollout/${id}`]),
     }
   }
-  if (rollout === undefined || shown === undefined) return undefined
+  if (rollout === undefined || presentedRollout === undefined) return undefined
   const { phase, rollback, stuckSinceMs, phaseAtMs: sinceMs } = rollout
-  const failed = { ...common, detail: shown.reason, sinceMs, ...crashOf(view.taskById(rollout.failedTask ?? '')) }
+  const failed = { ...common, detail: presentedRollout.reason, sinceMs, ...crashOf(view.taskById(rollout.failedTask ?? '')) }
   if (phase === 'paused') {
     const remedy = `${logsHint(rollout.failedTask)}; then deploy a fixed version, or run skein service rollback ${name}`
     return rollout.isPausedByRequest
@@ -106,7 +106,7 @@ function ofRollout(
       remedy: `${logsHint(rollout.failedTask)}; the next deploy${service.spec.autoscale ? '' : ' or scale'} of ${name} clears this`,
     }
   }
-  if (stuckSinceMs === undefined || nowMs - stuckSinceMs < stuckMs || shown.endedAt !== undefined) return undefined
+  if (stuckSinceMs === undefined || nowMs - stuckSinceMs < stuckMs || presentedRollout.endedAt !== undefined) return undefined
   const remedy = `see skein rollout status ${name}; skein rollout abort ${name} returns to the last good version`
   return { ...failed, sinceMs: stuckSinceMs, title: `The rollout of ${subject} is stuck`, remedy }
 }
@@ -126,7 +126,7 @@ export function endOfRollout(context: ProblemContext, id: string): ProblemOutcom
 }
 
 /** A first version has no rollout that would fail. */
-function ofPort(service: Service, { name, portCheck, why = '' }: Shown): Found | undefined {
+function ofPort(service: Service, { name, portCheck, why = '' }: PublicService): Found | undefined {
   if (portCheck?.state !== 'failed') return undefined
   return {
     ...about(service, 'rollout'),
@@ -139,7 +139,7 @@ function ofPort(service: Service, { name, portCheck, why = '' }: Shown): Found |
 }
 
 /** A failure stays until a later run succeeds. */
-function ofJob({ view }: ProblemContext, service: Service, { name, job, gate, why }: Shown): Found | undefined {
+function ofJob({ view }: ProblemContext, service: Service, { name, job, gate, why }: PublicService): Found | undefined {
   if (job === undefined || gate?.state === 'failed') return undefined
   const [common, subject, { runs = [], skipped }] = [about(service, 'job'), qualifiedName(service, name), service]
   const failures = runs
@@ -183,7 +183,7 @@ export function endOfJob(context: ProblemContext, id: string, sinceMs: number): 
 }
 
 /** A global service that suits no node asks for no task. */
-function ofNoNode(service: Service, { name, desired, gate, job, why }: Shown): Found | undefined {
+function ofNoNode(service: Service, { name, desired, gate, job, why }: PublicService): Found | undefined {
   if (desired > 0 || why === undefined || gate !== undefined || job !== undefined || service.spec.autoscale) return undefined
   const title = `${qualifiedName(service, name)} runs on no node`
   return {

@@ -16,7 +16,7 @@ import type { Service } from '../../model/spec/service.js'
 import { type Task, taskId } from '../../model/tasks/task.js'
 import { taskText } from '../../model/tasks/task-status.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
-import type { Service as Shown } from '../../protocol/contract/service-state.js'
+import type { Service as PublicService } from '../../protocol/contract/service-state.js'
 import { placementHold } from '../../protocol/store/resources/stack/queries.js'
 import { activeTransferOf } from '../../protocol/store/resources/transfer/queries.js'
 import { boundVolumesOfTask, homesOfTask } from '../../protocol/store/resources/volume/queries.js'
@@ -35,16 +35,16 @@ const outageMs = 7_000
 export function ofTasks(
   context: ProblemContext,
   service: Service,
-  shown: Shown,
+  presented: PublicService,
   nodes: ReadonlyMap<string, Found>,
   slotsMax: number,
 ): Found | undefined {
   const { view, nowMs } = context
-  const { desired, name } = shown
+  const { desired, name } = presented
   const { troubles, finished } = troublesOf(context, service, slotsMax, (node) => nodes.has(node))
-  const isJob = shown.job !== undefined
+  const isJob = presented.job !== undefined
   const away = awayTasks(context, service, nodes)
-  const notReady = shown.running - (shown.ready ?? shown.running)
+  const notReady = presented.running - (presented.ready ?? presented.running)
   const unready = Math.max(notReady, troubles.filter(({ kind }) => kind === 'unhealthy').length)
   const running = [...view.runningOfService(service.id).values()].reduce((sum, count) => sum + count, 0) - away.count
   const isShort = isJob || running + finished < desired
@@ -59,7 +59,7 @@ export function ofTasks(
   const order = ({ kind, isOnTrial }: SlotTrouble): number => (isOnTrial ? troubleKinds.length : troubleKinds.indexOf(kind))
   const worst = troubles.sort((a, b) => order(a) - order(b)).find(counts)
   const isAway = away.count > 0 && running < desired
-  if (worst === undefined && !isAway) return isOut || running === 0 ? ofOutage(context, service, shown) : undefined
+  if (worst === undefined && !isAway) return isOut || running === 0 ? ofOutage(context, service, presented) : undefined
   const isOfNodes = worst === undefined || worst.kind === 'node'
   const causes = [...new Set([...(worst?.node === undefined ? [] : [worst.node]), ...away.nodes])]
   const subject = qualifiedName(service, name)
@@ -67,7 +67,7 @@ export function ofTasks(
     ? `Job ${subject} makes no progress`
     : worst?.kind === 'looping' || (worst?.kind === 'failing' && !isShort)
       ? `${subject} keeps crashing`
-      : `${subject} ${isAway && context.leaderlessSinceMs !== undefined ? 'is known to run' : 'runs'} ${running} of ${counted(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${shown.ready === undefined ? 'healthy' : 'ready'}`}`
+      : `${subject} ${isAway && context.leaderlessSinceMs !== undefined ? 'is known to run' : 'runs'} ${running} of ${counted(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${presented.ready === undefined ? 'healthy' : 'ready'}`}`
   const { reason, remedy, ways } = worst === undefined ? { reason: '', remedy: '', ways: '' } : explain(context, name, worst)
   const holds = worst === undefined ? [] : holdProblemIds(context, worst.task)
   const isLoopOfAll = troubles.filter(({ kind }) => kind === 'looping').length >= running
@@ -99,7 +99,7 @@ function remedyOfNodes({ view, nowMs }: ProblemContext, { id, specVersion }: Ser
 }
 
 /** The last rule, which needs no cause: a service with a route or a port has no task that serves. */
-function ofOutage({ view }: ProblemContext, service: Service, { id, name, job, gate, why }: Shown): Found | undefined {
+function ofOutage({ view }: ProblemContext, service: Service, { id, name, job, gate, why }: PublicService): Found | undefined {
   // A gate has an entry of its own.
   if (job !== undefined || gate !== undefined || !isServer(service.spec)) return undefined
   const last = [...view.tasksOfSlot(id, 1)].at(-1)

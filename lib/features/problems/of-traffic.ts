@@ -13,7 +13,7 @@ import {
 import { listOf, span } from '../../model/nodes/host-measures.js'
 import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
-import type { Service as Shown } from '../../protocol/contract/service-state.js'
+import type { Service as PublicService } from '../../protocol/contract/service-state.js'
 import { servedMin } from '../usage/last-requests.js'
 import { entrancesOf } from './of-ports.js'
 
@@ -27,11 +27,11 @@ const silentMs = 60_000
 export function ofErrors(
   context: ProblemContext,
   service: Service,
-  shown: Shown,
+  presented: PublicService,
   troubled: ReadonlyMap<string, Found>,
 ): Found | undefined {
   const [{ view }, { id, spec }] = [context, service]
-  const sample = recentErrors(context, id) ?? lastErrors(context, shown)
+  const sample = recentErrors(context, id) ?? lastErrors(context, presented)
   if (sample === undefined) return undefined
   // The counts come from rates. Round them first, so that the share is one that whole requests can have.
   const [errors, { agoMs }] = [Math.round(sample.errors), sample]
@@ -69,26 +69,27 @@ function recentErrors({ requestsOf }: ProblemContext, id: string) {
 }
 
 /** A quiet service is judged by its last requests. A site whose last requests all failed stays listed through its silence. */
-function lastErrors({ lastRequestsOf, wallMs }: ProblemContext, shown: Shown) {
-  const last = lastRequestsOf(shown.id)
+function lastErrors({ lastRequestsOf, wallMs }: ProblemContext, presented: PublicService) {
+  const last = lastRequestsOf(presented.id)
   if (last === undefined || Math.round(last.failed) < errorsMin || Math.round(last.servedSince) > 0) return undefined
   const [requests, errors, agoMs] = [last.failed + last.served, last.failed, wallMs - last.atMs]
-  const retentionMs = last.isMixed || entrancesOf(shown).length === 0 ? silentMs : unknownMsMax
-  return errors >= shareOfErrors.ofFew * requests && agoMs < retentionMs && !isSwitchedOff(shown)
+  const retentionMs = last.isMixed || entrancesOf(presented).length === 0 ? silentMs : unknownMsMax
+  return errors >= shareOfErrors.ofFew * requests && agoMs < retentionMs && !isSwitchedOff(presented)
     ? { requests, errors, agoMs }
     : undefined
 }
 
 export function endOfErrors(context: ProblemContext, id: string): ProblemOutcome {
-  return serviceOutcome(context, id, (shown) => {
+  return serviceOutcome(context, id, (presented) => {
     const [{ requests, errors }, last] = [context.requestsOf(id), context.lastRequestsOf(id)]
     const isLow = Math.round(errors) <= shareOfErrors.warning * requests
     // A busy site may never have a moment without any error.
     if (last && isLow && (Math.round(last.servedSince) >= servedMin || (last.isMixed && errors >= 1))) return recovered
-    if (entrancesOf(shown).length === 0 && !shown.ports?.length) return closed('the service no longer has a route or a port')
+    if (entrancesOf(presented).length === 0 && !presented.ports?.length)
+      return closed('the service no longer has a route or a port')
     if (last === undefined || last.failed === 0) return unknown('this manager has seen too few of its requests')
     const [agoMs, hasSuccess] = [context.wallMs - last.atMs, last.isMixed || last.servedSince > 0]
-    if (agoMs < (hasSuccess || entrancesOf(shown).length === 0 ? silentMs : unknownMsMax))
+    if (agoMs < (hasSuccess || entrancesOf(presented).length === 0 ? silentMs : unknownMsMax))
       return unknown('too few requests have succeeded since')
     return closed(`too few requests have succeeded to tell, and none has come for ${span(agoMs)}`)
   })

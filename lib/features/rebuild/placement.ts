@@ -258,8 +258,8 @@ function bytesOf(groups: readonly Group[], isCounted: (archive: Archive) => bool
 
 function placementOf(view: View, name: string, outcome: Omit<VolumePlacement, 'name' | 'from'>): VolumePlacement {
   const [namespace, binding] = [namespaceOfData(view, name), view.volume(name)]
-  const shown = namespace === defaultNamespace ? name : unscopedData(name)
-  return { name: shown, ...inNamespace(namespace), from: binding ? oldNodeOf(binding) : '', ...outcome }
+  const displayName = namespace === defaultNamespace ? name : unscopedData(name)
+  return { name: displayName, ...inNamespace(namespace), from: binding ? oldNodeOf(binding) : '', ...outcome }
 }
 
 function missingDataMessage(name: string): string {

@@ -65,7 +65,7 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
   )
   await awaitNodes(flow, run === undefined ? 0 : nodes, rest)
   const [restored, failures] = [[] as VolumePlacement[], new Map<string, Failure>()]
-  for (let [shown, idle, followsStacks] = ['', 0, false]; ; idle++) {
+  for (let [lastProgress, idle, followsStacks] = ['', 0, false]; ; idle++) {
     const plan = await flow.calls.call('rebuild.plan', { archives }, { deadlineMs: planWithinMs, signal })
     const { stacks = [] } = plan
     const isDue = (each: VolumePlacement) => each.to && (failures.get(keyOf(each))?.retryAtMs ?? 0) <= flow.clock.now()
@@ -75,8 +75,9 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
     const first = steps.filter(({ volume }) => isDue(volume))
     const due = first.length > 0 ? first : plan.volumes.filter(isDue).map((volume) => ({ volume, restore: importVolume }))
     // A stack's steps change the plan at once, so it is shown before the first of them only.
-    if (JSON.stringify([left, plan.unmet]) !== shown || (due.length > 0 && !followsStacks)) flow.emit({ type: 'plan', ...plan })
-    shown = JSON.stringify([left, plan.unmet])
+    if (JSON.stringify([left, plan.unmet]) !== lastProgress || (due.length > 0 && !followsStacks))
+      flow.emit({ type: 'plan', ...plan })
+    lastProgress = JSON.stringify([left, plan.unmet])
     followsStacks = first.length > 0
     const awaited = [...steps.map(({ volume }) => volume), ...plan.volumes.filter(({ isLeftOver }) => wait || !isLeftOver)]
     if (run === undefined || awaited.length === 0) return restored

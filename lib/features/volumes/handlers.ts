@@ -67,7 +67,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
   return {
     'volumes.list': async ({ loose }, context) => {
       const all = (await listVolumes(deps)).filter((volume) => sees(context, volume) && (loose || volume.binding !== 'loose'))
-      return { items: all.map(shown), version: view().version, stale: false }
+      return { items: all.map(present), version: view().version, stale: false }
     },
     'volumes.plan': async ({ operation, services: refs, node }, context) => {
       const named = refs?.map((ref) => findService(within(view(), context), ref))
@@ -77,7 +77,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
     'volumes.get': async ({ name }, context) => {
       const volume = await findVolume(deps, bindingNamed(view(), context, name))
       const restorePoints = restorePointsOf(view(), volume.name)
-      return { ...shown(volume), ...(restorePoints.length > 0 && { restorePoints }) }
+      return { ...present(volume), ...(restorePoints.length > 0 && { restorePoints }) }
     },
     'volumes.remove': async ({ name: inputName, force }, context) => {
       let nodes: readonly string[] = []
@@ -103,7 +103,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
         )
         if (isReached) await deleteData(deps, submit, volume, context)
         else if (!force) {
-          throw new SkeinError('ERR_SKEIN_PRECONDITION', lostDataMessage(view(), shown(volume)), {
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', lostDataMessage(view(), present(volume)), {
             what: 'node is down',
             reason: 'node-unavailable',
           })
@@ -136,7 +136,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
         const bind = await bindingFor(deps, name, node, { empty })
         await submit(rebindOps(view(), bind), context)
       })
-      return shown(await findVolume(deps, name))
+      return present(await findVolume(deps, name))
     },
     'volumes.reserve': async ({ specs }, context) => {
       const ops = await bindingsFor(deps, specs, context.namespace)
@@ -213,7 +213,7 @@ export function bindingNamed(view: View, { namespace }: Visibility, inputName: s
 }
 
 /** Until here a volume has the name of its binding. */
-function shown(volume: Volume): Volume {
+function present(volume: Volume): Volume {
   return { ...volume, name: volume.namespace === undefined ? withoutEngineName(volume.name) : unscopedData(volume.name) }
 }
 
@@ -224,7 +224,7 @@ function shown(volume: Volume): Volume {
 export async function rejectUnboundVolumes(deps: VolumeDeps, namespace: string): Promise<void> {
   const left = (await listVolumes(deps))
     .filter((volume) => volume.namespace === namespace && !volume.binding)
-    .map((volume) => shown(volume).name)
+    .map((volume) => present(volume).name)
   if (left.length === 0) return
   const message = `namespace ${namespace} is not empty (volumes: ${left.slice(0, 5).join(', ')}); its deployers or the cluster's admin can remove those`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace is not empty', reason: 'not-empty' })

@@ -94,14 +94,14 @@ export async function evacuate(calls: Calls, node: string, o: Pick<TransferCall,
 export async function awaitTransfer(calls: Calls, first: VolumeTransfer, o: TransferCall): Promise<VolumeTransfer> {
   const { clock } = calls
   const endMs = clock.now() + (o.deadlineMs ?? Number.POSITIVE_INFINITY)
-  for (let [transfer, shown] = [first, '']; ; ) {
+  for (let [transfer, lastProgress] = [first, '']; ; ) {
     const { kind, from, to, phase, reason, failedTask } = transfer
     const name = shellName(transfer.volumes[0] ?? '')
     const what = `the ${kind} of ${name} from ${from} to ${to}`
     const ended = (message: string) =>
       new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'transfer-failed' })
-    if (JSON.stringify(transfer) !== shown) notify('onProgress of a transfer', o.onProgress, structuredClone(transfer))
-    shown = JSON.stringify(transfer)
+    if (JSON.stringify(transfer) !== lastProgress) notify('onProgress of a transfer', o.onProgress, structuredClone(transfer))
+    lastProgress = JSON.stringify(transfer)
     if (phase === 'done') return transfer
     if (phase === 'failed') throw ended(`${what} has failed: ${reason}`)
     if (phase === 'cancelled') throw ended(`${what} was cancelled${reason && `: ${reason}`}`)

@@ -75,8 +75,8 @@ export function eventOfHistory({ kind, action, name, at }: ClusterEvent): Docker
   const state = kind === 'rollout' ? updateStateOf[action] : undefined
   if (state !== undefined)
     return { type: 'service', action: 'update', id: name, attributes: { name, 'updatestate.new': state }, at }
-  const shown = updates[kind] && (updates[kind].includes(action) ? 'update' : actionOf[action])
-  return shown === undefined ? undefined : { type: kind, action: shown, id: name, attributes: { name }, at }
+  const dockerAction = updates[kind] && (updates[kind].includes(action) ? 'update' : actionOf[action])
+  return dockerAction === undefined ? undefined : { type: kind, action: dockerAction, id: name, attributes: { name }, at }
 }
 
 const objectTerms = ['container', 'service', 'node', 'secret', 'config', 'network', 'volume', 'plugin', 'daemon'] as const

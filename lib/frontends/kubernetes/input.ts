@@ -28,7 +28,7 @@ export type PayloadOrigin = { readonly file: string } | { readonly variable: str
 
 export interface LocalPath {
   /** The path as the user would type it. */
-  readonly shown: string
+  readonly displayPath: string
   /** The files at the path, if they exist and fit into a ConfigMap. */
   readonly files?: readonly LocalFile[] | undefined
 }

@@ -66,22 +66,22 @@ export class Payloads {
   }
 
   /** Files of the stack's directory. They become a Secret if one is an env file, or holds a private key or a secret. */
-  folder(app: App, at: string, shown: string, files: readonly LocalFile[]): FilesSource {
-    const known = this.#folders.get(shown)
+  folder(app: App, at: string, displayPath: string, files: readonly LocalFile[]): FilesSource {
+    const known = this.#folders.get(displayPath)
     if (known !== undefined) return known
     const keys = new Set<string>()
     const keyed = files.map((file, index) => {
-      const near = keyOf(file.path || posix.basename(shown))
+      const near = keyOf(file.path || posix.basename(displayPath))
       const key = keys.has(near) ? `${index}-${near}` : near
       keys.add(key)
       return { ...file, key }
     })
     const isSecret = files.some(
-      ({ data, path }) => this.#isSecret(data) || /(?:^|\/)\.env\b|\.env$/.test(posix.join(shown, path)),
+      ({ data, path }) => this.#isSecret(data) || /(?:^|\/)\.env\b|\.env$/.test(posix.join(displayPath, path)),
     )
-    const name = this.#draft.take(isSecret ? 'Secret' : 'ConfigMap', `${app.name}-${posix.basename(shown)}`)
+    const name = this.#draft.take(isSecret ? 'Secret' : 'ConfigMap', `${app.name}-${posix.basename(displayPath)}`)
     if (isSecret) {
-      const sources = fromFiles(keyed.map(({ key, path }) => ({ key, file: posix.join(shown, path) })))
+      const sources = fromFiles(keyed.map(({ key, path }) => ({ key, file: posix.join(displayPath, path) })))
       this.#draft.commands.push(`kubectl create secret generic ${name} ${sources}`)
     } else this.#addMap(app, at, name, keyed)
     const isFile = files[0]?.path === ''
@@ -91,7 +91,7 @@ export class Payloads {
     }
     const source = isSecret ? { secret: { secretName: name, ...settings } } : { configMap: { name, ...settings } }
     const folder = { name, source, key: isFile ? keyed[0]?.key : undefined }
-    this.#folders.set(shown, folder)
+    this.#folders.set(displayPath, folder)
     return folder
   }
 

@@ -144,10 +144,10 @@ export class Storage {
       this.#draft.note(app, at, reason)
       return { wanted: mount.target, source: { emptyDir: {} } }
     }
-    const { shown, files } = this.#draft.input.paths?.get(mount.source) ?? {}
-    if (shown === undefined || files === undefined) return this.#onNode(app, mount, at)
-    const { name, source, key } = this.#payloads.folder(app, at, shown, files)
-    if (!mount.readOnly) this.#draft.note(app, at, `${shown} is mounted read-only, from ${name}`)
+    const { displayPath, files } = this.#draft.input.paths?.get(mount.source) ?? {}
+    if (displayPath === undefined || files === undefined) return this.#onNode(app, mount, at)
+    const { name, source, key } = this.#payloads.folder(app, at, displayPath, files)
+    if (!mount.readOnly) this.#draft.note(app, at, `${displayPath} is mounted read-only, from ${name}`)
     return { wanted: name, source, subPath: key, readOnly: true }
   }
 
@@ -221,7 +221,8 @@ export class Storage {
    */
   #addGuard({ type }: Mount, { source }: Store, claim: string): Guard {
     const draft = this.#draft
-    const data = type === 'volume' ? draft.short(source) : `folder-${plainName(draft.input.paths?.get(source)?.shown ?? source)}`
+    const data =
+      type === 'volume' ? draft.short(source) : `folder-${plainName(draft.input.paths?.get(source)?.displayPath ?? source)}`
     const name = draft.take('ConfigMap', `claim-of-${replaceTemplates(data, '')}`)
     const comment = `If kubectl refuses this change, the data is in another claim than ${claim}. Save the data. Delete this ConfigMap and the old and new workloads that use it, with --cascade=foreground. Then apply, and copy the data in.`
     draft.add('ConfigMap', { name, comment }, { immutable: true, data: { [claim]: claim } })

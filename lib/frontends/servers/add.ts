@@ -138,7 +138,7 @@ async function addTo(
   // A server of the context that was emptied or removed is only added when it is named.
   const isListed = ({ info }: Server) => info.identity?.cluster === cluster?.id && isMember(info, cluster)
   const servers = distinct.filter((server) => targets.includes(server.info.target) || isListed(server))
-  const { works, problems, skipped, ...shown } = planServers({
+  const { works, problems, skipped, ...displayed } = planServers({
     ...situation,
     servers: servers.map(({ info }) => info),
     cluster,
@@ -152,8 +152,8 @@ async function addTo(
   const use = `${o.context === undefined ? 'adopt' : 'join'} the cluster ${cluster?.id}`
   const plan = {
     summary: founding?.summary ?? (cluster === undefined ? 'bootstrap a new cluster' : use),
-    servers: shown.servers,
-    notes: [...(founding?.notes ?? []), ...shown.notes, ...absent.map(messageOf), ...skipped],
+    servers: displayed.servers,
+    notes: [...(founding?.notes ?? []), ...displayed.notes, ...absent.map(messageOf), ...skipped],
   }
   if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [], context: o.context }
   const shouldKeep = (target: string) => failures.has(target) || servers.some(({ info }) => info.target === target)

@@ -119,8 +119,8 @@ function* notesOf(
 ): Generator<string> {
   const { info, flags, folder, start, address } = work
   const before = info.unit?.expanded.flags ?? []
-  const shown = (args: readonly string[]) => commandText(expand(changeFlags([], inherited(args, {}).flags ?? {}), '', {}))
-  if (shown(flags) !== shown(before)) yield `settings: ${shown(flags) || 'none'}`
+  const format = (args: readonly string[]) => commandText(expand(changeFlags([], inherited(args, {}).flags ?? {}), '', {}))
+  if (format(flags) !== format(before)) yield `settings: ${format(flags) || 'none'}`
   const directory = flagValue(flags, 'acme-directory')
   const authority = directory === letsEncrypt ? "Let's Encrypt (https://letsencrypt.org/repository/)" : directory
   if (directory && directory !== flagValue(before, 'acme-directory')) yield `you accept the terms of ${authority}`

@@ -3,7 +3,7 @@
 import { messageOf } from '../../base/errors.js'
 import { parseHostPort } from '../../base/host-port.js'
 import { commandText } from '../../base/text/command-text.js'
-import { isSlotVolumeShown } from '../../model/data/slot-volume.js'
+import { isSlotVolumeDisplayName } from '../../model/data/slot-volume.js'
 import { clusterLabel, isPath, sourceOf } from '../../model/data/volume.js'
 import type { SpareCopy } from '../../protocol/contract/data/transfers.js'
 import type { Volume } from '../../protocol/contract/data/volumes.js'
@@ -137,7 +137,7 @@ function* stepsOf({ info, node }: Leaver, { cluster, staying, purge, volumes }: 
     const isDeleted =
       purge &&
       info !== undefined &&
-      (isPath(sourceOf(name)) && !isSlotVolumeShown(name) ? name.startsWith(`${info.dir}/`) : !isAdopted)
+      (isPath(sourceOf(name)) && !isSlotVolumeDisplayName(name) ? name.startsWith(`${info.dir}/`) : !isAdopted)
     yield `${isDeleted ? 'DELETE' : 'LEAVE BEHIND'} the data of ${name}`
   }
   if (info === undefined) return yield 'forget it; it is not responding'

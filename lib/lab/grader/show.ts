@@ -20,12 +20,14 @@ export function show(value: unknown, depth = 0): string {
   if (Array.isArray(value)) {
     const items = (part: unknown[]): string[] => part.map((item) => showEntry(item) ?? show(item, depth + 1))
     const isLong = value.length > itemsMax
-    const shown = isLong ? [...items(value.slice(0, 2)), `…${value.length - 4} more…`, ...items(value.slice(-2))] : items(value)
-    return `[${shown.join(' ')}]`
+    const displayed = isLong
+      ? [...items(value.slice(0, 2)), `…${value.length - 4} more…`, ...items(value.slice(-2))]
+      : items(value)
+    return `[${displayed.join(' ')}]`
   }
   const fields = Object.entries(value).filter(([name]) => !impliedFields.has(name))
-  const shown = fields.slice(0, fieldsMax).map(([name, field]) => `${clip(name, 40)}: ${show(field, depth + 1)}`)
-  return clip(`{${shown.join(', ')}}`, 2 * textLengthMax)
+  const displayed = fields.slice(0, fieldsMax).map(([name, field]) => `${clip(name, 40)}: ${show(field, depth + 1)}`)
+  return clip(`{${displayed.join(', ')}}`, 2 * textLengthMax)
 }
 
 function showEntry(item: unknown): string | undefined {

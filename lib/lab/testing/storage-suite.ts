@@ -135,9 +135,9 @@ function show({ key, value }: Entry): string {
 }
 
 async function list(storage: Storage, range: Range): Promise<string> {
-  const shown: string[] = []
-  for await (const entry of storage.range(range)) shown.push(show(entry))
-  return shown.join(' ')
+  const displayed: string[] = []
+  for await (const entry of storage.range(range)) displayed.push(show(entry))
+  return displayed.join(' ')
 }
 
 async function failure(work: Promise<unknown>): Promise<unknown> {

@@ -78,8 +78,8 @@ export function isCopyPath(path: string): boolean {
 
 /** The engine's volume that holds a copy, or a read-only version. */
 export function filesVolumeOf(owner: Scoped, path: string): string {
-  const shown = path.slice(copiesRoot.length).replace(/\W+/g, '_').slice(0, 48)
-  return `${scopeOf(owner)}skein-files-${shown}-${createHash('sha256').update(path).digest('hex').slice(0, 32)}`
+  const slug = path.slice(copiesRoot.length).replace(/\W+/g, '_').slice(0, 48)
+  return `${scopeOf(owner)}skein-files-${slug}-${createHash('sha256').update(path).digest('hex').slice(0, 32)}`
 }
 
 export function isFilesVolume(name: string): boolean {

@@ -67,7 +67,7 @@ export interface SlotVolumeName {
 
 const root = '/skein-image'
 const nameForm = /^\/skein-image(\/.*)\/\/([^/@]+)@([^@]+)\.(\d+)$/s
-const shownForm = /^\/skein-image(\/.*)@([^@/]+)\.(\d{1,9})$/s
+const displayNameForm = /^\/skein-image(\/.*)@([^@/]+)\.(\d{1,9})$/s
 
 /**
  * Docker cannot rename a volume, and a slot may have two during a start-first update. So the binding's name includes the engine's
@@ -88,7 +88,7 @@ export function isSlotVolume(name: string): boolean {
 }
 
 /** The same for a name as users know it. */
-export function isSlotVolumeShown(name: string): boolean {
+export function isSlotVolumeDisplayName(name: string): boolean {
   return name.startsWith(`${root}/`)
 }
 
@@ -99,12 +99,12 @@ export function withoutEngineName(name: string): string {
 }
 
 /** The binding that a restore or an import creates for a slot without a volume. Undefined if the name has another form. */
-export function newSlotBinding(shown: string, owner: Scoped): string | undefined {
-  const [, path, scopedService = '', slot] = shownForm.exec(shown) ?? []
+export function newSlotBinding(displayName: string, owner: Scoped): string | undefined {
+  const [, path, scopedService = '', slot] = displayNameForm.exec(displayName) ?? []
   if (path === undefined || path.includes('//') || path.length > imagePathLimits.chars) return undefined
   return slotBindingName({
     path,
-    volume: `${scopeOf(owner)}skein-image-${digestOf(shown, 16)}`,
+    volume: `${scopeOf(owner)}skein-image-${digestOf(displayName, 16)}`,
     scopedService,
     slot: Number(slot),
   })

@@ -188,11 +188,11 @@ function scopeAt(name: string): number {
 /** `volume NAME` or `directory PATH`, for messages. */
 export function describeData(name: string): string {
   if (isSlotVolume(name)) return `volume ${unscopedData(name)}`
-  return `${isPath(name) ? 'directory' : 'volume'} ${shownSourceOf(name)}`
+  return `${isPath(name) ? 'directory' : 'volume'} ${displaySourceOf(name)}`
 }
 
 /** The name of the volume or the path of the directory, as the task's spec has it. */
-export function shownSourceOf(name: string): string {
+export function displaySourceOf(name: string): string {
   return namedSourceOf(unscopedData(name))
 }
 

@@ -19,7 +19,7 @@ export function withoutValues(value: unknown, field?: string): unknown {
   if (field === 'note' && typeof value === 'string') return noteWithoutLogins(value)
   if (Array.isArray(value)) return value.map((item) => withoutValues(item))
   if (typeof value !== 'object' || value === null || value instanceof Date || value instanceof Uint8Array) return value
-  const shown = (name: string, inner: unknown): unknown =>
+  const redact = (name: string, inner: unknown): unknown =>
     field === 'env' ||
     field === 'requestHeaders' ||
     (field === 'task' && name === 'payload') ||
@@ -27,7 +27,7 @@ export function withoutValues(value: unknown, field?: string): unknown {
     isLogin(field, name, inner)
       ? hiddenValue
       : withoutValues(inner, name)
-  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, shown(name, inner)]))
+  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, redact(name, inner)]))
 }
 
 /** Release 0.5.0 kept what Docker's clients sent in a note, with the logins. */

@@ -48,8 +48,8 @@ export function scopedImage({ namespace, namespaceId }: Scoped, name: string): s
   if (namespace === undefined) return name
   const reference = name.startsWith('sha256:') ? undefined : readImage(name)
   const spelling = reference === undefined ? name : canonicalImage(reference)
-  const shown = reference?.repository.replace(/.*\/|[^a-z0-9]/g, '').slice(0, 40) || 'id'
-  return `${imageHost}${namespace}/${shown}:${createHash('sha256').update(`${namespaceId} ${spelling}`).digest('hex').slice(0, 32)}`
+  const slug = reference?.repository.replace(/.*\/|[^a-z0-9]/g, '').slice(0, 40) || 'id'
+  return `${imageHost}${namespace}/${slug}:${createHash('sha256').update(`${namespaceId} ${spelling}`).digest('hex').slice(0, 32)}`
 }
 
 export function isScopedImage(name: string): boolean {

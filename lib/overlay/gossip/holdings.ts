@@ -167,15 +167,15 @@ export class Holdings {
    * knew them. Hidden owners are excluded because each node drops them at a different time.
    */
   fingerprint(): Uint8Array {
-    return fingerprintOf(this.#shown())
+    return fingerprintOf(this.#visible())
   }
 
   /** Like `fingerprint`, with one hash per bucket. */
   bucketHashes(): Uint8Array {
-    return bucketHashes(this.#shown())
+    return bucketHashes(this.#visible())
   }
 
-  *#shown(): Generator<Keyspace, void> {
+  *#visible(): Generator<Keyspace, void> {
     for (const [owner, keyspace] of this.#owners) if (!this.isHidden(owner)) yield keyspace
   }
 }

@@ -483,10 +483,10 @@ export class LinkPool implements AsyncDisposable {
   }
 
   /** Whether our role changed during the handshake. The other end would see the old role for the life of the link. */
-  #hasOutgrown(shown: Uint8Array | undefined): boolean {
+  #hasOutgrown(presented: Uint8Array | undefined): boolean {
     const own = this.#host.credentials.certificate
-    if (shown === undefined || own === undefined || Buffer.compare(shown, own.der) === 0) return false
-    return readCertificate(shown).subject.unit !== own.subject.unit
+    if (presented === undefined || own === undefined || Buffer.compare(presented, own.der) === 0) return false
+    return readCertificate(presented).subject.unit !== own.subject.unit
   }
 
   /** Registers a new link. Returns the link to use for that peer, which may be the existing link. */

@@ -24,7 +24,7 @@ interface Pending {
 }
 
 /** What TLS would have proved of both ends. */
-type Shown = Pick<Connection, 'certificate' | 'shown' | 'binding' | 'serverName'>
+type TlsInfo = Pick<Connection, 'certificate' | 'shown' | 'binding' | 'serverName'>
 
 /**
  * An in-process network. Hosts are named by the host part of their addresses. A cut behaves like TCP over a dead path: data waits
@@ -197,7 +197,7 @@ class MemoryConnection implements Connection {
   #ended: ConnectionEnd | undefined
   bufferedBytes = 0
 
-  constructor(switchboard: Switchboard, host: string, remote: string, { certificate, shown, binding, serverName }: Shown) {
+  constructor(switchboard: Switchboard, host: string, remote: string, { certificate, shown, binding, serverName }: TlsInfo) {
     this.certificate = certificate
     this.shown = shown
     this.binding = binding

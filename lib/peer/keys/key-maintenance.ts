@@ -190,15 +190,15 @@ export class KeyWork {
     const { own, clock, logger, self, manager } = this.#deps
     const nowMs = clock.wallMs()
     const { certificate: stored } = own
-    const { certificate: shown } = own.credentials
-    if (stored === undefined || shown === undefined) return false
+    const { certificate: presented } = own.credentials
+    if (stored === undefined || presented === undefined) return false
     const validity = readCertificate(stored)
     if (isInTime(validity, nowMs)) {
       // The clock may have been corrected. Present an unsaved certificate only if the current one is invalid anyway.
-      if (!own.isHeldBack || !isInTime(shown, nowMs)) own.show(stored)
+      if (!own.isHeldBack || !isInTime(presented, nowMs)) own.show(stored)
       return false
     }
-    if (isInTime(shown, nowMs)) return false
+    if (isInTime(presented, nowMs)) return false
     // Last until the stored certificate ends, so that other peers accept the temporary one even if the local clock is behind.
     const stopgap = manager()?.desk.stopgap(self().node, own.keys.publicKey, validity.notAfterMs)
     if (stopgap === undefined) return false

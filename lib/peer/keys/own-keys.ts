@@ -66,27 +66,27 @@ export class OwnKeys {
 
   /**
    * Adopts the certificate from a join or renewal. Links present it only after it is saved: once managers have seen it they
-   * refuse the old one, so a crash would lock the node out. If the save fails, `onShown` runs after a successful retry.
+   * refuse the old one, so a crash would lock the node out. If the save fails, `onPresented` runs after a successful retry.
    */
   async certified(
     keys: KeyPair,
     { certificate, trust: told, dataKey, version }: JoinResponse | RenewResponse,
-    onShown: () => void = () => undefined,
+    onPresented: () => void = () => undefined,
   ): Promise<void> {
     // The response may be older than a trust update received meanwhile. It must not bring back a retired root.
     const trust = version < this.#trustVersion ? this.#stored.trust : told
     this.#stored = { ...this.#stored, keys, certificate, trust, dataKey, meeting: undefined }
     this.#show = () => {
       this.credentials.replace({ own: { certificate, keys }, trust: this.#stored.trust })
-      onShown()
+      onPresented()
     }
     await this.save()
   }
 
   /** Presents `certificate` on new links without saving it, so that a wrong clock leaves nothing on disk. */
   show(certificate: Uint8Array): void {
-    const shown = this.credentials.state.own?.certificate
-    if (shown !== undefined && Buffer.compare(shown, certificate) === 0) return
+    const presented = this.credentials.state.own?.certificate
+    if (presented !== undefined && Buffer.compare(presented, certificate) === 0) return
     this.credentials.replace({ own: { certificate, keys: this.keys } })
   }
 

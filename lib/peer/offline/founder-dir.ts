@@ -67,8 +67,8 @@ export async function rejectUsedDir(dir: string): Promise<void> {
   const names = await namesIn(dir)
   if (names.length === 0) return
   if (names.includes('db')) await forOwner(dir, () => rejectRunning(dir))
-  const shown = names.slice(0, 3).join(', ')
-  const message = `dir ${dir}: it is not empty (${shown}${names.length > 3 ? ', …' : ''}); restore into a new directory. Nothing in it was changed`
+  const displayed = names.slice(0, 3).join(', ')
+  const message = `dir ${dir}: it is not empty (${displayed}${names.length > 3 ? ', …' : ''}); restore into a new directory. Nothing in it was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'directory is not empty', reason: 'not-empty' })
 }
 

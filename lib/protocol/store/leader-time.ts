@@ -7,7 +7,7 @@
 
 import type { Clock } from '../../base/clock.js'
 import { type Op, operationOf, type StoreCommand } from './command.js'
-import { shownAheadMs } from './shown-time.js'
+import { displayAheadMs } from './display-time.js'
 import type { View } from './view.js'
 
 /** Smaller differences between the clocks are ignored, so that two reads of one time give the same result. */
@@ -57,7 +57,7 @@ export class LeaderTime {
   stamp(ops: readonly Op[], level: number): Pick<StoreCommand, 'atMs' | 'wallMs'> {
     const wallMs = this.#clock.wallMs()
     // From level 8, events and audit entries show the wall clock while this time is ahead of it.
-    const isAhead = level >= 8 && this.peek() - wallMs > shownAheadMs
+    const isAhead = level >= 8 && this.peek() - wallMs > displayAheadMs
     if (!isAhead && !ops.some((op) => operationOf(op).readsWallClock)) return { atMs: this.now() }
     // Managers below level 3 do not know `wallMs` and compare certificates with `atMs`.
     return level < 3 ? { atMs: wallMs } : { atMs: this.now(), wallMs }

@@ -4,9 +4,9 @@ import { clipped, type EventFacts } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
 import { type InNamespace, inNamespace } from '../../model/tenants/namespace.js'
 import type { StoreCommand } from './command.js'
+import { displayTime } from './display-time.js'
 import type { Draft } from './draft.js'
 import { kinds } from './rows.js'
-import { shownTime } from './shown-time.js'
 
 export function recordEvents(draft: Draft, command: StoreCommand): void {
   const { tables } = draft
@@ -43,7 +43,7 @@ function add(
     record: {
       id,
       atMs,
-      ...shownTime(tables, { atMs, wallMs }),
+      ...displayTime(tables, { atMs, wallMs }),
       by,
       kind,
       action,

@@ -394,7 +394,7 @@ export class Agent implements AsyncDisposable {
       if (closed.aborted) end()
       const parts = this.#parts(link.api)
       const hello = {
-        description: await abortable(description(this.#probeTroubles.shown), over.signal, 'description'),
+        description: await abortable(description(this.#probeTroubles.reported), over.signal, 'description'),
         address: address(),
         reports: this.#reporter.due(helloReportsMax),
         ...(this.#isShuttingDown && { isShuttingDown: true as const }),

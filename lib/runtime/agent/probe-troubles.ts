@@ -7,7 +7,7 @@ const settleMs = 2_000
 
 export class ProbeTroubles {
   /** By driver. The first reason stays while the trouble lasts, because reasons may differ with every probe. */
-  readonly shown = new Map<string, string>()
+  readonly reported = new Map<string, string>()
   readonly #unreached = new Map<object, { readonly driver: string; readonly reason: string }>()
   readonly #clock: Clock
   readonly #stopping: AbortSignal
@@ -32,10 +32,10 @@ export class ProbeTroubles {
     await pause(this.#clock, settleMs, this.#stopping)
     this.#isSettling = false
     const now = new Map(Array.from(this.#unreached.values(), ({ driver, reason }) => [driver, reason]))
-    const ended = [...this.shown.keys()].filter((driver) => !now.has(driver))
-    const begun = [...now].filter(([driver]) => !this.shown.has(driver))
-    for (const driver of ended) this.shown.delete(driver)
-    for (const [driver, reason] of begun) this.shown.set(driver, `probes do not reach their tasks: ${reason}`)
+    const ended = [...this.reported.keys()].filter((driver) => !now.has(driver))
+    const begun = [...now].filter(([driver]) => !this.reported.has(driver))
+    for (const driver of ended) this.reported.delete(driver)
+    for (const [driver, reason] of begun) this.reported.set(driver, `probes do not reach their tasks: ${reason}`)
     if (ended.length + begun.length > 0) this.#changed()
   }
 }

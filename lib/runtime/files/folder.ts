@@ -9,7 +9,7 @@ import { decodeText } from '../../base/text/decode-text.js'
 import { type FilesLimit, filesLimits } from '../../model/data/files.js'
 import { IgnoreRules } from './ignore-rules.js'
 import { withoutPeerFiles } from './peer-files.js'
-import { ArchiveRules, parentOf, rootName, type SentType, safeMode, shownPath } from './sent-archive.js'
+import { ArchiveRules, parentOf, rootName, type SentType, safeMode, senderPath } from './sent-archive.js'
 import type { TarEntry } from './tar.js'
 import { modeByContent, readLink, usualOwner } from './windows-files.js'
 
@@ -66,9 +66,9 @@ export async function folderOnDisk(
     if (type !== 'directory') return
     const names = withoutPeerFiles((await readdir(onDisk(at), 'latin1')).sort())
     const children = names.flatMap((each) => {
-      const shown = shownPath(`${at}/${each}`)
-      const excluded = rules.excludes(shown)
-      const isLeftOut = skipped.has(keyOf(shown)) || (excluded && !rules.mayIncludeBelow(shown))
+      const displayPath = senderPath(`${at}/${each}`)
+      const excluded = rules.excludes(displayPath)
+      const isLeftOut = skipped.has(keyOf(displayPath)) || (excluded && !rules.mayIncludeBelow(displayPath))
       return isLeftOut ? [] : [{ path: `${at}/${each}`, excluded }]
     })
     for (let from = 0; from < children.length; from += atOnce) {

@@ -1,5 +1,5 @@
 /** Puts the entries of an archive where the tasks of a volume see them. */
-import { type Destination, type Entry, isAtOrBelow, PermanentMirrorError, shownPath } from './mirror/changes.js'
+import { type Destination, displayPath, type Entry, isAtOrBelow, PermanentMirrorError } from './mirror/changes.js'
 import { rootName, stateFile } from './sent-archive.js'
 
 const content = `0/${rootName}`
@@ -43,12 +43,12 @@ function moved<Item extends { readonly entry: Entry }>(item: Item, from: string,
   if (!isAtOrBelow(path, from)) {
     if (path === '0' || stateFiles.includes(path)) return from === to ? [item] : []
     throw new PermanentMirrorError(
-      `the archive is an export of uploaded files, and ${shownPath(path)} lies outside its ${rootName}; move it there`,
+      `the archive is an export of uploaded files, and ${displayPath(path)} lies outside its ${rootName}; move it there`,
     )
   }
   // An engine follows a link there on the host.
   if (path === from && type !== 'directory' && type !== 'file')
-    throw new PermanentMirrorError(`${shownPath(path)} leads outside its directory`)
+    throw new PermanentMirrorError(`${displayPath(path)} leads outside its directory`)
   const move = (each: string): string => to + each.slice(from.length)
   return [{ ...item, entry: { ...item.entry, path: move(path), link: type === 'hard-link' ? move(link) : link } }]
 }

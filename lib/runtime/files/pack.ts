@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { SkeinError } from '../../base/errors.js'
 import { atOnce, type Folder } from './folder.js'
-import { shownPath } from './sent-archive.js'
+import { senderPath } from './sent-archive.js'
 import { archiveEnd, headerOf, paddingOf } from './tar.js'
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if a file's size has changed since it was listed */
@@ -26,7 +26,7 @@ export async function* pack({ name, entries, read }: Folder): AsyncGenerator<Uin
           yield chunk
         }
       }
-      if (readBytes !== entry.sizeBytes) throw changedMeanwhile(`${name}: ${shownPath(entry.path)}`)
+      if (readBytes !== entry.sizeBytes) throw changedMeanwhile(`${name}: ${senderPath(entry.path)}`)
       buffered.push(paddingOf(readBytes))
     }
     yield Buffer.concat(buffered)

@@ -74,7 +74,7 @@ export class ArchiveRules {
   }
 
   #rejection(path: string, reason: string): SkeinError {
-    return new SkeinError('ERR_SKEIN_INVALID_SPEC', `${this.#name}: ${shownPath(path)} ${reason}`, { path: 'files' })
+    return new SkeinError('ERR_SKEIN_INVALID_SPEC', `${this.#name}: ${senderPath(path)} ${reason}`, { path: 'files' })
   }
 
   #tooLarge(most: string, size: number, limit: number): SkeinError {
@@ -110,7 +110,7 @@ export function parentOf(path: string): string {
 }
 
 /** A path of an archive as its sender knows it. */
-export function shownPath(path: string): string {
+export function senderPath(path: string): string {
   return path === rootName ? '.' : readable(path.startsWith(`${rootName}/`) ? path.slice(rootName.length + 1) : path)
 }
 

@@ -4,12 +4,12 @@ import { attributesWarning, namedMax } from './mirror/attributes.js'
 import {
   type Change,
   type Destination,
+  displayPath,
   type Entry,
   isAtOrBelow,
   mirrorBlockBytes,
   PermanentMirrorError,
   parentOf,
-  shownPath,
   zeroBlock,
 } from './mirror/changes.js'
 import type { RemoteIndex } from './mirror/remote-index.js'
@@ -42,7 +42,7 @@ export async function* changesOfTar(
     if (path === '' || directories.has(path)) return
     if (links.has(path))
       throw new PermanentMirrorError(
-        `${shownPath(of.path)} lies behind the link ${shownPath(path)}, and may lead outside its directory`,
+        `${displayPath(of.path)} lies behind the link ${displayPath(path)}, and may lead outside its directory`,
       )
     yield* parents(parentOf(path), of)
     directories.add(path)
@@ -57,7 +57,7 @@ export async function* changesOfTar(
     hasFiles ||= isAtOrBelow(path, seenPath) && (path !== seenPath || type === 'file')
     yield* parents(parentOf(path), entry)
     if (type !== 'directory' && ((path === '0' && !destination.mayBeFile) || directories.has(path)))
-      throw new PermanentMirrorError(`${shownPath(path)} is both a directory and a ${type}`)
+      throw new PermanentMirrorError(`${displayPath(path)} is both a directory and a ${type}`)
     // Some archivers store a file that they meet twice as a link to itself.
     if (type === 'hard-link' && link === path) continue
     if (type === 'directory') directories.add(path)
@@ -73,7 +73,7 @@ export async function* changesOfTar(
   if ((directories.size === 0 && !hasFiles) || wouldEmpty) throw new PermanentMirrorError('the archive is empty')
   const [outside] = allowsOutsideLinks ? [] : [...links].filter(([path]) => leadsOutside(path, links, seenPath))
   if (outside !== undefined) {
-    const [path, link] = [shownPath(outside[0]), shownPath(outside[1])]
+    const [path, link] = [displayPath(outside[0]), displayPath(outside[1])]
     throw new PermanentMirrorError(
       `the link ${path} leads outside its directory, to ${link}; remove it, or accept it with --outside-links`,
     )
@@ -92,7 +92,7 @@ function entryOf({ path, type, link, mode, mask = mode, uid, gid, modifiedMs, si
   const inside = insidePath(path)
   const own = isPipe ? 'pipe' : sparse === undefined ? type : 'file'
   if (own === 'other')
-    throw new PermanentMirrorError(`${shownPath(inside)} is a device or of an unknown type; leave it out of the archive`)
+    throw new PermanentMirrorError(`${displayPath(inside)} is a device or of an unknown type; leave it out of the archive`)
   return {
     path: inside,
     type: own,
@@ -109,8 +109,8 @@ function entryOf({ path, type, link, mode, mask = mode, uid, gid, modifiedMs, si
 function insidePath(path: string): string {
   const names = path.split('/').filter((name) => name !== '' && name !== '.')
   if (path.startsWith('/') || names.includes('..'))
-    throw new PermanentMirrorError(`${shownPath(path)} leads outside its directory`)
-  if (path.length > pathBytesMax) throw new PermanentMirrorError(`${shownPath(path)} is longer than ${pathBytesMax} bytes`)
+    throw new PermanentMirrorError(`${displayPath(path)} leads outside its directory`)
+  if (path.length > pathBytesMax) throw new PermanentMirrorError(`${displayPath(path)} is longer than ${pathBytesMax} bytes`)
   return ['0', ...names].join('/')
 }
 

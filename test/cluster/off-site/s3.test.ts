@@ -161,10 +161,10 @@ t.test("a refusal has the provider's message, without the credentials and the lo
     await failWith('Cannot download file, download cap exceeded.'),
     /Caps & Alerts \(403 AccessDenied: Cannot download file/,
   )
-  const shown = await failWith('the-key-id\n(the-secret-key, Signature=f00d) may not read vault/shop/a')
-  t.match(shown, '403 AccessDenied: *** (***, Signature=***')
-  t.match(shown, 'may not read ***/***/a')
-  t.notMatch(shown, /the-key-id|the-secret-key|f00d/)
+  const output = await failWith('the-key-id\n(the-secret-key, Signature=f00d) may not read vault/shop/a')
+  t.match(output, '403 AccessDenied: *** (***, Signature=***')
+  t.match(output, 'may not read ***/***/a')
+  t.notMatch(output, /the-key-id|the-secret-key|f00d/)
 })
 
 t.test('a target is accepted only if it lists what was written', async (t) => {

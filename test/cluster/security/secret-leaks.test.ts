@@ -128,14 +128,14 @@ t.test('no log segment, snapshot, database, metric or log line of any peer shows
   await eventually('a snapshot of each manager, which the secret’s record is in', async () => recorded().size === 2)
   t.same(filesWith(plaintext, dirs), [], 'in snapshots')
 
-  const shown = inspect([logged, peers.map((peer) => peer.metrics())], {
+  const displayed = inspect([logged, peers.map((peer) => peer.metrics())], {
     depth: 12,
     maxArrayLength: null,
     maxStringLength: null,
     breakLength: Number.POSITIVE_INFINITY,
   })
-  t.match(shown, /skein_raft_/)
-  t.notOk(hasTrace(shown, plaintext), 'in logs and metrics')
+  t.match(displayed, /skein_raft_/)
+  t.notOk(hasTrace(displayed, plaintext), 'in logs and metrics')
   for (const peer of peers.reverse()) await peer.stop()
   t.same(filesWith(plaintext, dirs), [], 'after all have stopped')
 })

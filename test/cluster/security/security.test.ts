@@ -57,8 +57,8 @@ t.test('a root rotation interrupts nothing, and a node that was offline reconnec
   t.not(during.roots[0]?.digest, before.roots[0]?.digest)
   await t.rejects(first.ca.rotate(), { code: 'ERR_SKEIN_PRECONDITION' }, 'one rotation at a time')
   const after = await eventually('the old root is retired', async () => {
-    const shown = await first.ca.show()
-    return shown.roots[1]?.state === 'retired' ? shown : undefined
+    const displayed = await first.ca.show()
+    return displayed.roots[1]?.state === 'retired' ? displayed : undefined
   })
   t.equal(after.roots[0]?.state, 'trusted')
   await worker.kv.put('still', 'here')

@@ -75,7 +75,7 @@ t.test(
     await t.rejects(manager.secrets.remove('db-password'), { code: 'ERR_SKEIN_PRECONDITION', message: /web/ })
     await t.rejects(manager.secrets.create({ name: 'db-password', data: 'new' }), { code: 'ERR_SKEIN_ALREADY_EXISTS' })
     t.match(await manager.secrets.update('db-password', { labels: { of: null } }), { labels: {} })
-    const shown = [
+    const displayed = [
       made,
       await manager.secrets.get('db-password'),
       await manager.services.get('web'),
@@ -84,7 +84,7 @@ t.test(
       await manager.nodes.list(),
       service,
     ]
-    t.notOk(hasTrace(JSON.stringify(shown), plaintext), 'no answer shows it')
+    t.notOk(hasTrace(JSON.stringify(displayed), plaintext), 'no answer shows it')
     const requests: readonly (() => Promise<unknown>)[] = [worker, other, await client(t, join)].flatMap(({ secrets }) => [
       () => secrets.create({ name: 'mine', data: 'x' }),
       () => secrets.get('db-password'),

@@ -11,7 +11,7 @@ import { realNetwork, withFaults } from '../test-nodes.js'
 
 const command = ['sh', '-c', 'exec sleep 1000']
 
-const shown = (peer: Peer, service: string): string[] =>
+const endpointsOf = (peer: Peer, service: string): string[] =>
   peer.endpoints.list({ service }).map(({ name, state, eligible }) => `${name} ${state} ${eligible ? 'yes' : 'no'}`)
 
 t.test(
@@ -57,13 +57,13 @@ t.test(
       placement: { constraints: ['node.name == w3'] },
     })
     for (const peer of [manager, w1, w2])
-      await eventually('both endpoints', async () => shown(peer, 'web').join() === 'web.1 ready yes,web.2 ready yes')
-    await eventually('the other’s', async () => shown(w3, 'other').join() === 'other.1 ready yes')
+      await eventually('both endpoints', async () => endpointsOf(peer, 'web').join() === 'web.1 ready yes,web.2 ready yes')
+    await eventually('the other’s', async () => endpointsOf(w3, 'other').join() === 'other.1 ready yes')
     const [one] = w1.endpoints.list({ service: 'web' })
     t.match(one, { host: '127.0.0.1', ports: [8080], networks: ['a'], slot: 1, serviceName: 'web' })
     t.same(new Set(w2.endpoints.list().map(({ node }) => node)), new Set([w1.id, w2.id]))
-    t.same(shown(w3, 'web'), [], 'not on its network')
-    t.same(shown(w1, 'other'), [])
+    t.same(endpointsOf(w3, 'web'), [], 'not on its network')
+    t.same(endpointsOf(w1, 'other'), [])
     t.same(
       (await manager.services.endpoints('web')).items.map(({ name }) => name),
       ['web.1', 'web.2'],
@@ -75,9 +75,9 @@ t.test(
     await eventually('both run by the record', async () => (await manager.services.get('web')).running === 2)
     await manager.services.scale('web', 1)
     for (const peer of [manager, w1, w2].filter(({ id }) => id === manager.id || id === one?.node))
-      await eventually('one endpoint', async () => shown(peer, 'web').length === 1)
+      await eventually('one endpoint', async () => endpointsOf(peer, 'web').length === 1)
     await manager.services.remove('web')
-    for (const peer of [manager, w1, w2]) await eventually('none', async () => shown(peer, 'web').length === 0)
+    for (const peer of [manager, w1, w2]) await eventually('none', async () => endpointsOf(peer, 'web').length === 0)
     await eventually('the watch too', async () => seen.size === 0)
     await eventually('the network is free', async () => {
       await manager.networks.remove('a')
@@ -112,7 +112,7 @@ t.test(
       restart: { delayMs: 0 },
     })
     const ready = 'web.1 ready yes,web.2 ready yes'
-    for (const peer of [manager, w1, w2]) await eventually('both', async () => shown(peer, 'web').join() === ready)
+    for (const peer of [manager, w1, w2]) await eventually('both', async () => endpointsOf(peer, 'web').join() === ready)
     t.same(new Set(w1.endpoints.list().map(({ networks }) => networks.join())), new Set(['default']))
     const usable = (): number => w1.endpoints.list({ service: 'web' }).filter(({ eligible }) => eligible).length
 
@@ -126,13 +126,13 @@ t.test(
     await eventually('gone with its node', async () => w1.endpoints.list().every(({ node }) => node !== w2.id))
     w2 = await startCut()
     for (const peer of [manager, w1, w2])
-      await eventually('back from its directory', async () => shown(peer, 'web').join() === ready)
+      await eventually('back from its directory', async () => endpointsOf(peer, 'web').join() === ready)
     const after = w1.endpoints.list({ service: 'web' }).filter(({ node }) => node === w2.id)
     t.not(after[0]?.task, before[0]?.task, 'by another attempt')
 
     await manager.stop()
-    t.equal(shown(w1, 'web').join(), ready)
-    t.equal(shown(w2, 'web').join(), ready)
+    t.equal(endpointsOf(w1, 'web').join(), ready)
+    t.equal(endpointsOf(w2, 'web').join(), ready)
   },
 )
 

@@ -51,7 +51,7 @@ export class JobCluster extends BenchCluster {
       .join(' ')
   }
 
-  shown(service: string): Service {
+  present(service: string): Service {
     return presentService(this.tables, this.tables.service(service)!)
   }
 }

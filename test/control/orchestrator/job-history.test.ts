@@ -23,7 +23,7 @@ function withJob(shape: Parameters<JobCluster['service']>[1], nodes = 1) {
   const id = cluster.service('job', shape)
   cluster.settle()
   const events = () => [...cluster.tables.events.values()].filter(({ kind }) => kind === 'job')
-  return { cluster, id, events, status: () => cluster.shown(id).job, actions: () => events().map(({ action }) => action) }
+  return { cluster, id, events, status: () => cluster.present(id).job, actions: () => events().map(({ action }) => action) }
 }
 
 t.test('runs, the last success and the next run are shown', async (t) => {
@@ -66,7 +66,7 @@ t.test('a deadline also ends a run that finds no node, fails its dependants, and
   cluster.after(5_000)
   cluster.node('late')
   cluster.settle()
-  t.match([status(), cluster.running(id).length, cluster.shown(web).gate], [{ state: 'failed' }, 0, { state: 'failed' }])
+  t.match([status(), cluster.running(id).length, cluster.present(web).gate], [{ state: 'failed' }, 0, { state: 'failed' }])
   cluster.apply(...newTry(cluster.tables, id))
   cluster.settle()
   t.match(status(), { state: 'running', runs: [{ state: 'running' }, { state: 'timed-out' }] })
@@ -138,7 +138,7 @@ t.test('below level 5 a deadline and a suspension are refused by name, and runs 
   t.match(rejection(modeOf({ suspended: true })), /mode\.schedule\.suspended/)
   const id = cluster.service('job', modeOf())
   for (let minute = 0; minute < 3; minute++) cluster.after(minuteMs)
-  t.strictSame(cluster.shown(id).job, { state: 'running', completed: 0 })
+  t.strictSame(cluster.present(id).job, { state: 'running', completed: 0 })
 })
 
 t.test('a drain lets jobs finish within its time, and stops global services last', async (t) => {

@@ -47,7 +47,7 @@ await t.test('through failures and drains, a job keeps to `parallel` and succeed
       cluster.settle()
       if (cluster.running(job).length > parallel) return false
     }
-    return done.length === completions && new Set(done).size === completions && cluster.shown(job).job?.state === 'succeeded'
+    return done.length === completions && new Set(done).size === completions && cluster.present(job).job?.state === 'succeeded'
   })
   t.doesNotThrow(() => fc.assert(property, { numRuns: 30, seed: 1 }))
 })
@@ -57,10 +57,10 @@ await t.test('a job fails after three restarts of a slot, and a new deploy conti
   cluster.end(job, 'complete')
   for (let attempt = 0; attempt < 4; attempt++) {
     cluster.settleWithin()
-    t.equal(cluster.shown(job).job?.state, 'running')
+    t.equal(cluster.present(job).job?.state, 'running')
     cluster.end(job, 'failed')
   }
-  t.same(cluster.shown(job).job, { state: 'failed', completed: 1, exitCode: 1 })
+  t.same(cluster.present(job).job, { state: 'failed', completed: 1, exitCode: 1 })
   t.same(cluster.inSlot(job, 3), [])
   cluster.apply(...newTry(cluster.tables, job))
   cluster.settle()
@@ -99,12 +99,12 @@ await t.test('a global job runs once on each node, also on a late one, and count
     cluster.end(job, 'failed')
     cluster.settleWithin()
   }
-  t.has(cluster.shown(job).job, { state: 'failed', completed: 3 })
+  t.has(cluster.present(job).job, { state: 'failed', completed: 3 })
 })
 
 await t.test('a schedule skips the times during a run, and makes one run of the times without a leader', async (t) => {
   const { cluster, job } = started({ mode: everyMinute })
-  t.equal(cluster.shown(job).job?.state, 'scheduled')
+  t.equal(cluster.present(job).job?.state, 'scheduled')
   cluster.after(minuteMs)
   cluster.after(3 * minuteMs)
   cluster.end(job, 'complete')

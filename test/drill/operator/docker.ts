@@ -42,9 +42,9 @@ export async function relabelWithDocker(operator: Operator, label: string): Prom
   const ended = await operator.skein(['rollout', 'status', '--wait', `shop_${app}`])
   if (ended.code !== 0) return ended
   const listed = await docker(operator, 'ps', '--quiet', '--filter', `label=${pair}`)
-  const [shown, running] = [listed.stdout.split('\n').filter(Boolean), await runningOn(operator.site.hosts)]
+  const [displayed, running] = [listed.stdout.split('\n').filter(Boolean), await runningOn(operator.site.hosts)]
   const { length } = running.filter(({ labels }) => labels['shop.label'] === label)
-  if (shown.length !== length && !journal.excuse('wrong containers', { hosts: journal.hostsOf('app'), startMs }))
-    throw new BrokenPromise('truth', `docker ps lists ${shown.length} new containers, and ${length} run`)
+  if (displayed.length !== length && !journal.excuse('wrong containers', { hosts: journal.hostsOf('app'), startMs }))
+    throw new BrokenPromise('truth', `docker ps lists ${displayed.length} new containers, and ${length} run`)
   return ended
 }

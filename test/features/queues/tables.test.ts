@@ -369,12 +369,12 @@ t.test('an ordered list equals a sorted array', async (t) => {
 
 t.test('any value is refused, or comes back unchanged', async (t) => {
   const options = { withBigInt: true, withDate: true, withMap: true, withTypedArray: true, withSparseArray: true }
-  const shown = (value: unknown) => JSON.stringify(value)
+  const format = (value: unknown) => JSON.stringify(value)
   const property = fc.property(fc.anything(options), (value) => {
     const packed = packData(value, 'data', 2_000)
     deepStrictEqual(
-      packed instanceof Uint8Array ? shown(unpackData(packed)) : packed.message.slice(0, 4),
-      'message' in packed ? 'data' : shown(value),
+      packed instanceof Uint8Array ? format(unpackData(packed)) : packed.message.slice(0, 4),
+      'message' in packed ? 'data' : format(value),
     )
   })
   t.doesNotThrow(() => fc.assert(property, { numRuns: 5 * numRuns }))

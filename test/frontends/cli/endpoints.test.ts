@@ -31,9 +31,9 @@ function setUp() {
 }
 
 t.test('service endpoints says where tasks answer, which are to stop, and whose node is away', async (t) => {
-  const shown = setUp()
-  t.equal(await run(shown, 'service endpoints web'), 0, shown.err())
-  const lines = shown.out().trimEnd().split('\n')
+  const displayed = setUp()
+  t.equal(await run(displayed, 'service endpoints web'), 0, displayed.err())
+  const lines = displayed.out().trimEnd().split('\n')
   t.match(lines[0], /^NAME +NODE +ADDRESS +NETWORKS +STATE$/)
   t.match(lines[1], /^web\.1 +m1 +10\.0\.0\.1:8080 +default +✔ ready$/)
   t.match(lines[2], /^web\.2 +gone +\[::1\]:8080 +back front +○ away$/)

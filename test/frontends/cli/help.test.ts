@@ -8,8 +8,8 @@ import { fakeDeps, run } from './fake-deps.js'
 const program = await buildProgram(fakeDeps(), () => undefined)
 
 function below(command: Command): Command[] {
-  const shown = command.createHelp().visibleCommands(command)
-  return command.commands.filter((each) => shown.includes(each)).flatMap((each) => [each, ...below(each)])
+  const displayed = command.createHelp().visibleCommands(command)
+  return command.commands.filter((each) => displayed.includes(each)).flatMap((each) => [each, ...below(each)])
 }
 
 t.test('--help fits a screen, and names every command once', async (t) => {
@@ -31,13 +31,13 @@ t.test('every command has an example, and its parser accepts that', async (t) =>
     parser.hook('preAction', () => Promise.reject(new Error('accepted')))
     await t.rejects(parser.parseAsync(args, { from: 'user' }), { message: /^accepted$/ }, line)
   }
-  for (const [requested, shown] of [
+  for (const [requested, displayed] of [
     ['node drain --help', 'Example:\n  skein node drain h2\n'],
     ['help up', 'Examples:\n  skein up\n'],
   ] as const) {
     const deps = fakeDeps()
     await run(deps, requested)
-    t.match(deps.out(), shown)
+    t.match(deps.out(), displayed)
   }
 })
 

@@ -74,7 +74,7 @@ t.test('a terminal gets colours that end with their line, and every other contro
     ['a\tb\u007f\u009b2J', 'a\tb^?\\x9b2J', 'a\tb^?\\x9b2J'],
   ]
   for (const [text, coloured, plain] of cases) {
-    for (const [env, shown] of [
+    for (const [env, displayed] of [
       [{}, coloured],
       [{ NO_COLOR: '1' }, plain],
       [{ TERM: 'dumb' }, plain],
@@ -83,7 +83,7 @@ t.test('a terminal gets colours that end with their line, and every other contro
       made.state.services = [fakeService('web')]
       made.state.logs = [{ task: 'abcdefghijkl.1.7', node: 'm1', stream: 'stdout', at: new Date(epochMs), text }]
       t.equal(await run(made, 'service logs web'), 0)
-      t.equal(made.out(), `web.1@m1 | ${shown}\n`)
+      t.equal(made.out(), `web.1@m1 | ${displayed}\n`)
     }
   }
 })

@@ -42,10 +42,10 @@ t.test(
     const args = [main, 'up', '--dir', t.testdir(), '--listen', '127.0.0.1:0', '--expect', '3', '--join', join]
     const child = spawn(process.execPath, args, { stdio: 'ignore' })
     t.teardown(() => child.kill('SIGKILL'))
-    const shown = (): string => readFileSync(`/proc/${child.pid}/cmdline`, 'utf8')
+    const commandLine = (): string => readFileSync(`/proc/${child.pid}/cmdline`, 'utf8')
     // The list is empty while the kernel still starts the program.
-    await eventually('its title stands in place of the arguments', async () => shown().startsWith('skein'))
-    t.match(shown(), /^skein up\0*$/)
+    await eventually('its title stands in place of the arguments', async () => commandLine().startsWith('skein'))
+    t.match(commandLine(), /^skein up\0*$/)
     t.equal(child.exitCode, null, 'and it runs')
   },
 )

@@ -32,8 +32,8 @@ t.test('ca show and ca rotate print the issuing root and the pending nodes, and 
     deps.state.nodes = [fakeNode('w1')]
     t.equal(await run(deps, line), 0)
     const roots = `★ issues  ${fresh}  until 2046-11-21\n○ trusted ${old}  until 2046-11-21\n`
-    const [shown, next] = deps.out().split('rotating: 1 node has not renewed yet: w1\n')
-    t.equal(shown, roots)
+    const [output, next] = deps.out().split('rotating: 1 node has not renewed yet: w1\n')
+    t.equal(output, roots)
     t.match(
       next,
       line === 'ca show'

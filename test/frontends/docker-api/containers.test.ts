@@ -8,7 +8,7 @@ import { isAbout } from '../../../lib/frontends/docker-api/containers/logs.js'
 import { detailsOf, durationText, summaryOf } from '../../../lib/frontends/docker-api/containers/present.js'
 import { Filters } from '../../../lib/frontends/docker-api/filters.js'
 import { Query } from '../../../lib/frontends/docker-api/query.js'
-import type { ShownService } from '../../../lib/frontends/docker-api/services/present-service.js'
+import type { TranslatedService } from '../../../lib/frontends/docker-api/services/present-service.js'
 import type { ServiceSpec, Task } from '../../../lib/index.js'
 import { departuresFrom, needsDefinition } from './schema.js'
 
@@ -39,7 +39,7 @@ function make(
   const names = { id: `${service}.${slot}.${generation}`, name: `${spec.name}.${slot}`, service, serviceName: spec.name }
   const times = { createdAt: new Date(atMs), updatedAt: new Date(atMs) }
   const task = { ...names, ...times, slot, generation, node: 'n1', observed: 'running', why: '', current: true, ...more }
-  return containerOf(task as Task, { service: { spec, ports: spec === web ? ports : [] } } as unknown as ShownService)
+  return containerOf(task as Task, { service: { spec, ports: spec === web ? ports : [] } } as unknown as TranslatedService)
 }
 
 const all = [
@@ -123,12 +123,15 @@ t.test('a row of docker ps', async (t) => {
 
 t.test('a container shows a digest only if the spec that Docker sees has one', async (t) => {
   const task = { ...all[1]?.task, image: web.task.image } as Task
-  const shownWith = (Image: string) => {
-    const shown = { service: { spec: web }, spec: { TaskTemplate: { ContainerSpec: { Image } } } } as unknown as ShownService
-    return summaryOf(containerOf(task, shown) as Container, { address: undefined, networks }, 0)
+  const presentWith = (Image: string) => {
+    const translated = {
+      service: { spec: web },
+      spec: { TaskTemplate: { ContainerSpec: { Image } } },
+    } as unknown as TranslatedService
+    return summaryOf(containerOf(task, translated) as Container, { address: undefined, networks }, 0)
   }
-  t.match(shownWith('nginx:latest'), { Image: /^nginx:latest$/, ImageID: digest })
-  t.equal(shownWith(`nginx:latest@${digest}`).Image, `nginx:latest@${digest}`)
+  t.match(presentWith('nginx:latest'), { Image: /^nginx:latest$/, ImageID: digest })
+  t.equal(presentWith(`nginx:latest@${digest}`).Image, `nginx:latest@${digest}`)
 })
 
 t.test('the events between two states of a task', async (t) => {
@@ -185,8 +188,8 @@ t.test('the book of commands forgets the oldest that do not run', async (t) => {
 })
 
 t.test('the log of a task has no notice about another node', async (t) => {
-  const isShown = (notice: 'unanswered' | 'cut', node: string) => isAbout({ nodeName: 'h3' }, { notice, node })
-  t.same([isShown('unanswered', 'h1'), isShown('unanswered', 'h3'), isShown('cut', '')], [false, true, true])
+  const isVisible = (notice: 'unanswered' | 'cut', node: string) => isAbout({ nodeName: 'h3' }, { notice, node })
+  t.same([isVisible('unanswered', 'h1'), isVisible('unanswered', 'h3'), isVisible('cut', '')], [false, true, true])
 })
 
 t.test('each change of health is one event', async (t) => {

@@ -21,7 +21,7 @@ const container = 'TaskTemplate.ContainerSpec'
 function store(sent: unknown, was?: ServiceSpec, desired = 1): ServiceSpec {
   return newServiceSpec(toSkein(readDockerSpec(sent), was && { spec: was, desired }).spec, was)
 }
-const shown = (spec: ServiceSpec, desired = 1) => toDocker({ spec, desired })
+const translated = (spec: ServiceSpec, desired = 1) => toDocker({ spec, desired })
 const resolved = (spec: ServiceSpec) => resolveServiceSpec(spec).resolved
 const withoutNote = ({ note: _note, ...spec }: ServiceSpec): ServiceSpec => spec
 
@@ -33,8 +33,8 @@ t.test('the generated specs use every row of the table', async (t) => {
 t.test('what was sent comes back, also after any other spec', async (t) => {
   const property = fc.property(sentSpecs, sentSpecs, (first, sent) => {
     const expected = readDockerSpec(sent)
-    deepStrictEqual(shown(store(sent)), expected)
-    deepStrictEqual(shown(store(sent, store({ ...first, Mode: expected.Mode }))), expected)
+    deepStrictEqual(translated(store(sent)), expected)
+    deepStrictEqual(translated(store(sent, store({ ...first, Mode: expected.Mode }))), expected)
   })
   t.doesNotThrow(() => fc.assert(property, runs))
 })
@@ -43,7 +43,7 @@ t.test('a second send changes nothing, whether of the same spec or of the answer
   const property = fc.property(sentSpecs, (sent) => {
     const spec = store(sent)
     const pinned = withValue(spec, 'task.image', `${spec.task.image?.split('@')[0]}@sha256:${'a'.repeat(64)}`)
-    for (const was of [spec, pinned]) for (const again of [sent, shown(was)]) deepStrictEqual(store(again, was), was)
+    for (const was of [spec, pinned]) for (const again of [sent, translated(was)]) deepStrictEqual(store(again, was), was)
   })
   t.doesNotThrow(() => fc.assert(property, runs))
 })
@@ -51,8 +51,8 @@ t.test('a second send changes nothing, whether of the same spec or of the answer
 t.test('without its note, a spec is shown with the same meaning, and can be sent back', async (t) => {
   const property = fc.property(sentSpecs, (sent) => {
     const spec = withoutNote(store(sent))
-    deepStrictEqual(withoutNote(store(shown(spec), spec)), spec)
-    ok(haveSameVersion(resolved(store(shown(spec))), resolved(spec)))
+    deepStrictEqual(withoutNote(store(translated(spec), spec)), spec)
+    ok(haveSameVersion(resolved(store(translated(spec))), resolved(spec)))
   })
   t.doesNotThrow(() => fc.assert(property, runs))
 })
@@ -61,9 +61,9 @@ t.test("skein's later changes show through the note", async (t) => {
   const property = fc.property(sentSpecs, sentSpecs, (first, later) => {
     const { note = '' } = store(first)
     const changed = { ...store(later), note }
-    const copy = store(shown(changed))
-    deepStrictEqual(withoutNote(store(shown(withoutNote(changed)), copy)), withoutNote(copy))
-    deepStrictEqual(shown(changed).Mode, shown(withoutNote(changed)).Mode)
+    const copy = store(translated(changed))
+    deepStrictEqual(withoutNote(store(translated(withoutNote(changed)), copy)), withoutNote(copy))
+    deepStrictEqual(translated(changed).Mode, translated(withoutNote(changed)).Mode)
   })
   t.doesNotThrow(() => fc.assert(property, runs))
 })
@@ -75,7 +75,7 @@ t.test('a viewer sees the sent spec without values', async (t) => {
   )
   const seen = withoutValues(spec) as ServiceSpec
   t.notMatch(JSON.stringify(seen), /hush/)
-  t.strictSame(valueAt(shown(seen), `${container}.Env`), ['B=(hidden)', 'A=(hidden)', 'C'])
+  t.strictSame(valueAt(translated(seen), `${container}.Env`), ['B=(hidden)', 'A=(hidden)', 'C'])
 })
 
 t.test("the note hides a driver's login from viewers, and a deployer still reads it back", async (t) => {
@@ -86,7 +86,7 @@ t.test("the note hides a driver's login from viewers, and a deployer still reads
   })
   const spec = store(sent)
   t.notMatch(JSON.stringify(withoutValues(spec)), /hush/)
-  t.hasStrict(shown(spec), sent)
+  t.hasStrict(translated(spec), sent)
   t.strictSame(store(sent, spec), spec)
 })
 
@@ -179,7 +179,7 @@ t.test('an update keeps the settings that Docker has no field for', async (t) =>
     health: { http: { path: '/' }, retries: 2 },
   })
   t.match(warnings, [/^Mode: web uses autoscaling/])
-  t.strictSame(shown(spec, 4).Mode, { Replicated: { Replicas: 4 } })
+  t.strictSame(translated(spec, 4).Mode, { Replicated: { Replicas: 4 } })
 })
 
 t.test("a scale by the docker command changes only the count of skein's own services", async (t) => {
@@ -196,14 +196,14 @@ t.test("a scale by the docker command changes only the count of skein's own serv
   ]
   for (const spec of specs) {
     // The command also completes the tag.
-    const image = shown(spec).TaskTemplate?.ContainerSpec?.Image?.replace('docker.io/library/nginx', 'nginx:latest')
-    const sent = withValue({ ...shown(spec), Mode: { Replicated: { Replicas: 3 } } }, `${container}.Image`, image)
+    const image = translated(spec).TaskTemplate?.ContainerSpec?.Image?.replace('docker.io/library/nginx', 'nginx:latest')
+    const sent = withValue({ ...translated(spec), Mode: { Replicated: { Replicas: 3 } } }, `${container}.Image`, image)
     t.strictSame(withoutNote(store(sent, spec)), { ...spec, mode: { replicas: 3 } }, spec.name)
   }
-  t.hasStrict(shown(specs[2] as ServiceSpec), { TaskTemplate: { ContainerSpec: { Image: '(process)', Args: ['node'] } } })
-  t.hasStrict(shown(specs[2] as ServiceSpec).UpdateConfig, { FailureAction: 'rollback', Order: 'start-first' })
+  t.hasStrict(translated(specs[2] as ServiceSpec), { TaskTemplate: { ContainerSpec: { Image: '(process)', Args: ['node'] } } })
+  t.hasStrict(translated(specs[2] as ServiceSpec).UpdateConfig, { FailureAction: 'rollback', Order: 'start-first' })
   const job: ServiceSpec = { name: 'j', task: { image: 'x' }, mode: { job: {}, schedule: { cron: '@daily' } } }
-  t.hasStrict(store({ ...shown(job), Mode: { ReplicatedJob: { TotalCompletions: 2 } } }, job).mode, {
+  t.hasStrict(store({ ...translated(job), Mode: { ReplicatedJob: { TotalCompletions: 2 } } }, job).mode, {
     schedule: { cron: '@daily' },
   })
 })
@@ -243,9 +243,9 @@ t.test('any value in any field is stored or refused, and any note is shown', asy
   const values = fc.oneof(fc.jsonValue({ maxDepth: 2 }), ...Object.values(fieldValues))
   const property = fc.property(paths, values, (path, value) => {
     const sent = specWith({ [path]: value })
-    ok(shown({ ...own, note: JSON.stringify({ docker: sent }) }).TaskTemplate?.ContainerSpec?.Image)
+    ok(translated({ ...own, note: JSON.stringify({ docker: sent }) }).TaskTemplate?.ContainerSpec?.Image)
     try {
-      shown(store(sent))
+      translated(store(sent))
     } catch (error) {
       if (!/^(?:DockerError|SkeinError)$/.test((error as Error).name)) throw error
     }

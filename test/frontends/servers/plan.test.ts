@@ -241,8 +241,8 @@ t.test('a removal refuses while data is bound, and replaces a manager', async (t
     [{ cluster: 'c2' }, /use that cluster's context/],
   ]
   for (const [more, message] of cases) t.match(obstaclesOf({ ...base, ...more }).join(), message)
-  const shown = removalPlan({ ...base, copies: [{ nodeName: 'h1', volumes: ['db'] }] })
-  t.match(shown, {
+  const displayed = removalPlan({ ...base, copies: [{ nodeName: 'h1', volumes: ['db'] }] })
+  t.match(displayed, {
     servers: [{ target: 'h4', steps: ['become a manager'] }, { target: 'admin@h1' }],
     notes: [/snapshot of db/],
   })

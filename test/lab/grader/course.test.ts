@@ -14,11 +14,11 @@ t.test('every challenge of the course has an answer, and every answer solves its
 })
 
 t.test('the lectures show every lesson, and switch off only the rule of that lesson', async (t) => {
-  const shown = linksOf('guides/course')
+  const displayed = linksOf('guides/course')
     .map(fieldsOf)
     .filter((fields) => fields.has('lesson'))
-  t.equal(new Set(shown.map((fields) => fields.get('lesson'))).size, lessons.length)
-  for (const fields of shown) {
+  t.equal(new Set(displayed.map((fields) => fields.get('lesson'))).size, lessons.length)
+  for (const fields of displayed) {
     const lesson = lessons[Number(fields.get('lesson'))]
     t.ok(lesson, String(fields))
     if (fields.has('off')) t.match(JSON.stringify(lesson?.contrast?.link), fields.get('off') as string, String(fields))

@@ -26,7 +26,7 @@ function until(net: GossipNet, limitMs: number, holds: () => boolean): number {
   return net.nowMs - fromMs
 }
 
-const shows = (net: GossipNet, id: string, row: string): boolean => net.shown(id).split(' ').includes(row)
+const shows = (net: GossipNet, id: string, row: string): boolean => net.visibleState(id).split(' ').includes(row)
 
 t.test('a row whose pushes are all lost arrives by comparison within 5 s (moby#53437)', async (t) => {
   const net = netOf(20)
@@ -42,11 +42,11 @@ t.test('the rows of a node that failed for 3 s are back within 1 s of its return
   const net = netOf(10)
   for (let key = 0; key < 20; key++) net.write(idOf(3), `k${key}`, 'v')
   net.run(2_000)
-  const before = net.shown(idOf(0))
+  const before = net.visibleState(idOf(0))
   net.split(new Map([[idOf(3), 1], ...[0, 1, 2, 4, 5, 6, 7, 8, 9].map((number) => [idOf(number), 0] as const)]))
   for (const [id, { space }] of net.nodes) if (id !== idOf(3)) space.setOwnerState(idOf(3), 'failed', net.nowMs)
   net.run(3_000)
-  t.equal(net.shown(idOf(0)), '', 'hidden meanwhile')
+  t.equal(net.visibleState(idOf(0)), '', 'hidden meanwhile')
   net.heal()
   net.write(idOf(3), 'k0', 'new')
   for (const { space } of net.nodes.values()) space.setOwnerState(idOf(3), 'alive', net.nowMs)
@@ -89,7 +89,7 @@ t.test('a row keeps its owner however often it is passed on (libnetwork#1944)', 
     net.node(idOf(number)).space.partners([idOf(number - 1), idOf(number + 1)].filter((id) => net.nodes.has(id)))
   net.write(idOf(0), 'k', 'v')
   t.ok(until(net, 30_000, () => shows(net, idOf(7), `${idOf(0)}/k=v`)) < 30_000)
-  t.equal(net.shown(idOf(7)), `${idOf(0)}/k=v`)
+  t.equal(net.visibleState(idOf(7)), `${idOf(0)}/k=v`)
 })
 
 t.test('while a node that joins takes 10,000 rows in, a row written elsewhere reaches all within 1 s (moby#50193)', async (t) => {
@@ -152,7 +152,7 @@ t.test('quick restarts of every node one after another leave nothing different w
     net.run(200)
   }
   t.ok(until(net, 20_000, () => net.agrees) <= 10_000)
-  t.notOk(net.shown(idOf(0)).includes('first'), 'one value per owner, from its current epoch')
+  t.notOk(net.visibleState(idOf(0)).includes('first'), 'one value per owner, from its current epoch')
 })
 
 t.test(
@@ -176,7 +176,7 @@ t.test(
     net.heal()
     for (const { space } of net.nodes.values()) for (const id of net.nodes.keys()) space.setOwnerState(id, 'alive', net.nowMs)
     t.ok(until(net, 20_000, () => net.agrees) <= 5_000)
-    const rows = net.shown(idOf(0)).match(/=/g) ?? []
+    const rows = net.visibleState(idOf(0)).match(/=/g) ?? []
     t.equal(rows.length, 12 * 10, 'ten rows of each, and none that was deleted')
   },
 )
@@ -196,7 +196,7 @@ t.test('a row deleted while a node was away longer than tombstones are kept does
   t.ok(forgotten() > 0, 'and not for ever')
   net.heal()
   t.ok(until(net, 10_000, () => net.agrees) < 10_000)
-  t.equal(net.shown(idOf(1)), `${idOf(0)}/live=x`)
+  t.equal(net.visibleState(idOf(1)), `${idOf(0)}/live=x`)
   t.equal(net.node(idOf(4)).space.summary(idOf(0))?.gc, net.node(idOf(0)).space.summary(idOf(0))?.gc)
 })
 
@@ -208,12 +208,12 @@ t.test('a removed owner is dropped and refused for ever', async (t) => {
   for (const id of deaf) net.node(id).space.setOwnerState(idOf(2), 'removed', net.nowMs)
   net.write(idOf(2), 'k', 'again')
   net.run(5_000)
-  t.equal(net.shown(idOf(0)), '')
+  t.equal(net.visibleState(idOf(0)), '')
   net.stop(idOf(2))
   net.start(idOf(2), 9)
   net.write(idOf(2), 'k', 'another life')
   net.run(5_000)
-  for (const id of deaf) t.equal(net.shown(id), '')
+  for (const id of deaf) t.equal(net.visibleState(id), '')
 })
 
 t.test('a failed owner’s rows are forgotten after a day, and come back with it all the same', async (t) => {
@@ -226,7 +226,7 @@ t.test('a failed owner’s rows are forgotten after a day, and come back with it
   net.run(6_000)
   t.equal(net.node(idOf(0)).space.summary(idOf(2)), undefined)
   net.run(3_000)
-  t.equal(net.shown(idOf(0)), '', 'nobody who remembers it longer brings it back')
+  t.equal(net.visibleState(idOf(0)), '', 'nobody who remembers it longer brings it back')
   net.heal()
   t.ok(until(net, 5_000, () => shows(net, idOf(0), `${idOf(2)}/k=v`)) < 5_000)
 })
@@ -259,11 +259,11 @@ t.test('a retraction removes rows everywhere, and a live owner republishes them 
   net.run(2_000)
   net.split(new Map([[idOf(3), 1], ...[0, 1, 2, 4].map((number) => [idOf(number), 0] as const)]))
   net.node(idOf(0)).space.retract(idOf(3))
-  t.ok(until(net, 5_000, () => [0, 1, 2, 4].every((number) => net.shown(idOf(number)) === '')) <= 1_000)
+  t.ok(until(net, 5_000, () => [0, 1, 2, 4].every((number) => net.visibleState(idOf(number)) === '')) <= 1_000)
   net.node(idOf(1)).space.retract(idOf(3))
   net.heal()
-  t.ok(until(net, 10_000, () => net.agrees && net.shown(idOf(0)) !== '') < 10_000)
-  t.equal(net.shown(idOf(4)).split(' ').length, 3)
+  t.ok(until(net, 10_000, () => net.agrees && net.visibleState(idOf(0)) !== '') < 10_000)
+  t.equal(net.visibleState(idOf(4)).split(' ').length, 3)
 })
 
 t.test('a new epoch with the same number as a retracted epoch is distinguished from it', async (t) => {
@@ -275,7 +275,7 @@ t.test('a new epoch with the same number as a retracted epoch is distinguished f
   net.run(1_000)
   net.start(idOf(3), 2)
   net.write(idOf(3), 'k', 'after')
-  t.ok(until(net, 10_000, () => net.agrees && net.shown(idOf(0)) === `${idOf(3)}/k=after`) <= 5_000)
+  t.ok(until(net, 10_000, () => net.agrees && net.visibleState(idOf(0)) === `${idOf(3)}/k=after`) <= 5_000)
 })
 
 t.test('a node can catch up with an owner that deletes constantly', async (t) => {

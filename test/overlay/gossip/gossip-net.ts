@@ -90,7 +90,7 @@ export class GossipNet {
   }
 
   /** What a node shows, as one text; equal texts are equal states. */
-  shown(id: string): string {
+  visibleState(id: string): string {
     const rows = [...this.node(id).space.rows('table')].map(
       ({ owner, key, value }) => `${owner}/${key}=${Buffer.from(value).toString()}`,
     )
@@ -99,7 +99,7 @@ export class GossipNet {
 
   /** True when all nodes show the same. */
   get agrees(): boolean {
-    return new Set([...this.nodes.keys()].map((id) => this.shown(id))).size <= 1
+    return new Set([...this.nodes.keys()].map((id) => this.visibleState(id))).size <= 1
   }
 
   #meet(): void {
@@ -134,7 +134,7 @@ export class GossipNet {
     }
   }
 
-  /** The state that a node's watchers saw, in the format of `shown`. */
+  /** The state that a node's watchers saw, in the format of `visibleState`. */
   told(id: string): string {
     const rows = [...this.node(id).watched].map(([name, value]) => `${name}=${value}`)
     return rows.sort().join(' ')

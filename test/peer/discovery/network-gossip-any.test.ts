@@ -94,12 +94,12 @@ async function play(steps: readonly Step[], seed: number): Promise<string | unde
     ] as const) {
       const mayKnow = id.startsWith('m') || town.tasksOf(id).some(({ task }) => task.service === service)
       const found = town.process(id).endpoints.list({ service })
-      const shown = found
+      const displayed = found
         .map(({ task, node: on }) => `${task} on ${on}`)
         .sort()
         .join()
       const expected = mayKnow ? tasksOn(service) : ''
-      if (shown !== expected) return `${id} shows of ${network.name}: ${shown}; what runs and it may know is: ${expected}`
+      if (displayed !== expected) return `${id} shows of ${network.name}: ${displayed}; what runs and it may know is: ${expected}`
     }
   }
   return undefined

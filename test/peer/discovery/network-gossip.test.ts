@@ -23,9 +23,9 @@ async function town(seed = 1) {
 
 t.test('managers hold the endpoints of all networks, and a worker receives only those of its own tasks’ networks', async (t) => {
   const { town: w, a1, a2, b1 } = await town()
-  for (const manager of ['m1', 'm2', 'm3']) t.same(w.shown(manager), [a1, a2, b1])
-  for (const worker of ['w1', 'w2']) t.same(w.shown(worker), [a1, a2])
-  t.same(w.shown('w3'), [b1])
+  for (const manager of ['m1', 'm2', 'm3']) t.same(w.visibleTasks(manager), [a1, a2, b1])
+  for (const worker of ['w1', 'w2']) t.same(w.visibleTasks(worker), [a1, a2])
+  t.same(w.visibleTasks('w3'), [b1])
   t.same(w.rowsTo('w3', networkA), [], 'nothing of A to a worker of B')
   t.ok(w.rowsTo('w1', networkA).length > 0)
   t.notOk(
@@ -47,18 +47,18 @@ t.test(
   async (t) => {
     const { town: w, a1, a2 } = await town()
     const late = await w.runTask(serviceA, 3, 'w3')
-    const knows = (id: string): boolean => w.shown(id, 'a-service').join() === [a1, a2, late].join()
+    const knows = (id: string): boolean => w.visibleTasks(id, 'a-service').join() === [a1, a2, late].join()
     const tookMs = w.until(5_000, () => ['w1', 'w2', 'w3', 'm1'].every(knows))
     t.ok(tookMs <= 500, `all of it after ${tookMs} ms`)
     await w.report(late, 'complete')
-    t.same(w.shown('w3', 'a-service'), [], 'forgotten at once')
+    t.same(w.visibleTasks('w3', 'a-service'), [], 'forgotten at once')
     w.run(500)
-    for (const id of ['m1', 'w1', 'w2']) t.same(w.shown(id, 'a-service'), [a1, a2])
+    for (const id of ['m1', 'w1', 'w2']) t.same(w.visibleTasks(id, 'a-service'), [a1, a2])
     w.sent = []
     const other = await w.runTask(serviceA, 4, 'w1')
     w.run(10_000)
     t.same(w.rowsTo('w3', networkA), [])
-    t.same(w.shown('w2', 'a-service'), [a1, a2, other])
+    t.same(w.visibleTasks('w2', 'a-service'), [a1, a2, other])
   },
 )
 
@@ -66,9 +66,9 @@ t.test('a worker that asks before its manager knows of its attachment is answere
   const { town: w } = await town()
   w.process('w3').networks.attach(networkA)
   w.run(150)
-  t.same(w.shown('w3', 'a-service'), [])
+  t.same(w.visibleTasks('w3', 'a-service'), [])
   await w.runTask(serviceA, 3, 'w3')
-  const tookMs = w.until(5_000, () => w.shown('w3', 'a-service').length === 3)
+  const tookMs = w.until(5_000, () => w.visibleTasks('w3', 'a-service').length === 3)
   t.ok(tookMs <= 300, `took ${tookMs} ms`)
 })
 
@@ -85,24 +85,25 @@ t.test('a task that is to stop is draining, a dead one is gone from every holder
   }
   await w.report(a1, 'failed')
   w.run(300)
-  for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.shown(id, 'a-service'), [a2], id)
+  for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.visibleTasks(id, 'a-service'), [a2], id)
 })
 
 t.test('a dead node’s rows are hidden, and are retracted once it has no task on the network (moby#36940)', async (t) => {
   const { town: w, a1, a2 } = await town()
   await w.crash('w1')
-  for (const id of ['m1', 'w2']) t.same(w.shown(id, 'a-service'), [a1, a2], 'not known yet')
+  for (const id of ['m1', 'w2']) t.same(w.visibleTasks(id, 'a-service'), [a1, a2], 'not known yet')
   w.member('w1', 'failed')
-  for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.shown(id, 'a-service'), [a2], id)
+  for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.visibleTasks(id, 'a-service'), [a2], id)
   // The node lost its state and never deletes its rows. The store knows that its task has ended.
   await w.report(a1, 'failed')
   w.run(5_000)
   w.start('w1')
   w.run(5_000)
-  for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.shown(id, 'a-service'), [a2], `${id} does not get them back`)
+  for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.visibleTasks(id, 'a-service'), [a2], `${id} does not get them back`)
   const again = await w.runTask(serviceA, 1, 'w1')
   t.ok(
-    w.until(5_000, () => ['m1', 'm3', 'w1', 'w2'].every((id) => w.shown(id, 'a-service').join() === `${again},${a2}`)) <= 2_000,
+    w.until(5_000, () => ['m1', 'm3', 'w1', 'w2'].every((id) => w.visibleTasks(id, 'a-service').join() === `${again},${a2}`)) <=
+      2_000,
   )
 })
 
@@ -112,7 +113,7 @@ t.test('a restarted node withdraws a dead task’s endpoint before the store kno
   await w.crash('w1')
   w.start('w1')
   w.process('w1').ownEndpoints.saw(was.task, { id: a1, state: 'failed', message: 'the peer restarted' })
-  const tookMs = w.until(10_000, () => ['m1', 'm2', 'm3', 'w2'].every((id) => w.shown(id, 'a-service').join() === a2))
+  const tookMs = w.until(10_000, () => ['m1', 'm2', 'm3', 'w2'].every((id) => w.visibleTasks(id, 'a-service').join() === a2))
   t.ok(tookMs <= 3_000, `took ${tookMs} ms`)
 })
 
@@ -137,8 +138,8 @@ t.test('all nodes converge within 10 s of a rolling restart (moby#47728)', async
       .sort()
       .join()
   const holds = (): boolean =>
-    ['m1', 'm2', 'm3', 'w1', 'w2'].every((id) => w.shown(id, 'a-service').join() === expected(serviceA)) &&
-    ['m1', 'm2', 'm3', 'w3'].every((id) => w.shown(id, 'b-service').join() === expected(serviceB))
+    ['m1', 'm2', 'm3', 'w1', 'w2'].every((id) => w.visibleTasks(id, 'a-service').join() === expected(serviceA)) &&
+    ['m1', 'm2', 'm3', 'w3'].every((id) => w.visibleTasks(id, 'b-service').join() === expected(serviceB))
   t.ok(w.until(20_000, holds) <= 10_000)
   w.run(20_000)
   t.ok(holds(), 'and it stays so')
@@ -149,9 +150,11 @@ t.test('when every push is lost, endpoints arrive by anti-entropy within 5 s (mo
   w.loses = ({ message }) => message.type === 'deltas' && message.push
   const next = await w.runTask(serviceA, 3, 'w1')
   const late = await w.runTask(serviceA, 4, 'w3')
-  const tookMs = w.until(20_000, () => ['m1', 'm2', 'm3', 'w1', 'w2', 'w3'].every((id) => w.shown(id, 'a-service').length === 4))
+  const tookMs = w.until(20_000, () =>
+    ['m1', 'm2', 'm3', 'w1', 'w2', 'w3'].every((id) => w.visibleTasks(id, 'a-service').length === 4),
+  )
   t.ok(tookMs <= 5_000, `took ${tookMs} ms`)
-  t.same(w.shown('w3', 'a-service'), [a1, a2, next, late])
+  t.same(w.visibleTasks('w3', 'a-service'), [a1, a2, next, late])
 })
 
 t.test('when everything is lost for two seconds after a worker was attached, it has its network 2 s later', async (t) => {
@@ -159,10 +162,12 @@ t.test('when everything is lost for two seconds after a worker was attached, it 
   w.loses = isOfNetworks
   await w.runTask(serviceA, 3, 'w3')
   w.run(2_000)
-  t.same(w.shown('w3', 'a-service').length, 1, 'its own')
+  t.same(w.visibleTasks('w3', 'a-service').length, 1, 'its own')
   w.loses = () => false
-  t.ok(w.until(10_000, () => six.filter((id) => id !== 'w3').every((id) => w.shown(id, 'a-service').length === 3)) <= 2_000)
-  t.equal(w.shown('w3', 'a-service').length, 3)
+  t.ok(
+    w.until(10_000, () => six.filter((id) => id !== 'w3').every((id) => w.visibleTasks(id, 'a-service').length === 3)) <= 2_000,
+  )
+  t.equal(w.visibleTasks('w3', 'a-service').length, 3)
 })
 
 t.test(
@@ -172,13 +177,14 @@ t.test(
     for (const awayMs of [3_000, 600_000]) {
       w.cutOff('w1')
       w.member('w1', 'failed')
-      t.same(w.shown('w2', 'a-service'), [a2], 'hidden')
+      t.same(w.visibleTasks('w2', 'a-service'), [a2], 'hidden')
       w.run(awayMs)
       w.heal()
       w.member('w1', 'alive')
       t.ok(
-        w.until(5_000, () => ['m1', 'm2', 'm3', 'w1', 'w2'].every((id) => w.shown(id, 'a-service').join() === `${a1},${a2}`)) <=
-          1_000,
+        w.until(5_000, () =>
+          ['m1', 'm2', 'm3', 'w1', 'w2'].every((id) => w.visibleTasks(id, 'a-service').join() === `${a1},${a2}`),
+        ) <= 1_000,
       )
     }
   },
@@ -202,10 +208,10 @@ for (const [how, renew] of [
     await w.report(a1, 'failed')
     const next = await w.runTask(serviceA, 3, 'w3')
     w.run(300)
-    t.same(w.shown('w2', 'a-service'), [a1, a2])
+    t.same(w.visibleTasks('w2', 'a-service'), [a1, a2])
     w.loses = () => false
     renew(w)
-    const tookMs = w.until(20_000, () => w.shown('w2', 'a-service').join() === [a2, next].join())
+    const tookMs = w.until(20_000, () => w.visibleTasks('w2', 'a-service').join() === [a2, next].join())
     t.ok(tookMs <= 200, `took ${tookMs} ms`)
   })
 
@@ -215,10 +221,10 @@ t.test('a worker that joins a network sees no endpoints of a lost node until tha
   w.cutOff('w1')
   w.member('w1', 'failed')
   const late = await w.runTask(serviceA, 3, 'w3')
-  t.ok(w.until(5_000, () => w.shown('w3', 'a-service').includes(a2)) <= 500)
+  t.ok(w.until(5_000, () => w.visibleTasks('w3', 'a-service').includes(a2)) <= 500)
   for (const afterMs of [1_000, 100_000]) {
     w.run(afterMs)
-    t.same(w.shown('w3', 'a-service'), [a2, late])
+    t.same(w.visibleTasks('w3', 'a-service'), [a2, late])
   }
   w.sent = []
   w.run(10_000)
@@ -229,7 +235,7 @@ t.test('a worker that joins a network sees no endpoints of a lost node until tha
   w.loses = () => true
   w.knows = () => true
   w.member('w1', 'alive')
-  t.same(w.shown('w3', 'a-service'), [a1, a2, late], 'as soon as membership knows, without resending rows')
+  t.same(w.visibleTasks('w3', 'a-service'), [a1, a2, late], 'as soon as membership knows, without resending rows')
   t.match((await watch.next()).value, [{ prev: undefined, next: { task: a1, eligible: true } }])
   await watch.return(undefined)
 })
@@ -241,22 +247,24 @@ t.test('a restarted node shows only the endpoints that it publishes again', asyn
   w.member('w1', 'failed')
   w.run(3_000)
   w.start('w1')
-  const showsPast = (): boolean => ['m1', 'm2', 'm3', 'w2'].some((id) => w.shown(id, 'a-service').includes(a1))
+  const showsPast = (): boolean => ['m1', 'm2', 'm3', 'w2'].some((id) => w.visibleTasks(id, 'a-service').includes(a1))
   t.equal(w.until(10_000, showsPast), Number.POSITIVE_INFINITY)
   w.process('w1').ownEndpoints.saw(was.task, { id: a1, state: 'running', message: 'adopted' })
-  const tookMs = w.until(5_000, () => ['m1', 'm2', 'm3', 'w2'].every((id) => w.shown(id, 'a-service').join() === `${a1},${a2}`))
+  const tookMs = w.until(5_000, () =>
+    ['m1', 'm2', 'm3', 'w2'].every((id) => w.visibleTasks(id, 'a-service').join() === `${a1},${a2}`),
+  )
   t.ok(tookMs <= 2_000, `took ${tookMs} ms`)
 })
 
 t.test('a node republishes its endpoints after membership has raised its epoch', async (t) => {
   const { town: w, a1, a2 } = await town()
   w.outbid('w1')
-  const isWhole = (): boolean => six.slice(0, 5).every((id) => w.shown(id, 'a-service').join() === `${a1},${a2}`)
+  const isWhole = (): boolean => six.slice(0, 5).every((id) => w.visibleTasks(id, 'a-service').join() === `${a1},${a2}`)
   const tookMs = w.until(10_000, isWhole)
   t.ok(tookMs <= 2_000, `took ${tookMs} ms`)
   const next = await w.runTask(serviceA, 3, 'w3')
   w.outbid('w3')
-  t.ok(w.until(10_000, () => w.shown('w1', 'a-service').includes(next)) <= 2_000)
+  t.ok(w.until(10_000, () => w.visibleTasks('w1', 'a-service').includes(next)) <= 2_000)
 })
 
 t.test('a row deleted and written again between two reads is one change of the watch (moby#50393)', async (t) => {
@@ -374,18 +382,18 @@ t.test('a demoted manager again shows nodes that only the store had marked down'
   const { town: w, a1, a2 } = await town()
   const own = await w.runTask(serviceA, 3, 'm3')
   await w.submit({ op: 'node.status', id: 'w1', state: 'down', message: 'silent' })
-  t.same(w.shown('m3', 'a-service'), [a2, own])
+  t.same(w.visibleTasks('m3', 'a-service'), [a2, own])
   w.demote('m3')
-  t.same(w.shown('m3', 'a-service'), [a1, a2, own])
+  t.same(w.visibleTasks('m3', 'a-service'), [a1, a2, own])
 })
 
 t.test('a false rumour that a node left hides its endpoints only until the node refutes it', async (t) => {
   const { town: w, a1, a2 } = await town()
   w.loses = () => true
   w.member('w1', 'left')
-  for (const id of ['m1', 'w2']) t.same(w.shown(id, 'a-service'), [a2])
+  for (const id of ['m1', 'w2']) t.same(w.visibleTasks(id, 'a-service'), [a2])
   w.member('w1', 'alive')
-  for (const id of ['m1', 'w2']) t.same(w.shown(id, 'a-service'), [a1, a2])
+  for (const id of ['m1', 'w2']) t.same(w.visibleTasks(id, 'a-service'), [a1, a2])
 })
 
 t.test('a node that joins a network receives nothing about a node that left two minutes earlier', async (t) => {
@@ -394,7 +402,7 @@ t.test('a node that joins a network receives nothing about a node that left two 
   w.member('w1', 'left')
   w.run(120_000)
   const late = await w.runTask(serviceA, 3, 'w3')
-  t.ok(w.until(5_000, () => w.shown('w3', 'a-service').join() === [a2, late].join()) <= 500)
+  t.ok(w.until(5_000, () => w.visibleTasks('w3', 'a-service').join() === [a2, late].join()) <= 500)
   const told = w.rowsTo('w3', networkA).flatMap(({ message }) => (message.type === 'deltas' ? message.deltas : []))
   t.same(
     told.filter(({ owner }) => owner === 'w1'),
@@ -410,15 +418,15 @@ t.test('a departed node’s old endpoints stay hidden after its restart, and a r
   const { town: w, a1, a2 } = await town()
   await w.crash('w1')
   w.member('w1', 'left')
-  t.same(w.shown('w2', 'a-service'), [a2])
+  t.same(w.visibleTasks('w2', 'a-service'), [a2])
   await w.report(a1, 'failed')
   w.start('w1')
   const again = await w.runTask(serviceA, 1, 'w1')
-  t.ok(w.until(5_000, () => w.shown('w2', 'a-service').join() === `${again},${a2}`) <= 2_000)
+  t.ok(w.until(5_000, () => w.visibleTasks('w2', 'a-service').join() === `${again},${a2}`) <= 2_000)
   for (const id of ['m1', 'm2', 'm3', 'w2']) w.process(id).networks.remove(['w1'])
-  for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.shown(id, 'a-service'), [a2])
+  for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.visibleTasks(id, 'a-service'), [a2])
   w.run(10_000)
-  t.same(w.shown('w2', 'a-service'), [a2], 'even if the node keeps sending')
+  t.same(w.visibleTasks('w2', 'a-service'), [a2], 'even if the node keeps sending')
 })
 
 t.test(
@@ -431,14 +439,19 @@ t.test(
       w.process('w1').ownEndpoints.saw({ ...running.task, id, slot }, { id, state: 'running', message: '' })
     }
     const all = ['m1', 'm2', 'm3', 'w1', 'w2', 'w3']
-    t.ok(w.until(60_000, () => ['m1', 'm2', 'm3', 'w2'].every((id) => w.shown(id, 'a-service').length === 10_002)) < 60_000)
+    t.ok(
+      w.until(60_000, () => ['m1', 'm2', 'm3', 'w2'].every((id) => w.visibleTasks(id, 'a-service').length === 10_002)) < 60_000,
+    )
     await w.runTask(serviceA, 3, 'w3')
     const fresh = await w.runTask(serviceA, 4, 'w2')
-    const tookMs = w.until(10_000, () => all.every((id) => w.shown(id, 'a-service').includes(fresh)))
+    const tookMs = w.until(10_000, () => all.every((id) => w.visibleTasks(id, 'a-service').includes(fresh)))
     t.ok(tookMs <= 1_000, `took ${tookMs} ms`)
-    t.ok(w.until(60_000, () => w.shown('w3', 'a-service').length === 10_004) < 30_000, 'the newcomer has it all in the end')
+    t.ok(
+      w.until(60_000, () => w.visibleTasks('w3', 'a-service').length === 10_004) < 30_000,
+      'the newcomer has it all in the end',
+    )
     t.ok(w.sent.every(({ sizeBytes }) => sizeBytes <= gossipMessageMaxBytes))
-    t.ok(w.shown('w3', 'a-service').includes(a1))
+    t.ok(w.visibleTasks('w3', 'a-service').includes(a1))
   },
 )
 
@@ -449,12 +462,12 @@ t.test('without a manager a worker goes on with what it knew, and members still 
     w.member(id, 'failed')
   }
   w.run(3_600_000)
-  t.same(w.shown('w1', 'a-service'), [a1, a2])
+  t.same(w.visibleTasks('w1', 'a-service'), [a1, a2])
   w.member('w2', 'failed')
-  t.same(w.shown('w1', 'a-service'), [a1])
+  t.same(w.visibleTasks('w1', 'a-service'), [a1])
   for (const id of ['m1', 'm2', 'm3']) w.start(id)
   w.member('w2', 'alive')
-  t.ok(w.until(10_000, () => ['m1', 'm2', 'm3'].every((id) => w.shown(id, 'a-service').join() === `${a1},${a2}`)) <= 3_000)
+  t.ok(w.until(10_000, () => ['m1', 'm2', 'm3'].every((id) => w.visibleTasks(id, 'a-service').join() === `${a1},${a2}`)) <= 3_000)
 })
 
 t.test('a modified worker cannot join a network by itself, read its rows or write to it', async (t) => {
@@ -478,7 +491,7 @@ t.test('a modified worker cannot join a network by itself, read its rows or writ
     [],
     'the owners are not revealed either',
   )
-  for (const id of ['m1', 'm2', 'm3', 'w1', 'w2']) t.same(w.shown(id, 'a-service'), [a1, a2])
+  for (const id of ['m1', 'm2', 'm3', 'w1', 'w2']) t.same(w.visibleTasks(id, 'a-service'), [a1, a2])
   t.equal(w.process('w3').endpoints.list({ network: networkA.name }).length, 1, 'the worker sees only its own row')
 })
 
@@ -515,7 +528,7 @@ t.test(
     liar.attach(networkA)
     const lie = { serviceName: 'a-service', host: '6.6.6.6', ports: [], state: 'ready' as const }
     liar.set(networkA, a1, lie)
-    const isClean = (): boolean => ['m1', 'm2', 'm3', 'w2'].every((id) => w.shown(id, 'a-service').join() === a2)
+    const isClean = (): boolean => ['m1', 'm2', 'm3', 'w2'].every((id) => w.visibleTasks(id, 'a-service').join() === a2)
     t.ok(w.until(20_000, isClean) <= 10_000)
     for (let port = 1; port <= 5; port++) {
       liar.set(networkA, a1, { ...lie, ports: [port] })
@@ -543,7 +556,7 @@ t.test('a worker cannot override a retraction through a manager that has not rec
   outbid(10_000)
   for (let round = 0; round < 5; round++) {
     outbid(1_000)
-    for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.shown(id, 'a-service'), [a2], id)
+    for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.visibleTasks(id, 'a-service'), [a2], id)
   }
 })
 
@@ -605,14 +618,14 @@ t.test(
     const early = { id: 'network0000c', name: 'c' }
     networks.attach(early)
     networks.set(early, `${serviceA}.8.1`, { serviceName: 'c-service', host: '10.0.0.1', ports: [], state: 'ready' })
-    const isShown = (): boolean => w.shown('m1').includes(`${serviceA}.8.1`)
+    const isVisible = (): boolean => w.visibleTasks('m1').includes(`${serviceA}.8.1`)
     await w.submit({ op: 'network.create', id: 'network0000d', name: 'd', labels: {} })
-    t.ok(isShown(), 'after a change to another network')
+    t.ok(isVisible(), 'after a change to another network')
     await w.submit({ op: 'network.create', ...early, labels: {} })
     await w.submit({ op: 'network.remove', id: early.id })
-    t.ok(isShown(), 'removed while it runs')
+    t.ok(isVisible(), 'removed while it runs')
     networks.detach(early)
-    t.notOk(isShown())
+    t.notOk(isVisible())
   },
 )
 
@@ -622,8 +635,8 @@ t.test('a demoted manager keeps only its own networks and relays nothing', async
   w.run(1_000)
   await w.runTask(serviceA, 3, 'w1')
   w.process('m3').networks.become('worker')
-  t.same(w.shown('m3', 'a-service'), [])
-  t.ok(w.shown('m3', 'b-service').includes(own))
+  t.same(w.visibleTasks('m3', 'a-service'), [])
+  t.ok(w.visibleTasks('m3', 'b-service').includes(own))
   w.sent = []
   await w.report(a1, 'failed')
   await w.report(a2, 'failed')
@@ -642,7 +655,7 @@ t.test('a quiet network of thirty workers costs each of them less than a kilobyt
   const workers = Array.from({ length: 30 }, (_each, n) => `w${n + 1}`)
   const w = await NetworkTown.open(['m1', 'm2', 'm3', ...workers])
   for (const [n, worker] of workers.entries()) await w.runTask(serviceA, n + 1, worker)
-  t.ok(w.until(10_000, () => [...workers, 'm1', 'm3'].every((id) => w.shown(id).length === 30)) <= 1_500)
+  t.ok(w.until(10_000, () => [...workers, 'm1', 'm3'].every((id) => w.visibleTasks(id).length === 30)) <= 1_500)
   w.run(5_000)
   w.sent = []
   w.run(20_000)

@@ -243,7 +243,7 @@ export class NetworkTown {
   }
 
   /** The sorted ids of a service's tasks that a node shows. */
-  shown(id: string, service?: string): readonly string[] {
+  visibleTasks(id: string, service?: string): readonly string[] {
     const filter = service === undefined ? {} : { service }
     return this.process(id)
       .endpoints.list(filter)

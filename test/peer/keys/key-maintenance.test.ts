@@ -164,14 +164,14 @@ t.test(
     clock.aheadMs = -10 * dayMs
     clock.advance(hourMs)
     await until(() => state.dials === 1)
-    const shown = (): Uint8Array | undefined => own.credentials.state.own?.certificate
-    t.notSame(shown(), certificate, 'it cannot know which clock is wrong')
+    const presented = (): Uint8Array | undefined => own.credentials.state.own?.certificate
+    t.notSame(presented(), certificate, 'it cannot know which clock is wrong')
     t.ok(isTaken(startMs) && isTaken(clock.wallMs()) && isTaken(startMs + 80 * dayMs))
     t.equal(own.certificate, certificate, 'the temporary certificate is not saved')
     clock.aheadMs = 0
     // The other manager does not answer, so the request times out.
-    for (let passed = 0; passed < 120_000 && shown() !== certificate; passed += 1_000) await pass(1_000)
-    t.same(shown(), certificate)
+    for (let passed = 0; passed < 120_000 && presented() !== certificate; passed += 1_000) await pass(1_000)
+    t.same(presented(), certificate)
   },
 )
 
@@ -203,16 +203,16 @@ t.test('while the disk is full the new certificate is not shown, and no further 
     disk.written++
   }
   const { clock, own, certificate, state, until, pass, lead } = await setUp(t, 80 * dayMs, { seals: false, write })
-  const shown = (): Uint8Array | undefined => own.credentials.state.own?.certificate
+  const presented = (): Uint8Array | undefined => own.credentials.state.own?.certificate
   lead()
   clock.advance(1)
   await until(() => own.isHeldBack)
   for (let minute = 0; minute < 10; minute++) await pass(60_000)
-  t.equal(shown(), certificate, 'the one before is on disk, and the managers know it')
+  t.equal(presented(), certificate, 'the one before is on disk, and the managers know it')
   t.equal(state.issued, 1)
   disk.isFull = false
   for (let minute = 0; minute < 60 && own.isHeldBack; minute++) await pass(60_000)
   t.notOk(own.isHeldBack)
-  t.equal(shown(), own.certificate)
+  t.equal(presented(), own.certificate)
   t.ok(disk.written > 0)
 })

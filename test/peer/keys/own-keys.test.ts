@@ -27,23 +27,23 @@ async function blocked(t: Test) {
   const inTheWay = join(dir, 'keys.json.tmp')
   mkdirSync(inTheWay)
   const response = responseOf(certificate, 1)
-  let shown = 0
-  const onShown = (): void => {
-    shown++
+  let presentedCount = 0
+  const onPresented = (): void => {
+    presentedCount++
   }
-  await t.rejects(own.certified(keys, response, onShown), { code: 'ERR_SKEIN_DIR_UNUSABLE' })
+  await t.rejects(own.certified(keys, response, onPresented), { code: 'ERR_SKEIN_DIR_UNUSABLE' })
   const onDisk = async (): Promise<boolean> => {
     const found = (await new KeyStore(dir).read(undefined))?.certificate
     return found !== undefined && Buffer.compare(found, certificate) === 0
   }
-  return { own, clock, onDisk, clear: () => rmdirSync(inTheWay), timesShown: () => shown }
+  return { own, clock, onDisk, clear: () => rmdirSync(inTheWay), timesPresented: () => presentedCount }
 }
 
 t.test('keys that could not be saved are saved as soon as there is space', async (t) => {
-  const { own, clock, onDisk, clear, timesShown } = await blocked(t)
+  const { own, clock, onDisk, clear, timesPresented } = await blocked(t)
   t.notOk(await onDisk())
   t.ok(own.isHeldBack)
-  t.same([own.credentials.certificate, timesShown()], [undefined, 0], 'not presented before it is saved')
+  t.same([own.credentials.certificate, timesPresented()], [undefined, 0], 'not presented before it is saved')
   clear()
   while (!(await onDisk())) {
     clock.advance(1_000)
@@ -52,7 +52,7 @@ t.test('keys that could not be saved are saved as soon as there is space', async
   await own.stop()
   t.notOk(own.isHeldBack)
   t.equal(own.credentials.role, 'worker')
-  t.equal(timesShown(), 1)
+  t.equal(timesPresented(), 1)
 })
 
 t.test('unsaved keys are saved when the peer stops', async (t) => {

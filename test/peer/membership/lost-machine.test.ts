@@ -41,7 +41,7 @@ t.test(
     const others = [await rows.runTask(serviceA, 3, 'w2'), await rows.runTask(serviceA, 4, 'w3')]
     others.push(await rows.runTask(serviceA, 5, 'w4'))
     const resolvers = nodes.filter((name) => name !== 'w1' && name !== 'w5')
-    const tasksSeenBy = (name: string): string => rows.shown(name, 'a-service').join()
+    const tasksSeenBy = (name: string): string => rows.visibleTasks(name, 'a-service').join()
     await members.until(() => resolvers.every((name) => tasksSeenBy(name) === [lost, ended, ...others].join()), 5_000)
     // The message that deletes one row is lost together with the machine.
     rows.loses = ({ from }) => from === 'w1'

@@ -50,16 +50,16 @@ t.test('a key’s certificate proves only its fingerprint, and only to a manager
   const made = await makeAccessSecret()
   const { own } = credentialsOfKey({ ...sample(), secret: made.secret })
   t.equal(fingerprint(own?.keys.publicKey as Uint8Array), made.fingerprint)
-  const [shown, nowMs] = [{ certificate: own?.certificate, chain: [] }, Date.UTC(2030, 0)]
+  const [presented, nowMs] = [{ certificate: own?.certificate, chain: [] }, Date.UTC(2030, 0)]
   const trust = { type: 'roots', cluster: 'c', roots: [], retired: [], crosses: [] } as const
   const desk = { chainFor: () => undefined, namespaceOf: () => 'shop' }
-  t.strictSame(identify(trust, shown, 'dialler', nowMs, undefined, desk), {
+  t.strictSame(identify(trust, presented, 'dialler', nowMs, undefined, desk), {
     node: '',
     role: 'key',
     cluster: 'c',
     key: made.fingerprint,
     namespace: 'shop',
   })
-  t.throws(() => identify(trust, shown, 'dialler', nowMs), { code: 'ERR_SKEIN_OTHER_CLUSTER' })
-  t.throws(() => identify(trust, shown, 'acceptor', nowMs, undefined, desk), { code: 'ERR_SKEIN_OTHER_CLUSTER' })
+  t.throws(() => identify(trust, presented, 'dialler', nowMs), { code: 'ERR_SKEIN_OTHER_CLUSTER' })
+  t.throws(() => identify(trust, presented, 'acceptor', nowMs, undefined, desk), { code: 'ERR_SKEIN_OTHER_CLUSTER' })
 })

@@ -24,8 +24,8 @@ const { trust } = authority
 
 const subject = { cluster: 'cluster00001', role: 'worker', id: 'node00000001' } as const
 
-const shown = (who: Credentials): Shown => ({ certificate: who.certificate?.der, chain: who.chain })
-const judge = (by: Trust, who: Credentials, side: LinkSide = 'dialler', atMs = nowMs) => identify(by, shown(who), side, atMs)
+const presented = (who: Credentials): Shown => ({ certificate: who.certificate?.der, chain: who.chain })
+const judge = (by: Trust, who: Credentials, side: LinkSide = 'dialler', atMs = nowMs) => identify(by, presented(who), side, atMs)
 const make = (role: CertifiedRole, id = 'node00000001', agoMs = 0): Credentials =>
   authority.credentials(role, id, { issuedMs: nowMs - agoMs })
 
@@ -100,7 +100,7 @@ t.test('expired, not yet valid and foreign certificates each get their own error
 })
 
 t.test('a recorded key excuses a worker’s certificate that has not begun, and never one that has expired', async (t) => {
-  const recorded = (who: Credentials) => identify(trust, shown(who), 'dialler', nowMs, () => true)
+  const recorded = (who: Credentials) => identify(trust, presented(who), 'dialler', nowMs, () => true)
   t.match(recorded(make('worker', 'node00000001', -30 * dayMs)), { role: 'worker' })
   t.throws(() => recorded(make('worker', 'node00000001', 91 * dayMs)), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
@@ -155,12 +155,12 @@ t.test('under a retired root, only a manager whose key is on record keeps its ro
   rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), seededRandom(4)))
   const key = manager.certificate?.fingerprint
   const requests: string[] = []
-  const records = (node: string, shownKey: string): boolean => {
+  const records = (node: string, presentedKey: string): boolean => {
     requests.push(node)
-    return shownKey === key
+    return presentedKey === key
   }
   const meet = (who: Credentials, isOnRecord = records, atMs = nowMs) =>
-    identify(rotating.trust, shown(who), 'dialler', atMs, isOnRecord)
+    identify(rotating.trust, presented(who), 'dialler', atMs, isOnRecord)
   t.match(meet(manager), { node: 'sleptmanager', role: 'manager', key })
   t.match(
     meet(manager, () => false),

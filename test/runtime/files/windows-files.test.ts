@@ -1,14 +1,14 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { folderOnDisk } from '../../../lib/runtime/files/folder.js'
-import { shownPath } from '../../../lib/runtime/files/sent-archive.js'
+import { senderPath } from '../../../lib/runtime/files/sent-archive.js'
 import { portableLink } from '../../../lib/runtime/files/windows-files.js'
 
 t.test('on Windows the content decides the mode, and a mount belongs to the usual user', async (t) => {
   const dir = t.testdir({ bin: { empty: '', server: '\x7fELF…', start: '#!/bin/sh' }, 'my.cnf': '# text' })
   const folder = await folderOnDisk(dir, { name: '.', use: 'mount' }, 'win32')
   t.same(
-    folder?.entries.map(({ path, mode, uid }) => `${mode.toString(8)} ${uid} ${shownPath(path)}`),
+    folder?.entries.map(({ path, mode, uid }) => `${mode.toString(8)} ${uid} ${senderPath(path)}`),
     ['755 1000 .', '755 1000 bin', '644 1000 bin/empty', '755 1000 bin/server', '755 1000 bin/start', '644 1000 my.cnf'],
   )
 })
@@ -29,7 +29,7 @@ t.test('both systems omit the same files, however the file of a secret is named'
     const withheld = [first, 'alias/keys/second'].map((path) => join(dir, path))
     const folder = await folderOnDisk(join(dir, 'api'), { name: '.', use: 'code', withheld }, platform)
     t.same(
-      folder?.entries.map(({ path }) => shownPath(path)),
+      folder?.entries.map(({ path }) => senderPath(path)),
       ['.', '.skeinignore', 'keys', 'keys/B.LOG'],
       platform,
     )

@@ -86,12 +86,12 @@ t.test('a prompt is answered on a terminal, and input that breaks off is not tak
   )
   const terminal = start(`script -qec 'sh ask' /dev/null`)
   const ended = once(terminal, 'close')
-  let shown = ''
-  terminal.stdout.on('data', (data) => (shown += data))
-  await eventually('the prompt', () => shown.includes('Name:'))
+  let output = ''
+  terminal.stdout.on('data', (data) => (output += data))
+  await eventually('the prompt', () => output.includes('Name:'))
   terminal.stdin.write('Ada\r')
   t.equal((await ended)[0], 3)
-  t.match(shown, /30 90.*hello Ada/s)
+  t.match(output, /30 90.*hello Ada/s)
 
   for (const signal of ['SIGKILL', 'SIGINT'] as const) {
     const upload = start(`exec ${skein} compose run -T app sh -c 'cat; touch /out/whole'`)
@@ -194,9 +194,9 @@ t.test('logs merges the services, with the output of a pre-deploy command', { ti
   t.match(await out('skein compose logs --no-log-prefix --no-color --timestamps --tail 1 db'), /^\d{4}-\S+ (old|ready)\n$/)
   t.equal(await out('skein stack logs talk --since 2100-01-01'), '')
   const follower = start(`exec ${skein} compose logs -f --tail=all`)
-  let shown = ''
-  follower.stdout.on('data', (data) => (shown += data))
-  await eventually('the lines', () => ['migrated', 'serving', 'ready'].every((word) => shown.includes(word)))
+  let output = ''
+  follower.stdout.on('data', (data) => (output += data))
+  await eventually('the lines', () => ['migrated', 'serving', 'ready'].every((word) => output.includes(word)))
   follower.kill('SIGINT')
   t.equal((await once(follower, 'close'))[0], 130)
 })

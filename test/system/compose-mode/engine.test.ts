@@ -73,10 +73,10 @@ t.test("a terminal is asked for the mode, and the engine's network is joined", {
   const dir = project('asked', { web: { ...web, networks: ['proxy'] } }, { more: { networks: { proxy: { external: true } } } })
   const terminal = spawn('script', ['-qec', `${process.execPath} ${cliMain} --dir ${peerDir} deploy`, '/dev/null'], { cwd: dir })
   const ended = once(terminal, 'close')
-  let shown = ''
-  terminal.stdout.on('data', (data) => (shown += data))
+  let output = ''
+  terminal.stdout.on('data', (data) => (output += data))
   for (const [question, answer] of Object.entries({ 'Which mode': 'compose\n', 'Deploy?': 'y\n' })) {
-    await eventually(question, () => shown.includes(question))
+    await eventually(question, () => output.includes(question))
     terminal.stdin.write(answer)
   }
   t.equal((await ended)[0], 0)

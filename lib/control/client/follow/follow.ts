@@ -150,7 +150,7 @@ class GoalTracker {
   #countsOnlyUntilMs = Number.NEGATIVE_INFINITY
   /** Limits the pause while only the monitor period is left to wait for. */
   #restMaxMs = Number.POSITIVE_INFINITY
-  #shown = ''
+  #lastProgress = ''
   #crash: { readonly task: string; readonly lines: readonly string[] } | undefined
   #last: Progress | undefined
   /** The id of the goal's service or node, once resolved. Used to filter changes. */
@@ -251,9 +251,9 @@ class GoalTracker {
     const leftMs = this.#endMs - nowMs
     if (leftMs <= 0) return this.#fail(await polled.describe(nowMs - this.#beganMs), progress)
     this.#pollAtMs = Math.min(this.#pollAtMs, nowMs + leftMs)
-    const shown = JSON.stringify(progress)
-    if (shown === this.#shown) return undefined
-    this.#shown = shown
+    const serialized = JSON.stringify(progress)
+    if (serialized === this.#lastProgress) return undefined
+    this.#lastProgress = serialized
     this.#last = progress
     return { goal: this.#goal, state: 'under way', progress }
   }

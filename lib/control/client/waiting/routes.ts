@@ -13,7 +13,7 @@ type Changed = 'routes' | 'tasks'
 
 /** The time for the leader's response, after its own wait. */
 const responseMs = 1_000
-const namesShownMax = 3
+const displayedNamesMax = 3
 
 /** Never rejects, because the deploy has succeeded. */
 export async function awaitRoutes(flow: Workflow, services: readonly Service[], changed?: Changed): Promise<void> {
@@ -52,8 +52,8 @@ export async function unconfirmedRoutes(
 }
 
 function namesOf(services: readonly Service[]): string {
-  const more = services.length - namesShownMax
-  const names = services.slice(0, namesShownMax).map(({ name }) => name)
+  const more = services.length - displayedNamesMax
+  const names = services.slice(0, displayedNamesMax).map(({ name }) => name)
   return names.join(', ') + (more > 0 ? ` and ${more} more` : '')
 }
 

@@ -15,7 +15,7 @@ const readWithinMs = 800
 const readsMax = 8
 /** A service that converged this long before the last one is checked again. */
 const outdatedAfterMs = 1_000
-const unplacedShownMax = 3
+const displayedUnplacedMax = 3
 
 type Follow = Workflow['cluster']['follow']
 
@@ -118,8 +118,8 @@ export class ServiceOutcomes {
   #remarkOn({ name, unplaced }: GoalOutcome): void {
     const flow = this.#flow
     const { rollout } = this.#services.get(name) ?? {}
-    const more = unplaced.length - unplacedShownMax
-    for (const message of unplaced.slice(0, unplacedShownMax))
+    const more = unplaced.length - displayedUnplacedMax
+    for (const message of unplaced.slice(0, displayedUnplacedMax))
       flow.warn('placement', `${message}; it starts when a node has capacity`)
     if (more > 0) flow.warn('placement', `${more} more slots of ${name} have no node`)
     if (rollout?.phase === 'paused') flow.note('rollout', `${name}: its rollout stays paused (skein rollout status ${name})`)

@@ -25,7 +25,7 @@ type NetworkMethod = keyof typeof networkMethods
 
 export function networkHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<NetworkMethod> {
   const view = (): View => deps.store.view()
-  const shown = (ref: string, visibility: Visibility): Network => {
+  const present = (ref: string, visibility: Visibility): Network => {
     const network = findNetwork(within(view(), visibility), ref)
     const routed = view().routedNetwork(network.id)
     return { ...presentNetwork(view(), network), ...(routed && { routing: presentRouting(view(), routed) }) }
@@ -51,7 +51,7 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
         ...checkedNote(note),
       } as const
       await (routed ? once(context, () => createRouted(op, context)) : submit([op], context))
-      return shown(id, context)
+      return present(id, context)
     },
     'networks.plan': async (params, context) => {
       const networks = params.networks.map(checked)
@@ -66,7 +66,7 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
       await submit([{ op: 'routed.report', node: ref, report }], context)
       return null
     },
-    'networks.get': async ({ ref }, context) => shown(ref, context),
+    'networks.get': async ({ ref }, context) => present(ref, context),
     'networks.list': async ({ filter }, context) => {
       const found = [...within(view(), context).networks()].filter((network) => fits(network, filter)).sort(byName)
       return { items: found.map((network) => presentNetwork(view(), network)), version: view().version, stale: false }

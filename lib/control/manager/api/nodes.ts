@@ -26,7 +26,7 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handl
   /** Asked once for each response. */
   const liveState = (): LiveClusterState => ({ ...deps, isSilent: deps.features().offers.unrecordedSilence() })
   const view = () => store.view()
-  const shown = (ref: string, { principal }: CallContext): Node =>
+  const present = (ref: string, { principal }: CallContext): Node =>
     withOwnTasks(presentNode(view(), findNode(view(), ref), liveState()), principal)
   const remove: Handlers<NodeMethod>['nodes.remove'] = async ({ ref, force }, context) =>
     await once(context, async () => {
@@ -51,7 +51,7 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handl
       const isLong = nodes.length > wholeLoadsMax
       return { items: isLong ? items.map(withBusynessOnly) : items, version: view().version, stale: false }
     },
-    'nodes.get': async ({ ref }, context) => shown(ref, context),
+    'nodes.get': async ({ ref }, context) => present(ref, context),
     'nodes.availability': async ({ ref, availability, holdMs }, context) => {
       const node = findNode(view(), ref)
       const { id } = node
@@ -62,7 +62,7 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handl
         [{ op: 'node.update', id, availability }, ...(isDrain ? drainOps(view(), node, context.principal.node, holdMs) : [])],
         context,
       )
-      return shown(id, context)
+      return present(id, context)
     },
     'nodes.shutdown': async ({ ref }, context) => {
       const { id, shutdownAtMs } = findNode(view(), ref)
@@ -72,17 +72,17 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handl
     'nodes.label': async ({ ref, labels }, context) => {
       const { id } = findNode(view(), ref)
       await submit([{ op: 'node.update', id, labels }], context)
-      return shown(id, context)
+      return present(id, context)
     },
     'nodes.role': async ({ ref, role }, context) => {
       const record = findNode(view(), ref)
-      if ((record.becoming ?? record.role) === role) return shown(record.id, context)
+      if ((record.becoming ?? record.role) === role) return present(record.id, context)
       if (role === 'manager' && deps.load(record.id)?.isReplaced) throw replacedError(`the peer of ${record.name}`)
       if (role === 'worker') deps.checkDemotable(record)
       else checkPromotable(record, levelOf(view().cluster))
       await (role === 'worker' ? checkOthersLinked(deps, view(), record) : checkDiallable(deps, record))
       await submit([{ op: 'node.desire', id: record.id, role }], context)
-      return shown(record.id, context)
+      return present(record.id, context)
     },
     'nodes.dials': (_, context) => survey.report(context),
     'hosts.check': ({ ref }, context) => checkHosts(deps, ref, context),

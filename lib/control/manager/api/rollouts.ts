@@ -43,18 +43,18 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
     rejectStopped(service)
     return service
   }
-  const shown = (ref: string, visibility: Visibility) => presentService(view(), find(ref, visibility))
+  const present = (ref: string, visibility: Visibility) => presentService(view(), find(ref, visibility))
   return {
     'rollouts.rollback': async ({ ref, to }, context) => {
       const was = find(ref, context)
       await once(context, () => submit([requestedRollback(view(), findStarted(ref, context), to)], context))
-      return withWarnings(shown(ref, context), containerWarnings(view(), was))
+      return withWarnings(present(ref, context), containerWarnings(view(), was))
     },
     'rollouts.steer': async ({ ref, action }, context) => {
       const { id } = findStarted(ref, context)
       const steer: Op = { op: 'rollout.steer', id, action }
       await submit(action === 'resume' ? [steer, ...newTry(view(), id)] : [steer], context)
-      return shown(id, context)
+      return present(id, context)
     },
     'rollouts.decide': async ({ ref, action }, context) => {
       await once(context, async () => {
@@ -62,7 +62,7 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
         const ops = action === 'abort' ? [requestedAbort(view(), service)] : promotionOps(service)
         if (ops.length > 0) await submit(ops, context)
       })
-      return shown(ref, context)
+      return present(ref, context)
     },
     'rollouts.versions': async ({ ref, changes }, context) => {
       const service = find(ref, context)

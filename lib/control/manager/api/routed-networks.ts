@@ -95,9 +95,9 @@ export function awaitNodeReports(deps: ControlDeps, context: CallContext): Promi
 /** A namespace's network shows only the nodes that it uses, because tenants may not list the others. */
 export function presentRouting(view: View, network: RoutedNetwork): NetworkRouting {
   const blocks = view.routedBlocks(network.id).filter(isActive)
-  const isShown = (node: Node): boolean =>
+  const isVisible = (node: Node): boolean =>
     network.namespace === undefined ? engineDriverOf(node) !== undefined : blocks.some((block) => block.node === node.id)
-  const hosts = [...view.nodes()].filter(isShown).sort((a, b) => (a.name < b.name ? -1 : 1))
+  const hosts = [...view.nodes()].filter(isVisible).sort((a, b) => (a.name < b.name ? -1 : 1))
   return {
     mtu: mtuOf(network.engine),
     nodes: hosts.map((node) => {

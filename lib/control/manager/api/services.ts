@@ -45,7 +45,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
   const view = () => store.view()
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
   const find = (ref: string, visibility: Visibility): ServiceRecord => findService(within(view(), visibility), ref)
-  const shown = (ref: string, visibility: Visibility): Service => presentService(view(), find(ref, visibility))
+  const present = (ref: string, visibility: Visibility): Service => presentService(view(), find(ref, visibility))
   return {
     'services.create': async ({ spec: inputSpec }, context) => {
       const id = idFrom(context.requestId)
@@ -60,7 +60,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
         ],
         context,
       )
-      return withWarnings(shown(id, context), openPortWarnings(undefined, spec))
+      return withWarnings(present(id, context), openPortWarnings(undefined, spec))
     },
     'services.get': async ({ ref }, context) => {
       const record = find(ref, context)
@@ -97,7 +97,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
         ],
         context,
       )
-      return withWarnings(shown(record.id, context), openPortWarnings(record.spec, spec))
+      return withWarnings(present(record.id, context), openPortWarnings(record.spec, spec))
     },
     'services.restart': async ({ ref }, context) => {
       const service = find(ref, context)
@@ -106,7 +106,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
         ? [...startOps(view(), dependenciesIn(view(), service)), { op: 'service.start', id, isChanged: true }]
         : []
       await submit([{ op: 'service.restart', id, tasks: 'all' }, ...start], context)
-      return withWarnings(shown(id, context), containerWarnings(view(), service))
+      return withWarnings(present(id, context), containerWarnings(view(), service))
     },
     'services.discardContainers': async ({ ref }, context) => {
       await submit([{ op: 'service.discardContainers', id: find(ref, context).id }], context)
@@ -116,7 +116,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
       const { id, spec } = find(ref, context)
       rejectOneOff(spec)
       await submit([{ op: 'service.stop', id, by: callerName(view(), context) }], context)
-      const stopped = shown(id, context)
+      const stopped = present(id, context)
       await deps.features().offers.holdVolumes(id)
       return stopped
     },
@@ -124,12 +124,12 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
       const service = find(ref, context)
       // The last operation covers a stop that this leader has proposed but not yet applied.
       await submit([...startOps(view(), [service]), { op: 'service.start', id: service.id, isChanged: false }], context)
-      return shown(service.id, context)
+      return present(service.id, context)
     },
     'services.scale': async ({ ref, replicas }, context) => {
       const { id } = find(ref, context)
       await changeSpec(store, id, (spec) => ({ ...spec, mode: scaledMode(spec, replicas) }), context)
-      return shown(id, context)
+      return present(id, context)
     },
     'services.wake': async ({ ref, service }, context) => {
       const ops = wakeOps(view().service(service), view().node(ref))

@@ -31,14 +31,14 @@ export function taskHandlers(
   return {
     'tasks.list': async ({ after, ...filter }, context) => {
       const [{ version }, now] = [view(), liveState()]
-      const shown = (task: TaskRecord): Task => presentTask(view(), task, now)
+      const present = (task: TaskRecord): Task => presentTask(view(), task, now)
       if (after === undefined) {
-        const tasks = tasksFor(seenBy(view(), context), filter).map(shown).sort(bySlotNewestFirst)
+        const tasks = tasksFor(seenBy(view(), context), filter).map(present).sort(bySlotNewestFirst)
         return { items: tasks, version, stale: false }
       }
       const { tasks, next } = pageOfTasks(seenBy(view(), context), filter, after)
       return {
-        items: tasks.map(shown),
+        items: tasks.map(present),
         version,
         stale: false,
         atMs: deps.store.time.peek(),

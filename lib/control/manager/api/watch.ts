@@ -42,8 +42,8 @@ export async function* watch(
     // Without a leader, this manager cannot confirm that nothing changed. The first mark only gives the starting version.
     if (isBegun && change.type === 'mark' && deps.leaderNode() === undefined) continue
     isBegun = true
-    const shown = presentChange(deps, visibility, change)
-    if (shown !== undefined) yield shown
+    const presented = presentChange(deps, visibility, change)
+    if (presented !== undefined) yield presented
   }
   // If the stream ended normally, the reader would assume that no more changes can come.
   if (signal?.aborted) return
@@ -68,9 +68,9 @@ function presentChange(deps: ControlDeps, visibility: Pick<StreamContext, 'princ
   if (change.type === 'mark' || change.type === 'resync') return change
   if (change.kind === 'cluster') return undefined
   const { kind, version } = change
-  const shown = (record: unknown) => presentRecord(deps, visibility, kind, record, change.atMs ?? deps.clock.wallMs())
-  const was = change.was === undefined ? undefined : shown(change.was)
-  if (change.type === 'set') return { type: 'set', kind, version, object: shown(change.object), was }
+  const present = (record: unknown) => presentRecord(deps, visibility, kind, record, change.atMs ?? deps.clock.wallMs())
+  const was = change.was === undefined ? undefined : present(change.was)
+  if (change.type === 'set') return { type: 'set', kind, version, object: present(change.object), was }
   assert(was !== undefined, 'a removed record was there')
   return { type: 'removed', kind, version, was }
 }

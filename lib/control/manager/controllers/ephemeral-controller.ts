@@ -12,7 +12,7 @@ interface EphemeralControllerDeps extends ControllerDeps {
 }
 
 /** How long a down ephemeral worker stays listed, so that operators can see what happened to it. */
-export const shownMs = 24 * 3_600_000
+export const downListedMs = 24 * 3_600_000
 const checkIntervalMs = 600_000
 
 /** Deletes long-dead workers that had no data directory. Each restart creates a new node, so their records would pile up. */
@@ -22,7 +22,7 @@ export function ephemeralController(deps: EphemeralControllerDeps): Controller {
     isEphemeralWorker(node) &&
     !isRestoredNode(node) &&
     node.state === 'down' &&
-    node.stateAtMs + shownMs <= store.time.now() &&
+    node.stateAtMs + downListedMs <= store.time.now() &&
     silence(node.id) >= missedForMs
   return controllerLoop(deps, {
     name: 'ephemeral nodes',

@@ -36,7 +36,7 @@ export class DialBook {
   #hubStamp = ''
   #sites: ReadonlyMap<string, Site> = new Map()
   /** The nodes whose dials are notable. */
-  #shown: ReadonlySet<string> = new Set()
+  #notableNodes: ReadonlySet<string> = new Set()
   #notable: readonly Dial[] | undefined
 
   /** Forgets the results for nodes that are gone, and for addresses that have changed. */
@@ -59,7 +59,7 @@ export class DialBook {
     const { from, to, address } = dial
     const isRequested = this.isHub(to) ? this.#sites.has(from) : this.isHub(from)
     if (!isRequested || this.#sites.get(to)?.address !== address) return
-    const isNotable = dial.fault !== undefined || (this.#shown.has(from) && this.#shown.has(to))
+    const isNotable = dial.fault !== undefined || (this.#notableNodes.has(from) && this.#notableNodes.has(to))
     if (isNotable && !isDeepStrictEqual(this.get(from, to), dial)) this.#notable = undefined
     this.#dials.set(this.#keyOf(from, to), dial)
   }
@@ -82,8 +82,8 @@ export class DialBook {
     if (this.#notable !== undefined) return this.#notable
     const all = [...this.#dials.values()].filter(({ from, to }) => !this.isHub(to) || this.#isUp(from))
     const troubled = new Set(all.filter(isFailed).flatMap(({ from, to }) => [from, to]))
-    this.#shown = new Set([...this.#hubs, ...[...troubled].slice(0, troubledMax)])
-    this.#notable = all.filter(({ from, to }) => this.#shown.has(from) && this.#shown.has(to))
+    this.#notableNodes = new Set([...this.#hubs, ...[...troubled].slice(0, troubledMax)])
+    this.#notable = all.filter(({ from, to }) => this.#notableNodes.has(from) && this.#notableNodes.has(to))
     return this.#notable
   }
 

@@ -12,7 +12,7 @@ import {
   resolveAutopilotOptions,
 } from '../../../raft/autopilot/index.js'
 import type { RaftRunner } from '../../../raft/runner/index.js'
-import { shownMs } from '../controllers/ephemeral-controller.js'
+import { downListedMs } from '../controllers/ephemeral-controller.js'
 import { isCaughtUp, type RolesStep } from './roles.js'
 import { type Attendee, planVotes, type VotesStep } from './votes.js'
 
@@ -158,7 +158,7 @@ export class VoterController {
     return seen.map(({ absentMs, heardAgoMs, isOverdue, joinedAgoMs: _, ...manager }) => {
       const isFree = (id: number): boolean => (this.#replaced.get(id) ?? manager.raftId) === manager.raftId
       const successors = live.filter(({ raftId, joinedAgoMs }) => isOverdue && joinedAgoMs < heardAgoMs && isFree(raftId))
-      const silence = absentMs >= shownMs ? 'day' : absentMs >= this.#options.deadMs ? 'long' : 'short'
+      const silence = absentMs >= downListedMs ? 'day' : absentMs >= this.#options.deadMs ? 'long' : 'short'
       return { ...manager, silence, successors: successors.map(({ raftId }) => raftId) }
     })
   }

@@ -81,7 +81,7 @@ export function recommend(situation: Situation, load: Load): readonly Recommenda
 function byRequests({ replicas, isGrowing }: Situation, { requestsPerSecond, silentNode }: Load, target: number): Recommendation {
   const needed = requestsPerSecond / target
   const wanted = isGrowing && needed > replicas ? roundedUp(needed) : beyondTolerance(needed, replicas)
-  const reason = `${shown(requestsPerSecond)} requests a second, target ${shown(target)} for each replica`
+  const reason = `${format(requestsPerSecond)} requests a second, target ${format(target)} for each replica`
   if (silentNode === undefined) return { target: 'requestsPerSecond', replicas: wanted, reason }
   const missing = `node ${silentNode} does not report its requests`
   return { target: 'requestsPerSecond', replicas: Math.max(wanted, replicas), reason, missing }
@@ -90,7 +90,7 @@ function byRequests({ replicas, isGrowing }: Situation, { requestsPerSecond, sil
 /** Replicas beyond the queue's limit of concurrency would get no job. */
 function byJobs(replicas: number, { jobs, concurrencyMax = jobs }: Backlog, queue: AutoscaleQueue): Recommendation {
   const { name, target = autoscaleDefaults.queueTarget } = queue
-  const reason = `${jobs} ${jobs === 1 ? 'job' : 'jobs'} in queue ${name}, target ${shown(target)} for each replica`
+  const reason = `${jobs} ${jobs === 1 ? 'job' : 'jobs'} in queue ${name}, target ${format(target)} for each replica`
   return { target: 'queue', replicas: Math.min(beyondTolerance(jobs / target, replicas), concurrencyMax, jobs), reason }
 }
 
@@ -111,8 +111,8 @@ function byTasks(
   // These figures depend on the count, so the new replicas must run before the service doubles again.
   const most = Math.max(replicas, 2 * running, running + 4)
   const wanted = Math.min(beyondTolerance(total / value, replicas), most)
-  const mean = shown(total / Math.max(1, target === 'memory' ? Math.min(tasks, replicas) : tasks))
-  const reason = `${label} at ${mean}${unit} in ${tasks === 1 ? '1 task' : `${tasks} tasks`}, target ${shown(value)}${unit}`
+  const mean = format(total / Math.max(1, target === 'memory' ? Math.min(tasks, replicas) : tasks))
+  const reason = `${label} at ${mean}${unit} in ${tasks === 1 ? '1 task' : `${tasks} tasks`}, target ${format(value)}${unit}`
   if (tasks > 0 && tasks >= running) return { target, replicas: wanted, reason }
   const held = { target, replicas: Math.max(wanted, replicas), reason }
   if (running === 0) return held
@@ -135,6 +135,6 @@ function roundedUp(needed: number): number {
   return Math.max(0, Math.ceil(needed - 1e-9))
 }
 
-function shown(value: number): string {
+function format(value: number): string {
   return String(value >= 100 ? Math.round(value) : Number(value.toPrecision(3)))
 }

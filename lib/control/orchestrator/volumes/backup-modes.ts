@@ -1,7 +1,7 @@
 /** Finds the backup mode of bound data, which several services may mount. Pure. */
 
 import { type BackupMode, type MountBackup, mountBackupAt } from '../../../model/data/backup-mode.js'
-import { isPath, shownSourceOf, sourceOf } from '../../../model/data/volume.js'
+import { displaySourceOf, isPath, sourceOf } from '../../../model/data/volume.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
@@ -45,9 +45,9 @@ export function backupModesOf(view: View): (binding: string) => DataMode {
     // A command's output stands only for its own mount.
     const agreeing = mode === 'command' ? [by] : choices
     const other = names.find((each) => !agreeing.some(({ binding }) => isSameData(binding, each)))
-    const data = shownSourceOf(by.binding)
+    const data = displaySourceOf(by.binding)
     if (other !== undefined && mode !== 'pause')
-      return { mode: 'pause', conflict: `${data} uses the backup mode pause, because it overlaps ${shownSourceOf(other)}` }
+      return { mode: 'pause', conflict: `${data} uses the backup mode pause, because it overlaps ${displaySourceOf(other)}` }
     const loser = choices.find(({ setting }) => setting.mode !== mode)
     if (loser === undefined) return { mode, by }
     const overruled = `${loser.service.spec.name} asks for ${loser.setting.mode}`

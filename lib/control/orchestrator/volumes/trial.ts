@@ -1,6 +1,6 @@
 /** Decides whether the tasks have proved healthy with data that has come to their node. Pure. */
 
-import { describeData, shownSourceOf, waitsForData } from '../../../model/data/volume.js'
+import { describeData, displaySourceOf, waitsForData } from '../../../model/data/volume.js'
 import { namesData } from '../../../model/legacy-text/tasks.js'
 import { legacyTransferText } from '../../../model/legacy-text/transfer.js'
 import { isFailing } from '../../../model/spec/health.js'
@@ -77,7 +77,7 @@ export function trialOf(view: View, names: readonly string[], sinceMs: number, n
 /** A binding besides `names` that keeps the task from starting on the node. */
 function otherDataLackedBy(view: View, task: Task, names: readonly string[], node: string): string | undefined {
   const others = homesOfTask(view, task).filter(({ volume }) => !names.includes(volume))
-  return others.find((home) => home.node !== node || waitsFor(task, shownSourceOf(home.volume)))?.volume
+  return others.find((home) => home.node !== node || waitsFor(task, displaySourceOf(home.volume)))?.volume
 }
 
 function waitsFor(task: Task, source: string): boolean {

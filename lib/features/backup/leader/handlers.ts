@@ -16,7 +16,7 @@ import { blobUses, describeBlobUses } from '../../../protocol/store/resources/bl
 import { isRehearsal } from '../../../protocol/store/resources/cluster/rebuild.js'
 import { declaredPathsOf } from '../../../protocol/store/resources/volume/locations.js'
 import { listWithinMs } from '../../volumes/handlers.js'
-import { shownRun } from '../off-site/layout.js'
+import { presentStoredRun } from '../off-site/layout.js'
 import { isDirectory } from '../off-site/open-target.js'
 import { listRuns } from '../off-site/read-run.js'
 import { pinRun } from '../off-site/retention.js'
@@ -60,7 +60,7 @@ export function offSiteHandlers(
     ...scheduleHandlers(deps, atLevel),
     'backups.list': async (_, context) => {
       const target = guardedTarget(deps, scheduled(deps).stored)
-      return (await callBeforeDeadline(deps, target.url, context, (signal) => listRuns(target, signal))).map(shownRun)
+      return (await callBeforeDeadline(deps, target.url, context, (signal) => listRuns(target, signal))).map(presentStoredRun)
     },
     'backups.pin': ({ name, isPinned }, context) =>
       once(context, async () => {
@@ -76,8 +76,8 @@ export function offSiteHandlers(
       if (!isOperator(principal) || !hasRole(principal, 'clusterAdmin')) return { ...status, ...(schedule && { schedule }) }
       const { ended, verified } = view.backupHistory()
       const failure = ended?.failure || verified?.failure
-      const shown = schedule && { url: scheduled(deps).stored.url, ...schedule, ...(failure && { failure }) }
-      return { ...status, ...(shown && { schedule: shown }), unsaved: unsavedData(view) }
+      const presented = schedule && { url: scheduled(deps).stored.url, ...schedule, ...(failure && { failure }) }
+      return { ...status, ...(presented && { schedule: presented }), unsaved: unsavedData(view) }
     },
     'backups.marker': async ({ url }, { signal }) => (isDirectory(url) ? await markerOf(targetOf(deps, { url }), signal) : ''),
   }

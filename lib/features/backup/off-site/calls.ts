@@ -27,9 +27,9 @@ import { idOfTarget, openTarget, resolveTarget } from './open-target.js'
 import { earlierKey, listRuns } from './read-run.js'
 import { writeRun } from './write-run.js'
 
-export { shownRun } from './layout.js'
+export { presentStoredRun } from './layout.js'
 export { listRuns, verifyRun } from './read-run.js'
-export { shownPlan } from './write-run.js'
+export { presentBackupPlan } from './write-run.js'
 export { openTarget }
 
 /** The caller of `schedule` may have no way to the target. */

@@ -60,6 +60,6 @@ export function runsIn(objects: readonly StoredObject[]): readonly ListedRun[] {
     })
 }
 
-export function shownRun({ objects: _, manifest: __, ...run }: ListedRun): StoredRun {
+export function presentStoredRun({ objects: _, manifest: __, ...run }: ListedRun): StoredRun {
   return run
 }

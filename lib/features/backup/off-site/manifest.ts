@@ -99,7 +99,9 @@ export function labelOf(data: InNamespace & { readonly name: string }): string {
 }
 
 /** The member of a plan or a run that lists its project files. */
-export function shownFiles(files: readonly (InNamespace & { readonly path: string })[] = []): Pick<BackupRun, 'projectFiles'> {
+export function presentProjectFiles(
+  files: readonly (InNamespace & { readonly path: string })[] = [],
+): Pick<BackupRun, 'projectFiles'> {
   return files.length === 0 ? {} : { projectFiles: files.map((each) => qualifiedName(each, each.path)) }
 }
 
@@ -114,7 +116,7 @@ export function completeRun(manifest: Manifest, sizeBytes: number): BackupRun {
       startedAt: new Date(startedAtMs),
       sizeBytes,
       volumes: volumes.map(labelOf),
-      ...shownFiles(manifest.files),
+      ...presentProjectFiles(manifest.files),
       leftOut,
       ...(skipped && { skipped }),
       warnings,

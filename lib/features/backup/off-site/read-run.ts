@@ -6,7 +6,7 @@ import type { BackupRun, RunSource, StoredRun } from '../../../protocol/contract
 import { keyFromPassphrase, type PassphraseKey, unseal } from '../../../protocol/security/index.js'
 import { otherPassphrase } from '../faults.js'
 import { decompressed } from './compression.js'
-import { damagedName, headName, keyOf, type ListedRun, runsFolder, runsIn, shownRun } from './layout.js'
+import { damagedName, headName, keyOf, type ListedRun, presentStoredRun, runsFolder, runsIn } from './layout.js'
 import {
   completeRun,
   headIn,
@@ -200,7 +200,7 @@ async function open(
     name: run.name,
     manifest,
     key: keyed.key,
-    passedOver: newer.filter((each) => each.state !== 'complete' && !isUnrelated(each)).map(shownRun),
+    passedOver: newer.filter((each) => each.state !== 'complete' && !isUnrelated(each)).map(presentStoredRun),
     state: (signal) => bytesOf(manifest.state, signal),
     files: ({ archive }, signal) => bytesOf(archive, signal),
     volume({ archive, heldBy, name }, signal) {

@@ -23,10 +23,10 @@ import {
   labelOf,
   type Manifest,
   objectSizesOf,
+  presentProjectFiles,
   type RunVolume,
   type SavedFiles,
   type Stream,
-  shownFiles,
   streamsOf,
 } from './manifest.js'
 import { ObjectWriter } from './object-writer.js'
@@ -63,7 +63,7 @@ export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest
     const message = `a pinned backup needs feature level ${pinsLevel}, and the cluster is at level ${plan.level}; upgrade the managers, or back up to a location without a schedule`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
-  deps.emit?.({ type: 'plan', ...shownPlan(plan) })
+  deps.emit?.({ type: 'plan', ...presentBackupPlan(plan) })
   const run = runName(plan.wallMs, plan.cluster, randomBytes(3).toString('hex'))
   const [salt = '', check = ''] = [key.salt, seal(key.key, run, new Uint8Array())].map((bytes) =>
     Buffer.from(bytes).toString('base64'),
@@ -115,9 +115,15 @@ export function planOf({ caller, signal }: Pick<BackupRunDeps, 'caller' | 'signa
   return caller.call('backups.plan', {}, headOf('backups.run', { signal, deadlineMs: 60_000 }))
 }
 
-export function shownPlan(plan: RunPlan): BackupPlan {
+export function presentBackupPlan(plan: RunPlan): BackupPlan {
   const { bindings, files, pauses, skipped } = plan
-  return { volumes: bindings.map(labelOf), ...shownFiles(files), pauses, leftOut: leftOutBy(plan), ...(skipped && { skipped }) }
+  return {
+    volumes: bindings.map(labelOf),
+    ...presentProjectFiles(files),
+    pauses,
+    leftOut: leftOutBy(plan),
+    ...(skipped && { skipped }),
+  }
 }
 
 /** For clients of earlier releases, the leader also lists the project files as left out. */

@@ -102,8 +102,8 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<Writer, 'submit'
       const view = store.view()
       const items = namespacesSeen(view, context).flatMap((namespace) => presentDuties(view, namespace, only))
       // The whole history of all namespaces would not fit in one response.
-      const shown = context.seesAll ? items.map((duty) => ({ ...duty, runs: duty.runs.slice(0, 1) })) : items
-      return { items: shown, version: view.version, stale: false }
+      const presented = context.seesAll ? items.map((duty) => ({ ...duty, runs: duty.runs.slice(0, 1) })) : items
+      return { items: presented, version: view.version, stale: false }
     },
     'duties.run': async ({ name }, context) => {
       await write({ op: 'run.request', name }, context)

@@ -56,13 +56,13 @@ function isShort({ running, completed = 0, desired }: Service): boolean {
 function findListed(services: readonly Service[], problems: readonly Problem[]): readonly Finding[] {
   const theirs = new Set(services.flatMap(({ id }) => problemsOfService(problems, id)))
   const worstFirst = problems.filter((problem) => theirs.has(problem))
-  const shown = worstFirst.splice(0, explainedMax).map((problem) => listedWarning('services', problem))
+  const displayed = worstFirst.splice(0, explainedMax).map((problem) => listedWarning('services', problem))
   const others = services
     .filter(({ id }) => problemsOfService(worstFirst, id).length > 0)
     .map((each) => qualifiedName(each, each.name))
   return others.length === 0
-    ? shown
-    : [...shown, warning('services', { code: 'more-problems-listed', services: others }, 'see skein status')]
+    ? displayed
+    : [...displayed, warning('services', { code: 'more-problems-listed', services: others }, 'see skein status')]
 }
 
 async function explain({ tasks }: ServiceReads, { id }: Service, call: Call): Promise<string | undefined> {

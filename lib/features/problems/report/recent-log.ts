@@ -54,11 +54,11 @@ function phraseOf(message: string): string {
 
 function fieldsOf(o: object): Entry['fields'] {
   return Object.fromEntries(
-    Object.entries(o).flatMap(([name, value]) => (value === undefined ? [] : [[name, shown(name, value)]])),
+    Object.entries(o).flatMap(([name, value]) => (value === undefined ? [] : [[name, redact(name, value)]])),
   )
 }
 
-function shown(name: string, value: unknown): Entry['fields'][string] {
+function redact(name: string, value: unknown): Entry['fields'][string] {
   if (typeof value === 'boolean' || (typeof value === 'number' && Number.isFinite(value))) return value
   const joined = [value]
     .flat()

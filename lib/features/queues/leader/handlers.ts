@@ -45,7 +45,7 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
   }
   const indexOf = (queue: string, { namespace }: CallContext) => store.view().queues.index(keyIn(namespace, queue))
   const controller = () => (deps.leading() ? deps.queueController() : undefined)
-  const shown = (record: QueueRecord) =>
+  const present = (record: QueueRecord) =>
     presentQueue(record, store.view(), store.time.peek(), controller()?.followers.workersOf(nameKey(record)) ?? 0)
 
   const add = async (queue: string, { requestId, ...entry }: Params<'queues.add'>['entries'][number], context: CallContext) => {
@@ -143,10 +143,10 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     'queues.list': async (_, context) => {
       const view = store.view()
       const records = namespacesSeen(view, context).flatMap((namespace) => [...view.queues.allIn(namespace)])
-      return { items: records.map(shown), version: view.version, stale: false }
+      return { items: records.map(present), version: view.version, stale: false }
     },
     'queues.get': async ({ queue }, { namespace }) =>
-      shown(store.view().queues.record(keyIn(namespace, queue)) ?? emptyQueue(queue, namespace)),
+      present(store.view().queues.record(keyIn(namespace, queue)) ?? emptyQueue(queue, namespace)),
     'queues.jobs': async ({ queue, ...filter }, { namespace }) =>
       pageOfJobs(store, keyIn(namespace, queue), filter, controller()?.activity.updates),
     'queues.job': async ({ queue, id }, context) => {

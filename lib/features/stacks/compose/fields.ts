@@ -142,11 +142,11 @@ export function readChoice<Choice extends string>(
 }
 
 export function wrong({ path, line, source }: Field, expected: string, diagnostics: Diagnostics, remedy = ''): undefined {
-  diagnostics.problems.push({ path, line, why: `expected ${expected}, got ${shown(source)}${remedy}` })
+  diagnostics.problems.push({ path, line, why: `expected ${expected}, got ${describeSource(source)}${remedy}` })
   return undefined
 }
 
-function shown(source: Source): string {
+function describeSource(source: Source): string {
   if (source.kind !== 'scalar') return `a ${source.kind}`
   if (source.value === null) return 'nothing'
   return typeof source.value === 'string' ? JSON.stringify(source.value.slice(0, 60)) : source.text

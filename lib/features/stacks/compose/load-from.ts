@@ -64,7 +64,7 @@ export function destinationOf(nodes: ListNodes | undefined, services: ListServic
 
 const stackNameForm = /^[A-Za-z0-9][-_A-Za-z0-9]{0,62}$/
 const sizeBytesMax = 1_048_576
-const problemsShownMax = 200
+const displayedProblemsMax = 200
 
 /** Many definitions can name one file, and each is read and sent to the managers. */
 const payloadsBytesMax = 64 * 2 ** 20
@@ -339,7 +339,7 @@ async function readPayloadFile(
 
 async function readText(file: string, cwd: string, read: ReadFile): Promise<string> {
   const invalid = (reason: string, cause?: unknown): SkeinError =>
-    new SkeinError('ERR_SKEIN_INVALID_STACK', `${shown(file)}: ${reason}; nothing was created`, { file }, { cause })
+    new SkeinError('ERR_SKEIN_INVALID_STACK', `${displayPath(file)}: ${reason}; nothing was created`, { file }, { cause })
   let bytes: Uint8Array
   try {
     bytes = await read(file === standardInput ? file : resolve(cwd, file), sizeBytesMax + 1)
@@ -355,19 +355,19 @@ async function readText(file: string, cwd: string, read: ReadFile): Promise<stri
 type Problem = Note & { readonly file: string }
 
 export function invalidStackError(files: readonly string[], sorted: readonly Problem[]): SkeinError<'ERR_SKEIN_INVALID_STACK'> {
-  const problems = sorted.slice(0, problemsShownMax).map(({ file, line, path, why }) => ({ file, line, path, why }))
+  const problems = sorted.slice(0, displayedProblemsMax).map(({ file, line, path, why }) => ({ file, line, path, why }))
   const lines = problems.map(({ file, path, line, why }) =>
-    visible(`  ${basename(shown(file))}:${line}  ${path === '' ? '' : `${path}: `}${why}`),
+    visible(`  ${basename(displayPath(file))}:${line}  ${path === '' ? '' : `${path}: `}${why}`),
   )
   if (sorted.length > lines.length) lines.push(`  and ${sorted.length - lines.length} more`)
   const count = sorted.length === 1 ? '1 problem' : `${sorted.length} problems`
   const { file, path, line } = sorted[0] as Problem
   const detail = path === '' ? { file, line } : { file, path, line }
-  const message = `${files.map(shown).join(', ')}: ${count}, nothing was created\n${lines.join('\n')}`
+  const message = `${files.map(displayPath).join(', ')}: ${count}, nothing was created\n${lines.join('\n')}`
   return new SkeinError('ERR_SKEIN_INVALID_STACK', message, { ...detail, problems })
 }
 
-function shown(file: string): string {
+function displayPath(file: string): string {
   return file === standardInput ? 'standard input' : file
 }
 

@@ -111,7 +111,7 @@ export async function deployLoaded(
   let prepared = built === inputStack ? first : await prepareAgain()
   rejectChangedStack(prepared, ifVersion)
   if (prepared !== first) await warnOfInterruptions(flow, prepared)
-  const prunesMore = prepared.services.remove.some(({ id }) => !first.services.remove.some((shown) => shown.id === id))
+  const prunesMore = prepared.services.remove.some(({ id }) => !first.services.remove.some((planned) => planned.id === id))
   if (isConfirmed && prunesMore) rejectChangedStack(prepared, versionOf(first))
   flow.throwIfOver()
   await prepareImages(flow, inputStack.name, { forget: [...first.unprepared] })

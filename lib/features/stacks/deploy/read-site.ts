@@ -5,7 +5,7 @@ import { hostname } from 'node:os'
 import { isSkeinError } from '../../../base/errors.js'
 import { machineId } from '../../../base/machine-id.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { isSlotVolumeShown } from '../../../model/data/slot-volume.js'
+import { isSlotVolumeDisplayName } from '../../../model/data/slot-volume.js'
 import { isPath } from '../../../model/data/volume.js'
 import { findLevel } from '../../../model/level.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -19,7 +19,7 @@ export async function readSite(flow: Workflow, stack: Stack, running: readonly S
     readHosts(flow, stack, running),
     hasMounts ? flow.cluster.volumes.list(flow.call).catch(noneIfOlder) : { items: [] },
   ])
-  return { hosts, running, volumes: volumes.items.filter(({ name }) => !isSlotVolumeShown(name)) }
+  return { hosts, running, volumes: volumes.items.filter(({ name }) => !isSlotVolumeDisplayName(name)) }
 }
 
 /** Without a response from a node's engine, its host name decides whether the caller runs there. */

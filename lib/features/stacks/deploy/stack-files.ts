@@ -9,7 +9,7 @@ import type { Workflow } from '../../../control/client/workflow.js'
 import { digestsOfFiles } from '../../../model/data/blob.js'
 import { copyPathOf, filesLevel } from '../../../model/data/files.js'
 import type { FilesMount, Mount } from '../../../model/data/mount.js'
-import { isSlotVolumeShown } from '../../../model/data/slot-volume.js'
+import { isSlotVolumeDisplayName } from '../../../model/data/slot-volume.js'
 import { namedSourceOf } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
@@ -308,7 +308,7 @@ class FilesPlan {
     const isNew = (group: PathGroup): boolean => !isOnNode(group, around) && sentBefore(group, this.#running)?.copy === undefined
     if (!groups.some((group) => group.isWritten && isNew(group))) return []
     const { items } = await this.#flow.cluster.volumes.list(this.#flow.call)
-    return items.flatMap(({ name }) => (isSlotVolumeShown(name) ? [] : name))
+    return items.flatMap(({ name }) => (isSlotVolumeDisplayName(name) ? [] : name))
   }
 
   #replaceMount(service: string, old: Mount, next: Mount): void {

@@ -1,7 +1,7 @@
 /** Decides which volumes go with a stack. A name that merely begins like the stack's counts for nothing. Pure. */
 
 import { isCopyPath } from '../../../model/data/files.js'
-import { isSlotVolumeShown } from '../../../model/data/slot-volume.js'
+import { isSlotVolumeDisplayName } from '../../../model/data/slot-volume.js'
 import { isPath } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { declaredVolumesOf } from '../../../model/stacks/members.js'
@@ -74,7 +74,7 @@ function directoriesOf(
 ): VolumeChoice['unbound'] {
   const isOwn = (name: string): boolean => specs.some((spec) => name.replace(/\.\d+$/, '').endsWith(`@${spec.name}`))
   return volumes
-    .filter(({ name }) => isPath(name) && !isCopyPath(name) && !isSlotVolumeShown(name) && isOwn(name))
+    .filter(({ name }) => isPath(name) && !isCopyPath(name) && !isSlotVolumeDisplayName(name) && isOwn(name))
     .flatMap(({ name, services }) => (services.every((each) => leaving.has(each)) ? { name, stack } : []))
 }
 

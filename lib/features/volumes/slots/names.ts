@@ -4,7 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { holdsCopy } from '../../../model/data/copy-volume.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import { volumeNameForm } from '../../../model/data/mount.js'
-import { isSlotVolume, isSlotVolumeShown, newSlotBinding, withoutEngineName } from '../../../model/data/slot-volume.js'
+import { isSlotVolume, isSlotVolumeDisplayName, newSlotBinding, withoutEngineName } from '../../../model/data/slot-volume.js'
 import type { DataCopy } from '../../../model/data/transfer.js'
 import { isCalled, isPath, ownerOfData, sourceOf, unscopedData } from '../../../model/data/volume.js'
 import { currentAmong } from '../../../protocol/store/resources/volume/locations.js'
@@ -18,7 +18,7 @@ import { slotOf } from './volume-use.js'
  * @throws {SkeinError} ERR_SKEIN_AMBIGUOUS
  */
 export function slotBindingNamed(view: View, namespace: string, name: string, input: string): string | undefined {
-  if (!isSlotVolumeShown(input) || view.volume(name) !== undefined) return undefined
+  if (!isSlotVolumeDisplayName(input) || view.volume(name) !== undefined) return undefined
   const matches = [...view.volumes(), ...view.automaticVolumes()].filter(
     (each) =>
       isSlotVolume(each.name) &&

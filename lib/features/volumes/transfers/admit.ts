@@ -7,9 +7,9 @@ import type { Admission } from '../../../model/data/volume.js'
 import {
   acceptedWritersLevel,
   describeData,
+  displaySourceOf,
   isPath,
   type SlotData,
-  shownSourceOf,
   sourceOf,
   type VolumeBinding,
 } from '../../../model/data/volume.js'
@@ -167,7 +167,7 @@ export function explainOps(view: View, task: Task, reason: string, binding?: str
   const status = taskStatus({
     code: 'waiting-for-data',
     detail: reason + byHand,
-    ...(binding && { source: shownSourceOf(binding) }),
+    ...(binding && { source: displaySourceOf(binding) }),
   })
   return task.observed === 'preparing' && task.message !== status.message
     ? [{ op: 'tasks.progress', tasks: [task.handle], ...status }]

@@ -54,7 +54,7 @@ import type { FinishedTransfers } from './finished.js'
 import { arrivalOps, inPlaceLocations } from './in-place.js'
 import { leavingData } from './leaving.js'
 import { bytesLeftIn, snapshotLocationsOf } from './locations.js'
-import { shownRetention } from './present-retention.js'
+import { presentRetention } from './present-retention.js'
 import { restorePlan } from './restore-plan.js'
 import { destinationOf } from './seen-data.js'
 
@@ -76,7 +76,7 @@ export function transferHandlers(
   ): Promise<VolumeTransfer> => {
     const id = idFrom(context.requestId)
     await once(context, async () => submit([{ op: 'transfer.begin', ...(await plan(id)) }, ...more], context))
-    return shown(view(), view().transfer(id) ?? missing('transfer', id))
+    return present(view(), view().transfer(id) ?? missing('transfer', id))
   }
   /** A deletion that the leader has just ordered takes a moment. */
   const awaitDeletions = async (name: string, { signal }: CallContext): Promise<void> => {
@@ -108,7 +108,7 @@ export function transferHandlers(
       )
       const isThere = homeOf(view(), name)?.node === to.id
       const known = moves.find((each) => isActive(each) || (isThere && (each.phase === 'starting' || each.phase === 'done')))
-      if (known !== undefined) return shown(view(), known)
+      if (known !== undefined) return present(view(), known)
       if (isThere) throw transferError(`the ${describeData(name)} is on ${to.name} already`)
       return await begin(context, async (id) => {
         const names = sameNamespace(view(), name, groupOf(view(), [name], senderOf(view(), name).id))
@@ -137,7 +137,7 @@ export function transferHandlers(
       const { id = '' } = cancelled ?? activeTransferOf(view(), [name]) ?? {}
       if (id !== '') await submit([{ op: 'transfer.abandon', id, as: 'cancelled', reason: '' }], context)
       const transfer = view().transfer(id)
-      if (transfer?.phase === 'cancelled' || transfer?.leg === 'revert') return shown(view(), transfer)
+      if (transfer?.phase === 'cancelled' || transfer?.leg === 'revert') return present(view(), transfer)
       if (transfer !== undefined && isMidway(transfer))
         throw transferError(
           `the ${describeData(name)} is being overwritten, and its earlier data was not kept; let the restore finish`,
@@ -167,7 +167,7 @@ export function transferHandlers(
       })
       const isLeaving = (each: Transfer) =>
         each.kind === 'move' && each.from.node === from.id && (isActive(each) || each.phase === 'starting')
-      return [...view().transfers()].filter(isLeaving).map((each) => shown(view(), each))
+      return [...view().transfers()].filter(isLeaving).map((each) => present(view(), each))
     },
     'volumes.copy': async ({ name: inputName, to, forExport, pin }, context) => {
       const name = bindingNamed(view(), context, inputName)
@@ -183,7 +183,7 @@ export function transferHandlers(
       const pinning = (id: string): readonly Op[] => (pin ? [{ op: 'spare.pin', id, isPinned: true }] : [])
       if (running?.kind === 'copy' && !isRunCopy(running) && (forExport || running.keep !== undefined)) {
         if (pin) await submit(pinning(running.id), context)
-        return shown(view(), view().transfer(running.id) ?? running)
+        return present(view(), view().transfer(running.id) ?? running)
       }
       const planned = (id: string): TransferPlan => {
         const serving = writers.filter(isServing)
@@ -210,7 +210,7 @@ export function transferHandlers(
       const name = bindingNamed(view(), context, inputName)
       const running = activeTransferOf(view(), [name])
       const isRepeated = running?.kind === 'restore' && running.leg !== 'revert' && (copy ?? running.spare) === running.spare
-      if (isRepeated && !(all && untouchedBy(view(), running).length > 0)) return shown(view(), running)
+      if (isRepeated && !(all && untouchedBy(view(), running).length > 0)) return present(view(), running)
       const arrived = view().dataCopy(copy ?? '')?.isInPlace && copyNamed(view(), context, name, copy)
       if (arrived) await submit(await arrivalOps(deps, idFrom(context.requestId), arrived), context)
       return await begin(context, async (id) => {
@@ -239,13 +239,13 @@ export function transferHandlers(
     },
     'volumes.transfer': async ({ id }, context) => {
       const transfer = view().transfer(id) ?? finished.get(id)
-      const found = transfer && shown(view(), transfer)
+      const found = transfer && present(view(), transfer)
       return found && (sees(context, found) || namespaceOfCaller(context.principal) === undefined)
         ? found
         : missing('transfer', id)
     },
     'volumes.transfers': async (_params, context) => {
-      const items = [...view().transfers()].sort((a, b) => b.startedAtMs - a.startedAtMs).map((each) => shown(view(), each))
+      const items = [...view().transfers()].sort((a, b) => b.startedAtMs - a.startedAtMs).map((each) => present(view(), each))
       return { items: items.filter((each) => sees(context, each)), version: view().version, stale: false }
     },
     'volumes.copies': async ({ retired = false }, context) => {
@@ -371,7 +371,7 @@ function untouchedBy(view: View, { spare = '', names }: Transfer): readonly stri
   return retired ? [] : all.filter((name) => !restored.includes(withoutEngineName(name)) && sources.includes(sourceOf(name)))
 }
 
-function shownOfRestore(view: View, transfer: Transfer): Partial<VolumeTransfer> {
+function presentRestore(view: View, transfer: Transfer): Partial<VolumeTransfer> {
   const { leg, parts } = transfer
   const [undo, untouched] = [undoCopyOf(view, transfer), untouchedBy(view, transfer).map(unscopedData)]
   const isUnguarded = levelOf(view.cluster) < safeguardsLevel && parts.some(({ overwrites }) => overwrites)
@@ -384,7 +384,7 @@ function shownOfRestore(view: View, transfer: Transfer): Partial<VolumeTransfer>
   }
 }
 
-function shown(view: View, transfer: Transfer): VolumeTransfer {
+function present(view: View, transfer: Transfer): VolumeTransfer {
   const { id, kind, names, from, to, phase, copiedBytes, totalBytes, failedTask, startedAtMs } = transfer
   const where = inNamespace(namespaceOfData(view, names[0] ?? ''))
   const cause = transferReasonOf(transfer)
@@ -402,8 +402,8 @@ function shown(view: View, transfer: Transfer): VolumeTransfer {
     ...(cause && { cause }),
     ...(transfer.pausedMs && { pausedMs: transfer.pausedMs }),
     ...(transfer.omissions?.length && { omissions: transfer.omissions }),
-    ...(kind === 'restore' && shownOfRestore(view, transfer)),
-    ...(kind === 'copy' && shownRetention(view, transfer)),
+    ...(kind === 'restore' && presentRestore(view, transfer)),
+    ...(kind === 'copy' && presentRetention(view, transfer)),
     ...(kind === 'return' && transfer.warnings && { warnings: transfer.warnings }),
     ...(transfer.scheduledAtMs !== undefined && { isScheduled: true }),
     startedAt: new Date(startedAtMs),

@@ -7,7 +7,7 @@ import type { VolumeTransfer } from '../../../protocol/contract/data/transfers.j
 import { copiesDisplacedBy } from '../../../protocol/store/resources/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
-export function shownRetention(view: View, transfer: Transfer): Pick<VolumeTransfer, 'isPinned' | 'retention' | 'warnings'> {
+export function presentRetention(view: View, transfer: Transfer): Pick<VolumeTransfer, 'isPinned' | 'retention' | 'warnings'> {
   const { id, keep, phase } = transfer
   if (keep === undefined || !(isActive(transfer) || phase === 'done')) return {}
   if ((view.dataCopy(id) ?? transfer).isPinned) return { isPinned: true }

@@ -121,8 +121,9 @@ function serviceCondition(service: Service, wallMs: number): Condition {
     const { phase, reason, rollback, isDismissed } = rollout
     if (phase === 'updating' && (rollout.canary?.state ?? 'promoted') !== 'promoted')
       return { state: 'canary', tone: 'busy', why: reason }
-    const isShown = phase === 'rolled-back' ? rollback?.isAutomatic && !isDismissed : phase !== 'completed' && phase !== 'pending'
-    if (isShown) return { state: phase.replace('-', ' '), tone: phase === 'updating' ? 'busy' : 'warn', why: reason }
+    const isVisible =
+      phase === 'rolled-back' ? rollback?.isAutomatic && !isDismissed : phase !== 'completed' && phase !== 'pending'
+    if (isVisible) return { state: phase.replace('-', ' '), tone: phase === 'updating' ? 'busy' : 'warn', why: reason }
   }
   if (asleep) return { state: 'asleep', tone: 'off', why: 'the next request wakes it' }
   if (desired === 0) return { state: 'no replicas', tone: 'off', why }

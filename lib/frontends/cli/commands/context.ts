@@ -12,7 +12,7 @@ import type { Column } from '../print/print.js'
 import type { Session } from '../session.js'
 
 /** A context without its key. */
-interface Shown {
+interface ContextSummary {
   readonly name: string
   readonly current: boolean
   readonly kind: string
@@ -115,7 +115,7 @@ async function list({ deps, output }: Session): Promise<ExitCode> {
       ...(ssh && { ssh }),
     }))
     .sort((a, b) => (a.name < b.name ? -1 : 1))
-  const columns: readonly Column<Shown>[] = [
+  const columns: readonly Column<ContextSummary>[] = [
     { head: 'NAME', text: ({ name, current }) => (current ? `${name} *` : name) },
     { head: 'KIND', text: ({ kind }) => kind },
     { head: 'NAMESPACE', text: ({ namespace = '' }) => namespace },
@@ -136,13 +136,13 @@ async function remove({ deps, output }: Session, removed: readonly string[]): Pr
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING */
-function connectionInfo(connect: string): Pick<Shown, 'kind' | 'addresses'> {
+function connectionInfo(connect: string): Pick<ContextSummary, 'kind' | 'addresses'> {
   if (isAccessString(connect)) return { kind: 'access key', addresses: parseAccessString(connect).addresses }
   const { token, addresses } = parseJoinString(connect)
   return { kind: `${token.role} join string`, addresses }
 }
 
-function connectionInfoOrDamaged(connect: string): Pick<Shown, 'kind' | 'addresses'> {
+function connectionInfoOrDamaged(connect: string): Pick<ContextSummary, 'kind' | 'addresses'> {
   try {
     return connectionInfo(connect)
   } catch {

@@ -213,11 +213,11 @@ function settingLines({
   blockMetadata,
   isPurging,
 }: NamespaceDetail): string[] {
-  const shown = defaultFlags.flatMap(({ flag, field }) => {
+  const displayed = defaultFlags.flatMap(({ flag, field }) => {
     const amount = defaults[field]
     return amount === undefined ? [] : `${flag.replace('default-', '')} ${field.endsWith('Bytes') ? memory(amount) : amount}`
   })
-  const policy = { allowed: allow, hosts, ports, defaults: shown, 'priority-max': [priorityMax], weight: [weight] }
+  const policy = { allowed: allow, hosts, ports, defaults: displayed, 'priority-max': [priorityMax], weight: [weight] }
   const rows = {
     name: [name],
     ...(isPurging && { state: ['being removed'] }),

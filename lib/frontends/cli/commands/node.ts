@@ -13,7 +13,7 @@ import { duration, gathered } from '../flags.js'
 import { namespaceColumn } from '../print/output.js'
 import { planLines, strandedLines } from '../print/plan-text.js'
 import { type Column, labelTexts, printable } from '../print/print.js'
-import { shownCall } from '../print/progress.js'
+import { progressOptions } from '../print/progress.js'
 import { TransferProgress } from '../print/transfer-progress.js'
 import type { Session } from '../session.js'
 import { printRetainedCopies } from './data/volume-transfers.js'
@@ -146,7 +146,10 @@ async function drain(
     )
   }
   if (!detach) {
-    await (await session.cluster()).waitFor([{ name: node.name, goal: { type: 'drained', node: node.id } }], shownCall(session))
+    await (await session.cluster()).waitFor(
+      [{ name: node.name, goal: { type: 'drained', node: node.id } }],
+      progressOptions(session),
+    )
     node = await nodes.get(node.id, session.call)
     for (const task of node.drain?.stopped ?? [])
       session.output.print(
@@ -198,8 +201,8 @@ async function label(
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'label: give at least one KEY=VALUE or --remove KEY', { option: 'label' })
   }
   const node = await (await session.cluster()).nodes.label(ref, { ...labels }, session.call)
-  const shown = labelTexts(node.labels)
-  session.output.value(node, `${node.name}: ${shown.length === 0 ? 'no labels' : shown.join(' ')}`, node.id)
+  const displayed = labelTexts(node.labels)
+  session.output.value(node, `${node.name}: ${displayed.length === 0 ? 'no labels' : displayed.join(' ')}`, node.id)
   return exitCodes.done
 }
 

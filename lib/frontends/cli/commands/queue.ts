@@ -15,7 +15,7 @@ const removable = jobStates.filter((state) => state !== 'active')
 /** Scripts read the columns of `ls` by position, and a purge of completed jobs includes the cancelled ones. */
 const isMain = (state: QueueJobState): boolean => state !== 'cancelled'
 const pageMax = 500
-const deadShown = 10
+const displayedDeadMax = 10
 
 export function addQueueCommands(program: Command, withSession: WithSession): void {
   const queue = program.command('queue').description('manage job queues')
@@ -63,7 +63,7 @@ async function list(session: Session): Promise<ExitCode> {
 async function inspect(session: Session, name: string, id: string | undefined): Promise<ExitCode> {
   const { queues, status } = await find(session, name)
   if (id === undefined) {
-    const dead = await queues.jobs(name, { ...session.call, state: 'dead', limit: deadShown })
+    const dead = await queues.jobs(name, { ...session.call, state: 'dead', limit: displayedDeadMax })
     session.output.whole({ ...status, deadJobs: dead.items })
     return exitCodes.done
   }

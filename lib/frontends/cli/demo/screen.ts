@@ -55,9 +55,9 @@ export function drawPicture(picture: Picture): readonly string[] {
   const both = Array.from({ length: Math.max(nodes.length, tasks.length) }, (_, at) =>
     `${(nodes[at] ?? '').padEnd(left)}${tasks[at] ?? ''}`.trimEnd(),
   )
-  const shown = Math.min(eventsMax, Math.max(0, rowsMax - both.length))
+  const eventCount = Math.min(eventsMax, Math.max(0, rowsMax - both.length))
   const events = picture.events
-    .slice(picture.events.length - Math.min(shown, picture.events.length))
+    .slice(picture.events.length - Math.min(eventCount, picture.events.length))
     .map(({ atMs, text }) => ` ${(atMs / 1_000).toFixed(1).padStart(5)}s  ${text}`)
   const foot = keys.length < width ? keys : keysShort
   const lines = [headline(picture), picture.requests ?? '', ...both, '', ...events, '', ` ${foot}`]

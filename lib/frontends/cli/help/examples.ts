@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 
 /** A command that has subcommands shows its first lines. */
-const shownMax = 3
+const displayedMax = 3
 
 const examples = `
 skein access create ci --role deployer --namespace shop --expires 90d
@@ -223,7 +223,7 @@ export function examplesOf(command: Command): readonly string[] {
   return examples
     .split('\n')
     .filter((line) => `${line} `.startsWith(start))
-    .slice(0, shownMax)
+    .slice(0, displayedMax)
 }
 
 export function exampleHelp(command: Command): string {

@@ -41,7 +41,7 @@ export class Output {
 
   /** Prints a message for the user on stderr. */
   print(text: Lines): void {
-    this.#deps.stderr.write(withNamespaceFlag(this.#shown(text), this.options.hintNamespace))
+    this.#deps.stderr.write(withNamespaceFlag(this.#format(text), this.options.hintNamespace))
   }
 
   /** Prints a warning on stderr. It can be passed as `onWarning`. */
@@ -49,7 +49,7 @@ export class Output {
 
   /** Prints another program's line on stderr. */
   quote(text: string): void {
-    this.#deps.stderr.write(this.#shown(text))
+    this.#deps.stderr.write(this.#format(text))
   }
 
   list<Item>(
@@ -63,7 +63,7 @@ export class Output {
     const items = showsNamespaces ? byNamespace(list.items) : list.items
     if (format === 'json') this.#json({ ...list, items })
     else if (format === 'jsonl') for (const item of items) this.#json(stale ? { ...item, stale } : item)
-    else if (quiet) for (const item of items) this.#text(this.#shown(idOf(item)))
+    else if (quiet) for (const item of items) this.#text(this.#format(idOf(item)))
     else
       this.#text(
         table(items, showsNamespaces ? [namespaceColumn, ...columns] : columns, { width: this.tableWidth, paint: this.paint }),
@@ -73,13 +73,13 @@ export class Output {
   /** One response: `text` in the table format, `id` alone when quiet. */
   value(value: object, text: Lines, id: Lines): void {
     if (this.options.format !== 'table') this.#json(value)
-    else this.#text(this.#shown(this.options.quiet ? id : text))
+    else this.#text(this.#format(this.options.quiet ? id : text))
   }
 
   /** Prints one item of a stream, such as a log line or an event. */
   line(value: object, text: Lines): void {
     if (this.options.format !== 'table') this.#json(value)
-    else this.#text(this.#shown(text))
+    else this.#text(this.#format(text))
   }
 
   /** Resolves when there is room for more. */
@@ -113,7 +113,7 @@ export class Output {
     this.print('(stale: this manager has no quorum)')
   }
 
-  #shown(text: Lines): string {
+  #format(text: Lines): string {
     const show = (line: Line): string =>
       typeof line === 'string' ? visible(line) : `${this.paint(line.tone, line.sign)} ${visible(line.text)}`
     return `${[text].flat().map(show).join('\n')}\n`

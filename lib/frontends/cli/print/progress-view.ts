@@ -126,7 +126,7 @@ export class Lines implements View {
 export class Block implements View {
   readonly #session: Session
   readonly #paint: Paint
-  readonly #shown = new Map<string, Progress>()
+  readonly #displayed = new Map<string, Progress>()
   readonly #crashed = new Set<string>()
   #height = 0
 
@@ -136,12 +136,12 @@ export class Block implements View {
   }
 
   show(name: string, progress: Progress): void {
-    this.#shown.set(name, progress)
+    this.#displayed.set(name, progress)
     const { stderr } = this.#session.deps
     const rowsMax = Math.max(1, (stderr.rows ?? 24) - rowsAround)
     const columns = stderr.columns ?? 80
     // Show unfinished items first, in case the screen is too small for all.
-    const all = [...this.#shown].sort(([, a], [, b]) => Number(a.phase === 'converged') - Number(b.phase === 'converged'))
+    const all = [...this.#displayed].sort(([, a], [, b]) => Number(a.phase === 'converged') - Number(b.phase === 'converged'))
     const slotsEach = Math.max(0, Math.floor((rowsMax + 2) / all.length) - 2)
     const lines = all.slice(0, rowsMax).flatMap(([each, at]) => this.#drawOne(each, at, columns, slotsEach))
     if (all.length > rowsMax) lines.push(`and ${all.length - rowsMax} more`)

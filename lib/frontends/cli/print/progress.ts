@@ -10,7 +10,7 @@ import type { Session } from '../session.js'
 import { Block, Lines, type View } from './progress-view.js'
 
 /** The options of a long call: the command's signal and time limit, and a listener that prints. */
-export function shownCall(session: Session): LongCall<WaitEvent> & { readonly onProgress: (event: WaitEvent) => void } {
+export function progressOptions(session: Session): LongCall<WaitEvent> & { readonly onProgress: (event: WaitEvent) => void } {
   const { deps, output, signal, remainingMs } = session
   let view: View | undefined
   const onProgress = (event: WaitEvent): void => {

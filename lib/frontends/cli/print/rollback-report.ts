@@ -22,7 +22,7 @@ export function changeLines(was: ServiceSpec, now: ServiceSpec): readonly string
   const redacted = differences(withoutValues(was) as ServiceSpec, withoutValues(now) as ServiceSpec)
   return [...new Set(real.map(({ flag }) => flag))].flatMap((flag) => {
     // The lines of variables hold only names.
-    const shown = (flag === 'env' || flag === 'pre-deploy-env' ? real : redacted).filter((each) => each.flag === flag)
-    return shown.length === 0 ? `~ ${flag} ${hiddenValue}` : shown.map(({ text }) => text)
+    const displayed = (flag === 'env' || flag === 'pre-deploy-env' ? real : redacted).filter((each) => each.flag === flag)
+    return displayed.length === 0 ? `~ ${flag} ${hiddenValue}` : displayed.map(({ text }) => text)
   })
 }

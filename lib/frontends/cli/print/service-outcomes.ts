@@ -7,7 +7,7 @@ import type { Session } from '../session.js'
 import { reportRollback } from './rollback-report.js'
 
 /** A range can publish hundreds of ports. */
-const addressesShownMax = 8
+const displayedAddressesMax = 8
 
 /** The ports on which web servers and frameworks listen by default. */
 const webPorts = new Set([80, 3000, 4000, 4173, 5000, 5173, 8000, 8080, 8081, 8888])
@@ -31,8 +31,8 @@ export function addressLines(service: Published, urls: readonly string[]): reado
   const secured = new Set(spec.routes?.flatMap(({ host, tls }) => (tls === undefined || host?.includes('*') ? [] : (host ?? []))))
   const routes = spec.routes?.filter(({ host = '' }) => secured.has(host)) ?? []
   const addresses = [...new Set(routes.map(({ host, path = '/' }) => `https://${host}${path}`)), ...ports]
-  const lines = addresses.slice(0, addressesShownMax).map((address) => `→ ${name}: ${address}`)
-  const more = addresses.length - addressesShownMax
+  const lines = addresses.slice(0, displayedAddressesMax).map((address) => `→ ${name}: ${address}`)
+  const more = addresses.length - displayedAddressesMax
   return more > 0 ? [...lines, `→ ${name}: ${more} more addresses`] : lines
 }
 

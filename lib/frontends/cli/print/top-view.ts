@@ -30,26 +30,26 @@ export interface Screen {
 
 const notesMax = 3
 
-const shown = (value: number | undefined, text: (value: number) => string): string => (value === undefined ? '-' : text(value))
+const format = (value: number | undefined, text: (value: number) => string): string => (value === undefined ? '-' : text(value))
 const percent = (share: number): string => `${(share * 100).toFixed(1)}%`
 const amount = (value: number): string => String(Math.abs(value) >= 100 ? Math.round(value) : Number(value.toPrecision(2)))
 const duration = (ms: number): string => (ms >= 1_000 ? `${amount(ms / 1_000)}s` : `${amount(ms)}ms`)
 const share = (part: number | undefined, whole = 0): string =>
-  whole > 0 ? shown(part, (used) => `${Math.round((100 * used) / whole)}%`) : '-'
+  whole > 0 ? format(part, (used) => `${Math.round((100 * used) / whole)}%`) : '-'
 
 const figures: readonly Column<UsageFigures>[] = [
-  { head: 'CPU', text: ({ cpus }) => shown(cpus, percent) },
-  { head: 'MEMORY', text: ({ memoryBytes }) => shown(memoryBytes, memory) },
-  { head: 'REQ/S', text: ({ requestsPerSecond }) => shown(requestsPerSecond, amount) },
-  { head: 'ERR/S', text: ({ errorsPerSecond }) => shown(errorsPerSecond, amount) },
+  { head: 'CPU', text: ({ cpus }) => format(cpus, percent) },
+  { head: 'MEMORY', text: ({ memoryBytes }) => format(memoryBytes, memory) },
+  { head: 'REQ/S', text: ({ requestsPerSecond }) => format(requestsPerSecond, amount) },
+  { head: 'ERR/S', text: ({ errorsPerSecond }) => format(errorsPerSecond, amount) },
 ]
-const latency: Column<UsageFigures> = { head: 'P95', text: ({ latencyP95Ms }) => shown(latencyP95Ms, duration) }
+const latency: Column<UsageFigures> = { head: 'P95', text: ({ latencyP95Ms }) => format(latencyP95Ms, duration) }
 const open: Column<LiveUsage> = {
   head: 'OPEN',
-  text: ({ connections, requestsInFlight = 0 }) => shown(connections, (count) => String(count + requestsInFlight)),
+  text: ({ connections, requestsInFlight = 0 }) => format(connections, (count) => String(count + requestsInFlight)),
 }
 const tasks: Column<{ readonly tasks: number }> = { head: 'TASKS', text: (item) => String(item.tasks) }
-const gauge: Column<ServiceUsage | TaskUsage> = { head: 'METRIC', text: ({ metric }) => shown(metric, amount) }
+const gauge: Column<ServiceUsage | TaskUsage> = { head: 'METRIC', text: ({ metric }) => format(metric, amount) }
 
 const nodeColumns: readonly Column<NodeUsage>[] = [
   { head: 'NODE', text: ({ name }) => name },

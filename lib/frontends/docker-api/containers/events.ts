@@ -8,7 +8,7 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 import type { DockerEvent, ObjectChange } from '../event-json.js'
 import type { DockerApiDeps } from '../route.js'
 import { toDocker } from '../service-spec/translate.js'
-import { shownServicesOf } from '../services/shown-services.js'
+import { serviceTranslatorOf } from '../services/service-translator.js'
 import { containerOf, labelsOf } from './identity.js'
 import { hasHealthCheck, imageOf } from './present.js'
 import { stateOf } from './state.js'
@@ -59,10 +59,10 @@ export function containerEventsOf(deps: DockerApiDeps): (change: ObjectChange, a
     const [was, now] = [change.was as Task | undefined, change.type === 'set' ? (object as Task) : undefined]
     const actions = [...actionsOf(was, now)]
     if (actions.length === 0 && !(now && healthChangeOf(was, now, { isChecked: true }))) return []
-    if (!services.has(task.service)) keep(task.service, (await shownServicesOf(deps).find(task.service))?.service)
+    if (!services.has(task.service)) keep(task.service, (await serviceTranslatorOf(deps).find(task.service))?.service)
     const service = services.get(task.service)
-    const shown = service && { service, spec: toDocker(service), previous: undefined, networks: [] }
-    const container = containerOf({ ...task, serviceName: service?.name ?? task.serviceName }, shown)
+    const translated = service && { service, spec: toDocker(service), previous: undefined, networks: [] }
+    const container = containerOf({ ...task, serviceName: service?.name ?? task.serviceName }, translated)
     if (container === undefined) return []
     const health = now && healthChangeOf(was, now, { isChecked: hasHealthCheck(container) })
     if (health !== undefined) actions.splice(actions.indexOf('start') + 1, 0, `health_status: ${health}`)

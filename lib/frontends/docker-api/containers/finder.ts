@@ -2,7 +2,7 @@
 import { isSkeinError } from '../../../base/errors.js'
 import { DockerError } from '../errors.js'
 import type { ApiRequest, DockerApiDeps } from '../route.js'
-import { shownServicesOf } from '../services/shown-services.js'
+import { serviceTranslatorOf } from '../services/service-translator.js'
 import { listTasks } from '../services/tasks.js'
 import { meant } from './choose.js'
 import { type Container, containerOf } from './identity.js'
@@ -19,8 +19,8 @@ export class ContainerFinder {
   all(): Promise<readonly Container[]> {
     const deps = this.#deps
     return deps.reads.get('containers', async () => {
-      const [tasks, services] = await Promise.all([listTasks(deps), shownServicesOf(deps).list()])
-      const byId = new Map(services.map((shown) => [shown.service.id, shown]))
+      const [tasks, services] = await Promise.all([listTasks(deps), serviceTranslatorOf(deps).list()])
+      const byId = new Map(services.map((translated) => [translated.service.id, translated]))
       const containers = tasks.flatMap((task) => containerOf(task, byId.get(task.service)) ?? [])
       this.#listed = new Map(containers.flatMap(({ id, task }) => [id, id.slice(0, 12)].map((key) => [key, task.id])))
       return containers
@@ -32,7 +32,7 @@ export class ContainerFinder {
     const listed = this.#listed.get(ref)
     if (listed === undefined) return meant(await this.all(), ref)
     const task = await this.#deps.cluster.tasks.get(listed, call).catch(unlessGone)
-    const container = task && containerOf(task, await shownServicesOf(this.#deps).find(task.service))
+    const container = task && containerOf(task, await serviceTranslatorOf(this.#deps).find(task.service))
     if (container === undefined) throw new DockerError(404, `No such container: ${ref}`)
     return container
   }

@@ -4,7 +4,7 @@ import type { TaskTemplate } from '../../../model/spec/service.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import type { ShownService } from '../services/present-service.js'
+import type { TranslatedService } from '../services/present-service.js'
 import { dockerTaskName } from '../services/present-task.js'
 import { containerIdOf, dockerTaskId } from '../services/task-id.js'
 import { type ContainerState, stateOf } from './state.js'
@@ -15,19 +15,19 @@ export interface Container {
   readonly state: ContainerState
   readonly task: Task
   /** Undefined while the tasks of a removed service stop. */
-  readonly service: ShownService['service'] | undefined
+  readonly service: TranslatedService['service'] | undefined
   readonly template: TaskTemplate
   /** False if a client has sent only a tag. The digest that the leader has added is then not shown. */
   readonly showsDigest: boolean
 }
 
-export function containerOf(task: Task, shown: ShownService | undefined): Container | undefined {
-  const [state, service] = [stateOf(task), shown?.service]
+export function containerOf(task: Task, translated: TranslatedService | undefined): Container | undefined {
+  const [state, service] = [stateOf(task), translated?.service]
   if (state === undefined || task.node === undefined) return undefined
   const template = (task.current ? service?.spec : (service?.previous ?? service?.spec))?.task ?? {}
-  const sent = task.current ? shown?.spec : (shown?.previous ?? shown?.spec)
+  const sent = task.current ? translated?.spec : (translated?.previous ?? translated?.spec)
   const showsDigest = sent?.TaskTemplate?.ContainerSpec?.Image?.includes('@') ?? false
-  return { id: containerIdOf(task), name: dockerTaskName(task, shown), state, task, service, template, showsDigest }
+  return { id: containerIdOf(task), name: dockerTaskName(task, translated), state, task, service, template, showsDigest }
 }
 
 export function labelsOf({ name, task, service, template }: Container): Readonly<Record<string, string>> {

@@ -5,7 +5,7 @@ import { isTerminal } from '../../../model/tasks/task.js'
 import type { LogLine } from '../../../protocol/contract/insight/logs.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { type ApiRequest, type ApiResponse, type DockerApiDeps, type Route, route, stream } from '../route.js'
-import { shownServicesOf } from '../services/shown-services.js'
+import { serviceTranslatorOf } from '../services/service-translator.js'
 import { dockerTaskId } from '../services/task-id.js'
 import { findTask } from '../services/tasks.js'
 import { type ContainerFinder, unlessGone } from './finder.js'
@@ -43,8 +43,8 @@ export function logRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonl
     route('GET /tasks/{id}/logs', async (request) => {
       const logQuery = logQueryOf(request.query)
       const task = await findTask(deps, request.ref)
-      const shown = await shownServicesOf(deps).find(task.service)
-      const isRaw = (containerOf(task, shown)?.template ?? shown?.service.spec.task)?.container?.tty ?? false
+      const translated = await serviceTranslatorOf(deps).find(task.service)
+      const isRaw = (containerOf(task, translated)?.template ?? translated?.service.spec.task)?.container?.tty ?? false
       const lines = linesOfTask(deps, task, logQuery, request.signal)
       return logResponse(request, {
         logQuery,

@@ -3,7 +3,7 @@
 import type { Mount } from '../../../model/data/mount.js'
 import { isFailing, isUnready } from '../../../model/spec/health.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
-import { shownImage } from '../service-spec/container-fields.js'
+import { displayImage } from '../service-spec/container-fields.js'
 import { type Container, labelsOf } from './identity.js'
 
 export interface ContainerNetworkInfo {
@@ -89,7 +89,7 @@ export function detailsOf(container: Container, info: ContainerNetworkInfo) {
 }
 
 export function imageOf({ task: { image }, template, showsDigest }: Container): string {
-  const name = image === undefined || image.startsWith('sha256:') ? shownImage(template) : image
+  const name = image === undefined || image.startsWith('sha256:') ? displayImage(template) : image
   return showsDigest ? name : name.replace(/@.*/, '')
 }
 

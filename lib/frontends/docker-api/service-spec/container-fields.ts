@@ -13,15 +13,15 @@ import type { DockerContainer, DockerFile } from './shape.js'
 type Of<Key extends keyof DockerContainer> = NonNullable<DockerContainer[Key]>
 
 /** Clients need an image for every service. The brackets keep anybody from pulling this one. */
-export function shownImage(task: TaskTemplate): string {
+export function displayImage(task: TaskTemplate): string {
   return task.image ?? `(${driverOf(task)})`
 }
 
 export const image: Lens<string> = {
-  show: ({ task }) => shownImage(task),
+  show: ({ task }) => displayImage(task),
   apply(spec, sent, objections) {
     if (sent === undefined) return objections.reject('image reference must be provided')
-    if (sent === shownImage(spec.task)) return spec
+    if (sent === displayImage(spec.task)) return spec
     if (readImage(sent) === undefined) objections.reject(`"${sent}" is not a valid repository/tag`)
     if (hasImage(spec, sent)) return spec
     return withValue(withValue(spec, 'task.localImage', undefined), 'task.image', sent)

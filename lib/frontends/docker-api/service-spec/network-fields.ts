@@ -20,7 +20,7 @@ function portsOf({ ports = [] }: ServiceSpec): readonly Port[] {
 }
 
 /** A port with neither number only gives a process a free port of its node. Docker has no such port. */
-function isShown({ target, published }: Port): boolean {
+function isVisible({ target, published }: Port): boolean {
   return target !== undefined || published !== undefined
 }
 
@@ -36,7 +36,7 @@ export const endpointMode: Lens<'vip' | 'dnsrr'> = {
 
 export const ports: Lens<readonly DockerPort[]> = {
   isSet: true,
-  show: (spec) => unlessEmpty(portsOf(spec).filter(isShown).map(showPort)),
+  show: (spec) => unlessEmpty(portsOf(spec).filter(isVisible).map(showPort)),
   apply(spec, sent = [], { warn }) {
     const old = portsOf(spec)
     const next = sent.flatMap(
@@ -48,7 +48,7 @@ export const ports: Lens<readonly DockerPort[]> = {
         // Swarm takes any text as a name.
         const name = /^[A-Za-z0-9][-\w]{0,62}$/.test(Name ?? '') ? Name : undefined
         const published = PublishedPort ?? (target === undefined ? 0 : undefined)
-        const alike = old.filter((each) => isShown(each) && each.target === target && (each.protocol ?? 'tcp') === protocol)
+        const alike = old.filter((each) => isVisible(each) && each.target === target && (each.protocol ?? 'tcp') === protocol)
         // A port on 127.0.0.1 must not open to everyone because its target has changed.
         const retargeted = old.find((each) => published && each.published === published && (each.protocol ?? 'tcp') === protocol)
         const {
@@ -60,7 +60,7 @@ export const ports: Lens<readonly DockerPort[]> = {
         return [defined({ name, target, published, ...unusual, address, balance, proxyProtocol })]
       },
     )
-    return withValue(spec, 'ports', [...next, ...old.filter((port) => !isShown(port))])
+    return withValue(spec, 'ports', [...next, ...old.filter((port) => !isVisible(port))])
   },
 }
 

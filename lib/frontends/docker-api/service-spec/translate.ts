@@ -31,7 +31,7 @@ export function toDocker(stored: Stored): DockerSpec {
     }
   }
   const changed = fields.filter((field) => field.path === 'Mode' || !stillHolds(field))
-  return readDockerSpec(changed.reduce((shown, { path, show }) => withValue(shown, path, show(spec)), sent))
+  return readDockerSpec(changed.reduce((translated, { path, show }) => withValue(translated, path, show(spec)), sent))
 }
 
 export interface Translation {

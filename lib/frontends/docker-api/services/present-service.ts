@@ -9,7 +9,7 @@ import type { DockerSpec } from '../service-spec/shape.js'
 import { withDefaults } from '../service-spec/translate.js'
 
 /** A service with its translated specs. */
-export interface ShownService {
+export interface TranslatedService {
   readonly service: Service
   readonly spec: DockerSpec
   readonly previous: DockerSpec | undefined
@@ -19,7 +19,7 @@ export interface ShownService {
 
 /** @param address The IP address that leads to the service's tasks on each of its networks. */
 export function presentService(
-  { service, spec, previous, networks }: ShownService,
+  { service, spec, previous, networks }: TranslatedService,
   { insertDefaults = false, status = false } = {},
   address?: string,
 ) {

@@ -8,26 +8,26 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 import { stateOf } from '../containers/state.js'
 import { metaOf } from '../meta.js'
 import { showPort } from '../service-spec/network-fields.js'
-import type { ShownService } from './present-service.js'
+import type { TranslatedService } from './present-service.js'
 import { containerIdOf, dockerTaskId } from './task-id.js'
 
 /** Swarm's slot: none for a global service, and counted from zero for a job. */
-export function dockerSlotOf({ slot }: Task, shown: ShownService | undefined): number | undefined {
-  const mode = modeName(shown?.service.spec.mode)
+export function dockerSlotOf({ slot }: Task, translated: TranslatedService | undefined): number | undefined {
+  const mode = modeName(translated?.service.spec.mode)
   return mode === 'replicated' ? slot : mode === 'replicated-job' ? slot - 1 : undefined
 }
 
 /** `web.1.ID`, with the node's id in place of a missing slot. It is also the name of the task's container. */
-export function dockerTaskName(task: Task, shown: ShownService | undefined): string {
-  return `${task.serviceName}.${dockerSlotOf(task, shown) || task.node}.${dockerTaskId(task)}`
+export function dockerTaskName(task: Task, translated: TranslatedService | undefined): string {
+  return `${task.serviceName}.${dockerSlotOf(task, translated) || task.node}.${dockerTaskId(task)}`
 }
 
 /**
- * @param shown Undefined if the service has been removed.
+ * @param translated Undefined if the service has been removed.
  * @param address The IP address at which the task is reached on each of its networks.
  */
-export function presentTask(task: Task, shown: ShownService | undefined, address?: string) {
-  const { service } = shown ?? {}
+export function presentTask(task: Task, translated: TranslatedService | undefined, address?: string) {
+  const { service } = translated ?? {}
   // Docker's clients take a running task for a success.
   const state = task.observed === 'running' && task.current && service?.portCheck ? 'starting' : task.observed
   const hostPorts = task.observed === 'running' ? (service?.ports ?? []).filter(({ mode }) => mode === 'host') : []
@@ -35,9 +35,9 @@ export function presentTask(task: Task, shown: ShownService | undefined, address
     ...metaOf(task),
     ID: dockerTaskId(task),
     Labels: {},
-    Spec: templateOf(task, shown),
+    Spec: templateOf(task, translated),
     ServiceID: task.service,
-    Slot: dockerSlotOf(task, shown) || undefined,
+    Slot: dockerSlotOf(task, translated) || undefined,
     NodeID: task.node,
     Status: {
       Timestamp: task.updatedAt.toISOString(),
@@ -47,22 +47,22 @@ export function presentTask(task: Task, shown: ShownService | undefined, address
       ContainerStatus: containerStatusOf(task),
       PortStatus: hostPorts.length === 0 ? {} : { Ports: hostPorts.map(showPort) },
     },
-    DesiredState: desiredStateOf(task, shown),
-    NetworksAttachments: address === undefined ? undefined : shown?.networks.map((network) => attachment(network, address)),
+    DesiredState: desiredStateOf(task, translated),
+    NetworksAttachments: address === undefined ? undefined : translated?.networks.map((network) => attachment(network, address)),
     JobIteration: service?.job && { Index: (task.current ? service.specVersion : task.specVersion) - 1 },
   }
 }
 
-export function desiredStateOf({ desired, observed }: Task, shown: ShownService | undefined): string {
-  const isOfJob = shown?.service.job !== undefined
+export function desiredStateOf({ desired, observed }: Task, translated: TranslatedService | undefined): string {
+  const isOfJob = translated?.service.job !== undefined
   if (isOfJob && desired !== 'remove' && (observed === 'complete' || desired === 'running')) return 'complete'
   return isTerminal(observed) && desired !== 'remove' ? 'shutdown' : desired
 }
 
 /** Of an outdated task, the public client knows only the image. */
-function templateOf({ current, image }: Task, shown: ShownService | undefined) {
-  const { Runtime: _runtime, ...template } = shown?.spec.TaskTemplate ?? {}
-  if (current && shown !== undefined) return template
+function templateOf({ current, image }: Task, translated: TranslatedService | undefined) {
+  const { Runtime: _runtime, ...template } = translated?.spec.TaskTemplate ?? {}
+  if (current && translated !== undefined) return template
   const { Image: latest = '', Labels } = template.ContainerSpec ?? {}
   const Image = (latest.includes('@') ? image : image?.replace(/@.*/, '')) ?? latest
   return { ContainerSpec: { Image, Labels }, ForceUpdate: 0 }

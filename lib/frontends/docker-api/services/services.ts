@@ -2,17 +2,17 @@
 import { modeName } from '../../../model/spec/mode.js'
 import { badRequest } from '../errors.js'
 import { type DockerApiDeps, empty, json, type Route, route } from '../route.js'
-import { presentService, type ShownService } from './present-service.js'
+import { presentService, type TranslatedService } from './present-service.js'
+import { serviceTranslatorOf } from './service-translator.js'
 import { createService, rollBackService, updateService } from './service-writes.js'
-import { shownServicesOf } from './shown-services.js'
 
 export function serviceRoutes(deps: DockerApiDeps): readonly Route[] {
-  const services = shownServicesOf(deps)
-  const present = async (found: readonly ShownService[], options: { insertDefaults?: boolean; status?: boolean }) => {
+  const services = serviceTranslatorOf(deps)
+  const present = async (found: readonly TranslatedService[], options: { insertDefaults?: boolean; status?: boolean }) => {
     const addressOf = await deps.addresses.of(
       found.flatMap(({ service, spec }) => (spec.EndpointSpec?.Mode === 'dnsrr' ? [] : service)),
     )
-    return found.map((shown) => presentService(shown, options, addressOf(shown.service)))
+    return found.map((translated) => presentService(translated, options, addressOf(translated.service)))
   }
   return [
     route('GET /services', async ({ query }) => {
@@ -32,9 +32,9 @@ export function serviceRoutes(deps: DockerApiDeps): readonly Route[] {
       return json({ ID: id, Warnings: warnings.length === 0 ? undefined : warnings }, 201)
     }),
     route('GET /services/{id}', async ({ ref, query }) => {
-      const shown = await services.get(ref)
-      services.awaited.inspected(shown.service)
-      return json((await present([shown], { insertDefaults: query.flag('insertDefaults') }))[0])
+      const translated = await services.get(ref)
+      services.awaited.inspected(translated.service)
+      return json((await present([translated], { insertDefaults: query.flag('insertDefaults') }))[0])
     }),
     route('POST /services/{id}/update', async (request) => {
       const rollback = request.query.text('rollback')

@@ -6,14 +6,14 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 import { badRequest, notFound } from '../errors.js'
 import { type DockerApiDeps, json, type Route, route } from '../route.js'
 import { desiredStateOf, dockerTaskName, presentTask } from './present-task.js'
-import { shownServicesOf } from './shown-services.js'
+import { serviceTranslatorOf } from './service-translator.js'
 import { dockerTaskId, ownTaskId } from './task-id.js'
 
 const terms = ['id', 'name', 'service', 'node', 'label', 'desired-state', '_up-to-date', 'runtime'] as const
 
 export function taskRoutes(deps: DockerApiDeps): readonly Route[] {
   const { cluster } = deps
-  const services = shownServicesOf(deps)
+  const services = serviceTranslatorOf(deps)
   return [
     route('GET /tasks', async ({ query, call }) => {
       const filters = query.filters(terms)
@@ -25,21 +25,21 @@ export function taskRoutes(deps: DockerApiDeps): readonly Route[] {
       const tasks = [...new Map(lists.flat().map((task) => [task.id, task])).values()]
       // The services are read last, so that they show every rollback that the tasks do.
       const named = await (refs.length === 0 ? services.list() : Promise.all(refs.map((ref) => services.get(ref))))
-      const byId = new Map(named.map((shown) => [shown.service.id, shown]))
+      const byId = new Map(named.map((translated) => [translated.service.id, translated]))
       const unplaced = new Set(tasks.filter(awaitsNode).map(({ service }) => service))
       const fits = (task: Task): boolean => {
-        const shown = byId.get(task.service)
+        const translated = byId.get(task.service)
         // Docker's command reads a global job's nodes from its first list of tasks, and would await a missing node for ever.
-        const isEarly = unplaced.has(task.service) && modeName(shown?.service.spec.mode) === 'global-job'
+        const isEarly = unplaced.has(task.service) && modeName(translated?.service.spec.mode) === 'global-job'
         return (
           (nodes.length === 0 || nodes.includes(task.node ?? '')) &&
           filters.some('id', (id) => dockerTaskId(task).startsWith(id)) &&
-          filters.some('name', (name) => dockerTaskName(task, shown).startsWith(name)) &&
-          filters.labels('label', shown?.service.spec.labels ?? {}) &&
-          filters.exact('desired-state', desiredStateOf(task, shown)) &&
+          filters.some('name', (name) => dockerTaskName(task, translated).startsWith(name)) &&
+          filters.labels('label', translated?.service.spec.labels ?? {}) &&
+          filters.exact('desired-state', desiredStateOf(task, translated)) &&
           filters.some(
             '_up-to-date',
-            () => task.current && !isEarly && !(shown && services.awaited.hasUnseenRollback(shown.service)),
+            () => task.current && !isEarly && !(translated && services.awaited.hasUnseenRollback(translated.service)),
           ) &&
           filters.exact('runtime', 'container')
         )

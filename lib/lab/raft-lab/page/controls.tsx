@@ -56,12 +56,12 @@ export function ContrastButton({ player }: Props) {
 export function RuleSwitches({ player }: Props) {
   const { off, preVote, checkQuorum } = player.timeline.link
   const isFixed = player.challenge !== undefined
-  const shown = ruleNames.filter(
+  const displayed = ruleNames.filter(
     (rule) => mainRules.includes(rule) || off.includes(rule) || rules[rule].title === player.lesson?.rule,
   )
   return (
     <section class="row rules" aria-label="Rules">
-      {shown.map((rule) => (
+      {displayed.map((rule) => (
         <Switch
           key={rule}
           isOn={!off.includes(rule)}

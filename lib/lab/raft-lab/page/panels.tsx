@@ -58,15 +58,15 @@ export function Requests({ player }: Props) {
   const capacity = requestsShown[link.isPresenting ? 'presenting' : 'working']
   const waitingBefore = (count: number) => requests.slice(0, -count).filter(({ state }) => state === 'waiting').length
   // The count of earlier waiting requests takes one of the places.
-  const shown = requests.slice(waitingBefore(capacity) > 0 ? 1 - capacity : -capacity)
-  const earlier = waitingBefore(shown.length)
+  const displayed = requests.slice(waitingBefore(capacity) > 0 ? 1 - capacity : -capacity)
+  const earlier = waitingBefore(displayed.length)
   return (
     <section class="panel client" aria-label="Client">
       <h2>Client</h2>
-      {shown.length === 0 && <p class="muted">No request yet.</p>}
+      {displayed.length === 0 && <p class="muted">No request yet.</p>}
       <ul>
         {earlier > 0 && <li class="waiting">{earlier} more waiting</li>}
-        {shown.map(({ id, server, write, state, answer }) => (
+        {displayed.map(({ id, server, write, state, answer }) => (
           <li key={id} class={state}>
             {write ?? 'read'} → S{server}: <strong>{answer}</strong>
           </li>

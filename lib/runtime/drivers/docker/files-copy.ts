@@ -7,7 +7,7 @@ import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { filesLimits } from '../../../model/data/files.js'
 import { isSame, type Listing, pathsToInspect, planMerge, type Shape } from '../../files/merge.js'
-import { parentOf, readSent, rootName, shownPath, stateFile } from '../../files/sent-archive.js'
+import { parentOf, readSent, rootName, senderPath, stateFile } from '../../files/sent-archive.js'
 import { archiveEnd, headerOf, paddingOf } from '../../files/tar.js'
 import { type ReadEntry, readTar } from '../../files/tar-reader.js'
 import { type Engine, ignoring } from './engine.js'
@@ -73,7 +73,7 @@ export async function mergeInto(
   if (merge.write.size > 0) await put(location, written())
   for (const path of merge.remove) await remove(location, path)
   await writeState(location, { serial: state.serial + 2, digest: version.digest, base: [...merge.base], pending: [] })
-  return merge.retained.map(shownPath)
+  return merge.retained.map(senderPath)
 }
 
 /** Whether the copy holds exactly what skein has put there. Stops at the first difference. */
@@ -163,7 +163,7 @@ async function put({ engine, container, at, signal }: CopyLocation, entries: Asy
 async function remove(location: CopyLocation, path: string): Promise<void> {
   const entry = { path, type: 'hard-link', link: 'nothing', mode: 0, sizeBytes: 0, modifiedMs: 0 } as const
   await put(location, [headerOf(entry)]).catch(ignoring(404, 500))
-  for await (const _entry of entriesAt(location, path)) throw new Error(`the engine did not remove ${shownPath(path)}`)
+  for await (const _entry of entriesAt(location, path)) throw new Error(`the engine did not remove ${senderPath(path)}`)
 }
 
 async function writeState(location: CopyLocation, state: CopyState): Promise<void> {

@@ -41,6 +41,6 @@ export function partsOf(path: string): readonly string[] {
 
 /** @param path One character for each byte. */
 export function rejectedEntry(path: string, reason: string): SkeinError {
-  const shown = visible(Buffer.from(path, 'latin1').toString())
-  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `the archive is refused: ${shown} ${reason}`, { path: 'archive' })
+  const displayPath = visible(Buffer.from(path, 'latin1').toString())
+  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `the archive is refused: ${displayPath} ${reason}`, { path: 'archive' })
 }

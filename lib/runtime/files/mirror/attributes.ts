@@ -1,7 +1,7 @@
 /** Finds ACLs and extended attributes, which a mirror cannot keep. Node has no call for them, so the host's GNU tar lists them. */
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
-import { shownPath } from './changes.js'
+import { displayPath } from './changes.js'
 
 export interface Attributes {
   /** By path, the mask for a mode with which nobody gains a right when the ACL is gone. */
@@ -34,7 +34,7 @@ export async function findAttributes(tops: Iterable<readonly [path: string, real
 
 export function attributesWarning(paths: readonly string[], count = paths.length): string | undefined {
   if (paths.length === 0) return undefined
-  const named = paths.slice(0, namedMax).map(shownPath).join(', ')
+  const named = paths.slice(0, namedMax).map(displayPath).join(', ')
   const more = count > namedMax ? ` and ${count - namedMax} more` : ''
   return `the ACLs or extended attributes of ${named}${more} are not kept; set them again where the data is used`
 }

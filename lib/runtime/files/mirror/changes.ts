@@ -156,6 +156,6 @@ export function isAtOrBelow(path: string, top: string): boolean {
 }
 
 /** A path for messages. */
-export function shownPath(path: string): string {
+export function displayPath(path: string): string {
   return JSON.stringify(Buffer.from(path.replace(/^\d+/, '.').slice(0, 200), 'latin1').toString())
 }

@@ -6,12 +6,12 @@ import { dirname } from 'node:path'
 import {
   type Change,
   concurrentImportMessage,
+  displayPath,
   type Entry,
   isAtOrBelow,
   mirrorBlockBytes,
   PermanentMirrorError,
   parentOf,
-  shownPath,
 } from './changes.js'
 import { Disk, lstatIn, removeTree } from './disk.js'
 import { digestOf } from './remote-index.js'
@@ -117,7 +117,7 @@ export class Receiver {
     } else {
       if (type === 'link') fs.symlinkSync(bytesOf(link), at)
       else if (spawnSync('mkfifo', [at.toString()], { stdio: 'ignore' }).status !== 0)
-        throw new PermanentMirrorError(`${shownPath(path)} is a named pipe, and this host's mkfifo cannot create it; remove it`)
+        throw new PermanentMirrorError(`${displayPath(path)} is a named pipe, and this host's mkfifo cannot create it; remove it`)
       this.#describe(entry)
     }
   }
@@ -125,7 +125,9 @@ export class Receiver {
   #sharedBy({ path, link }: Entry): string {
     const real = link.split('/', 1)[0] === path.split('/', 1)[0] ? this.#inside(link) : undefined
     if (real === undefined || !lstatIn(real)?.isFile())
-      throw new PermanentMirrorError(`${shownPath(path)} is a hard link to ${shownPath(link)}, which is not a file of the volume`)
+      throw new PermanentMirrorError(
+        `${displayPath(path)} is a hard link to ${displayPath(link)}, which is not a file of the volume`,
+      )
     return real
   }
 
@@ -223,5 +225,5 @@ function checked(entry: Entry): Entry {
 }
 
 function leadsOutside(path: string): PermanentMirrorError {
-  return new PermanentMirrorError(`${shownPath(path)} leads outside its directory`)
+  return new PermanentMirrorError(`${displayPath(path)} leads outside its directory`)
 }

@@ -2,7 +2,7 @@
 
 import { type BigIntStats, existsSync, statfsSync } from 'node:fs'
 import type { Attributes } from './attributes.js'
-import { type Change, type Extent, isZero, PermanentMirrorError, shownPath } from './changes.js'
+import { type Change, displayPath, type Extent, isZero, PermanentMirrorError } from './changes.js'
 import { isOfDatabase } from './databases.js'
 import type { RemoteIndex } from './remote-index.js'
 import { type Grafts, type Reading, syncFileSystem, walk } from './walk.js'
@@ -39,7 +39,7 @@ export function* send(roots: readonly string[], remote: RemoteIndex, options: Se
     const { entry, usedBytes } = found
     if (seeksDatabase && isOfDatabase(found)) {
       seeksDatabase = false
-      const text = `${shownPath(entry.path)} belongs to a database, and a live copy of a database may be corrupt`
+      const text = `${displayPath(entry.path)} belongs to a database, and a live copy of a database may be corrupt`
       yield { type: 'warning', text, isOfDatabase: true }
     }
     totalBytes += usedBytes

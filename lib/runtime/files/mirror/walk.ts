@@ -11,7 +11,7 @@ import {
   readlinkSync,
   readSync,
 } from 'node:fs'
-import { type Entry, mirrorBlockBytes, PermanentMirrorError, parentOf, shownPath } from './changes.js'
+import { displayPath, type Entry, mirrorBlockBytes, PermanentMirrorError, parentOf } from './changes.js'
 
 export interface Reading {
   readonly entry: Entry
@@ -64,9 +64,9 @@ function* visit(at: Buffer, path: string, tree: Tree): Generator<Found> {
   const stats = unlessGone(() => lstatSync(at, { bigint: true }))
   if (stats === undefined || stats.isSocket()) return
   if (stats.isBlockDevice() || stats.isCharacterDevice())
-    throw new PermanentMirrorError(`${shownPath(path)} is a device, which cannot be copied; remove it`)
+    throw new PermanentMirrorError(`${displayPath(path)} is a device, which cannot be copied; remove it`)
   if (stats.isDirectory() && stats.dev !== tree.device)
-    throw new PermanentMirrorError(`another file system is mounted at ${shownPath(path)}; unmount it`)
+    throw new PermanentMirrorError(`another file system is mounted at ${displayPath(path)}; unmount it`)
   const entry = unlessGone(() => entryOf(at, path, stats, tree))
   if (entry === undefined) return
   const usedBytes = Math.min(entry.sizeBytes, Number(stats.blocks) * 512)
@@ -127,7 +127,7 @@ function* readingsOf(at: Buffer, path: string, listed: BigIntStats, tree: Tree):
       if (!outcome.isShort) return
     }
     throw new PermanentMirrorError(
-      `${shownPath(path)} was truncated each time that it was read; pause or stop the program that writes it`,
+      `${displayPath(path)} was truncated each time that it was read; pause or stop the program that writes it`,
     )
   } finally {
     closeSync(fd)

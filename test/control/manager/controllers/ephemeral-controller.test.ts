@@ -1,6 +1,6 @@
 import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
-import { ephemeralController, shownMs } from '../../../../lib/control/manager/controllers/ephemeral-controller.js'
+import { downListedMs, ephemeralController } from '../../../../lib/control/manager/controllers/ephemeral-controller.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
 import { found, openHarness } from '../../../protocol/store/harness.js'
 
@@ -26,9 +26,9 @@ t.test('a node restored from a backup is kept, so that it gets its labels when i
   const { store, clock, submit } = await openHarness()
   const [create, , status] = worker('node00000001', true) as [Op, Op, Op]
   await submit(found, create, status)
-  const controller = ephemeralController({ store, clock, logger: silentLogger, silence: () => 2 * shownMs })
+  const controller = ephemeralController({ store, clock, logger: silentLogger, silence: () => 2 * downListedMs })
   controller.start()
-  clock.advance(2 * shownMs)
+  clock.advance(2 * downListedMs)
   await tick()
   t.equal([...store.view().nodes()].length, 1)
   await controller.stop()
@@ -39,7 +39,7 @@ t.test('ephemeral workers are forgotten a day after they went down, whatever fai
   await submit(found, ...worker('node00000001', true), ...worker('node00000002', false))
   const names = (): string[] => [...store.view().nodes()].map(({ name }) => name)
   let failures = 1
-  let silenceMs = shownMs
+  let silenceMs = downListedMs
   const controller = ephemeralController({
     store: {
       time: store.time,
@@ -59,29 +59,29 @@ t.test('ephemeral workers are forgotten a day after they went down, whatever fai
     clock.advance(ms)
     await tick()
   }
-  await pass(shownMs - 1)
+  await pass(downListedMs - 1)
   t.equal(names().length, 2)
   silenceMs = 60_000
   await pass(600_000)
   t.equal(names().length, 2, 'the wall clock jumped: this leader heard them a minute ago')
-  silenceMs = shownMs
+  silenceMs = downListedMs
   await pass(600_000)
   t.equal(names().length, 2, 'no quorum just then')
   await pass(600_000)
   t.same(names(), ['node00000002'])
   await submit(...worker('node00000003', true))
   await controller.stop()
-  await pass(2 * shownMs)
+  await pass(2 * downListedMs)
   t.equal(names().length, 2, 'it no longer leads')
 })
 
 t.test('setting the wall clock back by a year does not keep dead workers for a year', async (t) => {
   const { store, clock, submit } = await openHarness()
   await submit(found, ...worker('node00000001', true))
-  const correctedMs = clock.wallMs() - 365 * shownMs
+  const correctedMs = clock.wallMs() - 365 * downListedMs
   clock.wallMs = () => correctedMs + clock.now()
-  clock.advance(shownMs)
-  const controller = ephemeralController({ store, clock, logger: silentLogger, silence: () => shownMs })
+  clock.advance(downListedMs)
+  const controller = ephemeralController({ store, clock, logger: silentLogger, silence: () => downListedMs })
   controller.start()
   await controller.stop()
   t.same([...store.view().nodes()], [])

@@ -78,8 +78,8 @@ t.test('log entries and snapshot chunks contain no plaintext', async (t) => {
   const entries = await history()
   const one = await replica()
   applyAll(one, entries)
-  const shown = Buffer.concat([...entries.slice(0, -1), ...(await chunksOf(one.machine))])
-  t.notOk(shown.includes(marker))
+  const displayed = Buffer.concat([...entries.slice(0, -1), ...(await chunksOf(one.machine))])
+  t.notOk(displayed.includes(marker))
   t.ok(
     Buffer.concat([...snapshotChunks(one.store.view() as Tables)]).includes(marker),
     'the same search finds the text in unencrypted data',

@@ -79,7 +79,7 @@ t.test('a gauge that is not reported is named, and nothing shrinks', async (t) =
     cluster.run(31, (tasks) => ({ metric: { total: 0, tasks } })),
     1,
   )
-  t.equal(cluster.shown.scaling?.obstacle, undefined)
+  t.equal(cluster.presented.scaling?.obstacle, undefined)
 })
 
 t.test('max and a quota stop growth, and say so once', async (t) => {
@@ -109,7 +109,7 @@ t.test('the budget is kept, and a stop-first update gets the replica that it nee
   cluster.edit({ task: { image: 'next' } })
   t.equal(cluster.run(1, requests(0)), 4)
   t.equal(cluster.run(60, requests(0)), 3)
-  t.equal(cluster.shown.rollout?.phase, 'completed')
+  t.equal(cluster.presented.rollout?.phase, 'completed')
 })
 
 t.test('a service grows during a rollout, and while its canary waits', async (t) => {
@@ -120,7 +120,7 @@ t.test('a service grows during a rollout, and while its canary waits', async (t)
     t.equal(cluster.run(2, requests(30)), 3, 'the deploy keeps the count')
     t.equal(cluster.run(40, requests(80)), 8)
     t.equal(cluster.running(cluster.id).length, 'canary' in update ? 16 : 8)
-    t.equal(cluster.shown.rollout?.phase, 'canary' in update ? 'updating' : 'completed')
+    t.equal(cluster.presented.rollout?.phase, 'canary' in update ? 'updating' : 'completed')
   }
 })
 
@@ -131,7 +131,7 @@ t.test('only a quiet service with a proven version may sleep', async (t) => {
   t.strictSame(after(40, 1), [1, false], 'work waits')
   t.strictSame(after(31, 0), [1, true])
   cluster.sleep()
-  t.match(cluster.shown, { asleep: true, desired: 0, running: 0 })
+  t.match(cluster.presented, { asleep: true, desired: 0, running: 0 })
   t.strictSame(after(5, 0), [0, false])
   cluster.apply(...wakeOps(cluster.record, cluster.tables.node('n00000000000')))
   t.strictSame(wakeOps(cluster.record, undefined), [])
@@ -148,7 +148,7 @@ t.test('a node of an earlier release wakes a service, and keeps it awake', async
   const description = { ...cluster.tables.node('n00000000000')!.description!, software: { version: '0.4.0', level: 4 } }
   cluster.apply({ op: 'node.status', id: 'n00000000000', state: 'ready', message: '', description })
   t.strictSame([cluster.run(60, requests(0)), cluster.maySleep], [1, false])
-  t.match(cluster.shown.scaling?.obstacle, { kind: 'sleep', text: /node n0 runs an earlier release/ })
+  t.match(cluster.presented.scaling?.obstacle, { kind: 'sleep', text: /node n0 runs an earlier release/ })
 })
 
 t.test('a wake that starts no task is reported', async (t) => {
@@ -157,9 +157,9 @@ t.test('a wake that starts no task is reported', async (t) => {
   for (const { id } of cluster.tables.nodes()) cluster.apply({ op: 'node.update', id, availability: 'pause' })
   cluster.apply(...wakeOps(cluster.record, undefined))
   cluster.run(55, requests(0))
-  t.equal(cluster.shown.scaling?.obstacle, undefined, 'not while its clients still wait')
+  t.equal(cluster.presented.scaling?.obstacle, undefined, 'not while its clients still wait')
   cluster.run(7, requests(0))
-  t.equal(cluster.shown.scaling?.obstacle?.kind, 'wake')
+  t.equal(cluster.presented.scaling?.obstacle?.kind, 'wake')
 })
 
 t.test(

@@ -43,7 +43,7 @@ t.test('a service follows the jobs of its queue, and stays awake while one is ac
   take(1)
   t.same([cluster.run(30, idle), cluster.maySleep], [1, false])
   cluster.apply(countOp(cluster.record, 0, 'decided before the job came'))
-  t.equal(cluster.shown.desired, 1, 'the store skips an outdated decision to sleep')
+  t.equal(cluster.presented.desired, 1, 'the store skips an outdated decision to sleep')
   end()
   t.same([cluster.run(9, idle), cluster.maySleep], [1, false])
   t.same([cluster.run(3, idle), cluster.maySleep], [1, true])

@@ -39,7 +39,7 @@ export class ScalingCluster extends TenantCluster {
     return this.tables.service(this.id) as Service
   }
 
-  get shown() {
+  get presented() {
     return presentService(this.tables, this.record)
   }
 
@@ -65,7 +65,7 @@ export class ScalingCluster extends TenantCluster {
       this.settle()
       this.nowMs += 1_000
     }
-    return this.shown.desired
+    return this.presented.desired
   }
 
   sleep(): void {

@@ -76,11 +76,11 @@ t.test('a deploy, a restart, a rollback and a plan keep the count', async (t) =>
   cluster.edit({ task: { image: 'next' } })
   t.equal(cluster.run(30, requests(60)), 6)
   cluster.edit({ autoscale: { ...autoscale, max: 5 } })
-  t.equal(cluster.shown.desired, 5, 'new bounds apply at once')
+  t.equal(cluster.presented.desired, 5, 'new bounds apply at once')
   cluster.apply(requestedRollback(cluster.tables, cluster.record, undefined))
-  t.match(cluster.shown, { desired: 5, spec: { task: { image: 'app' }, autoscale: { max: 5 } } })
+  t.match(cluster.presented, { desired: 5, spec: { task: { image: 'app' }, autoscale: { max: 5 } } })
   cluster.apply({ op: 'service.restart', id: cluster.id, tasks: 'all' })
-  t.equal(cluster.shown.desired, 5)
+  t.equal(cluster.presented.desired, 5)
 })
 
 t.test('switching autoscale on or off keeps the count, and replaces no task', async (t) => {
@@ -92,7 +92,7 @@ t.test('switching autoscale on or off keeps the count, and replaces no task', as
     cluster.settle()
     t.strictSame(cluster.picture(cluster.id), before)
   }
-  t.match(cluster.shown, { specVersion: 1, scaling: undefined, spec: { mode: { replicas: 4 } } })
+  t.match(cluster.presented, { specVersion: 1, scaling: undefined, spec: { mode: { replicas: 4 } } })
 })
 
 t.test('a decision about an earlier spec or count is skipped', async (t) => {
@@ -103,7 +103,7 @@ t.test('a decision about an earlier spec or count is skipped', async (t) => {
   const outdated = countOp(cluster.record, 20, 'busy')
   cluster.edit({ autoscale: { ...autoscale, max: 10 } })
   cluster.apply(outdated)
-  t.equal(cluster.shown.desired, 9)
+  t.equal(cluster.presented.desired, 9)
 })
 
 t.test('a new version wakes one replica, and a label does not', async (t) => {
@@ -117,7 +117,7 @@ t.test('a new version wakes one replica, and a label does not', async (t) => {
     const cluster = grownTo(1)
     cluster.sleep()
     write(cluster)
-    t.equal(cluster.shown.desired, desired)
+    t.equal(cluster.presented.desired, desired)
   }
 })
 

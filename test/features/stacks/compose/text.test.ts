@@ -31,12 +31,12 @@ const load = (text: string | readonly string[], more: Partial<LoadStackTextOptio
   loadStackText(text, { stack: 's', ...more })
 const web = (keys: string): string => `services:\n  web:\n    ${keys}\n    image: app`
 const withPayload = (kind: string, keys: string): string => `services: {web: {image: app}}\n${kind}:\n  key: {${keys}}`
-const shown = (value: unknown): string =>
+const format = (value: unknown): string =>
   JSON.stringify(value, (_, each) => (each?.type === 'Buffer' ? Buffer.from(each.data).toString() : each))
 
 async function problemsOf(loading: Promise<unknown>) {
   const error = await loading.catch((thrown: unknown) => thrown)
-  if (!isSkeinError(error, 'ERR_SKEIN_INVALID_STACK')) throw new Error(`not refused: ${shown(error)}`)
+  if (!isSkeinError(error, 'ERR_SKEIN_INVALID_STACK')) throw new Error(`not refused: ${format(error)}`)
   return error.detail.problems ?? []
 }
 
@@ -61,12 +61,12 @@ t.test('a text reads only the files that come with it, and a missing one is refu
         const reason = new RegExp(`${file} cannot be read \\(it is not among the \`files\``)
         t.ok(
           problems.some((each) => each.file === 'compose.yaml' && each.line === 3 && reason.test(each.why)),
-          shown(problems),
+          format(problems),
         )
-        t.notMatch(shown(problems), /leak|\(stack\)/)
+        t.notMatch(format(problems), /leak|\(stack\)/)
       }
     }
-    const stack = shown(await load(text(`./${file}`), { files: enclosed }))
+    const stack = format(await load(text(`./${file}`), { files: enclosed }))
     t.match(stack, 'enclosed', text(file))
     t.notMatch(stack, /leak|\(stack\)/)
   }
@@ -87,10 +87,10 @@ t.test('a text sees only the variables that come with it', async (t) => {
   const files = { 'uses.env': 'HOST_ONLY\nB=$' + '{HOST_ONLY:-}' }
   for (const text of rejected)
     t.match(await problemsOf(load(text)), [{ line: 3, why: /^the variable HOST_ONLY is not set/ }], text)
-  for (const text of optional) t.notMatch(shown(await load(text, { files })), 'leak', text)
+  for (const text of optional) t.notMatch(format(await load(text, { files })), 'leak', text)
   for (const text of [...rejected, ...optional]) {
-    t.match(shown(await load(text, { files, env: { HOST_ONLY: 'passed' } })), 'passed', text)
-    t.match(shown(await load(text, { files: { ...files, '.env': 'HOST_ONLY=passed' } })), 'passed', text)
+    t.match(format(await load(text, { files, env: { HOST_ONLY: 'passed' } })), 'passed', text)
+    t.match(format(await load(text, { files: { ...files, '.env': 'HOST_ONLY=passed' } })), 'passed', text)
   }
   const named = await load('name: other\nservices: {a: {command: $COMPOSE_PROJECT_NAME}, b: {command: x, profiles: [debug]}}')
   t.match(named, { name: 's', services: [{ name: 's_a', task: { command: ['s'] } }], leftOut: ['s_b'] })
@@ -106,7 +106,7 @@ t.test('an included file has no other .env than an enclosed one, and its problem
   ])
   const { services } = await load('include: [sub/more.yml]', { files: { ...files, 'sub/.env': 'HOST_ONLY=2' } })
   t.equal(services[0]?.task.image, 'db:2')
-  t.notMatch(shown(await load(web('env_file: [{path: app.env, required: false}]'))), 'leak')
+  t.notMatch(format(await load(web('env_file: [{path: app.env, required: false}]'))), 'leak')
 })
 
 t.test('a relative path on the nodes needs `dir`', async (t) => {
@@ -117,7 +117,7 @@ t.test('a relative path on the nodes needs `dir`', async (t) => {
   ]
   for (const text of relative) {
     t.match(await problemsOf(load(text)), [{ line: 3, why: /data is relative, .* pass `dir`/ }], text)
-    t.match(shown(await load(text, { dir: '/srv/s' })), '"/srv/s/data"')
+    t.match(format(await load(text, { dir: '/srv/s' })), '"/srv/s/data"')
   }
   t.match(await problemsOf(load(web('volumes: [~/data:/data]'))), [{ line: 3, why: /^~\/data starts at a home directory/ }])
   t.match((await load(web('volumes: [/data:/data]\n    working_dir: app'))).services, [
@@ -162,7 +162,7 @@ t.test('several texts are merged, and wrong options are refused', async (t) => {
     { cwd: '/' },
   ]
   for (const more of wrong)
-    await t.rejects(load(web('user: a'), more as never), { code: 'ERR_SKEIN_INVALID_OPTION' }, shown(more))
+    await t.rejects(load(web('user: a'), more as never), { code: 'ERR_SKEIN_INVALID_OPTION' }, format(more))
 })
 
 t.test('a text is refused if a file of variables, or a variable in such a file, is missing', async (t) => {

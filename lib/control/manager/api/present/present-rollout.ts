@@ -45,11 +45,12 @@ export function presentRollout(view: View, service: ServiceRecord, record: Rollo
 }
 
 /** Adds the requests that the leader has counted for an open canary. */
-export function withRequests(shown: Service, record: ServiceRecord, traffic: Traffic | undefined): Service {
-  const { rollout } = shown
-  if (rollout?.canary === undefined || traffic?.period !== periodOf(record) || openCanaryOf(record) === undefined) return shown
+export function withRequests(presented: Service, record: ServiceRecord, traffic: Traffic | undefined): Service {
+  const { rollout } = presented
+  if (rollout?.canary === undefined || traffic?.period !== periodOf(record) || openCanaryOf(record) === undefined)
+    return presented
   return {
-    ...shown,
+    ...presented,
     rollout: { ...rollout, canary: { ...rollout.canary, counts: { canary: traffic.canary, old: traffic.old } } },
   }
 }

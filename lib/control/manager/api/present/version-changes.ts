@@ -18,7 +18,7 @@ export function withChanges(view: View, service: Service, versions: readonly Ser
     const before = versions[at + 1]
     return {
       ...version,
-      ...(before && { changes: shownChanges(specOf(before), specOf(version)).filter(isNoScale) }),
+      ...(before && { changes: presentChanges(specOf(before), specOf(version)).filter(isNoScale) }),
       ...(!version.isCurrent && onRollback(view, service, version.specVersion)),
     }
   })
@@ -27,11 +27,11 @@ export function withChanges(view: View, service: Service, versions: readonly Ser
 function onRollback(view: View, service: Service, to: number): Pick<ServiceVersion, 'changesOnRollback' | 'warningsOnRollback'> {
   const { spec } = restoredSpec(view, service, { to })
   const warnings = guardWarnings(service.spec, spec)
-  return { changesOnRollback: shownChanges(service.spec, spec), ...(warnings.length > 0 && { warningsOnRollback: warnings }) }
+  return { changesOnRollback: presentChanges(service.spec, spec), ...(warnings.length > 0 && { warningsOnRollback: warnings }) }
 }
 
 /** Values come from the redacted specs. A change that only the real specs show keeps its path and has no values. */
-function shownChanges(from: ServiceSpec, to: ServiceSpec): readonly FieldChange[] {
+function presentChanges(from: ServiceSpec, to: ServiceSpec): readonly FieldChange[] {
   const open = new Map(changedFields(withoutValues(from), withoutValues(to)).map((change) => [change.path, change]))
   return changedFields(from, to).map(({ path, type }) => open.get(path) ?? { path, type })
 }

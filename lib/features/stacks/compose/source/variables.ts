@@ -17,7 +17,7 @@ interface EnvFileText extends EnvText {
 }
 
 /** More lines that set nothing mean that the file has another format. */
-const badLinesShownMax = 5
+const displayedBadLinesMax = 5
 
 /**
  * Looks up a stack file's variables in the shell, then in `.env`. `.env` is read only when the shell lacks a variable. An invalid
@@ -164,7 +164,7 @@ export class Variables {
 
   /** Such a line may have been meant to replace a default. The warnings do not quote it, because it may hold a password. */
   #warnOfIgnoredLines({ path: file, unreadable, variables }: EnvFileText): void {
-    for (const { line } of unreadable.slice(0, badLinesShownMax))
+    for (const { line } of unreadable.slice(0, displayedBadLinesMax))
       this.#note({ file, line, path: '', why: 'skein skips this line, and Compose rejects it; write KEY=VALUE' })
     const disabling = variables.get('COMPOSE_DISABLE_ENV_FILE')
     if (disabling !== undefined)

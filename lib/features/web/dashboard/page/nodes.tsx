@@ -8,12 +8,12 @@ import { Badge, Bar, colourOf, Panel, useFirst } from './parts.js'
 import { useSite } from './site.js'
 
 export function Nodes({ nodes, tasks }: { nodes: readonly NodeRow[]; tasks: readonly TaskRow[] }) {
-  const [shown, more] = useFirst(nodes, 12)
+  const [displayed, more] = useFirst(nodes, 12)
   const byNode = groupBy(tasks, ({ node }) => node)
   return (
     <Panel title="Nodes">
       <div class="nodes">
-        {shown.map((node) => (
+        {displayed.map((node) => (
           <Card key={node.id} node={node} tasks={byNode.get(node.id) ?? []} />
         ))}
       </div>

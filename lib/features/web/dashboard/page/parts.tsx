@@ -83,10 +83,10 @@ export function linksOf(urls: readonly string[] = []) {
 }
 
 export function Changes({ changes }: { changes: readonly string[] }) {
-  const [shown, more] = useFirst(changes, 8)
+  const [displayed, more] = useFirst(changes, 8)
   return (
     <div class="changes">
-      {shown.map((text) => (
+      {displayed.map((text) => (
         <code key={text}>{text}</code>
       ))}
       {more}

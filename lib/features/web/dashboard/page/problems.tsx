@@ -12,7 +12,7 @@ import { useSite } from './site.js'
 export function Problems({ about, here }: { about?: readonly string[]; here?: string }) {
   const { problems, services, nodes, queues, isOld } = useSite()
   const chosen = (problems ?? []).filter((problem) => about === undefined || problem.about.some((id) => about.includes(id)))
-  const [shown, more] = useFirst(
+  const [displayed, more] = useFirst(
     chosen.sort((a, b) => a.rank - b.rank),
     5,
   )
@@ -23,8 +23,8 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
     const [service, node] = [services, nodes].map((rows) => rows.find((row) => row.id === id))
     return service ? hrefOf('services', service.name) : node && hrefOf('nodes', node.name)
   }
-  if (shown.length === 0 && about !== undefined) return null
-  if (shown.length === 0) {
+  if (displayed.length === 0 && about !== undefined) return null
+  if (displayed.length === 0) {
     const isKnown = problems !== undefined && !isOld
     // The list waits a few seconds before it counts a missing task, and the page must not contradict its own table meanwhile.
     const isWell = isKnown && !services.some(({ tone }) => tone === 'bad')
@@ -38,7 +38,7 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
   return (
     <div class="problems">
       <Panel title="Needs attention">
-        {shown.map(({ id, tone, title, detail, remedy, sinceMs, isOld, subject, about, crash, unknown }) => (
+        {displayed.map(({ id, tone, title, detail, remedy, sinceMs, isOld, subject, about, crash, unknown }) => (
           <div key={id} class={`notice ${isOld ? 'off' : tone}`}>
             <div class="row">
               {linked(title, hrefTo(subject))}
@@ -72,14 +72,14 @@ function LogLinks({
 }) {
   const { services } = useSite()
   const [crashed, slot, attempt] = crash?.split('.') ?? []
-  const [shown, more] = useFirst(
+  const [displayed, more] = useFirst(
     services.filter(({ id }) => id === crashed || about.includes(id)),
     4,
   )
   const at = sinceMs && new Date(sinceMs).toISOString()
   return (
     <small class="row">
-      {shown.map(({ id, name }) => (
+      {displayed.map(({ id, name }) => (
         <a key={id} href={hrefOf('logs', name, id === crashed ? { task: `${slot}.${attempt}` } : { at })}>
           Logs of {id === crashed ? `${name}.${slot}` : name}
         </a>

@@ -8,11 +8,11 @@ import { useSite } from './site.js'
 
 export function Services(props: { services: readonly ServiceRow[]; tools?: ComponentChildren; isOfOneStack?: boolean }) {
   const { usage, identity } = useSite()
-  const [shown, more] = useFirst(props.services, 20)
-  const { heads, cellsOf } = figureCells(shown.map(({ id }) => usage.get(id)))
+  const [displayed, more] = useFirst(props.services, 20)
+  const { heads, cellsOf } = figureCells(displayed.map(({ id }) => usage.get(id)))
   return (
     <Panel title="Services" tools={props.tools}>
-      {shown.length === 0 ? (
+      {displayed.length === 0 ? (
         <p class="muted">No services to show.</p>
       ) : (
         <table>
@@ -26,7 +26,7 @@ export function Services(props: { services: readonly ServiceRow[]; tools?: Compo
             </tr>
           </thead>
           <tbody>
-            {shown.map((service) => (
+            {displayed.map((service) => (
               <tr key={service.id} style={colourOf(service.name)}>
                 <td class="name">
                   <Opener name={service.name} />{' '}

@@ -11,16 +11,16 @@ const usageEveryMs = 5_000
 /** @param of The service or node that has all of the tasks. Its page also shows their usage. */
 export function Tasks({ tasks, of }: { tasks: readonly TaskRow[]; of?: { kind: 'service' | 'node'; id: string } }) {
   const { nodes, services, identity, isOld } = useSite()
-  const [shown, more] = useFirst(
+  const [displayed, more] = useFirst(
     [...tasks].sort((a, b) => compareTones(a.tone, b.tone) || compareNames(a.serviceName, b.serviceName) || a.slot - b.slot),
     10,
   )
   const { answer, fault } = useRead('taskUsage', of && !isOld ? `${of.id}?of=${of.kind}` : undefined, { everyMs: usageEveryMs })
   const usage = new Map(fault || isOld ? [] : answer?.map((row) => [row.id, row]))
-  const { heads, cellsOf } = figureCells(shown.map(({ id }) => usage.get(id)))
+  const { heads, cellsOf } = figureCells(displayed.map(({ id }) => usage.get(id)))
   const names = new Map(nodes.map(({ id, name }) => [id, name]))
   const withShell = new Set(services.filter(({ shell }) => shell && identity.mayOpenTerminal).map(({ id }) => id))
-  const hasShells = shown.some(({ service }) => withShell.has(service))
+  const hasShells = displayed.some(({ service }) => withShell.has(service))
   const row = (task: TaskRow) => {
     const { id, service, serviceName, slot, tone, state, version, why, restarts } = task
     const [name, node] = [`${serviceName}.${slot}`, names.get(task.node ?? '')]
@@ -60,7 +60,7 @@ export function Tasks({ tasks, of }: { tasks: readonly TaskRow[]; of?: { kind: '
   }
   return (
     <Panel title="Tasks">
-      {shown.length === 0 ? (
+      {displayed.length === 0 ? (
         <p class="muted">No running tasks.</p>
       ) : (
         <table>
@@ -77,7 +77,7 @@ export function Tasks({ tasks, of }: { tasks: readonly TaskRow[]; of?: { kind: '
               {hasShells && <th aria-label="Actions" />}
             </tr>
           </thead>
-          <tbody>{shown.map(row)}</tbody>
+          <tbody>{displayed.map(row)}</tbody>
         </table>
       )}
       {more}

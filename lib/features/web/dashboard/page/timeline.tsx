@@ -7,7 +7,7 @@ const badActions = new Set(['failed', 'rejected', 'lost', 'rolling-back', 'rolle
 export function Timeline({ events }: { events: readonly EventRow[] }) {
   const [isRequestedOnly, setRequestedOnly] = useState(false)
   const chosen = events.filter(({ by }) => !isRequestedOnly || by !== undefined)
-  const [shown, more] = useFirst(
+  const [displayed, more] = useFirst(
     chosen.sort((a, b) => Number(b.id) - Number(a.id)),
     6,
   )
@@ -19,7 +19,7 @@ export function Timeline({ events }: { events: readonly EventRow[] }) {
   return (
     <Panel title="Timeline" tools={tools}>
       <ul class="timeline">
-        {shown.map(({ id, atMs, kind, name, action, by, detail, lines }) => (
+        {displayed.map(({ id, atMs, kind, name, action, by, detail, lines }) => (
           <li key={id} class={badActions.has(action) ? 'bad' : 'busy'}>
             <Time atMs={atMs} />
             <div>
@@ -30,7 +30,7 @@ export function Timeline({ events }: { events: readonly EventRow[] }) {
           </li>
         ))}
       </ul>
-      {shown.length === 0 && <p class="muted">No events.</p>}
+      {displayed.length === 0 && <p class="muted">No events.</p>}
       {more}
     </Panel>
   )

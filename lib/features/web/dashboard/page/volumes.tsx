@@ -7,8 +7,8 @@ const volumesEveryMs = 30_000
 
 export function Volumes({ where }: { where: (volume: VolumeRow) => boolean }) {
   const { answer = [] } = useRead('volumes', 'all', { everyMs: volumesEveryMs })
-  const [shown, more] = useFirst(answer.filter(where), 10)
-  if (shown.length === 0) return null
+  const [displayed, more] = useFirst(answer.filter(where), 10)
+  if (displayed.length === 0) return null
   return (
     <Panel title="Volumes">
       <table>
@@ -22,7 +22,7 @@ export function Volumes({ where }: { where: (volume: VolumeRow) => boolean }) {
           </tr>
         </thead>
         <tbody>
-          {shown.map(({ name, nodeName, size, copiedAtMs, backedUpAtMs, isCopyOverdue }) => (
+          {displayed.map(({ name, nodeName, size, copiedAtMs, backedUpAtMs, isCopyOverdue }) => (
             <tr key={name}>
               <td>{name}</td>
               <td>{nodeName}</td>

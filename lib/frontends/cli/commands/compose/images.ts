@@ -4,7 +4,7 @@ import type { PreparedImage } from '../../../../protocol/contract/stacks.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { Session } from '../../session.js'
-import { shownStackCall } from '../stacks/stack-progress.js'
+import { stackProgressOptions } from '../stacks/stack-progress.js'
 import { readProject } from './project.js'
 
 export function addImageCommands(compose: Command, withSession: WithSession): void {
@@ -36,7 +36,7 @@ async function build(
 }
 
 function callFor(session: Session, named: readonly string[]) {
-  return { ...shownStackCall(session), services: named.length > 0 ? named : undefined }
+  return { ...stackProgressOptions(session), services: named.length > 0 ? named : undefined }
 }
 
 function print({ output }: Session, items: readonly PreparedImage[]): ExitCode {

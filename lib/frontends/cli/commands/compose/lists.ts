@@ -40,8 +40,8 @@ async function ps(
   const items: (Task & { readonly key: string; readonly ports: readonly string[] })[] = []
   for (const service of selected) {
     const all = inSlotOrder((await tasks.list({ service: service.id }, session.call)).items)
-    const isShown = (task: Task, at: number): boolean => isUp(task) || (flags.all === true && all[at - 1]?.slot !== task.slot)
-    for (const task of all.filter(isShown))
+    const isVisible = (task: Task, at: number): boolean => isUp(task) || (flags.all === true && all[at - 1]?.slot !== task.slot)
+    for (const task of all.filter(isVisible))
       items.push({ ...task, key: keyOf(stack, service.name), ports: isUp(task) ? portsOf(service) : [] })
   }
   if (flags.services) {

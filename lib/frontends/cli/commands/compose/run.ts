@@ -7,7 +7,7 @@ import { parseCommandLine } from '../../service-spec/setting.js'
 import type { Session } from '../../session.js'
 import { withStreams } from '../services/command-streams.js'
 import { printRun } from '../services/service-run.js'
-import { shownStackCall } from '../stacks/stack-progress.js'
+import { stackProgressOptions } from '../stacks/stack-progress.js'
 import { addCommandOptions, type CommandFlags, commandIn, settingsOf } from './containers.js'
 import { readProject } from './project.js'
 
@@ -37,7 +37,7 @@ async function run(session: Session, service: string, command: readonly string[]
   return await withStreams(session, { hasInput: true, hasTerminal }, async (streams) =>
     printRun(
       session,
-      await stacks.run({ loaded }, service, commandIn(command), { ...shownStackCall(session), ...settings, ...streams }),
+      await stacks.run({ loaded }, service, commandIn(command), { ...stackProgressOptions(session), ...settings, ...streams }),
     ),
   )
 }

@@ -16,21 +16,21 @@ import type { Session } from '../../session.js'
 import { removeEach } from '../remove-each.js'
 
 /** The part of the API that secrets and configs share. */
-interface Payloads<Shown> {
-  create(spec: PayloadSpec, o?: Call): Promise<Shown>
+interface Payloads<Item> {
+  create(spec: PayloadSpec, o?: Call): Promise<Item>
   get(ref: string, o?: Call): Promise<object>
-  list(filter?: Filter, o?: Call): Promise<List<Shown>>
+  list(filter?: Filter, o?: Call): Promise<List<Item>>
   remove(ref: string, o?: Call): Promise<void>
 }
 
-interface PayloadResource<Shown> {
+interface PayloadResource<Item> {
   readonly kind: string
   readonly description: string
   readonly listHelp: string
   readonly inspectHelp: string
-  readonly of: (cluster: Cluster) => Payloads<Shown>
+  readonly of: (cluster: Cluster) => Payloads<Item>
   /** Extra columns for this kind of payload. */
-  readonly columns: readonly Column<Shown>[]
+  readonly columns: readonly Column<Item>[]
 }
 
 const secretResource: PayloadResource<Secret> = {
@@ -56,10 +56,10 @@ export function addPayloadCommands(program: Command, withSession: WithSession): 
   addResourceCommands(program, withSession, configResource)
 }
 
-function addResourceCommands<Shown extends Secret | Config>(
+function addResourceCommands<Item extends Secret | Config>(
   program: Command,
   withSession: WithSession,
-  resource: PayloadResource<Shown>,
+  resource: PayloadResource<Item>,
 ): void {
   const command = program.command(resource.kind).description(resource.description)
   const add = (usage: string, description: string): Command => addSharedOptions(command.command(usage).description(description))
@@ -86,9 +86,9 @@ interface CreateOptions {
   readonly label?: Readonly<Record<string, string>>
 }
 
-async function create<Shown extends Secret | Config>(
+async function create<Item extends Secret | Config>(
   session: Session,
-  { of, kind }: PayloadResource<Shown>,
+  { of, kind }: PayloadResource<Item>,
   { name, file, label }: CreateOptions & { readonly name: string; readonly file: string | undefined },
 ): Promise<ExitCode> {
   const data = file === undefined || file === '-' ? await session.deps.readStdin() : await contentOf(session, file)
@@ -110,26 +110,26 @@ async function contentOf(session: Session, file: string): Promise<Uint8Array> {
   }
 }
 
-async function list<Shown extends Secret | Config>(session: Session, { of, columns }: PayloadResource<Shown>): Promise<ExitCode> {
+async function list<Item extends Secret | Config>(session: Session, { of, columns }: PayloadResource<Item>): Promise<ExitCode> {
   const payloads = await of(await session.cluster()).list({}, session.call)
   const nowMs = session.deps.clock.wallMs()
-  const shown: readonly Column<Shown>[] = [
+  const allColumns: readonly Column<Item>[] = [
     { head: 'ID', text: ({ id }) => id },
     { head: 'NAME', text: ({ name }) => name },
     ...columns,
     createdColumn(nowMs),
     labelsColumn,
   ]
-  session.output.list(payloads, shown, ({ id }) => id)
+  session.output.list(payloads, allColumns, ({ id }) => id)
   return exitCodes.done
 }
 
-async function inspect<Shown>(session: Session, { of }: PayloadResource<Shown>, ref: string): Promise<ExitCode> {
+async function inspect<Item>(session: Session, { of }: PayloadResource<Item>, ref: string): Promise<ExitCode> {
   session.output.whole(await of(await session.cluster()).get(ref, session.call))
   return exitCodes.done
 }
 
-async function remove<Shown>(session: Session, { of }: PayloadResource<Shown>, refs: readonly string[]): Promise<ExitCode> {
+async function remove<Item>(session: Session, { of }: PayloadResource<Item>, refs: readonly string[]): Promise<ExitCode> {
   const payloads = of(await session.cluster())
   return removeEach(session, refs, (ref) => payloads.remove(ref, session.call))
 }

@@ -104,10 +104,10 @@ export async function printLogs<Line extends LogLine>(
       }
       const time = flags.timestamps === true ? `${line.at.toISOString()} ` : ''
       // A pipe or a file must also get the requests that failed.
-      const shown: LogLine = flags.access || flags.isMerged ? { ...line, stream: 'stdout' } : line
+      const displayed: LogLine = flags.access || flags.isMerged ? { ...line, stream: 'stdout' } : line
       if (isForPeople && line.notice !== undefined) printer.print('', line)
-      else if (isForPeople && flags.logPrefix === false) printer.print(time, shown)
-      else if (isForPeople) printer.print(`${time}${await nameOf(line.task, line)}@${line.node} | `, shown)
+      else if (isForPeople && flags.logPrefix === false) printer.print(time, displayed)
+      else if (isForPeople) printer.print(`${time}${await nameOf(line.task, line)}@${line.node} | `, displayed)
       else output.line(line, '')
       // Respect backpressure: a pager such as `less` may stop reading for a long time.
       await abortable(output.ready(), signal, 'logs')

@@ -2,7 +2,7 @@
 import type { Service } from '../../../../protocol/contract/service-state.js'
 import type { ServiceOutcome, ServiceWaitEvent, ServiceWaitOptions } from '../../../../protocol/contract/waiting.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import { reachedText, shownCall } from '../../print/progress.js'
+import { progressOptions, reachedText } from '../../print/progress.js'
 import { addressLines, failureWith } from '../../print/service-outcomes.js'
 import type { Session } from '../../session.js'
 
@@ -60,7 +60,7 @@ export async function showWait(
   after: ChangeKind,
 ): Promise<readonly ServiceOutcome[]> {
   const { services } = await session.cluster()
-  const call = shownCall(session)
+  const call = progressOptions(session)
   let outcomes: readonly ServiceOutcome[] = []
   const onProgress = (event: ServiceWaitEvent): void => {
     if (event.type === 'failed') outcomes = event.services

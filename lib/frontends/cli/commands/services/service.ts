@@ -15,7 +15,7 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { count, planVersion } from '../../flags.js'
 import { planExitCodeHelp } from '../../print/plan-text.js'
 import type { Column } from '../../print/print.js'
-import { shownCall } from '../../print/progress.js'
+import { progressOptions } from '../../print/progress.js'
 import { serviceNotes } from '../../print/service-notes.js'
 import { addChangeOptions, addSpecOptions } from '../../service-spec/options.js'
 import type { FlagContext } from '../../service-spec/setting.js'
@@ -251,7 +251,7 @@ async function remove(session: Session, refs: readonly string[], { detach = fals
     removed.push({ name, goal: { type: 'removed', service: id } })
   }
   return removeEach(session, refs, removal, async () => {
-    if (!detach) await (await session.cluster()).waitFor(removed, shownCall(session))
+    if (!detach) await (await session.cluster()).waitFor(removed, progressOptions(session))
   })
 }
 

@@ -10,7 +10,7 @@ import type { Session } from '../../session.js'
 import { confirm, promptForMode } from './stack-confirm.js'
 import { type FileFlags, readInMode, readStackFiles } from './stack-files.js'
 import type { PlanFlags } from './stack-plan.js'
-import { doneLines, shownStackCall } from './stack-progress.js'
+import { doneLines, stackProgressOptions } from './stack-progress.js'
 
 export interface DeployFlags extends FileFlags, PlanFlags {
   readonly detach?: boolean
@@ -68,7 +68,7 @@ export async function showDeploy(
   run: (call: LongCall<StackEvent>) => Promise<DeployResult>,
 ): Promise<ExitCode> {
   let partial: DeployResult | undefined
-  const call = shownStackCall(session, (result) => {
+  const call = stackProgressOptions(session, (result) => {
     partial = result
   })
   try {

@@ -45,19 +45,19 @@ async function fromFiles(session: Session, name: string | undefined, flags: File
   const { surveyStack } = await import('../../../../features/stacks/compose/survey.js')
   const survey = await surveyStack(supplyOf(session, name, flags), wishesOf(flags))
   const { stack, configs, exposed } = survey
-  const shown = (path: string): string => `./${relative(session.deps.cwd, path)}`.replace(/^\.\/(?=\.\.)|\/$/, '')
+  const displayPath = (path: string): string => `./${relative(session.deps.cwd, path)}`.replace(/^\.\/(?=\.\.)|\/$/, '')
   const sent = new Set(survey.paths.flatMap(({ path, target, send }) => (target === undefined || send === false ? [] : path)))
   const paths = new Map<string, LocalPath>(
-    [...sent].map((path) => [path, { shown: shown(path), files: readLocalFiles(localPath(path)) }]),
+    [...sent].map((path) => [path, { displayPath: displayPath(path), files: readLocalFiles(localPath(path)) }]),
   )
   const typed = (origins: ReadonlyMap<string, PayloadOrigin>) =>
-    new Map([...origins].map(([payload, origin]) => [payload, 'file' in origin ? { file: shown(origin.file) } : origin]))
+    new Map([...origins].map(([payload, origin]) => [payload, 'file' in origin ? { file: displayPath(origin.file) } : origin]))
   const secretFiles = [...survey.origins.secret.values()].flatMap(
     (origin) => ('file' in origin && readLocalFiles(origin.file)) || [],
   )
   const builds = stack.builds.map(({ hasImage: _hasImage, files: _files, ...build }) => ({
     ...build,
-    context: shown(build.context),
+    context: displayPath(build.context),
   }))
   return {
     input: {

@@ -136,7 +136,7 @@ export function printDiagnostics({ output, deps }: Session, { file: first, notHo
   const files = [first, ...new Set(notes.map(({ file }) => file))]
   notes.sort((a, b) => files.indexOf(a.file) - files.indexOf(b.file) || a.line - b.line)
   for (const { file, line, path, why } of notes) {
-    const shown = file === '-' ? 'stdin' : relative(deps.cwd, file) || file
-    output.print(`${shown}:${line}  ${path === '' ? '' : `${path}: `}${why}`)
+    const displayPath = file === '-' ? 'stdin' : relative(deps.cwd, file) || file
+    output.print(`${displayPath}:${line}  ${path === '' ? '' : `${path}: `}${why}`)
   }
 }

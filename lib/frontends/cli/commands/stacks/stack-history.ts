@@ -10,7 +10,7 @@ import type { Session } from '../../session.js'
 import { shortImage } from '../services/task.js'
 import { showDeploy } from './stack-deploy.js'
 import { printPlan } from './stack-plan.js'
-import { shownStackCall } from './stack-progress.js'
+import { stackProgressOptions } from './stack-progress.js'
 
 const outcomeTones = {
   succeeded: 'good',
@@ -73,7 +73,8 @@ interface RollbackFlags {
 export async function rollBackStack(session: Session, stack: string, flags: RollbackFlags): Promise<ExitCode> {
   const { to, start, ifVersion, detach } = flags
   const { stacks, services } = await session.cluster()
-  if (flags.plan) return printPlan(session, await stacks.planRollback(stack, { ...shownStackCall(session), to, start }), flags)
+  if (flags.plan)
+    return printPlan(session, await stacks.planRollback(stack, { ...stackProgressOptions(session), to, start }), flags)
   const { items } = await services.list({ labels: { [stackLabel]: stack } }, session.call)
   const report = (result: DeployResult): DeployResult => {
     for (const { service } of session.output.options.quiet ? [] : result.services) {

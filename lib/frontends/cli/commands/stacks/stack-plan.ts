@@ -7,7 +7,7 @@ import { differences } from '../../service-spec/differences.js'
 import type { Session } from '../../session.js'
 import { definitionLines } from './stack-confirm.js'
 import { type FileFlags, readStackFiles } from './stack-files.js'
-import { shownStackCall } from './stack-progress.js'
+import { stackProgressOptions } from './stack-progress.js'
 
 export interface PlanFlags {
   readonly mode?: StackMode | undefined
@@ -31,7 +31,7 @@ export async function planStack(
   const plan = await stacks.plan(
     { loaded },
     {
-      ...shownStackCall(session),
+      ...stackProgressOptions(session),
       prune: flags.prune,
       shareVolumes: flags.shareVolumes,
       routed: flags.routed,

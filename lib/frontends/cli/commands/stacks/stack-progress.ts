@@ -2,7 +2,7 @@
 
 import type { DeployResult, StackEvent } from '../../../../protocol/contract/stacks.js'
 import type { LongCall } from '../../../../protocol/contract/waiting.js'
-import { shownCall } from '../../print/progress.js'
+import { progressOptions } from '../../print/progress.js'
 import { transferView } from '../../print/transfer-view.js'
 import type { Session } from '../../session.js'
 
@@ -29,9 +29,9 @@ export function doneLines(result: DeployResult): readonly string[] {
 }
 
 /** @param onFailed Receives what a failed deploy has done. */
-export function shownStackCall(session: Session, onFailed?: (result: DeployResult) => void): LongCall<StackEvent> {
+export function stackProgressOptions(session: Session, onFailed?: (result: DeployResult) => void): LongCall<StackEvent> {
   const { output } = session
-  const call = shownCall(session)
+  const call = progressOptions(session)
   const showTransfer = transferView(session)
   let endRepair: (() => void) | undefined
   const onProgress = (event: StackEvent): void => {

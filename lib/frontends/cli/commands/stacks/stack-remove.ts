@@ -3,7 +3,7 @@ import type { RemoveStackOptions } from '../../../../protocol/contract/stacks.js
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { reachedText } from '../../print/progress.js'
 import type { Session } from '../../session.js'
-import { shownStackCall } from './stack-progress.js'
+import { stackProgressOptions } from './stack-progress.js'
 
 export async function removeStacks(session: Session, named: readonly string[], o: RemoveStackOptions): Promise<ExitCode> {
   const { stacks } = await session.cluster()
@@ -11,7 +11,7 @@ export async function removeStacks(session: Session, named: readonly string[], o
     if (doomed.volumes.length > 0) await nameVolumes(session, doomed.volumes)
     return (await o.confirm?.(doomed)) ?? true
   }
-  const done = await stacks.remove(named, { ...shownStackCall(session), ...o, confirm })
+  const done = await stacks.remove(named, { ...stackProgressOptions(session), ...o, confirm })
   const { removed, secretsRemoved, configsRemoved, networksRemoved, volumesRemoved = [] } = done
   const lines = [
     ...removed.map((name) => `- ${name} removed`),

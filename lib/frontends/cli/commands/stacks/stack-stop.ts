@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import type { ServiceOutcome, ServiceWaitEvent } from '../../../../protocol/contract/waiting.js'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import { shownCall } from '../../print/progress.js'
+import { progressOptions } from '../../print/progress.js'
 import { failureWith } from '../../print/service-outcomes.js'
 import type { Session } from '../../session.js'
 import type { WaitOptions } from '../services/service-wait.js'
@@ -36,7 +36,7 @@ export async function changeServices(
   { detach = false }: WaitOptions = {},
 ): Promise<ExitCode> {
   const { stacks } = await session.cluster()
-  const call = shownCall(session)
+  const call = progressOptions(session)
   let outcomes: readonly ServiceOutcome[] = []
   const onProgress = (event: ServiceWaitEvent): void => {
     if (event.type === 'failed') outcomes = event.services

@@ -2,9 +2,9 @@
 
 import { array, natural, object, optional, type Reader, string } from '../../../../base/wire/decode.js'
 import { type AuditFacts, auditLevel } from '../../../../model/tenants/audit.js'
+import { displayTime } from '../../display-time.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
-import { shownTime } from '../../shown-time.js'
 import { auditKey } from './table.js'
 
 export const auditFields: Reader<AuditFacts> = object({
@@ -37,7 +37,7 @@ export function addToAudit({ tables, atMs, wallMs }: Draft, fields: AuditFacts):
     {},
     fields,
     { by: tables.node(fields.by)?.name ?? fields.by, id, atMs },
-    shownTime(tables, { atMs, wallMs }),
+    displayTime(tables, { atMs, wallMs }),
   )
   tables.write({ kind: 'audit', key: auditKey(id), record })
 }

@@ -15,7 +15,7 @@ export interface LineLook {
 }
 
 /** The layout of a megabyte takes a browser most of a second, so a row shows this much until it is opened. */
-const shownMax = { chars: 1_000, traceChars: 8_000, fields: 12, marks: 20 }
+const displayedMax = { chars: 1_000, traceChars: 8_000, fields: 12, marks: 20 }
 
 export function Line(props: { row: LogRow; check: LineLook; isTrace: boolean; isTarget: boolean }) {
   const { row, check, isTrace, isTarget } = props
@@ -53,7 +53,7 @@ function Json({ json: { level, message, fields }, text, check }: { json: JsonLin
   const { grep } = check.search
   const searchFor = (field: Field): string =>
     check.hrefOf({ ...check.search, at: '', line: '', grep: field.join('=').slice(0, 256) })
-  const traces = fields.filter(([, value]) => value.includes('\n')).slice(0, shownMax.fields)
+  const traces = fields.filter(([, value]) => value.includes('\n')).slice(0, displayedMax.fields)
   const short = fields.filter(isInline)
   return (
     <>
@@ -63,7 +63,7 @@ function Json({ json: { level, message, fields }, text, check }: { json: JsonLin
         </a>
       )}
       <Text text={`${level ? ' ' : ''}${message}`} grep={grep} />
-      {short.slice(0, shownMax.fields).map((field) => (
+      {short.slice(0, displayedMax.fields).map((field) => (
         <span key={field[0]} class="field">
           {' '}
           <a href={searchFor(field)} title="Search for this value">
@@ -73,11 +73,11 @@ function Json({ json: { level, message, fields }, text, check }: { json: JsonLin
         </span>
       ))}{' '}
       <button type="button" aria-expanded={isRaw} aria-label="Raw log line" onClick={() => setRaw(!isRaw)}>
-        {short.length > shownMax.fields ? `+${short.length - shownMax.fields}` : '{…}'}
+        {short.length > displayedMax.fields ? `+${short.length - displayedMax.fields}` : '{…}'}
       </button>
       {traces.map((field) => (
         <div key={field[0]} class="block">
-          <Text text={field.join('=')} grep={grep} charsMax={shownMax.traceChars} />
+          <Text text={field.join('=')} grep={grep} charsMax={displayedMax.traceChars} />
         </div>
       ))}
       {isRaw && <div class="block">{marked(text, grep)}</div>}
@@ -86,7 +86,7 @@ function Json({ json: { level, message, fields }, text, check }: { json: JsonLin
 }
 
 /** Of a long text, the part with the first match. */
-function Text({ text, grep, charsMax = shownMax.chars }: { text: string; grep: string | undefined; charsMax?: number }) {
+function Text({ text, grep, charsMax = displayedMax.chars }: { text: string; grep: string | undefined; charsMax?: number }) {
   const [isWhole, setWhole] = useState(false)
   if (text.length <= charsMax) return <>{marked(text, grep)}</>
   const from = grep ? Math.max(0, text.search(patternOf(grep)) - charsMax / 2) : 0
@@ -102,7 +102,7 @@ function Text({ text, grep, charsMax = shownMax.chars }: { text: string; grep: s
 
 function marked(text: string, grep: string | undefined) {
   if (!grep) return text
-  const parts = text.split(patternOf(grep), 2 * shownMax.marks)
+  const parts = text.split(patternOf(grep), 2 * displayedMax.marks)
   return [...parts.map((part, at) => (at % 2 ? <mark key={at}>{part}</mark> : part)), text.slice(parts.join('').length)]
 }
 

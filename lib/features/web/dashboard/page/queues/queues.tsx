@@ -17,11 +17,11 @@ const columns: Readonly<Record<string, (queue: QueueRow) => string | undefined |
 /** Queues in trouble come first. */
 export function Queues({ queues }: { queues: readonly QueueRow[] }) {
   const troubleOf = ({ tone, counts }: QueueRow): number => Number(tone === 'warn' || counts.dead > 0)
-  const [shown, more] = useFirst(
+  const [displayed, more] = useFirst(
     [...queues].sort((a, b) => troubleOf(b) - troubleOf(a) || a.name.localeCompare(b.name)),
     10,
   )
-  if (shown.length === 0)
+  if (displayed.length === 0)
     return (
       <Panel title="Queues">
         <p class="muted">No queues. A queue appears with its first job or schedule.</p>
@@ -42,7 +42,7 @@ export function Queues({ queues }: { queues: readonly QueueRow[] }) {
           </tr>
         </thead>
         <tbody>
-          {shown.map((queue) => (
+          {displayed.map((queue) => (
             <tr key={queue.id} style={colourOf(queue.name)}>
               <td class="name">
                 <a class="opener" href={hrefOf('queues', queue.id)}>

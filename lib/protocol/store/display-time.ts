@@ -3,12 +3,12 @@ import { levelOf } from '../../model/level.js'
 import type { View } from './view.js'
 
 /** People do not notice less, and the clocks of two leaders often differ by this much. */
-export const shownAheadMs = 1_000
+export const displayAheadMs = 1_000
 
 /** The field of an event or an audit entry that gives its time to people, if that differs from `atMs`. */
-export function shownTime(
+export function displayTime(
   view: View,
   { atMs, wallMs = atMs }: { readonly atMs: number; readonly wallMs?: number | undefined },
 ): { readonly wallMs?: number } {
-  return atMs - wallMs > shownAheadMs && levelOf(view.cluster) >= 8 ? { wallMs } : {}
+  return atMs - wallMs > displayAheadMs && levelOf(view.cluster) >= 8 ? { wallMs } : {}
 }

@@ -6,23 +6,23 @@ import type { DockerApiDeps } from '../route.js'
 import { type Directory, withIds } from '../service-spec/references.js'
 import { toDocker } from '../service-spec/translate.js'
 import { AwaitedUpdates } from './awaited-updates.js'
-import type { ShownService } from './present-service.js'
+import type { TranslatedService } from './present-service.js'
 
 /** Bounds the translations of removed services, for a server that nobody asks for the whole list. */
 const retainedMax = 5_000
 
-type Translated = Omit<ShownService, 'service'>
+type Translated = Omit<TranslatedService, 'service'>
 
-const byDeps = new WeakMap<DockerApiDeps, ShownServices>()
+const byDeps = new WeakMap<DockerApiDeps, ServiceTranslator>()
 
 /** All resources of one server share the translations. */
-export function shownServicesOf(deps: DockerApiDeps): ShownServices {
-  const shown = byDeps.get(deps) ?? new ShownServices(deps)
-  byDeps.set(deps, shown)
-  return shown
+export function serviceTranslatorOf(deps: DockerApiDeps): ServiceTranslator {
+  const translator = byDeps.get(deps) ?? new ServiceTranslator(deps)
+  byDeps.set(deps, translator)
+  return translator
 }
 
-class ShownServices {
+class ServiceTranslator {
   readonly awaited = new AwaitedUpdates()
   readonly #deps: DockerApiDeps
   readonly #byId = new Map<string, Translated & { readonly state: string }>()
@@ -32,21 +32,21 @@ class ShownServices {
   }
 
   /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
-  async get(ref: string): Promise<ShownService> {
+  async get(ref: string): Promise<TranslatedService> {
     const { reads, cluster } = this.#deps
-    const [shown] = await this.#translated([await reads.get(`service ${ref}`, () => cluster.services.get(ref))])
-    return shown as ShownService
+    const [translated] = await this.#translated([await reads.get(`service ${ref}`, () => cluster.services.get(ref))])
+    return translated as TranslatedService
   }
 
   /** Undefined if the service has been removed. */
-  async find(id: string): Promise<ShownService | undefined> {
+  async find(id: string): Promise<TranslatedService | undefined> {
     return await this.get(id).catch((error: unknown) => {
       if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined
       throw error
     })
   }
 
-  async list(fits: (service: Service) => boolean = () => true): Promise<readonly ShownService[]> {
+  async list(fits: (service: Service) => boolean = () => true): Promise<readonly TranslatedService[]> {
     const { reads, cluster } = this.#deps
     const { items } = await reads.get('services', () => cluster.services.list())
     const ids = new Set(items.map(({ id }) => id))
@@ -54,7 +54,7 @@ class ShownServices {
     return await this.#translated(items.filter(fits))
   }
 
-  async #translated(services: readonly Service[]): Promise<readonly ShownService[]> {
+  async #translated(services: readonly Service[]): Promise<readonly TranslatedService[]> {
     const known = services.map((service) => {
       const cached = this.#byId.get(service.id)
       return cached?.state === stateOf(service) ? cached : undefined
