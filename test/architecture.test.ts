@@ -220,7 +220,7 @@ t.test('the command line and the dashboard reach a running cluster only through 
     'overlay/transport/addresses.ts',
     // Contexts check a key's form and store it, without a cluster.
     'protocol/security/access-key.ts',
-    'base/storage/whole-file.ts',
+    'base/storage/atomic-file.ts',
     'base/storage/busy-files.ts',
     // An export tells programs from other local files.
     'runtime/files/windows-files.ts',

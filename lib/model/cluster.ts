@@ -1,6 +1,6 @@
 import type { Rebuild } from './data/rebuild.js'
 import type { Access } from './nodes/access.js'
-import { check, number, object, plainData, wholeNumber } from './validate.js'
+import { check, integerInRange, number, object, plainData } from './validate.js'
 
 /** The one record about the cluster itself. */
 export interface Cluster {
@@ -89,10 +89,10 @@ export const defaultClusterSettings: ClusterSettings = {
 }
 
 const settingsSchema = object({
-  heartbeatMs: wholeNumber(10, 600_000, 'milliseconds'),
+  heartbeatMs: integerInRange(10, 600_000, 'milliseconds'),
   graceFactor: number(1.5, 100, 'missed heartbeats'),
-  pauseToleranceMs: wholeNumber(100, 3_600_000, 'milliseconds'),
-  taskHistory: wholeNumber(0, 1000, 'ended tasks kept per slot'),
+  pauseToleranceMs: integerInRange(100, 3_600_000, 'milliseconds'),
+  taskHistory: integerInRange(0, 1000, 'ended tasks kept per slot'),
 })
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC with the setting's path */

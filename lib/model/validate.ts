@@ -45,7 +45,7 @@ export function check<Schema extends v.GenericSchema>(schema: Schema, value: unk
   if (result.success) return result.output
   const [issue] = result.issues
   const keys = issue.path?.map((item) => item.key) ?? []
-  const path = keys.reduce<string>((whole, key) => pathTo(whole, key as string | number), root)
+  const path = keys.reduce<string>((prefix, key) => pathTo(prefix, key as string | number), root)
   const last = issue.path?.at(-1)
   if (issue.type === 'strict_object' && issue.expected === 'never') {
     throw invalid(path, `unknown key; ${issue.message}`, last?.value)
@@ -142,7 +142,7 @@ export function flag() {
   return v.boolean('true or false')
 }
 
-export function wholeNumber(min: number, max: number, unit: string) {
+export function integerInRange(min: number, max: number, unit: string) {
   const expected = `a whole number from ${min} to ${max} (${unit})`
   return v.pipe(v.number(expected), v.safeInteger(expected), v.minValue(min, expected), v.maxValue(max, expected))
 }

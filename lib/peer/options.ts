@@ -14,7 +14,7 @@ import { declaredIds, type GenericIds } from '../model/nodes/generic.js'
 import type { Availability } from '../model/nodes/node.js'
 import { isAddressRange } from '../model/traffic/address-ranges.js'
 import type { AcmeOptions, HttpPorts } from '../model/traffic/http-route.js'
-import { mapOf, nearest, wholeNumber } from '../model/validate.js'
+import { integerInRange, mapOf, nearest } from '../model/validate.js'
 import type { AnyMachine, MachineMaker } from '../protocol/contract/apps/machines.js'
 import type { RuntimeDriver } from '../runtime/drivers/driver.js'
 import { inlineDriver } from '../runtime/drivers/inline/inline-driver.js'
@@ -158,7 +158,7 @@ const address = v.pipe(
   v.string(),
   v.regex(/^(\[[^\]]+\]|[^:[\]]+):\d{1,5}$/, 'expected host:port, such as 127.0.0.1:7470 or [::1]:0'),
 )
-const whole = (from: number, to: number) =>
+const integer = (from: number, to: number) =>
   v.pipe(
     v.number(),
     v.integer(`expected an integer from ${from} to ${to}`),
@@ -170,7 +170,7 @@ const portNumber = v.pipe(
   v.check((port) => Number.isInteger(port) && port >= 0 && port <= 65_535, 'expected a port from 0 to 65535'),
 )
 
-const timing = v.strictObject({ tickMs: v.optional(whole(10, 1_000)), electionTicks: v.optional(whole(3, 100)) })
+const timing = v.strictObject({ tickMs: v.optional(integer(10, 1_000)), electionTicks: v.optional(integer(3, 100)) })
 const keyIdMessage = 'expected the key identifier from the authority (--acme-eab-kid)'
 const hmacKeyMessage = 'expected the HMAC key from the authority, in base64url (--acme-eab-hmac-key, or SKEIN_ACME_EAB_HMAC_KEY)'
 const dnsCommandMessage = 'expected a program and its arguments, as a list such as ["/usr/local/bin/dns-hook"]'
@@ -184,7 +184,7 @@ const schema = v.strictObject({
       'expected a text or a function that gives one',
     ),
   ),
-  expect: v.optional(whole(1, 15)),
+  expect: v.optional(integer(1, 15)),
   listen: v.optional(
     v.union([v.literal(nowhere), address], `expected host:port, such as 127.0.0.1:7470 or [::1]:0, or ${nowhere}`),
   ),
@@ -194,15 +194,15 @@ const schema = v.strictObject({
   labels: v.optional(mapOf(v.string(), v.string('expected a text'))),
   genericResources: v.optional(v.unknown()),
   availability: v.optional(v.picklist(['active', 'pause', 'drain'])),
-  managers: v.optional(whole(1, 15)),
+  managers: v.optional(integer(1, 15)),
   machines: v.optional(v.unknown()),
   thread: v.optional(v.unknown()),
   hangMs: v.optional(v.unknown()),
   keepTasks: v.optional(v.boolean()),
   logs: v.optional(
     v.strictObject({
-      keepMs: v.optional(whole(1_000, Number.MAX_SAFE_INTEGER)),
-      bytesMax: v.optional(whole(1024 ** 2, Number.MAX_SAFE_INTEGER)),
+      keepMs: v.optional(integer(1_000, Number.MAX_SAFE_INTEGER)),
+      bytesMax: v.optional(integer(1024 ** 2, Number.MAX_SAFE_INTEGER)),
     }),
   ),
   drivers: v.optional(
@@ -253,8 +253,8 @@ const schema = v.strictObject({
           v.check(([program]) => Boolean(program), dnsCommandMessage),
         ),
       ),
-      dnsTimeoutMs: v.optional(wholeNumber(1, 3_600_000, 'milliseconds')),
-      dnsWaitMs: v.optional(wholeNumber(0, 3_600_000, 'milliseconds')),
+      dnsTimeoutMs: v.optional(integerInRange(1, 3_600_000, 'milliseconds')),
+      dnsWaitMs: v.optional(integerInRange(0, 3_600_000, 'milliseconds')),
     }),
   ),
   trustedNetwork: v.optional(v.boolean('expected true or false')),

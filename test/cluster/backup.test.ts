@@ -119,8 +119,8 @@ t.test('a restore that cannot be done names the reason and the remedy, and chang
   await t.rejects(restore(file, full), { code: 'ERR_SKEIN_PRECONDITION', message: /not empty \(notes.txt\)/ })
   t.same(await readdir(full), ['notes.txt'])
 
-  const whole = await readFile(file)
-  await writeFile(join(home, 'cut.backup'), whole.subarray(0, whole.length - 1))
+  const intact = await readFile(file)
+  await writeFile(join(home, 'cut.backup'), intact.subarray(0, intact.length - 1))
   const bad = [
     [file, 'another', 'ERR_SKEIN_LOCKED', /does not decrypt the backup/],
     [join(home, 'cut.backup'), passphrase, 'ERR_SKEIN_CORRUPT', /is truncated/],

@@ -11,9 +11,9 @@ export function tracesOf(text: string): readonly Buffer[] {
   const bytes = Buffer.from(text).subarray(0, needleBytes)
   const hex = bytes.toString('hex')
   const base64 = [0, 1, 2].map((shift) => {
-    const whole = Buffer.concat([Buffer.alloc(shift), bytes]).toString('base64')
+    const full = Buffer.concat([Buffer.alloc(shift), bytes]).toString('base64')
     // Drop the characters at both ends that depend on neighbouring bytes.
-    return whole.slice(Math.ceil((shift * 8) / 6), Math.floor(((shift + bytes.length) * 8) / 6))
+    return full.slice(Math.ceil((shift * 8) / 6), Math.floor(((shift + bytes.length) * 8) / 6))
   })
   const texts = [
     hex,

@@ -281,10 +281,10 @@ t.test('snapshots of the store, whole and cut anywhere', (t) =>
     times: 4_000,
     codes: [badMessage],
     spoil: (random) => {
-      const whole = Buffer.from(pick(random, corpus.storeSnapshots) as Uint8Array)
+      const intact = Buffer.from(pick(random, corpus.storeSnapshots) as Uint8Array)
       // Damage to the strings and blobs at the end of a row is often harmless, so those inputs still decode.
-      if (below(random, 10) > 0) return mutateBytes(whole, random, corpus.storeSnapshots)
-      return whole
+      if (below(random, 10) > 0) return mutateBytes(intact, random, corpus.storeSnapshots)
+      return intact
     },
     use: (input, random) => tablesFromChunks(cut(input, below(random, input.length + 1))),
   }),
@@ -353,13 +353,13 @@ t.test('raft directories: opened with a prefix of what they held, or refused wit
   const files = await corpus.raftFiles()
   const names = [...files.keys()]
   const log = names.filter((name) => name.endsWith('.wal'))
-  const whole = [...files.values()]
+  const intact = [...files.values()]
   await fuzz(t, {
     times: 4_000,
     codes: ['ERR_SKEIN_CORRUPT', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR_SKEIN_DIR_UNUSABLE'],
     spoil: (random) => {
       spoiltName = pick(random, below(random, 4) === 0 ? names : log) as string
-      return mutateBytes(files.get(spoiltName) as Uint8Array, random, whole)
+      return mutateBytes(files.get(spoiltName) as Uint8Array, random, intact)
     },
     use: async (input) => {
       const disk = new MemoryFiles()

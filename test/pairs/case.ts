@@ -26,8 +26,8 @@ export function appliesTo(shape: Shape, name: StepName): boolean {
 
 /** Reads one case from each line. `#` begins a comment. */
 export function parseCases(text: string): readonly Case[] {
-  return text.split('\n').flatMap((whole, at) => {
-    const line = whole.replace(/#.*/, '').trim()
+  return text.split('\n').flatMap((rawLine, at) => {
+    const line = rawLine.replace(/#.*/, '').trim()
     try {
       return line === '' ? [] : parseCase(line)
     } catch (error) {

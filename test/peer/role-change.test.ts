@@ -104,10 +104,10 @@ const cases: readonly (readonly [title: string, before: RoleResponse, after: Rol
 ]
 for (const [title, before, after] of cases) {
   t.test(`${title}: after a kill at any write, the next process completes the change`, async (t) => {
-    const whole = new Disk(before)
-    t.equal((await whole.run(after)).failed, undefined)
-    t.ok(whole.writes >= 3, 'there are steps to be killed between')
-    for (let writes = 0; writes < whole.writes; writes++) {
+    const full = new Disk(before)
+    t.equal((await full.run(after)).failed, undefined)
+    t.ok(full.writes >= 3, 'there are steps to be killed between')
+    for (let writes = 0; writes < full.writes; writes++) {
       const disk = new Disk(before)
       disk.writesLeft = writes
       t.match((await disk.run(after)).failed, { message: 'killed' }, `after ${writes} writes`)

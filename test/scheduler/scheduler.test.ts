@@ -221,8 +221,8 @@ t.test('yielding after each group gives the same assignments as one whole plan',
     for (const name of ['a', 'b', 'c']) pending(cluster, name, { replicas: 5 })
     return cluster
   }
-  const whole = make()
-  place(whole)
+  const full = make()
+  place(full)
   const sliced = make()
   let plans = 0
   for (let more = true; more; plans++) {
@@ -232,7 +232,7 @@ t.test('yielding after each group gives the same assignments as one whole plan',
   }
   t.equal(plans, 4, 'three groups, and one look that finds nothing')
   const picture = (cluster: BenchCluster) => [...cluster.tables.tasks()].map(({ handle, node }) => `${handle} ${node}`)
-  t.same(picture(sliced), picture(whole))
+  t.same(picture(sliced), picture(full))
 })
 
 t.test('in any cluster, placement respects capacity and constraints and places all that fits', async () => {

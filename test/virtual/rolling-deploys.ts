@@ -68,7 +68,7 @@ export async function rollUnderTraffic(t: Test, deploys: number): Promise<void> 
   }
   for (const check of checks) await check()
   t.ok(managers[0]!.peer.status().term >= term + deploys, 'each deploy changed the leader')
-  const isWhole = ({ messages, events }: (typeof onManagers)[number]) =>
+  const isComplete = ({ messages, events }: (typeof onManagers)[number]) =>
     !events.includes('gap') && messages.every((message, at) => message === Number(messages[0]) + at)
-  t.ok(onManagers.every(isWhole), 'no manager missed anything while it ran')
+  t.ok(onManagers.every(isComplete), 'no manager missed anything while it ran')
 }

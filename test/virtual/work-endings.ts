@@ -80,12 +80,16 @@ export function testEndings(
           ? await connectOver(home.network, await first.peer.invite('worker'), { logger: silentLogger })
           : home.peer
       t.teardown(() => app.stop())
-      const [starts, whole, timeoutMs] = [new Map<string, number>(), new Set<string>(), ending === 'timeout' ? 5_000 : undefined]
+      const [starts, completed, timeoutMs] = [
+        new Map<string, number>(),
+        new Set<string>(),
+        ending === 'timeout' ? 5_000 : undefined,
+      ]
       const work =
         ({ name, behaviour }: Case) =>
         async (signal: AbortSignal) => {
           starts.set(name, (starts.get(name) ?? 0) + 1)
-          if (starts.get(name) === 1 && (await behaviours[behaviour](signal))) whole.add(name)
+          if (starts.get(name) === 1 && (await behaviours[behaviour](signal))) completed.add(name)
         }
       for (const each of cases) offer(within(app), each, work(each), timeoutMs)
       await Promise.all(
@@ -121,7 +125,7 @@ export function testEndings(
       for (const each of cases) {
         const record = await recorded(survivor, each)
         t.equal(record, expected(each, ending), each.name)
-        if (record === 'ok' || record.startsWith('completed 1')) t.ok(whole.has(each.name), 'and has done all of its work')
+        if (record === 'ok' || record.startsWith('completed 1')) t.ok(completed.has(each.name), 'and has done all of its work')
       }
     })
 }

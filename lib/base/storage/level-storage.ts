@@ -40,7 +40,7 @@ export class LevelStorage implements Storage {
     await makeUsable(dir)
     if (whenDamaged === 'refuse') return await LevelStorage.#open(dir)
     const isNew = !(await readdir(dir)).includes('CURRENT')
-    let storage = await LevelStorage.#openWhole(dir)
+    let storage = await LevelStorage.#openIfIntact(dir)
     // If every page of its log is lost, LevelDB opens empty and reports no error.
     if (storage !== undefined && isNew)
       await storage.batch([{ type: 'put', key: createdKey, value: new Uint8Array(0) }], { sync: false })
@@ -55,7 +55,7 @@ export class LevelStorage implements Storage {
   }
 
   /** Opens and scans the database. If it is damaged, closes it and returns undefined. */
-  static async #openWhole(dir: string): Promise<LevelStorage | undefined> {
+  static async #openIfIntact(dir: string): Promise<LevelStorage | undefined> {
     let storage: LevelStorage | undefined
     try {
       storage = await LevelStorage.#open(dir)

@@ -51,8 +51,8 @@ export const integer: Reader<number> = (value, path) => {
 
 /** A non-negative safe integer. */
 export const natural: Reader<number> = (value, path) => {
-  const whole = integer(value, path)
-  if (whole >= 0) return whole
+  const parsed = integer(value, path)
+  if (parsed >= 0) return parsed
   throw badMessage(path, 'an integer from 0', value)
 }
 

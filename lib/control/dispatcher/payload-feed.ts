@@ -1,10 +1,10 @@
 import type { AssignedPayload } from '../../protocol/contract/peers/session.js'
 
-const whole = Number.POSITIVE_INFINITY
+const fullySent = Number.POSITIVE_INFINITY
 
 /** Tracks which secrets or configs have been sent to one worker, and picks the next pieces. Pure. */
 export class PayloadFeed {
-  /** Bytes sent per payload id, or `whole` once the last piece has been sent. */
+  /** Bytes sent per payload id, or `fullySent` once the last piece has been sent. */
   readonly #sentBytes = new Map<string, number>()
 
   /** Starts again from a worker that holds no payloads. */
@@ -30,11 +30,11 @@ export class PayloadFeed {
     for (const id of needed) {
       if (leftBytes <= 0) break
       const sentBytes = this.#sentBytes.get(id) ?? 0
-      if (sentBytes === whole) continue
+      if (sentBytes === fullySent) continue
       const data = find(id)
       const piece = data?.subarray(sentBytes, sentBytes + leftBytes)
       const hasMore = data !== undefined && sentBytes + leftBytes < data.length
-      this.#sentBytes.set(id, hasMore ? sentBytes + leftBytes : whole)
+      this.#sentBytes.set(id, hasMore ? sentBytes + leftBytes : fullySent)
       leftBytes -= piece?.length ?? 0
       pieces.push({ id, ...(piece && { data: piece }), ...(hasMore && { hasMore }) })
     }

@@ -260,13 +260,13 @@ export class Term {
 
   #recordWithheld(): void {
     const now = levelOf(this.#deps.store.view().cluster)
-    for (const [id, { session, description: whole, level }] of this.#withheld) {
+    for (const [id, { session, description: fullDescription, level }] of this.#withheld) {
       if (now <= level) continue
       if (!this.#sessions.holds(id, session)) {
         this.#withheld.delete(id)
         continue
       }
-      const description = this.#recordable(id, session, whole)
+      const description = this.#recordable(id, session, fullDescription)
       // After a failure the node's next registration brings the fields. Until then the node rejects what it cannot run.
       this.#nodes
         .add([[id, { op: 'node.status', id, state: 'ready', message: legacyNodeText.ready, description }]])

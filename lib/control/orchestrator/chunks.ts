@@ -66,8 +66,8 @@ function bytesPerTask(op: Op): number {
   }
 }
 
-function cut(whole: Op): Op[] {
-  const op = whole.op === 'tasks.assign' && whole.tasks.length > taskOpsMax ? byNode(whole) : whole
+function cut(original: Op): Op[] {
+  const op = original.op === 'tasks.assign' && original.tasks.length > taskOpsMax ? byNode(original) : original
   const perPiece = Math.max(1, Math.min(taskOpsMax, Math.floor((planChunkBytesMax - opBytes) / Math.max(1, bytesPerTask(op)))))
   const pieces: Op[] = []
   for (let from = 0; from < tasksOf(op); from += perPiece) pieces.push(pieceOf(op, from, from + perPiece))

@@ -25,21 +25,21 @@ export interface Layout {
 /** Reads only the slots in which something happens, unless the number of slots has to change. */
 export function* layoutOf(context: RolloutContext): Generator<PlanStep, Layout> {
   const { view, service, spec } = context
-  if (spec.mode.isGlobal || context.canary !== undefined) return yield* wholeLayoutOf(context)
+  if (spec.mode.isGlobal || context.canary !== undefined) return yield* fullLayoutOf(context)
   const { resting, restless } = surveyOf(context)
   // Updates below level 3 derive their progress from all slots.
-  if (levelOf(view.cluster) < 3 && restless.length + resting.outdatedCount > 0) return yield* wholeLayoutOf(context)
+  if (levelOf(view.cluster) < 3 && restless.length + resting.outdatedCount > 0) return yield* fullLayoutOf(context)
   const slotStates: SlotState[] = []
   yield* inSteps(restless, (number) => {
     const slotState = slotStateOf(context, slotAt(view, service.id, number))
     if (slotState.occupancy.state !== 'vacant') slotStates.push(slotState)
   })
   const count = resting.count + resting.newCount + slotStates.length
-  return count === spec.mode.replicas ? { slotStates, resting, surplus: [] } : yield* wholeLayoutOf(context)
+  return count === spec.mode.replicas ? { slotStates, resting, surplus: [] } : yield* fullLayoutOf(context)
 }
 
 /** Reads every slot. It leads to the same plan as `layoutOf`. */
-export function* wholeLayoutOf(context: RolloutContext): Generator<PlanStep, Layout> {
+export function* fullLayoutOf(context: RolloutContext): Generator<PlanStep, Layout> {
   const { view, service, spec, nowMs } = context
   const hasReplacements = levelOf(view.cluster) >= 3
   const all: SlotState[] = []

@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto'
 import { open, realpath, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { isError, messageOf, SkeinError } from '../../base/errors.js'
+import { syncDirectory } from '../../base/storage/atomic-file.js'
 import { rename } from '../../base/storage/busy-files.js'
-import { syncDirectory } from '../../base/storage/whole-file.js'
 
 /**
  * Writes a backup atomically, readable only by its owner. An existing file stays until the new file is complete and synced.

@@ -11,7 +11,7 @@ import { SkeinError } from '../../base/errors.js'
 import { type Logger, silentLogger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { ClientDeps } from '../../control/client/calls.js'
-import { transactionBytesMax, transactionItemsMax, wholeMs } from '../../model/apps/kv.js'
+import { roundUpMs, transactionBytesMax, transactionItemsMax } from '../../model/apps/kv.js'
 import { numberedIds } from '../../model/apps/put-run.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
 import type { KeyCheck, KeyLifetime, KeyWrite, KV } from '../../protocol/contract/apps/kv.js'
@@ -79,7 +79,7 @@ export function kvOver(
     const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
     const params = readParams('kv.put', { key, value: ownBytes(value), ...conditionOf(o) }, name)
     if (ttlMs === undefined && ephemeral === false) return await caller.call('kv.put', params, head)
-    checkPutWithLifetime(name, params, wholeMs(ttlMs), ephemeral)
+    checkPutWithLifetime(name, params, roundUpMs(ttlMs), ephemeral)
     const write = { key, value: params.value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
     return await transact(ifVersion === undefined ? [] : [{ key, version: ifVersion }], [write], head)
   }
@@ -106,7 +106,7 @@ export function kvOver(
       const head = headOf('kv.touch', o, ['ttlMs'])
       if (o?.ttlMs === undefined)
         throw invalidOption('ttlMs', 'kv.touch: expected a lifetime, as in { ttlMs: 60_000 }', undefined)
-      return await call('kv.touch', { key, ttlMs: wholeMs(o.ttlMs) }, head)
+      return await call('kv.touch', { key, ttlMs: roundUpMs(o.ttlMs) }, head)
     },
     async delete(key, o, ...extra) {
       warnings.bareNumber('kv.delete', o, 'ifVersion', extra)
@@ -129,7 +129,7 @@ export function kvOver(
       warnings.bareNumber('kv.increment', o, 'ttlMs')
       return await call(
         'kv.increment',
-        { key, by, ...(o?.ttlMs !== undefined && { ttlMs: wholeMs(o.ttlMs) }) },
+        { key, by, ...(o?.ttlMs !== undefined && { ttlMs: roundUpMs(o.ttlMs) }) },
         headOf('kv.increment', o, ['ttlMs']),
       )
     },
@@ -194,7 +194,7 @@ function writeOf(write: KeyWrite, at: number): WireWrite {
     throw invalidOption(path, `kv.transaction: ${path}: expected { key, value } or { key, delete: true }`, undefined)
   if (typeof ephemeral !== 'boolean')
     throw invalidOption('ephemeral', `kv.transaction: ${path}.ephemeral: expected true or false`, ephemeral)
-  return { key, value: ownBytes(value), ...(ttlMs !== undefined && { ttlMs: wholeMs(ttlMs) }) }
+  return { key, value: ownBytes(value), ...(ttlMs !== undefined && { ttlMs: roundUpMs(ttlMs) }) }
 }
 
 function isEphemeral(write: KeyWrite): boolean {

@@ -10,7 +10,7 @@ const methods = ['apply', 'snapshot', 'restore'] as const
 
 /** Checks the option `machines`. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkMachines(machines: unknown): ReadonlyMap<string, AnyMachine | MachineMaker> {
-  if (Object.prototype.toString.call(machines) !== '[object Object]' || isWhole(machines))
+  if (Object.prototype.toString.call(machines) !== '[object Object]' || isFullMachine(machines))
     throw invalidOption('machines', 'machines: expected an object of machines by name, such as { ledger: machine }', undefined)
   const entries = Object.entries(machines as object)
   if (entries.length > machinesMax)
@@ -40,7 +40,7 @@ export function checkName(option: string, name: unknown): string {
 }
 
 /** True if the value is meant as a machine, and not only as the holder of a codec. */
-export function isWhole(value: unknown): boolean {
+export function isFullMachine(value: unknown): boolean {
   return methods.some((method) => typeof (value as Unchecked)?.[method] === 'function')
 }
 

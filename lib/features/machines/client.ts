@@ -6,7 +6,7 @@ import type { Replicated, Replication } from '../../protocol/contract/apps/machi
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf, invalidOption } from '../../protocol/contract/call-options.js'
 import { readParams } from '../../protocol/contract/read-params.js'
-import { checkCodec, checkMachine, checkName, isWhole } from './check-machine.js'
+import { checkCodec, checkMachine, checkName, isFullMachine } from './check-machine.js'
 import { versionWarner } from './codec-version.js'
 import { handleOf, keyOf, type MachineHandleDeps, rejectIfStopped } from './handle.js'
 
@@ -23,12 +23,12 @@ export function machinesClient(deps: MachineHandleDeps & { readonly logger: Logg
       const codec = checkCodec(`replicate ${name}`, machine)
       rejectIfStopped(deps, name)
       warnOfVersion(name, codec)
-      if (isWhole(machine)) {
+      if (isFullMachine(machine)) {
         if (deps.rejectsMachines) throw invalidOption('machine', `replicate ${name}: ${noThreadMessage}`, undefined)
-        const whole = checkMachine(`replicate ${name}`, machine)
+        const checked = checkMachine(`replicate ${name}`, machine)
         if (deps.namespace === allNamespaces)
           throw invalidOption('namespace', `replicate ${name}: name one namespace`, allNamespaces)
-        own?.add(keyOf(deps, name), whole)
+        own?.add(keyOf(deps, name), checked)
       }
       const copy = own?.running(keyOf(deps, name))
       await copy?.at(copy.lastIndex, () => undefined, head)

@@ -10,7 +10,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Params } from '../../protocol/contract/control.js'
 
 /** A million jobs take a thousand commands. */
-const wholeQueueMs = 300_000
+const bulkDeadlineMs = 300_000
 
 export function queuesClient({ call }: Calls): Pick<Cluster, 'queues'> {
   const configure = async (name: string, params: Params<'queues.configure'>, o: Call | undefined): Promise<void> => {
@@ -90,5 +90,5 @@ function withAllCounts(status: QueueStatus): QueueStatus {
 /** Rejects an id in the place of the options, which would otherwise choose all jobs. */
 function patient(name: string, o: Call | undefined): Call {
   if (typeof o !== 'object' || Array.isArray(o)) rejectUnknownOptions(name, o === undefined ? o : String(o), ['ids'])
-  return { ...o, deadlineMs: o?.deadlineMs ?? wholeQueueMs }
+  return { ...o, deadlineMs: o?.deadlineMs ?? bulkDeadlineMs }
 }

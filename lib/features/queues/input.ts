@@ -5,7 +5,7 @@ import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
 import { packData } from '../../base/wire/app-data.js'
 import { leadingMarkMessage, losesLeadingMark } from '../../base/wire/leading-mark.js'
-import { wholeMs } from '../../model/apps/kv.js'
+import { roundUpMs } from '../../model/apps/kv.js'
 import {
   dataBytesMax,
   isInRange,
@@ -30,8 +30,8 @@ export function numberOf(label: string, option: keyof typeof ranges, value: unkn
   if (value === undefined) return byDefault
   // `dueAt - Date.now()` is negative for a job that is overdue.
   if (option === 'delayMs' && typeof value === 'number' && value < 0) return 0
-  const whole = option.endsWith('Ms') ? wholeMs(value) : value
-  if (isInRange(option, whole)) return whole
+  const rounded = option.endsWith('Ms') ? roundUpMs(value) : value
+  if (isInRange(option, rounded)) return rounded
   throw unexpected(label, option, rangeMessage(option), value)
 }
 
@@ -91,7 +91,7 @@ function writeOf(label: string, write: JobWrite, at: number): unknown {
   rejectUnknownOptions(`${label}: writes.${at}`, write, ['key', 'value', 'increment', 'delete', 'ttlMs'])
   const { delete: isDelete, ...rest }: { delete?: unknown; value?: unknown; increment?: unknown; ttlMs?: unknown } = { ...write }
   if (Number(isDelete === true) + Number(rest.value !== undefined) + Number(rest.increment !== undefined) === 1)
-    return withOwnBytes({ ...rest, ...(rest.ttlMs !== undefined && { ttlMs: wholeMs(rest.ttlMs) }) })
+    return withOwnBytes({ ...rest, ...(rest.ttlMs !== undefined && { ttlMs: roundUpMs(rest.ttlMs) }) })
   const message = `${label}: writes.${at}: expected { key, value }, { key, increment } or { key, delete: true }`
   throw invalidOption(`writes.${at}`, message, undefined)
 }

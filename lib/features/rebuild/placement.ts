@@ -113,16 +113,17 @@ function placeStacks(view: View, lost: readonly Group[], sites: readonly Site[])
   const hasNode = ({ node }: StackNode): number => Number(view.nodeByName(node) !== undefined)
   const stacks = stacksInRebuild(view).toSorted((a, b) => hasNode(b) - hasNode(a))
   return stacks.map((stack) => {
-    const whole = wholeOf(view, stack, lost)
+    const stackGroup = stackGroupOf(view, stack, lost)
     const obstacleAt = (site: Site): string | undefined =>
       (site.node.state === 'ready' ? undefined : `${site.node.name} is ${site.node.state}`) ??
-      (whole.names.length === 0 ? undefined : obstacleOf(view, whole, site)) ??
+      (stackGroup.names.length === 0 ? undefined : obstacleOf(view, stackGroup, site)) ??
       unsuitabilityOf(view, [], site.node, stack)
     // A machine that was only renamed may still have the data.
-    const hasData = ({ machine }: Site): number => Number(whole.names.some((name) => machine?.found.includes(sourceOf(name))))
-    const fitting = sites.filter((site) => obstacleAt(site) === undefined).sort(byPreference(view, whole))
+    const hasData = ({ machine }: Site): number =>
+      Number(stackGroup.names.some((name) => machine?.found.includes(sourceOf(name))))
+    const fitting = sites.filter((site) => obstacleAt(site) === undefined).sort(byPreference(view, stackGroup))
     const site = sites.find(({ node }) => node.name === stack.node) ?? fitting.sort((a, b) => hasData(b) - hasData(a))[0]
-    if (site !== undefined) reserve(site, whole)
+    if (site !== undefined) reserve(site, stackGroup)
     const reasons = [...new Set(sites.slice(0, reasonsMax).map(obstacleAt))].join('; ')
     const why = `no node can take it: ${reasons}; fix that, or choose one with \`${stackMoveCommand(stack)}\``
     const outcome = site === undefined ? { why } : { to: site.node.name }
@@ -131,7 +132,7 @@ function placeStacks(view: View, lost: readonly Group[], sites: readonly Site[])
 }
 
 /** All lost data of a stack as one group. */
-function wholeOf(view: View, stack: StackNode, lost: readonly Group[]): Group {
+function stackGroupOf(view: View, stack: StackNode, lost: readonly Group[]): Group {
   const own = bindingsOfStack(view, stack)
   const groups = lost.filter(({ names }) => names.some((name) => own.includes(name)))
   const [tiedNode] = own.flatMap((name) => view.node(homeOf(view, name)?.node ?? '')?.name ?? [])

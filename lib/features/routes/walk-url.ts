@@ -59,7 +59,7 @@ export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: read
   const [seen, routes] = [within(view, visibility), served.filter(({ service }) => sees(visibility, service))]
   const { scheme, host, port, path } = target
   // A certificate serves all routes of its host, whichever namespace has it.
-  const [index, whole] = [new RouteIndex(routes), new RouteIndex(served)]
+  const [index, fullIndex] = [new RouteIndex(routes), new RouteIndex(served)]
   const route = index.find(host, path)
   const inner = addresses.length === 0 && route?.host !== host ? namedBackend(view, seen, target) : undefined
   if (inner !== undefined)
@@ -105,7 +105,7 @@ export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: read
     ]
 
   const { service, portIndex } = route
-  const isRedirected = scheme === 'http' && whole.redirects(host, route)
+  const isRedirected = scheme === 'http' && fullIndex.redirects(host, route)
   steps.push(
     found(
       'route',
@@ -113,7 +113,7 @@ export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: read
       `${route.host}${route.path} goes to service ${service.spec.name}${isRedirected ? ', after a redirect to HTTPS' : ''}${pending ? `; ${pending}` : ''}`,
     ),
   )
-  if (scheme === 'https' || isRedirected) steps.push(judgeCertificate(deps, host, whole.ofHost(host)))
+  if (scheme === 'https' || isRedirected) steps.push(judgeCertificate(deps, host, fullIndex.ofHost(host)))
   steps.push(...optionSteps(view, route))
   if (route.redirectTo !== undefined && route.redirectTo !== host) return steps
   return [...steps, ...(await walkTasks(deps, { service, port: portsOf(view, service)[portIndex] as TaskPort }, entries))]

@@ -160,7 +160,7 @@ async function unzipped(
   })()
   const { value: first = new Uint8Array() } = await counted.next()
   const packer = Object.entries(otherPackers).find(([, magic]) => magic.test(Buffer.from(first.subarray(0, 10)).toString('hex')))
-  const whole = (async function* () {
+  const allChunks = (async function* () {
     if (packer !== undefined)
       throw new PermanentMirrorError(`the archive is packed with ${packer[0]}; give a plain or gzipped tar archive`)
     if (first.length === 0) throw new PermanentMirrorError('the archive is empty')
@@ -168,7 +168,9 @@ async function unzipped(
     yield* counted
   })()
   // The reader of the unzipped stream sees every error.
-  return first[0] === 0x1f && (first[1] ?? 0x8b) === 0x8b ? pipeline(Readable.from(whole), createGunzip(), () => {}) : whole
+  return first[0] === 0x1f && (first[1] ?? 0x8b) === 0x8b
+    ? pipeline(Readable.from(allChunks), createGunzip(), () => {})
+    : allChunks
 }
 
 function notWritten(file: string, cause: unknown): SkeinError {

@@ -10,7 +10,7 @@ import { ttlMsMax } from '../../model/apps/kv.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { HitCounts, type Hits } from './hit-counts.js'
 import { KeySpace } from './key-space.js'
-import { checkArguments, checkWhole, warn } from './options.js'
+import { checkArguments, checkIntegerOption, warn } from './options.js'
 
 /** The prefix of the keys that count requests, the highest limit, and the deadline of each call. */
 export interface RateLimitStoreOptions {
@@ -44,7 +44,7 @@ const prefixesInUse = new WeakMap<object, Map<string, number>>()
  */
 export function rateLimitStore(cluster: Pick<Cluster, 'kv'>, options: RateLimitStoreOptions = {}): Store {
   checkArguments('rateLimitStore', cluster, 'kv', options, ['limitMax'])
-  checkWhole('rateLimitStore', 'limitMax', options.limitMax, Number.MAX_SAFE_INTEGER)
+  checkIntegerOption('rateLimitStore', 'limitMax', options.limitMax, Number.MAX_SAFE_INTEGER)
   const limiters = new Map<string, Limiter>()
   // A call does not say which limiter makes it, so it goes to the counts of all.
   const onAll = async <T>(action: (counts: HitCounts) => Promise<T>): Promise<T[]> => {
@@ -57,7 +57,7 @@ export function rateLimitStore(cluster: Pick<Cluster, 'kv'>, options: RateLimitS
   const store: Store = {
     localKeys: false,
     init(limiter) {
-      checkWhole('rateLimit', 'windowMs', Math.ceil(limiter.windowMs), ttlMsMax)
+      checkIntegerOption('rateLimit', 'windowMs', Math.ceil(limiter.windowMs), ttlMsMax)
       const limit = typeof limiter.limit === 'number' ? Math.floor(limiter.limit) : undefined
       // express-slow-down passes a limit of 0, and needs every count.
       const countMax = Math.max(limit ?? 0, options.limitMax ?? 0) || Number.POSITIVE_INFINITY

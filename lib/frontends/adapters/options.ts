@@ -20,10 +20,10 @@ export function checkArguments(call: string, cluster: unknown, uses: string, o: 
   const { prefix } = o
   if (prefix !== undefined && !isPrefix(prefix))
     throw invalidOption('prefix', `${call}: prefix: expected text of 1 to ${prefixBytesMax} bytes`, prefix)
-  checkWhole(call, 'deadlineMs', o.deadlineMs, deadlineMsMax)
+  checkIntegerOption(call, 'deadlineMs', o.deadlineMs, deadlineMsMax)
 }
 
-export function checkWhole(call: string, option: string, value: number | undefined, max: number): void {
+export function checkIntegerOption(call: string, option: string, value: number | undefined, max: number): void {
   if (value === undefined || (Number.isInteger(value) && value >= 1 && value <= max)) return
   throw invalidOption(option, `${call}: ${option}: expected a whole number from 1 to ${max}`, value)
 }

@@ -6,7 +6,7 @@ import { ttlMsMax } from '../../model/apps/kv.js'
 import type { KeyEntry } from '../../protocol/contract/apps/kv.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { KeySpace } from './key-space.js'
-import { checkArguments, checkWhole } from './options.js'
+import { checkArguments, checkIntegerOption } from './options.js'
 import type { SessionStoreOptions } from './session-options.js'
 import { nextRecord, recordOf, type SessionRecord } from './session-record.js'
 
@@ -19,7 +19,7 @@ export class Sessions {
 
   constructor(cluster: Pick<Cluster, 'kv'>, options: SessionStoreOptions) {
     checkArguments('sessionStore', cluster, 'kv', options, ['ttlMs'])
-    checkWhole('sessionStore', 'ttlMs', options.ttlMs, ttlMsMax)
+    checkIntegerOption('sessionStore', 'ttlMs', options.ttlMs, ttlMsMax)
     this.#keys = new KeySpace(cluster.kv, options.prefix ?? 'session/', options.deadlineMs)
     this.#ttlMs = options.ttlMs ?? 24 * 3_600_000
   }

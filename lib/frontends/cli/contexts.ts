@@ -7,8 +7,8 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { homeIn } from '../../base/paths.js'
 import { pause } from '../../base/pause.js'
+import { writeFileAtomic } from '../../base/storage/atomic-file.js'
 import { retryWhileBusy } from '../../base/storage/busy-files.js'
-import { writeWhole } from '../../base/storage/whole-file.js'
 import { decodeText } from '../../base/text/decode-text.js'
 import { namespaceForm } from '../../model/tenants/namespace.js'
 import type { CliDeps } from './deps.js'
@@ -108,7 +108,7 @@ async function takeLock(lock: string, clock: Clock): Promise<void> {
 async function writeContexts(deps: EnvDeps, contexts: Contexts): Promise<string> {
   const file = requiredFile(deps)
   try {
-    await writeWhole(file, `${JSON.stringify(contexts, undefined, 2)}\n`)
+    await writeFileAtomic(file, `${JSON.stringify(contexts, undefined, 2)}\n`)
   } catch (cause) {
     throw unwritable(file, cause)
   }

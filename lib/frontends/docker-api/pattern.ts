@@ -22,12 +22,12 @@ export function compilePattern(pattern: string): (text: string) => boolean {
   const choices: Step[][] = [[]]
   for (let at = 0; at < pattern.length; at = atomForm.lastIndex) {
     atomForm.lastIndex = at
-    const [whole, atom = '', repeat = ''] = atomForm.exec(pattern) ?? []
-    if (whole === undefined) throw rejection()
-    if (whole === '|') choices.push([])
+    const [match, atom = '', repeat = ''] = atomForm.exec(pattern) ?? []
+    if (match === undefined) throw rejection()
+    if (match === '|') choices.push([])
     else {
       try {
-        choices.at(-1)?.push({ takes: whole === '^' || whole === '$' ? whole : new RegExp(`^${atom}$`), repeat })
+        choices.at(-1)?.push({ takes: match === '^' || match === '$' ? match : new RegExp(`^${atom}$`), repeat })
       } catch {
         throw rejection() // such as the class [z-a]
       }

@@ -41,20 +41,20 @@ function routesOf({ cluster, rights, logger }: DockerApiDeps, kind: PayloadKind,
   }
 
   async function withData(configs: readonly Payload[], call: Call): Promise<readonly Payload[]> {
-    const whole: Payload[] = []
-    for (let size = 0; whole.length < configs.length && size < listedBytesMax; ) {
-      const batch = configs.slice(whole.length, whole.length + readsAtOnce).map((config) =>
+    const full: Payload[] = []
+    for (let size = 0; full.length < configs.length && size < listedBytesMax; ) {
+      const batch = configs.slice(full.length, full.length + readsAtOnce).map((config) =>
         cluster.configs.get(config.id, call).catch((error: unknown): Payload => {
           if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return config // removed since the list
           throw error
         }),
       )
       for (const config of await Promise.all(batch)) {
-        whole.push(config)
+        full.push(config)
         size += config.data?.length ?? 0
       }
     }
-    return [...whole, ...configs.slice(whole.length)]
+    return [...full, ...configs.slice(full.length)]
   }
 
   async function list({ query, call }: ApiRequest) {

@@ -166,9 +166,9 @@ export function localShell(o: Pick<SshOptions, 'signal'>): Shell {
 function shellOf(target: string, start: () => ChildProcessWithoutNullStreams, { signal }: Pick<SshOptions, 'signal'>): Shell {
   const run: Shell['run'] = async (script, { args = [], input = '' } = {}) => {
     const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin'
-    const whole = `echo ${begun}export LC_ALL=C PATH=${path}; umask 022; cd /; set -- ${commandText(args)}\n${script}`
+    const fullScript = `echo ${begun}export LC_ALL=C PATH=${path}; umask 022; cd /; set -- ${commandText(args)}\n${script}`
     const child = start()
-    child.stdin.write(`${Buffer.from(whole).toString('base64')}\n`)
+    child.stdin.write(`${Buffer.from(fullScript).toString('base64')}\n`)
     const source = Readable.from(typeof input === 'string' || input instanceof Uint8Array ? [input] : input)
     source.on('error', () => child.kill()).pipe(child.stdin)
     const { code, stdout, stderr } = await outcomeOf(child)

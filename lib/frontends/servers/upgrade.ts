@@ -4,7 +4,7 @@ import { mkdir } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
-import { writeWhole } from '../../base/storage/whole-file.js'
+import { writeFileAtomic } from '../../base/storage/atomic-file.js'
 import { systemClock } from '../../base/system.js'
 import { notify } from '../../base/user-code.js'
 import { releaseLevel, releaseVersion } from '../../base/version.js'
@@ -220,7 +220,7 @@ async function backUp(client: Client, { backup, passphrase: input, signal, onPro
   await mkdir(dirname(backup), { recursive: true, mode: 0o700 })
   // An upgrade changes only the cluster's state, so the file need not hold volumes or images.
   await writeBackup(backup, client.backup({ passphrase, signal, onWarning: () => undefined }))
-  if (input === undefined) await writeWhole(`${backup}.passphrase`, `${passphrase}\n`)
+  if (input === undefined) await writeFileAtomic(`${backup}.passphrase`, `${passphrase}\n`)
   notify('onProgress', onProgress, `the backup is in ${backup}`)
 }
 

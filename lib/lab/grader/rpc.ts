@@ -50,27 +50,27 @@ export function readRequest(
   const isKnown = method === 'requestVote' || method === 'appendEntries' || method === 'installSnapshot'
   // A pre-vote promises nothing (thesis §9.6), and neither does a chunk of a snapshot before the last.
   if (!isKnown || args.preVote === true || args.done === false) return { rpc: other, entries: [] }
-  const whole = (name: string): number => {
+  const integerField = (name: string): number => {
     const value = args[name]
     if (isIndex(value)) return value
     const misspelt = similarField(args, name)
     if (misspelt !== undefined) reject(`sends ${method} without ${name}. Check the spelling of ${misspelt}`)
     return reject(`sends ${method} with ${name}: ${show(value)}. Expected a whole number from 0`)
   }
-  const term = whole('term')
+  const term = integerField('term')
   if (depth === 'terms') {
     const lastIndex = Array.isArray(args.entries) ? args.entries.length : 0
     return { rpc: { ...other, kind: method, term, lastIndex }, entries: [] }
   }
   const [indexField, termField] = positionFields[method]
-  const index = whole(indexField)
-  const logTerm = index === 0 ? 0 : whole(termField)
+  const index = integerField(indexField)
+  const logTerm = index === 0 ? 0 : integerField(termField)
   if (method !== 'appendEntries') return { rpc: { ...other, kind: method, term, index, logTerm, lastIndex: index }, entries: [] }
   const entries: unknown = args.entries ?? []
   if (!Array.isArray(entries) || !entries.every((entry) => isFields(entry) && isIndex(entry.term)))
     reject(`sends appendEntries with entries: ${show(entries)}. Expected an array of { term, command }`)
   return {
-    rpc: { kind: method, term, index, logTerm, lastIndex: index + entries.length, leaderCommit: whole('leaderCommit') },
+    rpc: { kind: method, term, index, logTerm, lastIndex: index + entries.length, leaderCommit: integerField('leaderCommit') },
     entries: entries as Entry[],
   }
 }

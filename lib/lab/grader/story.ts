@@ -16,7 +16,7 @@ interface CommandRun {
 /** Writes one line for each step of a run. */
 export class Story {
   readonly steps: StoryStep[] = []
-  readonly #isWhole: boolean
+  readonly #isFullLength: boolean
   readonly #stepOf = new Map<number, number>()
   readonly #states = new Map<number, string>()
   #count = 0
@@ -31,7 +31,7 @@ export class Story {
   #omitted = 0
 
   constructor(length: 'whole' | 'short') {
-    this.#isWhole = length === 'whole'
+    this.#isFullLength = length === 'whole'
   }
 
   remark(text: string): void {
@@ -41,7 +41,7 @@ export class Story {
 
   /** Tells only the first `stepsMax` steps of `run`. */
   abridged(stepsMax: number, run: () => void): void {
-    if (!this.#isWhole) this.#remaining = stepsMax
+    if (!this.#isFullLength) this.#remaining = stepsMax
     try {
       run()
     } finally {

@@ -84,15 +84,15 @@ function readArguments(argv: readonly string[], hooks: SimHooks): SimArguments {
   })
   const without = values.without === '' ? [] : values.without.split(',').map(parseIngredient)
   return {
-    seeds: whole('seeds', values.seeds),
-    from: whole('from', values.from),
-    seed: values.seed === undefined ? undefined : whole('seed', values.seed),
+    seeds: parseInteger('seeds', values.seeds),
+    from: parseInteger('from', values.from),
+    seed: values.seed === undefined ? undefined : parseInteger('seed', values.seed),
     isTraced: values.trace,
-    run: { eventsMax: whole('events', values.events), without, hooks },
+    run: { eventsMax: parseInteger('events', values.events), without, hooks },
   }
 }
 
-function whole(name: string, text: string): number {
+function parseInteger(name: string, text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text)
   throw new Error(`--${name}: expected a whole number from 0, got ${text}`)
 }

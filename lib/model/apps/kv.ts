@@ -19,6 +19,6 @@ export interface KeyValue extends InNamespace {
 }
 
 /** Rounds up a duration, which is often computed, as with jitter. Anything else is left for validation to reject. */
-export function wholeMs<Value>(value: Value): Value | number {
+export function roundUpMs<Value>(value: Value): Value | number {
   return typeof value === 'number' && value > 0 ? Math.ceil(value) : value
 }

@@ -76,7 +76,7 @@ export function readInstructions(text: string) {
 export function expandArgs(word: string, values: ReadonlyMap<string, string>): string {
   return word
     .replace(/["']/g, '')
-    .replace(/\$\{?(\w+)(?::?-([^}]*))?\}?/g, (_whole, name: string, fallback?: string) => values.get(name) || fallback || '')
+    .replace(/\$\{?(\w+)(?::?-([^}]*))?\}?/g, (_match, name: string, fallback?: string) => values.get(name) || fallback || '')
 }
 
 /** Removes `# syntax=`. The other directives stay at the top, and the instructions keep their line numbers. */

@@ -1,7 +1,7 @@
 /** Validates node names, labels and descriptions that come from peers and operators. */
 
 import { labelsSchema, nameSchema } from '../spec/spec-values.js'
-import { check, flag, listOf, mapOf, oneOf, openObject, optional, plainData, text, wholeNumber } from '../validate.js'
+import { check, flag, integerInRange, listOf, mapOf, oneOf, openObject, optional, plainData, text } from '../validate.js'
 import { genericCountsSchema } from './generic.js'
 import type { DriverStatus, NodeDescription } from './node.js'
 import { setAsideReasons, setAsideReportedMax } from './set-aside.js'
@@ -16,10 +16,10 @@ const descriptionSchema = openObject({
   hostname: line,
   os: line,
   arch: line,
-  pid: wholeNumber(0, 2 ** 31, 'process id'),
+  pid: integerInRange(0, 2 ** 31, 'process id'),
   resources: openObject({
-    cpuNanos: wholeNumber(0, Number.MAX_SAFE_INTEGER, 'billionths of a CPU'),
-    memoryBytes: wholeNumber(0, Number.MAX_SAFE_INTEGER, 'bytes'),
+    cpuNanos: integerInRange(0, Number.MAX_SAFE_INTEGER, 'billionths of a CPU'),
+    memoryBytes: integerInRange(0, Number.MAX_SAFE_INTEGER, 'bytes'),
   }),
   generic: optional(genericCountsSchema),
   drivers: listOf(nameSchema, 64, 'driver names'),
@@ -40,7 +40,7 @@ const descriptionSchema = openObject({
   software: optional(
     openObject({
       version: text(/^[-+.0-9A-Za-z]{1,64}$/, 'a version'),
-      level: wholeNumber(1, 2 ** 31, 'the level it understands'),
+      level: integerInRange(1, 2 ** 31, 'the level it understands'),
     }),
   ),
 })

@@ -1,6 +1,6 @@
 /** Generic resources are whole, countable things of a node, such as GPUs. The leader counts them, and each node hands out the ids. */
 import * as v from 'valibot'
-import { check, listOf, mapOf, plainData, refine, text, textOr, wholeNumber } from '../validate.js'
+import { check, integerInRange, listOf, mapOf, plainData, refine, text, textOr } from '../validate.js'
 
 /** What one task reserves, by kind. `all` is everything that its node has of the kind, and at least one. */
 export type GenericNeeds = Readonly<Record<string, number | 'all'>>
@@ -17,7 +17,7 @@ const kindsMax = 16
 const countMax = 1_000
 
 const kind = text(/^[a-z][-_a-z0-9]{0,62}$/, 'a kind such as gpu: 1 to 63 small letters, digits, - and _, first a letter')
-const count = wholeNumber(1, countMax, 'whole resources')
+const count = integerInRange(1, countMax, 'whole resources')
 const ids = refine(
   listOf(text(/^[-\w.:/=@]{1,128}$/, 'an id of 1 to 128 letters, digits and - _ . : / = @'), countMax, 'ids'),
   (list) => list.length > 0 && new Set(list).size === list.length,

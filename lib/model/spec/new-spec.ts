@@ -17,9 +17,9 @@ import type { ConfigUse, ResolvedServiceSpec, SecretUse, ServiceSpec } from './s
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
 export function newServiceSpec(input: unknown, was?: ServiceSpec): ServiceSpec {
-  const { spec: whole, resolved } = resolveServiceSpec(input)
-  const { mode: _ignored, ...withoutReplicas } = whole
-  const spec = whole.autoscale === undefined ? whole : withoutReplicas
+  const { spec: fullSpec, resolved } = resolveServiceSpec(input)
+  const { mode: _ignored, ...withoutReplicas } = fullSpec
+  const spec = fullSpec.autoscale === undefined ? fullSpec : withoutReplicas
   if (was !== undefined) rejectModeChange(was, spec)
   if (was === undefined || !isDeepStrictEqual(spec.restart, was.restart)) rejectLimitOutOfReach(resolved)
   return markChecked(was === undefined ? spec : inOrderOf(was, spec))

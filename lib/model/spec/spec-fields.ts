@@ -30,7 +30,7 @@ import { networkNamesSchema } from '../traffic/network.js'
 import { defaultDrainMs, type Port } from '../traffic/port.js'
 import { routeOptionFields } from '../traffic/route-option-fields.js'
 import { portsMax } from '../traffic/short-ports.js'
-import { anything, flag, listOf, number, oneOf, openObject, type Schema, text, textOr, wholeNumber } from '../validate.js'
+import { anything, flag, integerInRange, listOf, number, oneOf, openObject, type Schema, text, textOr } from '../validate.js'
 import { type Autoscale, type AutoscaleMetric, type AutoscaleQueue, autoscaleDefaults, wakeTimeoutMsMax } from './autoscale.js'
 import type { ContainerSettings } from './container.js'
 import { defaultRetries, type HealthCheck, type ReadyCheck, readyDefaults } from './health.js'
@@ -123,7 +123,7 @@ const container = {
     level: 3,
     change: 'replace',
     tenant: rules.oomScoreAdj,
-    schema: wholeNumber(-1000, 1000, 'higher is killed first'),
+    schema: integerInRange(-1000, 1000, 'higher is killed first'),
   },
   logging: {
     level: 3,
@@ -183,7 +183,7 @@ const bind = {
 const tmpfs = {
   ...anyMount,
   sizeBytes: { level: 3, change: 'replace', tenant: true, schema: bytesFrom(1) },
-  mode: { level: 3, change: 'replace', tenant: true, schema: wholeNumber(0, 0o7777, 'permission bits, such as 0o1777') },
+  mode: { level: 3, change: 'replace', tenant: true, schema: integerInRange(0, 0o7777, 'permission bits, such as 0o1777') },
   options: { level: 5, change: 'replace', tenant: rules.tmpfsOptions, schema: tmpfsOptions },
 } as const satisfies Table<TmpfsMount>
 
@@ -224,7 +224,7 @@ const health = {
     level: 3,
     change: 'replace',
     tenant: true,
-    schema: wholeNumber(1, 1_000_000, 'failed probes in a row'),
+    schema: integerInRange(1, 1_000_000, 'failed probes in a row'),
     default: defaultRetries,
   },
   startPeriodMs: { level: 3, change: 'replace', tenant: true, schema: milliseconds },
@@ -242,9 +242,9 @@ const ready = {
 } as const satisfies Table<ReadyCheck>
 
 export const fileAccessFields = {
-  uid: { level: 3, change: 'replace', tenant: true, schema: wholeNumber(0, 2 ** 32 - 2, 'user id') },
-  gid: { level: 3, change: 'replace', tenant: true, schema: wholeNumber(0, 2 ** 32 - 2, 'group id') },
-  mode: { level: 3, change: 'replace', tenant: true, schema: wholeNumber(0, 0o777, 'permission bits such as 0o440') },
+  uid: { level: 3, change: 'replace', tenant: true, schema: integerInRange(0, 2 ** 32 - 2, 'user id') },
+  gid: { level: 3, change: 'replace', tenant: true, schema: integerInRange(0, 2 ** 32 - 2, 'group id') },
+  mode: { level: 3, change: 'replace', tenant: true, schema: integerInRange(0, 0o777, 'permission bits such as 0o440') },
 } as const satisfies Table<FileAccess>
 
 const reserve = {
@@ -257,7 +257,7 @@ const reserve = {
 const limit = {
   cpus: { level: 1, change: 'replace', tenant: true, schema: cpus },
   memoryBytes: { level: 1, change: 'replace', tenant: true, schema: bytesFrom(4 * 1024 * 1024) },
-  pids: { level: 3, change: 'replace', tenant: true, schema: wholeNumber(1, 2 ** 22, 'processes and threads') },
+  pids: { level: 3, change: 'replace', tenant: true, schema: integerInRange(1, 2 ** 22, 'processes and threads') },
 } as const
 
 const side = {
@@ -265,7 +265,7 @@ const side = {
   change: 'replace',
   tenant: true,
   isRequired: true,
-  schema: wholeNumber(1, 65_535, 'characters'),
+  schema: integerInRange(1, 65_535, 'characters'),
 } as const
 
 const attach = { terminal: { level: 8, change: 'replace', tenant: true, fields: { columns: side, rows: side } } } as const
@@ -358,7 +358,7 @@ const port = {
     level: 3,
     change: 'ports',
     tenant: true,
-    schema: wholeNumber(0, 65_535, 'the port on which nodes listen, 0 for a free one'),
+    schema: integerInRange(0, 65_535, 'the port on which nodes listen, 0 for a free one'),
   },
   protocol: { level: 3, change: 'ports', tenant: true, schema: oneOf(['tcp', 'udp']), default: 'tcp' },
   mode: { level: 3, change: 'ports', tenant: rules.portMode, schema: oneOf(['ingress', 'host']), default: 'ingress' },
@@ -401,19 +401,25 @@ const route = {
 } as const satisfies Table<Route>
 
 const mode = {
-  replicas: { level: 1, change: 'keep', tenant: true, schema: wholeNumber(0, replicasMax, 'tasks to keep running'), default: 1 },
+  replicas: {
+    level: 1,
+    change: 'keep',
+    tenant: true,
+    schema: integerInRange(0, replicasMax, 'tasks to keep running'),
+    default: 1,
+  },
   job: {
     level: 3,
     change: 'keep',
     tenant: true,
     schema: (size: Schema) => textOr(text(/^global$/, '"global" or { completions, parallel }'), size),
     fields: {
-      completions: { level: 3, change: 'keep', tenant: true, schema: wholeNumber(1, replicasMax, 'tasks that must succeed') },
+      completions: { level: 3, change: 'keep', tenant: true, schema: integerInRange(1, replicasMax, 'tasks that must succeed') },
       parallel: {
         level: 3,
         change: 'keep',
         tenant: true,
-        schema: wholeNumber(1, replicasMax, 'tasks that run at once'),
+        schema: integerInRange(1, replicasMax, 'tasks that run at once'),
         default: 1,
       },
     },
@@ -445,7 +451,7 @@ const mode = {
     level: 5,
     change: 'keep',
     tenant: true,
-    schema: wholeNumber(1, 365 * dayMs, 'milliseconds that a run may take; leave it out for no limit'),
+    schema: integerInRange(1, 365 * dayMs, 'milliseconds that a run may take; leave it out for no limit'),
   },
   skipOnRollback: { level: 7, change: 'keep', tenant: true, schema: flag() },
 } as const
@@ -475,8 +481,14 @@ const queue = {
 } as const satisfies Table<AutoscaleQueue>
 
 const autoscale = {
-  min: { level: 5, change: 'keep', tenant: true, isRequired: true, schema: wholeNumber(0, replicasMax, 'the fewest replicas') },
-  max: { level: 5, change: 'keep', tenant: true, isRequired: true, schema: wholeNumber(1, replicasMax, 'the most replicas') },
+  min: {
+    level: 5,
+    change: 'keep',
+    tenant: true,
+    isRequired: true,
+    schema: integerInRange(0, replicasMax, 'the fewest replicas'),
+  },
+  max: { level: 5, change: 'keep', tenant: true, isRequired: true, schema: integerInRange(1, replicasMax, 'the most replicas') },
   cpu: { level: 5, change: 'keep', tenant: true, schema: number(1, 10_000, 'percent of the reserved CPUs, such as 70') },
   memory: { level: 5, change: 'keep', tenant: true, schema: number(1, 10_000, 'percent of the reserved memory, such as 70') },
   requestsPerSecond: { level: 5, change: 'keep', tenant: true, schema: number(0.001, 10_000_000, 'for each replica') },
@@ -486,14 +498,14 @@ const autoscale = {
     level: 5,
     change: 'keep',
     tenant: true,
-    schema: wholeNumber(1_000, dayMs, 'milliseconds'),
+    schema: integerInRange(1_000, dayMs, 'milliseconds'),
     default: autoscaleDefaults.downAfterMs,
   },
   wakeTimeoutMs: {
     level: 5,
     change: 'keep',
     tenant: true,
-    schema: wholeNumber(1, wakeTimeoutMsMax, 'milliseconds'),
+    schema: integerInRange(1, wakeTimeoutMsMax, 'milliseconds'),
     default: autoscaleDefaults.wakeTimeoutMs,
   },
 } as const satisfies Table<Autoscale>
@@ -525,7 +537,13 @@ const backup = {
     schema: text(/\S/, 'a time zone like "Europe/Berlin"'),
     default: defaultTimezone,
   },
-  keep: { level: 5, change: 'keep', tenant: true, schema: wholeNumber(1, 100, 'copies to keep'), default: backupDefaults.keep },
+  keep: {
+    level: 5,
+    change: 'keep',
+    tenant: true,
+    schema: integerInRange(1, 100, 'copies to keep'),
+    default: backupDefaults.keep,
+  },
   before: { level: 5, change: 'keep', tenant: true, schema: commandArgs },
   timeoutMs: { level: 5, change: 'keep', tenant: true, schema: someMilliseconds, default: backupDefaults.timeoutMs },
 } as const satisfies Table<VolumeBackup>
@@ -544,7 +562,7 @@ const canary = {
     level: 5,
     change: 'keep',
     tenant: true,
-    schema: textOr(text(/^all$/, '"all" or a number of tasks'), wholeNumber(1, replicasMax, 'tasks of the new version')),
+    schema: textOr(text(/^all$/, '"all" or a number of tasks'), integerInRange(1, replicasMax, 'tasks of the new version')),
     default: canaryDefaults.replicas,
   },
   percent: { level: 5, change: 'keep', tenant: true, schema: number(0, 100, 'percent of the requests') },
@@ -565,7 +583,7 @@ const canary = {
 } as const satisfies Table<CanaryPolicy>
 
 const pace = {
-  parallelism: { level: 3, change: 'keep', tenant: true, schema: wholeNumber(0, replicasMax, 'slots at a time, 0 for all') },
+  parallelism: { level: 3, change: 'keep', tenant: true, schema: integerInRange(0, replicasMax, 'slots at a time, 0 for all') },
   delayMs: { level: 3, change: 'keep', tenant: true, schema: milliseconds, default: 0 },
   order: { level: 3, change: 'keep', tenant: true, schema: oneOf(['stop-first', 'start-first']) },
   onFailure: { level: 3, change: 'keep', tenant: true, schema: oneOf(['rollback', 'pause', 'continue']), default: 'rollback' },
@@ -598,7 +616,7 @@ const availability = {
     change: 'keep',
     tenant: true,
     isRequired: true,
-    schema: wholeNumber(0, replicasMax, 'tasks that keep running'),
+    schema: integerInRange(0, replicasMax, 'tasks that keep running'),
   },
 } as const satisfies Table<AvailabilityBudget>
 
@@ -609,7 +627,7 @@ const placement = {
     level: 1,
     change: 'version',
     tenant: true,
-    schema: wholeNumber(0, replicasMax, 'tasks on one node, 0 for no bound'),
+    schema: integerInRange(0, replicasMax, 'tasks on one node, 0 for no bound'),
     default: 0,
   },
   strategy: { level: 5, change: 'version', tenant: true, schema: oneOf(['spread', 'binpack']), default: 'spread' },
@@ -620,20 +638,20 @@ const placement = {
 
 const restart = {
   when: { level: 1, change: 'version', tenant: true, schema: oneOf(['any', 'on-failure', 'none']), default: 'any' },
-  delayMs: { level: 1, change: 'version', tenant: true, schema: wholeNumber(0, 365 * dayMs, 'milliseconds'), default: 5_000 },
+  delayMs: { level: 1, change: 'version', tenant: true, schema: integerInRange(0, 365 * dayMs, 'milliseconds'), default: 5_000 },
   // Bounded because the store may have to keep this many ended tasks per slot to count the attempts.
   attemptsMax: {
     level: 1,
     change: 'version',
     tenant: true,
-    schema: wholeNumber(0, 1000, 'restarts, 0 for no bound'),
+    schema: integerInRange(0, 1000, 'restarts, 0 for no bound'),
     default: 0,
   },
   windowMs: {
     level: 1,
     change: 'version',
     tenant: true,
-    schema: wholeNumber(0, 365 * dayMs, 'milliseconds, 0 for all time'),
+    schema: integerInRange(0, 365 * dayMs, 'milliseconds, 0 for all time'),
     default: 0,
   },
 } as const satisfies Table<RestartPolicy>

@@ -31,8 +31,8 @@ export function changedSettings(was: ServiceSpec, now: ServiceSpec): readonly Se
   return differingKeys(was, now).flatMap((field): readonly SettingPath[] => {
     if (versionFields.includes(field)) return []
     // These two have a required key, so they come and go as a whole.
-    const isWhole = ['backup', 'preDeploy'].includes(field) && !(fieldOf(was, field) && fieldOf(now, field))
-    if (isWhole || !dividedFields.includes(field)) return [[field]]
+    const isEntireField = ['backup', 'preDeploy'].includes(field) && !(fieldOf(was, field) && fieldOf(now, field))
+    if (isEntireField || !dividedFields.includes(field)) return [[field]]
     const [before, after] = [itemsOf(was, field), itemsOf(now, field)]
     return differingKeys(Object.fromEntries(before), Object.fromEntries(after)).flatMap((key) => {
       if (field === 'placement' ? key !== 'rebalance' : field === 'update' && key === 'canary') return []

@@ -1,7 +1,7 @@
 /** The schemas of values that several fields of a spec share, or that are too long for a row of `spec-fields`. */
 
 import { tmpfsOptionForm } from '../data/mount.js'
-import { listOf, mapOf, number, object, text, textMap, textOr, wholeNumber } from '../validate.js'
+import { integerInRange, listOf, mapOf, number, object, text, textMap, textOr } from '../validate.js'
 
 // The same syntax as Swarm's names, written so that the pattern never backtracks.
 const nameForm = /^(?=.{1,63}$)[A-Za-z0-9](?:[-_A-Za-z0-9]*[A-Za-z0-9])?$/
@@ -24,11 +24,11 @@ export const proxyLabelsSchema = textMap(
 )
 
 export const dayMs = 86_400_000
-export const milliseconds = wholeNumber(0, dayMs, 'milliseconds')
-export const someMilliseconds = wholeNumber(1, dayMs, 'milliseconds')
-export const bytesFrom = (least: number) => wholeNumber(least, Number.MAX_SAFE_INTEGER, 'bytes')
+export const milliseconds = integerInRange(0, dayMs, 'milliseconds')
+export const someMilliseconds = integerInRange(1, dayMs, 'milliseconds')
+export const bytesFrom = (least: number) => integerInRange(least, Number.MAX_SAFE_INTEGER, 'bytes')
 export const cpus = number(0.001, 65_536, 'CPUs, 1 is one core')
-export const priority = wholeNumber(-1_000, 1_000, 'higher is served first')
+export const priority = integerInRange(-1_000, 1_000, 'higher is served first')
 export const commandArgs = listOf(text(noNul, 'text without NUL'), 1024, 'command words')
 export const variables = textMap(/^[^=\0]{1,256}$/, 'a variable name without "="', noNul, 'text (quote numbers and booleans)')
 export const texts = textMap(/^[^\0]{1,512}$/, 'a name of 1 to 512 characters', noNul, 'text (quote numbers and booleans)')
@@ -39,8 +39,8 @@ export const pairs = textMap(
   'text of at most 4096 characters',
 )
 export const absolutePath = text(/^\/[^\0]{0,4095}$/, 'an absolute path')
-export const listeningPort = wholeNumber(1, 65_535, 'the port on which the task listens')
-export const probedPort = textOr(text(/^.{1,63}$/, 'a name in ports'), wholeNumber(1, 65_535, 'a port; or a name in ports'))
+export const listeningPort = integerInRange(1, 65_535, 'the port on which the task listens')
+export const probedPort = textOr(text(/^.{1,63}$/, 'a name in ports'), integerInRange(1, 65_535, 'a port; or a name in ports'))
 export const serviceName = text(/^[-\w]{1,63}$/, "a service's name")
 
 export const wordForm = /^[^\s\0]{1,255}$/
@@ -51,7 +51,7 @@ export const cdiDevices = textList(/^[-\w.]+\/[-\w.]+=[-\w.:]+$/, 'a CDI name su
 export const securityOptions = textList(/^[^\0]+$/, 'an option such as no-new-privileges', 'security options')
 export const aliases = mapOf(text(wordForm, 'a network name'), textList(wordForm, 'a host name', 'aliases'))
 export const platform = text(/^\w{1,32}(?:\/[-\w.]{1,32}){0,2}$/, 'a platform such as linux/arm64')
-const ulimit = wholeNumber(-1, Number.MAX_SAFE_INTEGER, '-1 for no limit')
+const ulimit = integerInRange(-1, Number.MAX_SAFE_INTEGER, '-1 for no limit')
 export const ulimits = mapOf(text(/^[a-z]{1,32}$/, 'a limit such as nofile'), object({ soft: ulimit, hard: ulimit }))
 export const tmpfsOptions = listOf(text(tmpfsOptionForm, 'an option of a tmpfs, such as exec or uid=1000'), 32, 'options')
 
@@ -93,4 +93,4 @@ const signalNames =
 export const signal = text(new RegExp(`^SIG(?:${signalNames.replaceAll(' ', '|')})$`), 'a signal name such as SIGTERM or SIGINT')
 
 /** From five heartbeats. This is longer than an election plus a registration, so a leader change stops no task. */
-export const selfFence = wholeNumber(5_000, 3_600_000, 'milliseconds without a manager; leave it out for a task that runs on')
+export const selfFence = integerInRange(5_000, 3_600_000, 'milliseconds without a manager; leave it out for a task that runs on')

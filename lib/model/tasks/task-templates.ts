@@ -38,12 +38,12 @@ const likeTemplate = /\{\{(?=[^{}]*\.(?:Service|Node|Task)\b)[^{}]*\}\}/g
 
 /** A template whose value is missing stays unchanged. */
 export function fillTemplates(text: string, values: Partial<TemplateValues>): string {
-  return text.replace(template, (whole, name: keyof TemplateValues) => values[name] ?? whole)
+  return text.replace(template, (match, name: keyof TemplateValues) => values[name] ?? match)
 }
 
 /** A missing label expands to nothing. The whole map is printed as Go prints it. */
 export function fillLabels(text: string, labels: Texts): string {
-  return text.replace(labelTemplate, (_whole, field: string | undefined, indexed: string | undefined) => {
+  return text.replace(labelTemplate, (_match, field: string | undefined, indexed: string | undefined) => {
     const key = field ?? indexed
     if (key !== undefined) return Object.hasOwn(labels, key) ? (labels[key] as string) : ''
     const pairs = Object.keys(labels)

@@ -5,6 +5,7 @@ import {
   anything,
   check,
   flag,
+  integerInRange,
   invalid,
   listOf,
   nullable,
@@ -15,7 +16,6 @@ import {
   plainData,
   type Schema,
   text,
-  wholeNumber,
 } from '../validate.js'
 import { grantedHostForm, readPortRange } from './grants.js'
 import type { Quota, QuotaUse } from './quota.js'
@@ -75,7 +75,7 @@ const hostsMax = 1_000
 const rangesMax = 100
 
 const amounts: Readonly<Record<QuotaUse['unit'], Schema>> = {
-  count: wholeNumber(0, Number.MAX_SAFE_INTEGER, 'a count'),
+  count: integerInRange(0, Number.MAX_SAFE_INTEGER, 'a count'),
   bytes: bytesFrom(0),
   cpus: number(0, 1_000_000, 'CPUs, 1 is one core'),
 }
@@ -88,7 +88,7 @@ const defaults: Readonly<Record<keyof ResourceDefaults, Schema>> = {
   reserveMemoryBytes: bytesFrom(1),
   limitCpus: cpus,
   limitMemoryBytes: bytesFrom(4 * 1024 * 1024),
-  limitPids: wholeNumber(1, 2 ** 22, 'processes and threads'),
+  limitPids: integerInRange(1, 2 ** 22, 'processes and threads'),
 }
 
 /**

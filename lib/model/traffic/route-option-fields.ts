@@ -3,7 +3,7 @@
 import { payloadNameSchema } from '../data/payload.js'
 import type { Table } from '../spec/spec-field.js'
 import { bytesFrom, dayMs, milliseconds, someMilliseconds } from '../spec/spec-values.js'
-import { flag, flagOr, listOf, mapOf, oneOf, refine, type Schema, text, wholeNumber } from '../validate.js'
+import { flag, flagOr, integerInRange, listOf, mapOf, oneOf, refine, type Schema, text } from '../validate.js'
 import { isAddressRange } from './address-ranges.js'
 import { pathForm } from './http-route.js'
 import type { RouteOptions } from './route-options.js'
@@ -35,8 +35,8 @@ const ranges = listOf(
   'addresses',
 )
 const mediaTypes = listOf(text(/^[-\w.+]{1,64}\/[-\w.+]{1,128}$/, 'a media type such as text/html'), 64, 'media types')
-const requests = wholeNumber(1, 1_000_000, 'requests')
-const lifeMs = wholeNumber(0, 400 * dayMs, 'milliseconds')
+const requests = integerInRange(1, 1_000_000, 'requests')
+const lifeMs = integerInRange(0, 400 * dayMs, 'milliseconds')
 const url = (form: RegExp, expected: string) =>
   refine(text(form, expected), (input) => URL.canParse(input.includes('://') ? input : `http://${input}`), expected)
 
@@ -73,7 +73,7 @@ export const routeOptionFields = {
     ...ofRateLimit,
     fields: {
       requests: { ...ofRateLimit, isRequired: true, schema: requests },
-      periodMs: { ...ofRateLimit, schema: wholeNumber(1, dayMs, 'milliseconds') },
+      periodMs: { ...ofRateLimit, schema: integerInRange(1, dayMs, 'milliseconds') },
       burst: { ...ofRateLimit, schema: requests },
     },
   },
@@ -116,7 +116,7 @@ export const routeOptionFields = {
     schema: (cookie: Schema) => flagOr(cookie),
     fields: {
       cookie: { ...option, schema: token('the name of a cookie') },
-      maxAgeMs: { ...option, schema: wholeNumber(1_000, 400 * dayMs, 'milliseconds') },
+      maxAgeMs: { ...option, schema: integerInRange(1_000, 400 * dayMs, 'milliseconds') },
       secure: { ...option, schema: flag() },
       httpOnly: { ...option, schema: flag() },
       sameSite: { ...option, schema: oneOf(['lax', 'strict', 'none']) },

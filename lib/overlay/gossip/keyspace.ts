@@ -99,7 +99,7 @@ export class Keyspace {
   }
 
   /** False during a reset, or while catching up to the purged version. An incomplete copy must not be served to other nodes. */
-  get isWhole(): boolean {
+  get isComplete(): boolean {
     return this.#doubtful === undefined && this.#max >= this.#gc
   }
 
@@ -183,7 +183,7 @@ export class Keyspace {
 
   /** The rows that a node at `peer` lacks, limited as in `deltaSince`. Undefined if there is nothing to send. */
   deltaFor(peer: Summary, budgetBytes: number): Delta | undefined {
-    if (!this.isWhole) return undefined
+    if (!this.isComplete) return undefined
     const isSameLife = peer.epoch === this.#epoch
     // A peer that is ahead but has purged less receives our purge version once we have caught up.
     const hasAll = peer.max > this.#max || (peer.max === this.#max && peer.gc >= this.#gc)

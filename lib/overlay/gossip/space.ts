@@ -414,7 +414,7 @@ export class Space {
       if (hot.restsLeft-- > 0) continue
       this.#hot.delete(owner)
       const keyspace = this.#holdings.get(owner)
-      if (keyspace?.isWhole !== true) continue
+      if (keyspace?.isComplete !== true) continue
       const { epoch, max } = keyspace.summary
       const { from, pushed } = hot.epoch === epoch ? hot : { from: 0, pushed: 0 }
       if (max <= from) continue

@@ -162,9 +162,10 @@ export class Ledger {
   #takeProfile(current: MemberRecord, record: MemberRecord, origin: Origin): boolean {
     const { epoch, profile } = record
     if (profile === undefined || epoch !== current.epoch || profile.version <= (current.profile?.version ?? 0)) return false
-    const isWhole = compareRecords(record, current) === 0 && current.accusations.length === 0 && record.accusations.length === 0
+    const isComplete =
+      compareRecords(record, current) === 0 && current.accusations.length === 0 && record.accusations.length === 0
     const profileVersion = Math.max(current.profileVersion, profile.version)
-    const isAsItCame = isWhole && profileVersion === record.profileVersion
+    const isAsItCame = isComplete && profileVersion === record.profileVersion
     const next = this.#local.share(isAsItCame ? record : revised(current, { profile, profileVersion }))
     this.#local.table.set(next)
     if (origin === 'news') this.#local.spread(next, current.profile === undefined ? 'calm' : 'pressing')

@@ -143,11 +143,11 @@ export class Suspicions {
 
   /** Extends all suspicions by the length of a local stall. */
   postpone(byMs: number): void {
-    const wholeMs = Math.trunc(byMs)
+    const truncatedMs = Math.trunc(byMs)
     for (const suspicion of this.#open.values()) {
-      suspicion.sinceMs += wholeMs
-      suspicion.dueMs += wholeMs
-      if (suspicion.refusedMs !== undefined) suspicion.refusedMs += wholeMs
+      suspicion.sinceMs += truncatedMs
+      suspicion.dueMs += truncatedMs
+      if (suspicion.refusedMs !== undefined) suspicion.refusedMs += truncatedMs
     }
     for (const [id, atMs] of this.#degraded) this.#degraded.set(id, atMs + byMs)
   }

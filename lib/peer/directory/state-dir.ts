@@ -3,7 +3,7 @@ import { access, mkdir, readFile, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import { diskFull, writeWhole } from '../../base/storage/index.js'
+import { diskFull, writeFileAtomic } from '../../base/storage/index.js'
 import { otherOwnerAdvice } from '../../base/storage/other-owner.js'
 import { firstReleaseOf, releaseLevel, releaseVersion } from '../../base/version.js'
 
@@ -129,7 +129,7 @@ export async function readIdentity(dir: StateDir): Promise<StoredIdentity | unde
 export async function writeIdentity(dir: StateDir, identity: StoredIdentity): Promise<void> {
   try {
     const stored = { ...identity, format: writeFormat(identity.format) }
-    await writeWhole(join(dir.path, 'identity.json'), `${JSON.stringify(stored, undefined, 2)}\n`)
+    await writeFileAtomic(join(dir.path, 'identity.json'), `${JSON.stringify(stored, undefined, 2)}\n`)
   } catch (cause) {
     throw unusable(dir, cause)
   }

@@ -136,8 +136,8 @@ export function readMeetRequest(input: unknown): MeetRequest {
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
 export function readMeetResponse(input: unknown): MeetResponse {
   const { from, known, answer } = read('the answer to join.meet', responseSchema, input)
-  const whole = answer.type === 'promised' ? { ...answer, accepted: answer.accepted ?? undefined } : answer
-  return { from: from ?? undefined, known, answer: whole }
+  const full = answer.type === 'promised' ? { ...answer, accepted: answer.accepted ?? undefined } : answer
+  return { from: from ?? undefined, known, answer: full }
 }
 
 export function packBeginning(beginning: Beginning): Uint8Array {

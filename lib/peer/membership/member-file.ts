@@ -84,7 +84,7 @@ export class MemberFile {
 
   /** Never rejects. A failed write is logged once and retried after the pause. */
   async #write(snapshot: MemberSnapshot): Promise<void> {
-    const { clock, logger, checkDir, write = writeWhole } = this.#deps
+    const { clock, logger, checkDir, write = writeFileAtomic } = this.#deps
     try {
       await checkDir?.()
       await write(this.#file, encode(snapshot))
@@ -110,7 +110,7 @@ export async function loadSavedMembers(file: string, logger: Logger): Promise<Me
   }
 }
 
-async function writeWhole(file: string, bytes: Uint8Array): Promise<void> {
+async function writeFileAtomic(file: string, bytes: Uint8Array): Promise<void> {
   await writeFile(`${file}.tmp`, bytes, { mode: 0o600 })
   await rename(`${file}.tmp`, file)
 }

@@ -3,7 +3,7 @@
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
-import { writeWhole } from '../../base/storage/index.js'
+import { writeFileAtomic } from '../../base/storage/index.js'
 import { systemClock } from '../../base/system.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'
 import { backupRunInfoOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
@@ -46,13 +46,13 @@ export async function foundFromRun(state: AsyncIterable<Uint8Array>, founding: R
     { url, run: facts.run, isRehearsal: facts.isRehearsal, skipCompletedJobs },
   ]
   await openStateDir(dir)
-  await forOwner(dir, () => writeWhole(file, JSON.stringify(marker)))
+  await forOwner(dir, () => writeFileAtomic(file, JSON.stringify(marker)))
   const founder = { dir, name, keyOf: async () => key, run: facts, skipCompletedJobs }
   const restored = await foundFrom(state, `the backup ${facts.run}`, founder).catch(async (error: unknown) => {
     await rm(file, { force: true })
     throw error
   })
-  await forOwner(dir, () => writeWhole(file, JSON.stringify({ ...marker, cluster: restored.cluster })))
+  await forOwner(dir, () => writeFileAtomic(file, JSON.stringify({ ...marker, cluster: restored.cluster })))
   return restored
 }
 

@@ -142,23 +142,23 @@ export async function foundFrom(
     const founder = await planFounder({ dir, name, nowMs: systemClock.wallMs(), random: systemRandom })
     const [tables, found, copies] = [new FoundedTables(head, founder), [] as CopyPart[], new Set<string>()]
     const reader = new BackupReader(await keyOf(Buffer.from(head.salt, 'base64')), line, file, (part) => found.push(part))
-    let whole: Tables | undefined
+    let full: Tables | undefined
     const take = (chunk: Uint8Array | undefined): void => {
       for (const row of chunk === undefined ? [] : reader.push(chunk)) tables.take(row)
       for (const part of found) copies.add(part.file)
       if (chunk !== undefined) return
       reader.finish()
       if (skipCompletedJobs) tables.skipCompletedJobs()
-      whole = tables.finish(file, copies, run)
+      full = tables.finish(file, copies, run)
     }
     take(start.subarray(headBytes))
     // A backup without copies is verified before anything is written.
-    while (whole === undefined && found.length === 0) take((await source.next()).value)
+    while (full === undefined && found.length === 0) take((await source.next()).value)
     async function* parts(): AsyncGenerator<CopyPart> {
-      for (yield* found.splice(0); whole === undefined; yield* found.splice(0)) take((await source.next()).value)
+      for (yield* found.splice(0); full === undefined; yield* found.splice(0)) take((await source.next()).value)
     }
-    await writeFounder(dir, founder, () => whole as Tables, parts())
-    const restored = whole as Tables
+    await writeFounder(dir, founder, () => full as Tables, parts())
+    const restored = full as Tables
     const missing = missingBlobWarnings(restored)
     const { cluster, created, release } = head
     const warnings = restoreWarnings(restored, created, founder.nowMs)

@@ -83,7 +83,7 @@ async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
     admit: (identity: Identity, _process: string, version: number, remote: string) => admit(peer, identity, version, remote),
     handlers: peer.handlers,
     onRejected: auditRejections(() => peer.manager),
-    onRaftFrame: (from: string, whole: Uint8Array) => onRaftFrame(peer, from, whole),
+    onRaftFrame: (from: string, buffer: Uint8Array) => onRaftFrame(peer, from, buffer),
   }
   const { name, role, joining } = peer.known()
   const isRenamed = role === 'worker' && joining !== true && peer.options.isNamed && peer.options.name !== name
@@ -101,9 +101,9 @@ function admit(peer: PeerState, identity: Identity, version: number, remote: str
   return peer.manager === undefined ? peer.ownKeys().admit(identity.node) : peer.manager.admit(identity, version)
 }
 
-function onRaftFrame(peer: PeerState, from: string, whole: Uint8Array): void {
+function onRaftFrame(peer: PeerState, from: string, buffer: Uint8Array): void {
   const manager = peer.manager
-  const found = manager?.links.unwrap(from, whole)
+  const found = manager?.links.unwrap(from, buffer)
   if (manager !== undefined && found !== undefined) manager.raft.receiveWithoutCopy(found.from, found.frame)
 }
 

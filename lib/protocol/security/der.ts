@@ -32,10 +32,10 @@ export function boolean(claim: boolean): Buffer {
 
 /** A whole number that is not negative, big-endian. */
 export function integer(bytes: Uint8Array | number): Buffer {
-  const whole = typeof bytes === 'number' ? bytesOf(bytes) : Buffer.from(bytes)
+  const buffer = typeof bytes === 'number' ? bytesOf(bytes) : Buffer.from(bytes)
   let from = 0
-  while (from < whole.length - 1 && whole[from] === 0) from++
-  const short = whole.subarray(from)
+  while (from < buffer.length - 1 && buffer[from] === 0) from++
+  const short = buffer.subarray(from)
   // A leading one bit would make it negative.
   const isHigh = ((short[0] ?? 0) & 0x80) !== 0
   return value(tags.integer, isHigh || short.length === 0 ? Buffer.concat([Buffer.of(0), short]) : short)

@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import { diskFull, writeWhole } from '../../base/storage/index.js'
+import { diskFull, writeFileAtomic } from '../../base/storage/index.js'
 import { otherOwnerAdvice } from '../../base/storage/other-owner.js'
 import type { Access } from '../../model/nodes/access.js'
 import { type KeyPair, readPrivateKey, writePrivateKey } from './keys.js'
@@ -106,7 +106,7 @@ export class KeyStore {
       body: Buffer.from(lock === undefined ? plain : seal(lock.key, purpose, plain)).toString('base64'),
     }
     try {
-      await writeWhole(this.file, `${JSON.stringify(form)}\n`)
+      await writeFileAtomic(this.file, `${JSON.stringify(form)}\n`)
     } catch (cause) {
       const message = `dir ${this.#dir}: ${messageOf(cause)}; ${otherOwnerAdvice(this.#dir, cause) ?? 'make it writable for this user'}`
       throw diskFull(this.#dir, cause) ?? new SkeinError('ERR_SKEIN_DIR_UNUSABLE', message, { dir: this.#dir }, { cause })

@@ -76,14 +76,14 @@ export class LogSealing {
 }
 
 function joined(commands: readonly Uint8Array[]): Uint8Array {
-  const whole = Buffer.allocUnsafe(commands.reduce((sum, { length }) => sum + lengthBytes + length, 1))
-  let at = whole.writeUInt8(sealMark)
+  const buffer = Buffer.allocUnsafe(commands.reduce((sum, { length }) => sum + lengthBytes + length, 1))
+  let at = buffer.writeUInt8(sealMark)
   for (const command of commands) {
-    at = whole.writeUInt32BE(command.length, at)
-    whole.set(command, at)
+    at = buffer.writeUInt32BE(command.length, at)
+    buffer.set(command, at)
     at += command.length
   }
-  return whole
+  return buffer
 }
 
 /** The cipher has authenticated these bytes, so the lengths are those that `joined` wrote. */

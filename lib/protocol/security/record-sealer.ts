@@ -67,16 +67,16 @@ export class RecordSealer {
 
   /** @param location The record's location, as associated data. `open` needs the same value. Default: empty. */
   seal(plain: Uint8Array, location: Uint8Array = nowhere): Uint8Array {
-    const whole = this.#slab.take(sealedExtraBytes + plain.length)
-    whole[0] = sealMark
-    whole.set(this.#salt, 1)
-    writeCounter(whole, this.#sealed++)
-    const cipher = createCipheriv(algorithm, this.#key, nonceOf(whole))
+    const buffer = this.#slab.take(sealedExtraBytes + plain.length)
+    buffer[0] = sealMark
+    buffer.set(this.#salt, 1)
+    writeCounter(buffer, this.#sealed++)
+    const cipher = createCipheriv(algorithm, this.#key, nonceOf(buffer))
     if (location.length > 0) cipher.setAAD(location)
-    whole.set(cipher.update(plain), headBytes)
+    buffer.set(cipher.update(plain), headBytes)
     cipher.final() // GCM holds no bytes back
-    whole.set(cipher.getAuthTag(), headBytes + plain.length)
-    return whole
+    buffer.set(cipher.getAuthTag(), headBytes + plain.length)
+    return buffer
   }
 
   /**
@@ -88,7 +88,7 @@ export class RecordSealer {
     const key = this.#keyFor(sealed)
     const tagAt = sealed.length - tagBytes
     try {
-      const decipher = createDecipheriv(algorithm, key, nonceOf(sealed), wholeTag)
+      const decipher = createDecipheriv(algorithm, key, nonceOf(sealed), fullTag)
       if (location.length > 0) decipher.setAAD(location)
       decipher.setAuthTag(sealed.subarray(tagAt))
       const plain = decipher.update(sealed.subarray(headBytes, tagAt))
@@ -114,7 +114,7 @@ export class RecordSealer {
 }
 
 const nowhere = new Uint8Array(0)
-const wholeTag = { authTagLength: tagBytes }
+const fullTag = { authTagLength: tagBytes }
 const nonce = new Uint8Array(new ArrayBuffer(nonceBytes))
 
 function writeCounter(head: Buffer, count: number): void {

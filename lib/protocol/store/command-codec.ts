@@ -50,8 +50,8 @@ function unpackRun(parts: readonly unknown[]): PutRun {
     values: array(bytes)(parts[6], 'run.values'),
   }
   const { length } = run.keys
-  const isWhole = parts.length === 7 && length > 0 && run.fingerprints.length === length && run.values.length === length
-  if (isWhole && run.number + length <= numbersPerPrefix) return run
+  const isValid = parts.length === 7 && length > 0 && run.fingerprints.length === length && run.values.length === length
+  if (isValid && run.number + length <= numbersPerPrefix) return run
   throw badMessage('run', 'the 7 fields of a run of puts, with lists of one length', parts)
 }
 

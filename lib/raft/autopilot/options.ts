@@ -25,14 +25,14 @@ export function resolveAutopilotOptions(options: AutopilotOptions, electionMs: n
   if (typeof options !== 'object' || options === null)
     throw unexpectedOption('autopilot', options, 'an object with at least voters')
   const { voters, stableMs = 10_000, deadMs = Math.max(60_000, 2 * electionMs), lagEntriesMax = 1_000 } = options
-  whole('voters', voters, 1, 15)
-  whole('stableMs', stableMs, 0, 3_600_000)
-  whole('deadMs', deadMs, 2 * electionMs, weekMs)
-  whole('lagEntriesMax', lagEntriesMax, 0, 1_000_000)
+  checkInteger('voters', voters, 1, 15)
+  checkInteger('stableMs', stableMs, 0, 3_600_000)
+  checkInteger('deadMs', deadMs, 2 * electionMs, weekMs)
+  checkInteger('lagEntriesMax', lagEntriesMax, 0, 1_000_000)
   return Object.freeze({ voters, stableMs, deadMs, lagEntriesMax, healthyMs: electionMs })
 }
 
-function whole(name: keyof AutopilotOptions, got: unknown, from: number, to: number): void {
+function checkInteger(name: keyof AutopilotOptions, got: unknown, from: number, to: number): void {
   if (typeof got === 'number' && Number.isSafeInteger(got) && got >= from && got <= to) return
   throw unexpectedOption(`autopilot.${name}`, got, `a whole number from ${from} to ${to}`)
 }

@@ -107,16 +107,16 @@ export function resolveRaftOptions(options: RaftOptions): ResolvedRaftOptions {
     electionsAsInEtcd: options.electionsAsInEtcd ?? false,
     random: options.random ?? seededRandom(options.id),
   }
-  whole(resolved, 'id', 1, 2 ** 48 - 1)
-  whole(resolved, 'heartbeatTick', 1, Number.MAX_SAFE_INTEGER)
-  whole(resolved, 'electionTick', resolved.heartbeatTick + 1, Number.MAX_SAFE_INTEGER)
-  if (resolved.applied !== undefined) whole(resolved, 'applied', 0, Number.MAX_SAFE_INTEGER)
-  whole(resolved, 'maxInflightMsgs', 1, Number.MAX_SAFE_INTEGER)
+  checkInteger(resolved, 'id', 1, 2 ** 48 - 1)
+  checkInteger(resolved, 'heartbeatTick', 1, Number.MAX_SAFE_INTEGER)
+  checkInteger(resolved, 'electionTick', resolved.heartbeatTick + 1, Number.MAX_SAFE_INTEGER)
+  if (resolved.applied !== undefined) checkInteger(resolved, 'applied', 0, Number.MAX_SAFE_INTEGER)
+  checkInteger(resolved, 'maxInflightMsgs', 1, Number.MAX_SAFE_INTEGER)
   atLeast(resolved, 'maxSizePerMsg', 0)
   atLeast(resolved, 'maxCommittedSizePerReady', 1)
   atLeast(resolved, 'maxUncommittedEntriesSize', 1)
   atLeast(resolved, 'maxInflightBytes', resolved.maxSizePerMsg)
-  whole(resolved, 'votePromise', 0, Number.MAX_SAFE_INTEGER)
+  checkInteger(resolved, 'votePromise', 0, Number.MAX_SAFE_INTEGER)
   for (const name of flags) {
     if (typeof resolved[name] !== 'boolean') throw invalid(name, resolved[name], 'true or false')
   }
@@ -145,7 +145,7 @@ const flags = [
   'electionsAsInEtcd',
 ] as const
 
-function whole(options: ResolvedRaftOptions, name: keyof RaftOptions, from: number, to: number): void {
+function checkInteger(options: ResolvedRaftOptions, name: keyof RaftOptions, from: number, to: number): void {
   const got = options[name]
   if (Number.isSafeInteger(got) && (got as number) >= from && (got as number) <= to) return
   throw invalid(

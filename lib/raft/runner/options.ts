@@ -110,19 +110,19 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
     ...withoutUndefined(options),
     dir: options.dir === undefined ? '/memory' : options.dir,
   }
-  whole(resolved, 'id', 1, 2 ** 48 - 1)
-  whole(resolved, 'tickMs', 1, 60_000)
-  whole(resolved, 'electionTicks', 3, 10_000)
-  whole(resolved, 'snapshotEveryEntries', 1, 1e9)
-  whole(resolved, 'snapshotEarlyEntries', 1, 1e9)
-  whole(resolved, 'snapshotEveryBytes', 1, 2 ** 40)
-  whole(resolved, 'snapshotBytesPerSecond', 1, 2 ** 40)
-  whole(resolved, 'trailingEntries', 0, 1e9)
-  whole(resolved, 'maxEntryBytes', 1, 8 * 1024 * 1024)
-  whole(resolved, 'maxPendingProposals', 1, 1e7)
-  whole(resolved, 'maxUncommittedBytes', 1, 2 ** 40)
-  whole(resolved, 'maxPendingReads', 1, 1e7)
-  whole(resolved, 'segmentBytes', 1, 2 ** 40)
+  checkInteger(resolved, 'id', 1, 2 ** 48 - 1)
+  checkInteger(resolved, 'tickMs', 1, 60_000)
+  checkInteger(resolved, 'electionTicks', 3, 10_000)
+  checkInteger(resolved, 'snapshotEveryEntries', 1, 1e9)
+  checkInteger(resolved, 'snapshotEarlyEntries', 1, 1e9)
+  checkInteger(resolved, 'snapshotEveryBytes', 1, 2 ** 40)
+  checkInteger(resolved, 'snapshotBytesPerSecond', 1, 2 ** 40)
+  checkInteger(resolved, 'trailingEntries', 0, 1e9)
+  checkInteger(resolved, 'maxEntryBytes', 1, 8 * 1024 * 1024)
+  checkInteger(resolved, 'maxPendingProposals', 1, 1e7)
+  checkInteger(resolved, 'maxUncommittedBytes', 1, 2 ** 40)
+  checkInteger(resolved, 'maxPendingReads', 1, 1e7)
+  checkInteger(resolved, 'segmentBytes', 1, 2 ** 40)
   for (const flag of ['leaseReads', 'restsWhenIdle'] as const)
     if (typeof resolved[flag] !== 'boolean') throw unexpectedOption(flag, resolved[flag], 'true or false')
   if (typeof resolved.clusterId !== 'string' || !/^[\w-]{1,19}$/.test(resolved.clusterId)) {
@@ -156,7 +156,7 @@ function part(options: object, name: keyof typeof parts, methods: readonly strin
 }
 
 /** An option given as undefined is an option not given. */
-function whole(options: object, name: keyof RaftRunnerOptions, from: number, to: number): void {
+function checkInteger(options: object, name: keyof RaftRunnerOptions, from: number, to: number): void {
   const got: unknown = (options as Readonly<Record<string, unknown>>)[name]
   if (typeof got === 'number' && Number.isSafeInteger(got) && got >= from && got <= to) return
   throw unexpectedOption(name, got, `a whole number from ${from} to ${to}`)

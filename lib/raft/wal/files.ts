@@ -5,8 +5,8 @@
 import { constants, write } from 'node:fs'
 import { type FileHandle, mkdir, open, readdir, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { syncDirectory } from '../../base/storage/atomic-file.js'
 import { rename, unlink } from '../../base/storage/busy-files.js'
-import { syncDirectory } from '../../base/storage/whole-file.js'
 import { lockDir } from './lock.js'
 
 /** One open file. Positions and sizes in bytes. */
@@ -166,7 +166,7 @@ function writeOnce(fd: number, bytes: Uint8Array, from: number, position: number
 }
 
 /** The whole file at once. */
-export async function readWhole(files: WalFiles, path: string): Promise<Uint8Array> {
+export async function readEntireFile(files: WalFiles, path: string): Promise<Uint8Array> {
   const file = await files.open(path)
   try {
     return await file.read(0, await file.size())

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import type { Entry, HardState } from '../core/state.js'
 import { decodeRecordBody, type SnapshotMark, type WalBatch } from './batch.js'
-import { readWhole, type WalFile, type WalFiles } from './files.js'
+import { readEntireFile, type WalFile, type WalFiles } from './files.js'
 import type { RaftDisk } from './raft-disk.js'
 import { scanRecords } from './record.js'
 import { damageRemedy } from './recover.js'
@@ -147,8 +147,8 @@ async function readSegments(logDir: string): Promise<readonly Found[]> {
 }
 
 async function readSegment(path: string, seq: number): Promise<Found> {
-  const whole = await readWhole(readOnlyFiles, path)
-  const bytes = Buffer.from(whole.buffer, whole.byteOffset, whole.byteLength)
+  const contents = await readEntireFile(readOnlyFiles, path)
+  const bytes = Buffer.from(contents.buffer, contents.byteOffset, contents.byteLength)
   const head = decodeSegmentHeader(bytes)
   if (head.state === 'bad') {
     const damage = { offset: 0, why: head.reason }

@@ -82,7 +82,7 @@ export function scanRecords(bytes: Buffer, offset: number, previousCrc: number):
 }
 
 /** The one record these bytes start with, if it is whole and continues the chain. */
-export function wholeRecord(bytes: Buffer, previousCrc: number): WalRecord | undefined {
+export function intactRecord(bytes: Buffer, previousCrc: number): WalRecord | undefined {
   const record = readRecord(bytes, 0)
   return record !== undefined && bytes.readUInt32LE(12) === previousCrc ? record : undefined
 }

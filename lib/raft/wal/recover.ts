@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { isError, messageOf, SkeinError } from '../../base/errors.js'
 import { diskFull } from '../../base/storage/index.js'
 import { decodeRecordBody, type WalBatch } from './batch.js'
-import { readWhole, type WalFiles } from './files.js'
+import { readEntireFile, type WalFiles } from './files.js'
 import { type Scan, scanRecords } from './record.js'
 import { Replay, ReplayError, type WalContents } from './replay.js'
 import { decodeSegmentHeader, type SegmentHeader, segmentHeaderBytes, segmentName, segmentSeq } from './segment.js'
@@ -98,8 +98,8 @@ async function readSegment(
   owner: Owner,
   before: SegmentRead | undefined,
 ): Promise<SegmentRead> {
-  const whole = await readWhole(files, path)
-  const bytes = Buffer.from(whole.buffer, whole.byteOffset, whole.byteLength)
+  const contents = await readEntireFile(files, path)
+  const bytes = Buffer.from(contents.buffer, contents.byteOffset, contents.byteLength)
   const head = decodeSegmentHeader(bytes)
   if (head.state === 'bad') throw corrupt(path, 0, head.reason)
   rejectOthers(path, head.header, owner)
@@ -187,7 +187,7 @@ async function keepTail(files: WalFiles, dir: string, path: string, offset: numb
   try {
     const broken = await files.create(copy)
     try {
-      await broken.write(await readWhole(files, path), 0)
+      await broken.write(await readEntireFile(files, path), 0)
       await broken.sync()
     } finally {
       await broken.close()

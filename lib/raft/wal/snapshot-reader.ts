@@ -2,7 +2,7 @@
 import { codeOf, isSkeinError, messageOf, type SkeinError } from '../../base/errors.js'
 import { decodeSnapshotMeta, type SnapshotMeta } from './batch.js'
 import type { WalFile, WalFiles } from './files.js'
-import { claimedBytes, paddedBytes, recordHeaderBytes, type WalRecord, wholeRecord } from './record.js'
+import { claimedBytes, intactRecord, paddedBytes, recordHeaderBytes, type WalRecord } from './record.js'
 import { corrupt, storageFailure } from './recover.js'
 
 export const snapshotMagic = Buffer.from('skeinsn1')
@@ -212,12 +212,12 @@ export class SnapshotReader {
     if (head.length < recordHeaderBytes) return undefined
     const claimed = claimedBytes(head)
     if (claimed === undefined) throw this.#damaged(offset)
-    const wholeBytes = paddedBytes(claimed)
+    const totalBytes = paddedBytes(claimed)
     // Do not allocate for a damaged length that exceeds the file.
-    if (offset + wholeBytes > limitBytes) return undefined
-    const whole = await this.#hold(offset, wholeBytes, limitBytes)
-    if (whole.length < wholeBytes) return undefined
-    const record = wholeRecord(whole, crc)
+    if (offset + totalBytes > limitBytes) return undefined
+    const buffer = await this.#hold(offset, totalBytes, limitBytes)
+    if (buffer.length < totalBytes) return undefined
+    const record = intactRecord(buffer, crc)
     if (record === undefined) throw this.#damaged(offset)
     return record
   }

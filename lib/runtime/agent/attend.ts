@@ -9,7 +9,7 @@ export async function attend(runner: TaskRunner, { signal, input, onOutput }: Ex
   const { attach, stopGraceMs } = runner.task.spec
   let isHalfFed = false
   /** The input ends only after the task if the caller has gone, so that the task cannot take half of it for the whole. */
-  async function* wholeInput() {
+  async function* fullInput() {
     for await (const item of input ?? []) {
       if (signal.aborted) break
       isHalfFed = attach?.terminal === undefined
@@ -18,7 +18,7 @@ export async function attend(runner: TaskRunner, { signal, input, onOutput }: Ex
     if (signal.aborted) await unit.wait()
     isHalfFed = false
   }
-  const { unit, relayed } = runner.attach({ input: input && wholeInput(), onOutput })
+  const { unit, relayed } = runner.attach({ input: input && fullInput(), onOutput })
   // If this fails, the runner tries again when the job is removed.
   whenAborted(signal, () => void invoke('unit.stop', () => unit.stop(isHalfFed ? 0 : stopGraceMs)).catch(() => {}))
   await relayed

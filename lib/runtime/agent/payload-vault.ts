@@ -34,10 +34,10 @@ export class PayloadVault {
         this.#begun.set(id, [...(before ?? []), data])
         continue
       }
-      const whole = before === undefined || data === undefined ? data : concatBytes([...before, data])
-      if (whole !== data) data?.fill(0)
+      const full = before === undefined || data === undefined ? data : concatBytes([...before, data])
+      if (full !== data) data?.fill(0)
       this.#drop(id)
-      this.#values.set(id, whole)
+      this.#values.set(id, full)
     }
     const { resolve } = this.#changed
     this.#changed = deferred()

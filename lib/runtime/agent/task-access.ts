@@ -97,8 +97,8 @@ export class TaskAccess {
     const [input, output] = [new PassThrough({ objectMode: true }), new PassThrough({ objectMode: true })]
     input.on('error', () => {}) // input that arrives after its end is dropped
     this.#commands.set(id, { namespace, input, over })
-    const onOutput = async (stream: 'stdout' | 'stderr', whole: Uint8Array): Promise<void> => {
-      for (const data of piecesOf(whole)) await write(output, { type: 'output', stream, data }, over)
+    const onOutput = async (stream: 'stdout' | 'stderr', full: Uint8Array): Promise<void> => {
+      for (const data of piecesOf(full)) await write(output, { type: 'output', stream, data }, over)
     }
     try {
       output.write({ type: 'started', task })

@@ -72,7 +72,7 @@ export class FileSegment implements LogSegment {
   /** Opens an earlier process's segment for reading. Ignores a torn last record, which a kill can leave. */
   static async reopen(file: string): Promise<FileSegment> {
     const segment = new FileSegment(file)
-    segment.#size = await wholeRecordsIn(file)
+    segment.#size = await completeRecordsIn(file)
     segment.#written = segment.#size
     return segment
   }
@@ -145,7 +145,7 @@ export class FileSegment implements LogSegment {
 }
 
 /** Bytes up to the end of the last whole record. */
-async function wholeRecordsIn(file: string): Promise<number> {
+async function completeRecordsIn(file: string): Promise<number> {
   const handle = await open(file, 'r')
   try {
     const { size } = await handle.stat()

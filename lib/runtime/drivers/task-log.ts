@@ -225,21 +225,21 @@ async function segmentNumbers(dir: string): Promise<readonly number[]> {
 /** One allocation for all lines: a flood arrives here as ten thousand short ones at a time. */
 function recordOf(head: Uint8Array, lines: readonly Uint8Array[]): Uint8Array {
   let sizeBytes = 0
-  for (const line of lines) sizeBytes += head.length + line.length + (isWhole(line) ? 0 : 1)
+  for (const line of lines) sizeBytes += head.length + line.length + (isComplete(line) ? 0 : 1)
   const record = Buffer.allocUnsafe(sizeBytes)
   let at = 0
   for (const line of lines) {
     record.set(head, at)
     record.set(line, at + head.length)
     at += head.length + line.length
-    if (isWhole(line)) continue
+    if (isComplete(line)) continue
     record[at - line.length - 1] = goesOn
     record[at++] = newline
   }
   return record
 }
 
-function isWhole(line: Uint8Array): boolean {
+function isComplete(line: Uint8Array): boolean {
   return line[line.length - 1] === newline
 }
 
@@ -306,13 +306,13 @@ class Reader {
 
 /** Decodes whole records. */
 export function decodeLines(bytes: Uint8Array): UnitLogLine[] {
-  const whole = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   // Decoding all at once is several times as fast as line by line.
-  if (isUtf8(whole)) return whole.toString('utf8').slice(0, -1).split('\n').flatMap(decodeLine)
+  if (isUtf8(buffer)) return buffer.toString('utf8').slice(0, -1).split('\n').flatMap(decodeLine)
   const lines: UnitLogLine[] = []
-  for (let from = 0; from < whole.length; ) {
-    const end = whole.indexOf(newline, from)
-    const record = whole.subarray(from, end)
+  for (let from = 0; from < buffer.length; ) {
+    const end = buffer.indexOf(newline, from)
+    const record = buffer.subarray(from, end)
     const isText = isUtf8(record)
     for (const line of decodeLine(record.toString('utf8')))
       lines.push(isText ? line : { ...line, bytes: Uint8Array.prototype.slice.call(record, headChars) })

@@ -31,7 +31,7 @@ export interface FolderOptions {
 
 export const ignoreFile = '.skeinignore'
 /** Larger files are streamed. */
-const wholeBytesMax = 256 * 1024
+const bufferedBytesMax = 256 * 1024
 /** Keeps the thread pool busy, without a long queue for a peer's own writes. */
 export const atOnce = 16
 
@@ -79,7 +79,7 @@ export async function folderOnDisk(
   }
   await visit(rootName, top, false)
   const read: Folder['read'] = ({ path: at, sizeBytes }) =>
-    sizeBytes <= wholeBytesMax ? readFile(onDisk(at)) : streamOf(onDisk(at), sizeBytes)
+    sizeBytes <= bufferedBytesMax ? readFile(onDisk(at)) : streamOf(onDisk(at), sizeBytes)
   return { name, entries: isWindows ? await withModesByContent(list.end(), onDisk) : list.end(), read }
 }
 
@@ -159,7 +159,7 @@ function typeOf(stats: Stats): SentType | undefined {
 
 /** Reads one byte more than expected, so that the caller notices a file that has grown. */
 async function* streamOf(file: Buffer, sizeBytes: number): AsyncGenerator<Uint8Array> {
-  yield* createReadStream(file, { end: sizeBytes, highWaterMark: wholeBytesMax })
+  yield* createReadStream(file, { end: sizeBytes, highWaterMark: bufferedBytesMax })
 }
 
 function absent(error: NodeJS.ErrnoException): undefined {

@@ -38,7 +38,7 @@ export async function* readTar(chunks: AsyncIterable<Uint8Array> | Iterable<Uint
   const source = new Source(chunks)
   try {
     let extended = new Map<string, string>()
-    for (let block = await source.whole(blockBytes); block.some(Boolean); block = await source.whole(blockBytes)) {
+    for (let block = await source.readExactly(blockBytes); block.some(Boolean); block = await source.readExactly(blockBytes)) {
       checkSum(block)
       const flag = block.toString('latin1', 156, 157)
       const isExtension = 'xgLK'.includes(flag)
@@ -52,7 +52,7 @@ export async function* readTar(chunks: AsyncIterable<Uint8Array> | Iterable<Uint
         extended = new Map()
         yield { ...entry, sizeBytes, ...(map && { sparse: sparseOf(map, sizeBytes) }), content: source.upTo(contentEnd) }
       } else if (entry.sizeBytes > extensionBytesMax) throw damaged('an extended header is too long')
-      else if (flag !== 'g') extend(extended, flag, (await source.whole(entry.sizeBytes)).toString('latin1'))
+      else if (flag !== 'g') extend(extended, flag, (await source.readExactly(entry.sizeBytes)).toString('latin1'))
       for await (const _skipped of source.upTo(end));
     }
     await source.drain()
@@ -92,7 +92,7 @@ async function oldMapOf(header: Buffer, source: Source): Promise<readonly number
   for (
     let [block, from, to] = [header, 386, 482];
     map.length <= 2 * extentsMax;
-    [block, from, to] = [await source.whole(blockBytes), 0, 504]
+    [block, from, to] = [await source.readExactly(blockBytes), 0, 504]
   ) {
     for (let at = from; at < to && block[at] !== 0; at += 12) map.push(numberIn(block.subarray(at, at + 12)))
     if (block[to] === 0) return map
@@ -104,7 +104,7 @@ async function oldMapOf(header: Buffer, source: Source): Promise<readonly number
 async function newMapOf(extended: ReadonlyMap<string, string>, source: Source): Promise<readonly number[]> {
   const numbers: number[] = []
   for (let rest = ''; numbers.length <= 2 * (numbers[0] ?? 0); ) {
-    const lines = (rest + untilNul((await source.whole(blockBytes)).toString('latin1'))).split('\n')
+    const lines = (rest + untilNul((await source.readExactly(blockBytes)).toString('latin1'))).split('\n')
     rest = lines.pop() ?? ''
     numbers.push(...lines.map(Number))
     if (lines.length === 0 || !((numbers[0] ?? 0) <= extentsMax)) throw damaged('the map of a sparse file is malformed')
@@ -187,7 +187,7 @@ class Source {
     }
   }
 
-  async whole(bytes: number): Promise<Buffer> {
+  async readExactly(bytes: number): Promise<Buffer> {
     const parts: Buffer[] = []
     for await (const part of this.upTo(this.position + bytes)) parts.push(part)
     return Buffer.concat(parts)

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { abortable } from '../../base/async/abort.js'
 import { limited } from '../../base/async/limited.js'
 import { messageOf } from '../../base/errors.js'
-import { writeWhole } from '../../base/storage/whole-file.js'
+import { writeFileAtomic } from '../../base/storage/atomic-file.js'
 import type { RoutedPlan } from '../../model/routed/plan.js'
 import type { NetworkRef } from '../../model/traffic/network.js'
 import { type Subnet, subnetOf } from '../../model/traffic/subnet.js'
@@ -91,7 +91,7 @@ export class RoutedNetworks implements ContainerRoutes {
     if (plan === null) return await rm(join(dir, planFile), { force: true })
     if (plan !== this.#plan) return // a newer plan is queued
     await mkdir(dir, { recursive: true, mode: 0o700 })
-    await writeWhole(join(dir, planFile), JSON.stringify(plan))
+    await writeFileAtomic(join(dir, planFile), JSON.stringify(plan))
   }
 
   #change(work: () => Promise<void>): Promise<void> {

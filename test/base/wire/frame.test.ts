@@ -25,9 +25,9 @@ t.test('a message of any size comes back from its frames, none of them over the 
     const frames = framesOf(1, channels.rpc, message)
     t.ok(frames.every((frame) => frame.length <= frameMaxBytes))
     const assembler = new Assembler()
-    const whole = frames.map((frame) => assembler.add(readFrame(frame)))
-    t.ok(whole.slice(0, -1).every((part) => part === undefined))
-    t.ok(Buffer.compare(whole.at(-1) as Uint8Array, message) === 0, `${size} bytes`)
+    const full = frames.map((frame) => assembler.add(readFrame(frame)))
+    t.ok(full.slice(0, -1).every((part) => part === undefined))
+    t.ok(Buffer.compare(full.at(-1) as Uint8Array, message) === 0, `${size} bytes`)
   }
 })
 
@@ -36,8 +36,8 @@ t.test('messages of two channels may interleave frame by frame', async (t) => {
   const [first, second, third] = framesOf(1, channels.rpc, long) as [Uint8Array, Uint8Array, Uint8Array]
   const [raft] = framesOf(1, channels.raft, Uint8Array.of(1, 2)) as [Uint8Array]
   const assembler = new Assembler()
-  const whole = [first, raft, second, third].map((frame) => assembler.add(readFrame(frame))?.length)
-  t.strictSame(whole, [undefined, 2, undefined, long.length])
+  const full = [first, raft, second, third].map((frame) => assembler.add(readFrame(frame))?.length)
+  t.strictSame(full, [undefined, 2, undefined, long.length])
 })
 
 t.test('a message that grows over its channel bound is refused before it is whole', async (t) => {
@@ -57,8 +57,8 @@ t.test('tiny fragments are refused, including empty ones', async (t) => {
   t.equal(assembler.add(readFrame(piece as Uint8Array)), undefined)
   t.equal(assembler.add(readFrame(last as Uint8Array))?.length, framePieceMinBytes + 1)
   for (const size of [0, 1, framePieceMinBytes - 1]) {
-    const [whole] = framesOf(1, channels.rpc, new Uint8Array(size))
-    t.throws(() => assembler.add(readFrame(changed(whole as Uint8Array, 2, 1))), { code: 'ERR_SKEIN_BAD_MESSAGE' })
+    const [full] = framesOf(1, channels.rpc, new Uint8Array(size))
+    t.throws(() => assembler.add(readFrame(changed(full as Uint8Array, 2, 1))), { code: 'ERR_SKEIN_BAD_MESSAGE' })
   }
 })
 

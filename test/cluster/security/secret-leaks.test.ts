@@ -122,8 +122,8 @@ t.test('no log segment, snapshot, database, metric or log line of any peer shows
   const snapshots = (): string[] => filesUnder(dirs).filter((file) => /\/snapshots\/[^/]+$/.test(file))
   for (let puts = 0; puts < 100 && snapshots().length < 2; puts++) await m1.peer.kv.put('filler', filler)
   const recorded = (): Set<string | undefined> => {
-    const whole = snapshots().filter((file) => file.endsWith('.snapshot'))
-    return new Set(whole.map((file) => file.split('/raft/')[0]))
+    const full = snapshots().filter((file) => file.endsWith('.snapshot'))
+    return new Set(full.map((file) => file.split('/raft/')[0]))
   }
   await eventually('a snapshot of each manager, which the secret’s record is in', async () => recorded().size === 2)
   t.same(filesWith(plaintext, dirs), [], 'in snapshots')

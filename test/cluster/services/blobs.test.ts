@@ -127,11 +127,11 @@ t.test('an upload outlives the leader, and a restore names the image that its ba
     const { missing } = await restoreBackup(file, { dir: join(dir, String(images)), passphrase, name: 'new' })
     return { missing, ...(await startNode(t, 'new', { dir: join(dir, String(images)) })) }
   }
-  const whole = await restored(true)
-  t.equal(whole.missing, undefined)
-  const { id } = await whole.peer.services.scale('app', 1, { wait: true })
-  t.equal(digestOf(await whole.fetch(`${id}.1.1`, digest)), digest)
-  await eventually('the builder is found by name', async () => (await whole.peer.services.get('old')).running === 1 || undefined)
+  const full = await restored(true)
+  t.equal(full.missing, undefined)
+  const { id } = await full.peer.services.scale('app', 1, { wait: true })
+  t.equal(digestOf(await full.fetch(`${id}.1.1`, digest)), digest)
+  await eventually('the builder is found by name', async () => (await full.peer.services.get('old')).running === 1 || undefined)
 
   const bare = await restored(false)
   t.strictSame([bare.missing, await bare.peer.blobs.missing([digest])], [['image app of service app'], [digest]])

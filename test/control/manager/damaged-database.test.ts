@@ -101,14 +101,19 @@ function splice(now: Buffer, at: number, page: Buffer): Buffer {
   return bytes
 }
 
-interface Whole {
+interface IntactDatabase {
   readonly dir: string
   readonly bytes: string
   readonly history: ReadonlySet<string>
 }
 
 /** Opens a copy with the given damage to its database, and checks all its contents. */
-async function check(t: Test, { dir, bytes, history }: Whole, what: string, damage: (db: string) => void): Promise<void> {
+async function check(
+  t: Test,
+  { dir, bytes, history }: IntactDatabase,
+  what: string,
+  damage: (db: string) => void,
+): Promise<void> {
   const copy = join(t.testdirName, 'copy')
   rmSync(copy, { recursive: true, force: true })
   cpSync(dir, copy, { recursive: true })
@@ -132,16 +137,16 @@ t.test(
     const history = new Set([''])
     await live(dir, '00000', history)
     cpSync(join(dir, 'db'), older, { recursive: true })
-    const whole = { dir, history, bytes: await live(dir, '00001', history) }
-    await check(t, whole, 'no damage', () => undefined)
+    const intact = { dir, history, bytes: await live(dir, '00001', history) }
+    await check(t, intact, 'no damage', () => undefined)
     let pages = 0
     for (const name of readdirSync(join(dir, 'db')).filter((each) => !/^(LOCK|LOG)/.test(each))) {
       const now = readFileSync(join(dir, 'db', name))
       const old = existsSync(join(older, name)) ? readFileSync(join(older, name)) : undefined
-      await check(t, whole, `${name} missing`, (db) => rmSync(join(db, name)))
+      await check(t, intact, `${name} missing`, (db) => rmSync(join(db, name)))
       for (let at = 0; at < now.length; at += pageBytes, pages++) {
         for (const [how, change] of Object.entries(damages)) {
-          await check(t, whole, `${name} at ${at} ${how}`, (db) => writeFileSync(join(db, name), change(now, old, at)))
+          await check(t, intact, `${name} at ${at} ${how}`, (db) => writeFileSync(join(db, name), change(now, old, at)))
         }
       }
     }

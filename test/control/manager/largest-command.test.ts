@@ -74,17 +74,17 @@ t.test('the largest command is replicated and survives a restart, and one byte m
   await leader.submit(largest, { by, requestId })
   await leader.submit([{ op: 'kv.put', key: 'after', value: Buffer.from('it') }], { by })
 
-  const isWhole = (store: Store): boolean =>
+  const isComplete = (store: Store): boolean =>
     largest.every((op) => op.op === 'kv.put' && Buffer.from(op.value).equals(store.view().key(op.key)?.value ?? Buffer.alloc(0)))
   for (const [at, store] of stores) {
     await holds(store, 'after')
-    t.ok(isWhole(store), `peer ${at} has both values, byte for byte`)
+    t.ok(isComplete(store), `peer ${at} has both values, byte for byte`)
   }
 
   for (const at of ids) await cluster.kill(at)
   for (const at of ids) stores.set(at, await start(cluster, at))
   for (const [at, store] of stores) {
     await holds(store, 'after')
-    t.ok(isWhole(store), `peer ${at} reads them from its log`)
+    t.ok(isComplete(store), `peer ${at} reads them from its log`)
   }
 })

@@ -140,9 +140,9 @@ export class PeerLinks implements Socket<Far> {
       keep: nothing,
       release: nothing,
       forget: nothing,
-      sendRaft: (node: string, whole: Uint8Array) => {
+      sendRaft: (node: string, buffer: Uint8Array) => {
         this.links.get(node)?.send((peer) => {
-          const message = peer?.manager.links.unwrap(this.node, whole)
+          const message = peer?.manager.links.unwrap(this.node, buffer)
           if (message !== undefined) peer?.manager.raft.receive(message.from, message.frame)
         })
         return this.links.has(node)

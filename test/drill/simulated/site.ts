@@ -51,7 +51,7 @@ export abstract class Site {
   readonly files = new Map<number, readonly string[]>()
   registryOutages = 0
   #serial = 0
-  #wholeSinceMs = Number.POSITIVE_INFINITY
+  #reachableSinceMs = Number.POSITIVE_INFINITY
 
   constructor(seed: number, pace: Pace) {
     this.time = new Time(seed)
@@ -90,12 +90,12 @@ export abstract class Site {
 
   /** Each report covers a period without a leader. If all peers ran and were connected throughout, they should have had one. */
   #hadFaultWithin(ms: number): boolean {
-    return this.time.nowMs - this.#wholeSinceMs < ms
+    return this.time.nowMs - this.#reachableSinceMs < ms
   }
 
   #recordFaults(): void {
-    const isWhole = hostNames.every((name) => !this.network.isCut(name) && this.network.dial(name, name) === 'accepting')
-    this.#wholeSinceMs = isWhole ? Math.min(this.#wholeSinceMs, this.time.nowMs) : Number.POSITIVE_INFINITY
+    const areAllReachable = hostNames.every((name) => !this.network.isCut(name) && this.network.dial(name, name) === 'accepting')
+    this.#reachableSinceMs = areAllReachable ? Math.min(this.#reachableSinceMs, this.time.nowMs) : Number.POSITIVE_INFINITY
   }
 
   tell(message: string): void {

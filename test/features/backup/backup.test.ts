@@ -200,31 +200,31 @@ t.test('a truncated, altered or too new backup and a wrong passphrase each get t
   const tables = new Tables()
   for (const at of [1, 2, 3])
     applyCommand(tables, command(`${at}`, [{ op: 'kv.put', key: `k${at}`, value: new Uint8Array(150_000) }]), at)
-  const whole = bytesOf(tables)
-  t.equal([...restored(whole).keys('')].length, 3)
+  const intact = bytesOf(tables)
+  t.equal([...restored(intact).keys('')].length, 3)
 
   fc.assert(
-    fc.property(fc.oneof(fc.nat(headBytes), fc.nat(whole.length - 1)), (length) => {
-      const { code, message } = rejectionOf(() => restored(whole.subarray(0, length)))
+    fc.property(fc.oneof(fc.nat(headBytes), fc.nat(intact.length - 1)), (length) => {
+      const { code, message } = rejectionOf(() => restored(intact.subarray(0, length)))
       deepStrictEqual([code, /truncated/.test(message)], ['ERR_SKEIN_CORRUPT', true])
     }),
   )
   fc.assert(
-    fc.property(fc.nat(whole.length - 1), fc.integer({ min: 1, max: 255 }), (at, by) => {
-      const changed = Buffer.from(whole)
+    fc.property(fc.nat(intact.length - 1), fc.integer({ min: 1, max: 255 }), (at, by) => {
+      const changed = Buffer.from(intact)
       changed[at] = (changed[at] ?? 0) ^ by
       const { code } = rejectionOf(() => restored(changed))
       if (at >= headBytes) deepStrictEqual(code, 'ERR_SKEIN_CORRUPT')
     }),
     { numRuns: 300 },
   )
-  const more = rejectionOf(() => restored(Buffer.concat([whole, Buffer.of(0)])))
+  const more = rejectionOf(() => restored(Buffer.concat([intact, Buffer.of(0)])))
   t.match(more, { code: 'ERR_SKEIN_CORRUPT', message: /was changed/ })
-  const other = rejectionOf(() => restored(whole, { with: makeSealKey() }))
+  const other = rejectionOf(() => restored(intact, { with: makeSealKey() }))
   t.match(other, { code: 'ERR_SKEIN_LOCKED', message: /this passphrase does not decrypt the backup; give the one/ })
   const newer = rejectionOf(() => restored(bytesOf(tables, releaseLevel + 1)))
   t.match(newer, { code: 'ERR_SKEIN_PRECONDITION', message: /does not understand it; restore it with skein \d/ })
-  const format = Buffer.from(whole)
+  const format = Buffer.from(intact)
   format.write('2', 'skein backup '.length)
   t.match(
     rejectionOf(() => restored(format)),

@@ -40,9 +40,9 @@ t.test('the building node reads any name and content back, and refuses a damaged
     async (name, data, at, byte) => {
       const entry = { path: `dir/${name}`, type: 'file', mode: 0o640, sizeBytes: data.length, modifiedMs: 0 } as const
       const archive = Buffer.concat([headerOf(entry), data, paddingOf(data.length), archiveEnd])
-      const whole = await ContextFile.of(Readable.from([archive]))
-      const [parent, file] = await whole.entries()
-      const content = await buffer(Readable.from(file?.content() ?? [])).finally(() => whole.close())
+      const full = await ContextFile.of(Readable.from([archive]))
+      const [parent, file] = await full.entries()
+      const content = await buffer(Readable.from(file?.content() ?? [])).finally(() => full.close())
       archive[at % archive.length] = byte
       const damaged = await ContextFile.of(Readable.from([archive]))
       const isClean = await damaged

@@ -98,15 +98,8 @@ t.test('the store remembers as many puts in runs as alone, and no more', async (
 
 t.test('a malformed run is refused, and changes nothing', async (t) => {
   const { store } = await open()
-  const whole = [0, 'p', 1, 'client', [1, 2], ['a', 'b'], [Buffer.alloc(1), Buffer.alloc(1)]]
-  const wrong = [
-    whole.slice(0, 6),
-    [...whole, 1],
-    whole.with(0, 255),
-    whole.with(4, [1]),
-    whole.with(5, []),
-    whole.with(6, ['a', 'b']),
-  ]
+  const full = [0, 'p', 1, 'client', [1, 2], ['a', 'b'], [Buffer.alloc(1), Buffer.alloc(1)]]
+  const wrong = [full.slice(0, 6), [...full, 1], full.with(0, 255), full.with(4, [1]), full.with(5, []), full.with(6, ['a', 'b'])]
   for (const parts of wrong)
     t.match(store.apply(encode(parts), { index: store.appliedIndex + 1 }), { code: 'ERR_SKEIN_BAD_MESSAGE' })
   t.same([...store.view().keys('')], [])

@@ -52,15 +52,15 @@ t.test('digests agree wherever two copies began, and differ if one result does',
   const results = fc.array(fc.oneof(fc.integer(), fc.string()), { minLength: 3, maxLength: 30 })
   const property = fc.property(results, fc.nat(), fc.nat(), (values, a, b) => {
     const [from, changed] = [a % values.length, b % values.length]
-    const [whole, late, other] = [new Digests(0), new Digests(3 * from), new Digests(0)]
+    const [full, late, other] = [new Digests(0), new Digests(3 * from), new Digests(0)]
     for (const [at, value] of values.entries()) {
       const [index, result] = [3 * (at + 1), resultOf('apply', () => value)]
-      whole.add(index, result)
+      full.add(index, result)
       if (at >= from) late.add(index, result)
       other.add(index, at === changed ? resultOf('apply', () => [value]) : result)
     }
-    whole.forgetUpTo(3 * from)
-    const [own, restored, differing] = [whole, late, other].map((each) => each.between(3 * from, 3 * values.length))
+    full.forgetUpTo(3 * from)
+    const [own, restored, differing] = [full, late, other].map((each) => each.between(3 * from, 3 * values.length))
     return own !== undefined && own === restored && (own === differing) === changed < from && late.between(-1, 3) === undefined
   })
   t.doesNotThrow(() => fc.assert(property, { seed: 35 }))

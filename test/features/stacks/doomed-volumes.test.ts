@@ -27,10 +27,10 @@ const mounts = [
 const specs = [{ name: 'shop_db', task: { mounts } }] as never
 
 for (const [title, removal, expected] of [
-  ['labels and declarations count, names do not', { specs, isWhole: true }, 'shop_data adopted shop_slot-2 shop_former'],
-  ['named services take only what they mount', { specs, isWhole: false }, 'shop_data adopted shop_slot-2'],
-  ["the files' list is exact", { specs, isWhole: true, declared: ['shop_data', 'shop_shared'] }, 'shop_data'],
-  ['volumes in use stay', { specs: [], isWhole: true }, 'shop_slot-2 shop_former'],
+  ['labels and declarations count, names do not', { specs, isEntireStack: true }, 'shop_data adopted shop_slot-2 shop_former'],
+  ['named services take only what they mount', { specs, isEntireStack: false }, 'shop_data adopted shop_slot-2'],
+  ["the files' list is exact", { specs, isEntireStack: true, declared: ['shop_data', 'shop_shared'] }, 'shop_data'],
+  ['volumes in use stay', { specs: [], isEntireStack: true }, 'shop_slot-2 shop_former'],
 ] as const)
   t.test(title, async (t) => {
     const { doomed } = doomedVolumes(volumes, [{ stack: 'shop', ...removal }])
@@ -39,7 +39,8 @@ for (const [title, removal, expected] of [
 
 t.test('what stays is named', async (t) => {
   t.match(
-    doomedVolumes(volumes, [{ stack: 'shop', specs, isWhole: true, declared: ['shop_shared', 'adopted', 'shop_data'] }]).kept,
+    doomedVolumes(volumes, [{ stack: 'shop', specs, isEntireStack: true, declared: ['shop_shared', 'adopted', 'shop_data'] }])
+      .kept,
     [
       /shop_slot-2 stays, because no service of the files/,
       /shop_former stays/,
@@ -63,6 +64,6 @@ t.test('a pre-deploy job keeps no volume, an external declaration does, and a si
     silent('slot-2'),
     silent('blog_data'),
   ]
-  const { doomed, unseen } = doomedVolumes(listed, [{ stack: 'shop', specs, jobs: ['shop_db-pre-deploy'], isWhole: true }])
+  const { doomed, unseen } = doomedVolumes(listed, [{ stack: 'shop', specs, jobs: ['shop_db-pre-deploy'], isEntireStack: true }])
   t.strictSame([doomed.map(({ name }) => name), unseen], [['shop_files'], ['slot-2']])
 })

@@ -33,10 +33,10 @@ t.test('a message arrives as JSON would, and binary values arrive as buffers', a
 })
 
 t.test('no bytes make the decoder throw, and other values are not parts', async (t) => {
-  const whole = encodeMessage({ a: Buffer.from('b') }, 1000, 'a message')
+  const full = encodeMessage({ a: Buffer.from('b') }, 1000, 'a message')
   fc.assert(
-    fc.property(fc.nat(whole.length), fc.uint8Array(), (retained, rest) => {
-      decodeMessage(Buffer.concat([whole.subarray(0, retained), rest]))
+    fc.property(fc.nat(full.length), fc.uint8Array(), (retained, rest) => {
+      decodeMessage(Buffer.concat([full.subarray(0, retained), rest]))
     }),
     runs,
   )

@@ -95,9 +95,9 @@ t.test('--timestamps begins each line with its time', async (t) => {
 })
 
 t.test('--format json prints one value, and jsonl or --follow prints one value per line', async (t) => {
-  const whole = setUp()
-  t.equal(await run(whole, 'service logs web --format json'), 0)
-  t.match(JSON.parse(whole.out()), { items: [{ text: 'hello' }, { stream: 'stderr' }] })
+  const full = setUp()
+  t.equal(await run(full, 'service logs web --format json'), 0)
+  t.match(JSON.parse(full.out()), { items: [{ text: 'hello' }, { stream: 'stderr' }] })
   const made = setUp()
   t.equal(await run(made, 'service logs web --format jsonl'), 0)
   const lines = made

@@ -364,8 +364,8 @@ t.test('a peer that keeps sending a removed node’s rows is not asked for more'
 t.test('two holders with conflicting histories of one epoch do not loop', async (t) => {
   const [one, other] = [afterRemovals(0), afterRemovals(0, 'm2')]
   const tell = (space: Space, delta: Partial<Delta>): void => {
-    const whole: Delta = { owner: 'w1', epoch: 5, from: 0, to: 1, gc: 0, max: 1, reset: false, rows: [], ...delta }
-    heard(space, 'w1', { type: 'deltas', scope: 's', deltas: [whole], push: true })
+    const full: Delta = { owner: 'w1', epoch: 5, from: 0, to: 1, gc: 0, max: 1, reset: false, rows: [], ...delta }
+    heard(space, 'w1', { type: 'deltas', scope: 's', deltas: [full], push: true })
   }
   const row = (version: number, size: number): Row => ({ table: 't', key: `${version}`, version, value: new Uint8Array(size) })
   tell(one, { gc: 1_000, max: 1_000, rows: [row(1, 1)] })

@@ -285,7 +285,7 @@ t.test('a node can catch up with an owner that deletes constantly', async (t) =>
   const nameOf = (number: number): string => `row${number}`
   for (let number = 0; number < 1_000; number++) owner.write('t', nameOf(number), Buffer.alloc(100))
   let rounds = 0
-  for (let nowMs = 0; nowMs < 2 * graceMs || !holder.isWhole || holder.summary.max < owner.summary.max; nowMs += 100) {
+  for (let nowMs = 0; nowMs < 2 * graceMs || !holder.isComplete || holder.summary.max < owner.summary.max; nowMs += 100) {
     owner.remove('t', nameOf(nowMs / 100), nowMs)
     owner.write('t', nameOf(nowMs / 100 + 1_000), Buffer.alloc(100))
     owner.purge(nowMs, graceMs)

@@ -267,7 +267,7 @@ function wild(random: Random): Packet {
     state: pick(random, ['alive', 'suspect', 'dead', 'left'] as const) as MemberRecord['state'],
     profileVersion: number(),
   })
-  const whole = (): MemberRecord => {
+  const full = (): MemberRecord => {
     const fields = brief()
     const accusations = some(() => ({
       by: id(),
@@ -296,7 +296,7 @@ function wild(random: Random): Packet {
     epoch: Math.max(1, number()),
     incarnation: Math.max(1, number()),
     message: pick(random, messages) as SwimMessage,
-    records: some(whole),
+    records: some(full),
   }
 }
 

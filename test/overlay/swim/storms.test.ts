@@ -105,8 +105,8 @@ t.test(
       const effects = core.receive(nowMs, packet, 'link')
       return effects.reduce((sum, effect) => sum + (effect.type === 'send' ? packetBytes(effect.packet) : 0), 0)
     }
-    const whole = request(0, 1)
-    t.ok(whole > 3_000 * 21, 'an answer is everything')
+    const full = request(0, 1)
+    t.ok(full > 3_000 * 21, 'an answer is everything')
     const open = new Set(Array.from({ length: 2_998 }, (_, at) => at + 2))
     const most = { bytes: 0 }
     let second = 0
@@ -115,11 +115,11 @@ t.test(
       for (const at of open) {
         const response = request(second * 1_000, at)
         bytes += response
-        if (response >= whole / 2) open.delete(at)
+        if (response >= full / 2) open.delete(at)
       }
       most.bytes = Math.max(most.bytes, bytes)
     }
-    t.ok(most.bytes < 0.06 * 3_000 * whole, `${most.bytes} bytes at once at most, of ${3_000 * whole} that were asked for`)
+    t.ok(most.bytes < 0.06 * 3_000 * full, `${most.bytes} bytes at once at most, of ${3_000 * full} that were asked for`)
     t.equal(open.size, 0, `all were answered after ${second} s`)
     t.ok(core.leftOpen > 3_000)
   },

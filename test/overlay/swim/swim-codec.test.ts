@@ -106,7 +106,7 @@ t.test('bytes of a stranger are refused with a path, and nothing else happens', 
 })
 
 t.test('a truncated packet, one with bytes too many and one of another version say what is wrong', async (t) => {
-  const whole = encodePacket({
+  const full = encodePacket({
     to: '000000000001' as NodeId,
     from: 'zzzzzzzzzzzz' as NodeId,
     epoch: 1,
@@ -114,10 +114,10 @@ t.test('a truncated packet, one with bytes too many and one of another version s
     message: { type: 'ping', seq: 7, digest: 9 },
     records: [],
   })
-  for (let length = 0; length < whole.length; length++)
-    t.throws(() => decodePacket(whole.subarray(0, length)), { code: 'ERR_SKEIN_BAD_MESSAGE' })
-  t.throws(() => decodePacket(Buffer.concat([whole, Buffer.of(0)])), { message: /nothing after the last record/ })
-  const other = whole.slice()
+  for (let length = 0; length < full.length; length++)
+    t.throws(() => decodePacket(full.subarray(0, length)), { code: 'ERR_SKEIN_BAD_MESSAGE' })
+  t.throws(() => decodePacket(Buffer.concat([full, Buffer.of(0)])), { message: /nothing after the last record/ })
+  const other = full.slice()
   other[0] = 9
   t.throws(() => decodePacket(other), { message: /swim\.version: expected version 1/ })
 })

@@ -259,8 +259,8 @@ t.test('a restarted node shows only the endpoints that it publishes again', asyn
 t.test('a node republishes its endpoints after membership has raised its epoch', async (t) => {
   const { town: w, a1, a2 } = await town()
   w.outbid('w1')
-  const isWhole = (): boolean => six.slice(0, 5).every((id) => w.visibleTasks(id, 'a-service').join() === `${a1},${a2}`)
-  const tookMs = w.until(10_000, isWhole)
+  const isComplete = (): boolean => six.slice(0, 5).every((id) => w.visibleTasks(id, 'a-service').join() === `${a1},${a2}`)
+  const tookMs = w.until(10_000, isComplete)
   t.ok(tookMs <= 2_000, `took ${tookMs} ms`)
   const next = await w.runTask(serviceA, 3, 'w3')
   w.outbid('w3')

@@ -68,11 +68,11 @@ t.test('corrupted founding messages either parse or fail as bad messages', async
     [value, readBeginning],
   ]
   let rejected = 0
-  for (const [whole, read] of readers) {
-    t.doesNotThrow(() => read(whole))
+  for (const [full, read] of readers) {
+    t.doesNotThrow(() => read(full))
     fc.assert(
-      fc.property(fc.nat(whole.length - 1), fc.nat(255), fc.nat(whole.length), (at, byte, length) => {
-        const spoilt = Uint8Array.from(whole)
+      fc.property(fc.nat(full.length - 1), fc.nat(255), fc.nat(full.length), (at, byte, length) => {
+        const spoilt = Uint8Array.from(full)
         spoilt[at] = byte
         try {
           read(spoilt.subarray(0, Math.max(length, at + 1)))

@@ -66,10 +66,10 @@ for (const [string, part] of wrong) {
 }
 
 t.test('a join string may come with quotes and white space around it', async (t) => {
-  const whole = `skein://${text}@a:1`
-  for (const around of [`"${whole}"`, `'${whole}'\n`, `\ufeff${whole}`, `  ${whole}\r\n`])
+  const intact = `skein://${text}@a:1`
+  for (const around of [`"${intact}"`, `'${intact}'\n`, `\ufeff${intact}`, `  ${intact}\r\n`])
     t.strictSame(parseJoinString(around), { token, addresses: ['a:1'] }, JSON.stringify(around.replace(text, '…')))
-  t.throws(() => parseJoinString(`"${whole}`), { code: 'ERR_SKEIN_BAD_JOIN_STRING', detail: { part: 'scheme' } })
+  t.throws(() => parseJoinString(`"${intact}`), { code: 'ERR_SKEIN_BAD_JOIN_STRING', detail: { part: 'scheme' } })
 })
 
 t.test('a second join string behind the first is not repeated in the error, however it is written', async (t) => {
@@ -82,11 +82,11 @@ t.test('a second join string behind the first is not repeated in the error, howe
 t.test('a join string is accepted in upper or lower case', async (t) => {
   const founding = makeFoundingToken()
   for (const each of [text, founding]) {
-    const whole = `skein://${each}@a:1`
-    const { token } = parseJoinString(whole)
+    const intact = `skein://${each}@a:1`
+    const { token } = parseJoinString(intact)
     t.strictSame(parseJoinString(`skein://${each.toUpperCase()}@a:1`).token, token)
-    t.strictSame(parseJoinString(whole.toUpperCase()), { token, addresses: ['A:1'] })
-    t.strictSame(parseJoinString(whole.toLowerCase()).token, token)
+    t.strictSame(parseJoinString(intact.toUpperCase()), { token, addresses: ['A:1'] })
+    t.strictSame(parseJoinString(intact.toLowerCase()).token, token)
   }
 })
 
@@ -117,8 +117,8 @@ t.test('one mistyped character is found, and the error says in which part', asyn
 t.test('a refusal never shows the secret', async (t) => {
   fc.assert(
     fc.property(fc.nat(200), fc.constantFrom('', '-', '@', '#', 'SKN-'), (at, junk) => {
-      const whole = `skein://${text}@host:7000`
-      const broken = whole.slice(0, at) + junk + whole.slice(at)
+      const intact = `skein://${text}@host:7000`
+      const broken = intact.slice(0, at) + junk + intact.slice(at)
       try {
         parseJoinString(broken)
       } catch (error) {

@@ -37,9 +37,9 @@ t.test('keys come back as they were written, readable by their owner alone', asy
   const meeting = Uint8Array.of(1, 2, 3)
   for (const each of [stored, { ...stored, certificate: undefined, dataKey: undefined, founding: undefined, meeting }]) {
     const known = { ...each, removed: ['removednode0'], demoted: ['demotednode0'] }
-    for (const whole of [each, known]) {
-      await store.write(whole)
-      t.strictSame(plain(await new KeyStore(dir).read(undefined)), plain(whole))
+    for (const full of [each, known]) {
+      await store.write(full)
+      t.strictSame(plain(await new KeyStore(dir).read(undefined)), plain(full))
     }
   }
   const pinned: StoredKeys = { ...stored, trust: { type: 'pin', digest: 'ab'.repeat(32) } }

@@ -197,8 +197,8 @@ t.test('floods of changes cost quiet namespaces none of theirs, and all windows 
     ['default', 'quiet', 'loud'].map((name) => windows.after(0, [name])?.length),
     [1, 1, undefined],
   )
-  const whole = names.filter((name) => windows.after(before, [name]) !== undefined)
-  t.ok(whole.length * 10 * large.length <= 2 * tenantWindowsBytesMax)
+  const full = names.filter((name) => windows.after(before, [name]) !== undefined)
+  t.ok(full.length * 10 * large.length <= 2 * tenantWindowsBytesMax)
 })
 
 t.test('floods of events cost quiet namespaces none of theirs, and a restored table drops the same ones', async (t) => {

@@ -19,16 +19,16 @@ function bytesOf(tables: Tables): Buffer {
 t.test('a replica restored midway stays byte-equal with one that applied everything', async (t) => {
   await fc.assert(
     fc.asyncProperty(commands, fc.nat(40), async (all, cut) => {
-      const whole = new Tables()
+      const full = new Tables()
       let restored = new Tables()
       for (const [at, each] of all.entries()) {
         const data = encodeCommand(each)
-        const a = applyCommand(whole, decodeCommand(data), at + 1)
+        const a = applyCommand(full, decodeCommand(data), at + 1)
         const b = applyCommand(restored, decodeCommand(data), at + 1)
         deepStrictEqual(encode(b.outcome), encode(a.outcome))
         if (at === cut) restored = await tablesFromChunks(streamed(snapshotChunks(restored)))
       }
-      deepStrictEqual(bytesOf(restored), bytesOf(whole))
+      deepStrictEqual(bytesOf(restored), bytesOf(full))
     }),
     { numRuns: 150 },
   )
@@ -57,9 +57,9 @@ t.test('a snapshot is point-in-time, has bounded chunks, and decodes however it 
   const chunks = [...lazy]
   t.ok(chunks.length > 8)
   t.ok(chunks.every((chunk) => chunk.length <= snapshotChunkBytes))
-  const whole = Buffer.concat(chunks)
+  const full = Buffer.concat(chunks)
   async function* crumbs() {
-    for (let at = 0; at < whole.length; at += 99_991) yield whole.subarray(at, at + 99_991)
+    for (let at = 0; at < full.length; at += 99_991) yield full.subarray(at, at + 99_991)
   }
   const restored = await tablesFromChunks(crumbs())
   t.equal(restored.version, 3)
@@ -73,10 +73,10 @@ t.test('a snapshot is point-in-time, has bounded chunks, and decodes however it 
 t.test('a snapshot with missing or extra data, a wrong row count or another format is refused', async (t) => {
   const tables = new Tables()
   applyCommand(tables, command('a', [{ op: 'kv.put', key: 'k', value: new Uint8Array(100) }]), 1)
-  const whole = bytesOf(tables)
+  const full = bytesOf(tables)
   const restore = (bytes: Uint8Array): Promise<Tables> => tablesFromChunks(streamed([bytes]))
-  for (let length = 0; length < whole.length; length++) {
-    await t.rejects(restore(whole.subarray(0, length)), { code: 'ERR_SKEIN_BAD_MESSAGE' }, `${length} bytes of ${whole.length}`)
+  for (let length = 0; length < full.length; length++) {
+    await t.rejects(restore(full.subarray(0, length)), { code: 'ERR_SKEIN_BAD_MESSAGE' }, `${length} bytes of ${full.length}`)
   }
   const frame = (value: unknown): Buffer => {
     const data = encode(value)
@@ -86,7 +86,7 @@ t.test('a snapshot with missing or extra data, a wrong row count or another form
   }
   const header = frame(['skein store', 1, 1])
   const cases: readonly (readonly [string, Buffer, RegExp])[] = [
-    ['bytes after the end', Buffer.concat([whole, frame(['more'])]), /after its end/],
+    ['bytes after the end', Buffer.concat([full, frame(['more'])]), /after its end/],
     ['a wrong count', Buffer.concat([header, frame(['end', 5])]), /0 rows and should have 5/],
     ['another format', frame(['something', 1, 1]), /expected the format/],
     ['a newer format', frame(['skein store', 2, 1]), /format version is 2/],

@@ -25,7 +25,7 @@ const good = {
 /** Options that are true or false. */
 const flags: readonly string[] = ['leaseReads', 'restsWhenIdle']
 
-const wholeNumbers = {
+const integerOptions = {
   id: [1, 2 ** 48 - 1],
   tickMs: [1, 60_000],
   electionTicks: [3, 10_000],
@@ -42,7 +42,7 @@ const wholeNumbers = {
 } satisfies Partial<Record<keyof RaftRunnerOptions, readonly [number, number]>>
 
 t.test('every number among the options is refused outside its range, by its name and with the range', (t) => {
-  for (const [option, [from, to]] of Object.entries(wholeNumbers)) {
+  for (const [option, [from, to]] of Object.entries(integerOptions)) {
     for (const got of [
       from - 1,
       to + 1,
@@ -118,7 +118,7 @@ t.test('the test tables cover every option', (t) => {
     'onSnapshotFailed',
     'files',
   ]
-  const known = new Set([...Object.keys(wholeNumbers), ...others, ...flags])
+  const known = new Set([...Object.keys(integerOptions), ...others, ...flags])
   for (const option of Object.keys(resolveRunnerOptions(good))) t.ok(known.has(option), `${option} has a row`)
   t.end()
 })

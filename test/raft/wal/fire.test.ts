@@ -93,9 +93,9 @@ t.test('any file of the log cut at every byte: the last one loses what the cut t
   const tally = new Tally()
   for (const path of paths) {
     const isLast = path === paths.at(-1)
-    const whole = files.bytes(path)
-    for (let cut = 0; cut < usedBytes(whole); cut++) {
-      const outcome = await withFile(files, path, whole.subarray(0, cut))
+    const intact = files.bytes(path)
+    for (let cut = 0; cut < usedBytes(intact); cut++) {
+      const outcome = await withFile(files, path, intact.subarray(0, cut))
       tally.add(`${isLast ? 'last' : 'earlier'} ${outcome.kind}`)
       if (!isLast && outcome.kind === 'opened') t.fail(`${path} cut at ${cut} was opened`)
       // The first record of a segment is written before the segment has its name: only a later one can be cut short by a crash.
@@ -110,11 +110,11 @@ t.test('any bit of any file flipped: all is there, or a refusal; nothing acknowl
   const files = await written(count)
   const tally = new Tally()
   for (const path of segments(files)) {
-    const whole = files.bytes(path)
-    const end = usedBytes(whole)
+    const intact = files.bytes(path)
+    const end = usedBytes(intact)
     for (let at = 0; at < end; at++) {
       for (let bit = 0; bit < 8; bit++) {
-        const bytes = Buffer.from(whole)
+        const bytes = Buffer.from(intact)
         bytes[at] = (bytes[at] as number) ^ (1 << bit)
         const outcome = await withFile(files, path, bytes)
         tally.add(outcome.kind)
@@ -139,16 +139,16 @@ t.test('sectors lost, doubled or swapped, anywhere: all is there, the last write
     if (outcome.entries !== count - 1 || !outcome.repaired) t.fail(`${name}: ${outcome.entries} of ${count} entries`)
   }
   for (const path of segments(files)) {
-    const whole = files.bytes(path)
-    const sectors = Math.ceil(usedBytes(whole) / sectorBytes)
-    const sector = (at: number): Buffer => whole.subarray(at * sectorBytes, (at + 1) * sectorBytes)
+    const intact = files.bytes(path)
+    const sectors = Math.ceil(usedBytes(intact) / sectorBytes)
+    const sector = (at: number): Buffer => intact.subarray(at * sectorBytes, (at + 1) * sectorBytes)
     for (let at = 0; at < sectors; at++) {
-      const lost = Buffer.from(whole)
+      const lost = Buffer.from(intact)
       lost.fill(0, at * sectorBytes, (at + 1) * sectorBytes)
       check('lost', await withFile(files, path, lost))
       for (let other = 0; other < sectors; other++) {
         if (other === at) continue
-        const doubled = Buffer.from(whole)
+        const doubled = Buffer.from(intact)
         sector(other).copy(doubled, at * sectorBytes)
         check('doubled', await withFile(files, path, doubled))
         const swapped = Buffer.from(doubled)
@@ -167,9 +167,9 @@ t.test('sectors of an older write of the same file in place of newer ones are ne
   const old = before.bytes(path)
   await disk.append([{ entries: [entry(5, 1, 300)], hardState: { term: 1, vote: 2, commit: 4 } }])
   await disk.close()
-  const whole = before.bytes(path)
+  const intact = before.bytes(path)
   for (let at = 0; at + sectorBytes <= old.length; at += sectorBytes) {
-    const mixed = Buffer.from(whole)
+    const mixed = Buffer.from(intact)
     old.copy(mixed, at, at, at + sectorBytes)
     const outcome = await withFile(before, path, mixed)
     if (outcome.kind === 'opened') t.ok(outcome.entries >= 4, `sector ${at / sectorBytes}: ${outcome.entries} entries`)

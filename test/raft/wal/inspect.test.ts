@@ -76,8 +76,8 @@ t.test(
   'it says damage exactly when a peer could not start, names a file, and changes nothing',
   { timeout: 120_000 },
   async (t) => {
-    const whole = await tempDir(t)
-    await makeLog(whole)
+    const intact = await tempDir(t)
+    await makeLog(intact)
     const root = await tempDir(t)
     const kinds = fc.constantFrom('flip', 'cut', 'drop', 'zero-sector', 'cut-end', 'cut-end', 'write-ahead')
     const seen = { damaged: 0, fine: 0 }
@@ -89,7 +89,7 @@ t.test(
         async (kind, which, where) => {
           const dir = join(root, 'case')
           await rm(dir, { recursive: true, force: true })
-          await cp(whole, dir, { recursive: true })
+          await cp(intact, dir, { recursive: true })
           const logs = (await readdir(join(dir, 'log'))).sort()
           const atEnd = kind === 'cut-end' || kind === 'write-ahead'
           const file = join(dir, 'log', (atEnd ? logs.at(-1) : logs[which % logs.length]) as string)

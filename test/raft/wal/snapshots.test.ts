@@ -67,12 +67,12 @@ t.test('a flipped bit or a cut anywhere in a snapshot is found before its end is
   const small = [Buffer.from('abcdefgh'), Buffer.from('ijklmnop')]
   await snapshots.save(meta(3), small)
   const path = files.paths()[0] as string
-  const whole = files.bytes(path)
+  const intact = files.bytes(path)
   let passed = 0
-  for (let at = 0; at < whole.length; at++) {
-    const flipped = Buffer.from(whole)
+  for (let at = 0; at < intact.length; at++) {
+    const flipped = Buffer.from(intact)
     flipped[at] = (flipped[at] as number) ^ 0x04
-    for (const damaged of [flipped, whole.subarray(0, at)]) {
+    for (const damaged of [flipped, intact.subarray(0, at)]) {
       const copy = new FaultyDisk()
       copy.put(path, damaged)
       const read = await gather((await Snapshots.open({ dir, files: copy })).read(meta(3))).catch((error: unknown) => error)

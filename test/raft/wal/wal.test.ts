@@ -91,12 +91,12 @@ t.test('cutting the last segment at every byte leaves exactly the acknowledged r
     await wal.append([{ entries: [entry(i)], hardState: hard(1, 0, i) }])
     sizes.push(lastRecordEnd(disk.bytes(path)))
   }
-  const whole = disk.bytes(path)
+  const intact = disk.bytes(path)
   const firstRecord = 64 + 24
   for (let cut = firstRecord; cut <= (sizes.at(-1) as number); cut++) {
     const expected = sizes.filter((size) => size <= cut).length
     const cutDisk = disk.copy()
-    cutDisk.put(path, whole.subarray(0, cut))
+    cutDisk.put(path, intact.subarray(0, cut))
     const { contents, wal } = await open(cutDisk)
     if (contents.entries.length !== expected) t.fail(`cut at ${cut}: ${contents.entries.length} entries, expected ${expected}`)
     await wal.append([{ entries: [entry(expected + 1, 2)], hardState: hard(2, 0, expected + 1) }])
@@ -140,12 +140,12 @@ t.test('a flipped bit before the tail is refused, naming file, offset and remedy
   for (let i = 1; i <= 6; i++) await wal.append([{ entries: [entry(i)], hardState: hard(1, 0, i) }])
   await wal.close()
   const path = segmentPaths(disk)[0] as string
-  const whole = disk.bytes(path)
-  const recordBytes = (lastRecordEnd(whole) - 88) / 6
+  const intact = disk.bytes(path)
+  const recordBytes = (lastRecordEnd(intact) - 88) / 6
   let rejected = 0
-  for (let at = 0; at < lastRecordEnd(whole) - recordBytes - 8; at++) {
+  for (let at = 0; at < lastRecordEnd(intact) - recordBytes - 8; at++) {
     const damaged = disk.copy()
-    const bytes = Buffer.from(whole)
+    const bytes = Buffer.from(intact)
     bytes[at] = (bytes[at] as number) ^ 0x10
     damaged.put(path, bytes)
     const opened = await open(damaged).catch((error: unknown) => error)
@@ -171,10 +171,10 @@ t.test('a flipped bit in the last record never loses the records before it', asy
   const path = segmentPaths(disk)[0] as string
   const start = Math.ceil(lastRecordEnd(disk.bytes(path)) / 8) * 8
   await wal.append([{ entries: [entry(6)] }])
-  const whole = disk.bytes(path)
-  for (let at = start; at < lastRecordEnd(whole); at++) {
+  const intact = disk.bytes(path)
+  for (let at = start; at < lastRecordEnd(intact); at++) {
     const damaged = disk.copy()
-    const bytes = Buffer.from(whole)
+    const bytes = Buffer.from(intact)
     bytes[at] = (bytes[at] as number) ^ 0x01
     damaged.put(path, bytes)
     const opened = await open(damaged).catch((error: unknown) => error)

@@ -18,12 +18,12 @@ t.test('lines come out the same however the bytes are cut into chunks', async ()
       fc.array(fc.integer({ min: 1, max: 7 })),
       (texts, cuts) => {
         const lines = texts.map((text) => text.replaceAll('\n', ' '))
-        const whole = bytes(lines.map((line) => `${line}\n`).join(''))
+        const full = bytes(lines.map((line) => `${line}\n`).join(''))
         const splitter = new LineSplitter()
         const found: Uint8Array[] = []
-        for (let from = 0, i = 0; from < whole.length; i++) {
-          const size = cuts[i % Math.max(1, cuts.length)] ?? whole.length
-          found.push(...splitter.push(whole.subarray(from, from + size)))
+        for (let from = 0, i = 0; from < full.length; i++) {
+          const size = cuts[i % Math.max(1, cuts.length)] ?? full.length
+          found.push(...splitter.push(full.subarray(from, from + size)))
           from += size
         }
         found.push(...splitter.end())

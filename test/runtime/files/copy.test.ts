@@ -59,12 +59,12 @@ t.test('an upload is refused before the entry that leads outside is passed on', 
 })
 
 t.test('an archive that is cut anywhere is a failure, and leaves the old file whole', async (t) => {
-  const whole = Buffer.concat([top, file('top/a'), archiveEnd])
-  t.strictSame(await buffer(checkedTar(Readable.from([whole.subarray(0, 700), whole.subarray(700)]))), whole)
+  const full = Buffer.concat([top, file('top/a'), archiveEnd])
+  t.strictSame(await buffer(checkedTar(Readable.from([full.subarray(0, 700), full.subarray(700)]))), full)
   for (const length of [0, 100, 512, 1025, 1536])
-    await t.rejects(buffer(checkedTar(Readable.from([whole.subarray(0, length)]))), rejected, `${length} bytes`)
+    await t.rejects(buffer(checkedTar(Readable.from([full.subarray(0, length)]))), rejected, `${length} bytes`)
   const dir = t.testdir({ a: 'old' })
-  await t.rejects(unpackCopy(Readable.from([whole.subarray(0, 1025)]), 'top', dir), rejected)
+  await t.rejects(unpackCopy(Readable.from([full.subarray(0, 1025)]), 'top', dir), rejected)
   t.strictSame([readdirSync(dir), readFileSync(join(dir, 'a'), 'utf8')], [['a'], 'old'])
 })
 

@@ -35,9 +35,9 @@ t.test('what is packed is read again, whatever the order of the files and the si
 })
 
 t.test('a damaged archive is read or refused as damaged, and nothing else happens', async (t) => {
-  const whole = Buffer.concat(await all(pack(folderInMemory({ ['é'.repeat(80)]: Buffer.from('text') }, options))))
-  const property = fc.asyncProperty(fc.nat(whole.length - 1), fc.nat(255), fc.nat(2 * whole.length), async (at, byte, end) => {
-    const bytes = Buffer.from(whole).fill(byte, at, at + 1)
+  const full = Buffer.concat(await all(pack(folderInMemory({ ['é'.repeat(80)]: Buffer.from('text') }, options))))
+  const property = fc.asyncProperty(fc.nat(full.length - 1), fc.nat(255), fc.nat(2 * full.length), async (at, byte, end) => {
+    const bytes = Buffer.from(full).fill(byte, at, at + 1)
     return await all(readTar([bytes.subarray(0, end)])).then(Boolean, ({ code }) => code === 'ERR_SKEIN_BAD_MESSAGE')
   })
   await t.resolves(fc.assert(property, { ...seeded, numRuns: 400 }))

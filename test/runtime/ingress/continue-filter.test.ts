@@ -33,8 +33,8 @@ t.test('only the status 100 before each final response is dropped, wherever the 
 t.test('the result for random text does not depend on the cuts', async (t) => {
   const piece = fc.oneof(fc.constantFrom('HTTP/1.1 ', '100', '1', '\r\n', '\r\n\r\n', ...continues), fc.string())
   const property = fc.property(fc.array(piece), anyCuts, (pieces, cuts) => {
-    const [whole, cut] = [[], cuts].map((each) => JSON.stringify(filtered(new ContinueFilter(), pieces.join(''), each)))
-    return whole === cut
+    const [full, cut] = [[], cuts].map((each) => JSON.stringify(filtered(new ContinueFilter(), pieces.join(''), each)))
+    return full === cut
   })
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 1_000 }))
 })

@@ -84,8 +84,8 @@ await t.test('a socket table gives listeners and open connections of IPv4, also 
     `   1: ${zeros.slice(8)}01000000:0051 ${zeros}:0000 0A 00000000:00000000`,
     `1234: ${mapped}0200000A:0050 ${mapped}8000000A:C003 08 00000000:00000000`,
   ].join('\n')
-  const whole = parseSockets(table)
-  t.same(whole.map(Object.values), [
+  const full = parseSockets(table)
+  t.same(full.map(Object.values), [
     ['listening', '0.0.0.0', 5432, '0.0.0.0'],
     ['open', '10.0.0.2', 5432, '10.0.0.128'],
     ['listening', '0.0.0.0', 80, '0.0.0.0'],
@@ -94,7 +94,7 @@ await t.test('a socket table gives listeners and open connections of IPv4, also 
   const ofPrefixes = Array.from(table, (_, length) => parseSockets(table.slice(0, length)))
   t.same(
     ofPrefixes,
-    ofPrefixes.map(({ length }) => whole.slice(0, length)),
+    ofPrefixes.map(({ length }) => full.slice(0, length)),
     'a table that is cut off yields no other socket',
   )
 })

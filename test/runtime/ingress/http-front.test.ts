@@ -7,13 +7,13 @@ import { Front } from '../../../lib/runtime/ingress/proxy/http/front.js'
 import { httpLimits } from '../../../lib/runtime/ingress/proxy/http/limits.js'
 import { sendRaw } from '../../support/web.js'
 
-const whole = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'
+const full = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'
 
 for (const [client, scheme, bytes, limits, counter] of [
   ['sends nothing', 'http', '', { headMs: 30 }, 'slow_requests'],
   ['never ends its head', 'http', 'GET / HTTP/1.1\r\n', { headMs: 30 }, 'slow_requests'],
   ['never ends its handshake', 'https', '\x16', { handshakeMs: 30 }, 'failed_handshakes'],
-  ['pipelines without end', 'http', whole.repeat(100), {}, 'malformed_requests'],
+  ['pipelines without end', 'http', full.repeat(100), {}, 'malformed_requests'],
 ] as const) {
   t.test(`a client that ${client} is dropped and counted`, async (t) => {
     const counters = new Counters()

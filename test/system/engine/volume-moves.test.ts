@@ -82,11 +82,11 @@ t.test('an export of a running task comes back by an import, and a bad archive c
   await new Promise((resolve, reject) => execFile('sh', ['-c', line], (error) => (error ? reject(error) : resolve(null))))
   t.equal(listing(pathOf(near, 'again')), expected)
 
-  const whole = await buffer(volumes.export('again'))
-  writeFileSync(`${file}.part`, whole)
-  truncateSync(`${file}.part`, whole.length * 3)
+  const full = await buffer(volumes.export('again'))
+  writeFileSync(`${file}.part`, full)
+  truncateSync(`${file}.part`, full.length * 3)
   await volumes.exportFile('again', file)
-  t.ok(readFileSync(file).equals(whole))
+  t.ok(readFileSync(file).equals(full))
 })
 
 t.test('an import takes the output of a program that ends at once, and reports a file that is missing', async (t) => {

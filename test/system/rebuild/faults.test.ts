@@ -46,7 +46,7 @@ t.beforeEach(async () => {
   rmSync(join(here.dir, 'new'), { recursive: true, force: true })
 })
 
-async function isWhole(service: string, engine = here): Promise<boolean> {
+async function isIntact(service: string, engine = here): Promise<boolean> {
   await eventually(`${service} runs`, async () => (await containersOf(engine, service)).length > 0)
   return (await runIn(engine, service, 'cd /data; md5sum -c whole; ls empty-start 2>/dev/null')) === 'bytes: OK'
 }
@@ -66,7 +66,7 @@ for (const [moment, hasCome] of Object.entries(moments))
     while (!hasCome(killed.output())) await sleep(2)
     await killed.kill()
     await startUp(t, here, 'new', flags).prints(allBack)
-    for (const service of ['big', 'small', 'picky']) t.ok(await isWhole(service), service)
+    for (const service of ['big', 'small', 'picky']) t.ok(await isIntact(service), service)
     t.match((await skeinAt(here, 'new')('volume copies --quiet')).text, /^\s*$/, 'nothing is left over')
   })
 
@@ -82,10 +82,10 @@ t.test('data waits for a fitting node, and existing data is not replaced', async
   // The node gets the label of the old node with its name.
   rmSync(join(far.dir, 'old'), { recursive: true, force: true })
   startUp(t, far, 'old', `--join ${(await up.prints(/a worker: .* --join (\S+)/))[1]}`)
-  t.ok(await isWhole('picky', far))
+  t.ok(await isIntact('picky', far))
   await here.docker.getVolume('small').remove()
   await up.prints(allBack)
-  t.ok(await isWhole('small', far))
+  t.ok(await isIntact('small', far))
 })
 
 const objects = execFileSync('find', [target, '-type', 'f', '-size', '+4M'], { encoding: 'utf8' }).trim().split('\n').sort()
@@ -110,12 +110,12 @@ for (const [fault, spoil] of Object.entries({ swapped: swap, changed: flip }))
     const up = startUp(t, here, 'new', `${restore} --label disk=fast`)
     t.match((await up.prints(/big is not restored.*/).finally(spoil))[0], one.slice(target.length + 1))
     await up.prints(/another backup with skein volume restore big --from/)
-    t.ok(await isWhole('small'), 'the other data returns')
+    t.ok(await isIntact('small'), 'the other data returns')
     t.strictSame(await containersOf(here, 'big'), [])
     const skein = skeinAt(here, 'new')
     t.match(await skein('volume bind big new'), { text: /half restored/ })
     t.match(await skein(`volume restore big --from file://${target}`), { code: 0 })
-    t.ok(await isWhole('big'), 'a sound run brings it back')
+    t.ok(await isIntact('big'), 'a sound run brings it back')
   })
 
 t.test('a missing object is named before anything is founded', async (t) => {

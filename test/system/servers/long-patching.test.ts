@@ -29,11 +29,11 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
   const serves = async (n: number): Promise<boolean> =>
     (await outcomeOf(servers.start(['curl', '-fsm', '5', '-H', 'Host: site.test', `http://10.77.0.${n}/`]))).code === 0 &&
     (await sql(servers, n, 'select 1')).code === 0
-  const whole = async (): Promise<void> => {
+  const full = async (): Promise<void> => {
     for (const n of all) await eventually(`h${n} serves`, () => serves(n))
     await eventually('all tasks run', async () => (await running()).length === 3)
   }
-  await whole()
+  await full()
   t.match(await sql(servers, 1, 'create table orders (id bigint); create unlogged table clean as select 1'), { code: 0 })
   t.match(await skein(['task', 'exec', 'site_notes.1', '--', 'touch', '/notes/kept']), { code: 0 })
   const dbHost = await hostOf('site_db')
@@ -51,7 +51,7 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
   }
   /** A server that reboots may be unreachable, but it must not respond with an error either. */
   const step = async (t: Test, name: string, work: () => Promise<unknown>, rebooted = 0): Promise<void> => {
-    const { visits, rows, failedInserts } = await underLoad(servers, (rebooted % 3) + 1, () => work().then(whole))
+    const { visits, rows, failedInserts } = await underLoad(servers, (rebooted % 3) + 1, () => work().then(full))
     acknowledged.push(...rows)
     const failed = visits.filter(({ server, outcome }) => outcome !== 200 && (server !== rebooted || typeof outcome === 'number'))
     t.ok(visits.length > 0 && rows.length + failedInserts.length > 0, `${name}: ${visits.length} requests, ${rows.length} rows`)
@@ -95,7 +95,7 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
   await t.test('they all reboot at once', { timeout }, async (t) => {
     // This also covers an engine that stops its containers itself.
     await on(dbHost, `echo '{"live-restore": false}' >/etc/docker/daemon.json; systemctl reload docker`)
-    const { rows } = await underLoad(servers, 1, () => Promise.all(all.map((n) => reboot(t, n))).then(whole))
+    const { rows } = await underLoad(servers, 1, () => Promise.all(all.map((n) => reboot(t, n))).then(full))
     acknowledged.push(...rows)
     await checkData(t)
   })
@@ -109,7 +109,7 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
     const isDown = async () => new RegExp(`h${last} .*\\bdown\\b`).test((await skein(['node', 'ls'])).stdout)
     await eventually(`h${last} is down`, isDown)
     await servers.up(last)
-    await whole()
+    await full()
     await checkData(t)
   })
 })

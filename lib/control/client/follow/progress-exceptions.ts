@@ -48,10 +48,10 @@ export function progressInPause(service: Service, tasks: readonly Task[]): Progr
 
 /** The progress still shows all slots. */
 function progressWithout(slots: ReadonlySet<number>, service: Service, tasks: readonly Task[]): ProgressCheck {
-  const whole = progressOfService(service, tasks)
-  if (slots.size === 0) return whole
+  const full = progressOfService(service, tasks)
+  if (slots.size === 0) return full
   const others = tasks.filter(({ slot }) => !slots.has(slot))
-  return { ...progressOfService({ ...service, desired: service.desired - slots.size }, others), progress: whole.progress }
+  return { ...progressOfService({ ...service, desired: service.desired - slots.size }, others), progress: full.progress }
 }
 
 /** `holds` gets the tasks of one slot, oldest first, without those that are being removed. */

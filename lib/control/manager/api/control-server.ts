@@ -172,10 +172,10 @@ export class ControlServer implements ControlCaller {
   }
 
   #handle<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
-    const whole = this.#handlers[method] as (params: Params<M>, context: CallContext) => Promise<Result<M>>
+    const unredacted = this.#handlers[method] as (params: Params<M>, context: CallContext) => Promise<Result<M>>
     const principal = head.principal ?? { role: 'manager', node: head.by }
     const redact = this.#admit(method, principal)
-    const handler: typeof whole = redact === undefined ? whole : (...call) => whole(...call).then(redact)
+    const handler: typeof unredacted = redact === undefined ? unredacted : (...call) => unredacted(...call).then(redact)
     const visibility = visibilityOf(principal, head.namespace, method)
     const audit = this.audit.entryOfChange(method, params, { principal, namespace: visibility.namespace })
     const isClusterWide = visibility.seesAll ?? (head.namespace === undefined && homeOf(principal) === undefined)

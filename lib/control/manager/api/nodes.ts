@@ -17,7 +17,7 @@ import { type LiveClusterState, presentNode, withOwnTasks } from './present/pres
 import type { Writer } from './writer.js'
 
 /** Longer node lists omit the health fields of workers, so that the largest allowed cluster still fits in one message. */
-const wholeLoadsMax = 5_000
+const fullLoadsMax = 5_000
 
 type NodeMethod = keyof typeof nodeMethods
 
@@ -48,7 +48,7 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handl
       const nodes = [...view().nodes()].sort(byName)
       const live = liveState()
       const items = nodes.map((each) => withOwnTasks(presentNode(view(), each, live), principal))
-      const isLong = nodes.length > wholeLoadsMax
+      const isLong = nodes.length > fullLoadsMax
       return { items: isLong ? items.map(withBusynessOnly) : items, version: view().version, stale: false }
     },
     'nodes.get': async ({ ref }, context) => present(ref, context),

@@ -62,7 +62,7 @@ export function payloadHandlers(deps: ControlDeps, { submit, once }: Writer): Ha
       await submit([{ op: 'config.create', id, ...checked('config', params), ...inNamespace(context.namespace) }], context)
       return presentConfig(configOf(id, context))
     },
-    'configs.get': async ({ ref }, context) => presentWhole(configOf(ref, context)),
+    'configs.get': async ({ ref }, context) => presentWithData(configOf(ref, context)),
     'configs.list': async ({ filter }, context) => list(within(view(), context).configs(), filter, presentConfig),
     'configs.update': async ({ ref, labels }, context) => {
       const { id } = configOf(ref, context)
@@ -100,6 +100,6 @@ function presentConfig({ id, name, labels, data, version, createdAtMs, updatedAt
   return { id, name, labels, sizeBytes: data.length, version, ...dates, ...(note !== undefined && { note }) }
 }
 
-function presentWhole(config: ConfigRecord): ConfigWithData {
+function presentWithData(config: ConfigRecord): ConfigWithData {
   return { ...presentConfig(config), data: ownCopy(config.data) }
 }

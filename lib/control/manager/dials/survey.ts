@@ -168,12 +168,12 @@ export class Survey {
     const end = book.beginRound(id, { skipsHubs })
     const before = book.dialOf(id)?.fault
     const hubs = this.#hubs.filter((hub) => hub.id !== id && (hub.state !== 'down' || this.#deps.pool.link(hub.id)))
-    const areWhole = await Promise.all([
+    const areComplete = await Promise.all([
       this.#isOlder(id) ? this.#inferLinks(id, hubs) : this.#try(id, skipsHubs ? [] : hubs),
       book.isHub(id) || node.address === '' || this.#try(self, [node]),
     ])
     if (book.dialOf(id)?.fault !== before) void this.#sendRequest(id, [])
-    end(clock.now(), areWhole.includes(false) ? 'partial' : 'whole')
+    end(clock.now(), areComplete.includes(false) ? 'partial' : 'whole')
   }
 
   get #leads(): boolean {

@@ -23,7 +23,7 @@ const staggerMs = 40
  */
 export class FirstElection {
   readonly #deps: FirstElectionDeps
-  #waiting: { readonly isWhole: boolean; readonly cancel: () => void } | undefined
+  #waiting: { readonly isComplete: boolean; readonly cancel: () => void } | undefined
   #isOver = false
 
   constructor(deps: FirstElectionDeps) {
@@ -40,20 +40,20 @@ export class FirstElection {
       return
     }
     const linked = conf.voters.filter((voter) => reachable().has(voter)).sort((a, b) => a - b)
-    const [rank, isWhole] = [linked.indexOf(id), linked.length === conf.voters.length]
+    const [rank, isComplete] = [linked.indexOf(id), linked.length === conf.voters.length]
     const mayCampaign = rank >= 0 && linked.length * 2 > conf.voters.length
-    if (mayCampaign && this.#waiting?.isWhole === isWhole) return
+    if (mayCampaign && this.#waiting?.isComplete === isComplete) return
     this.#waiting?.cancel()
     this.#waiting = undefined
     if (!mayCampaign) return
-    const ticks = isWhole ? quietTicks : quietTicks + companyTicks
+    const ticks = isComplete ? quietTicks : quietTicks + companyTicks
     const cancel = clock.after(ticks * tickMs + rank * staggerMs, () => {
       this.stop()
       const now = raft.status()
       // A newer term means that another manager has campaigned and may have won.
       if (now.leader === 0 && now.role === 'follower' && now.term === term) raft.campaign()
     })
-    this.#waiting = { isWhole, cancel }
+    this.#waiting = { isComplete, cancel }
   }
 
   stop(): void {

@@ -28,18 +28,18 @@ export class RaftLinks implements RaftTransport {
   send(to: number, frame: Uint8Array, lane?: RaftLane): boolean {
     const node = this.#nodeOf.get(to)
     if (node === undefined) return false
-    const whole = Buffer.allocUnsafe(headBytes + frame.length)
-    whole.writeUIntBE(this.#self, 0, headBytes)
-    whole.set(frame, headBytes)
-    return this.#pool.sendRaft(node, whole, lane)
+    const buffer = Buffer.allocUnsafe(headBytes + frame.length)
+    buffer.writeUIntBE(this.#self, 0, headBytes)
+    buffer.set(frame, headBytes)
+    return this.#pool.sendRaft(node, buffer, lane)
   }
 
   /** Splits a message into the sender's Raft id and the frame. Returns undefined if the message is too short. */
-  unwrap(node: string, whole: Uint8Array): { readonly from: number; readonly frame: Uint8Array } | undefined {
-    if (whole.length <= headBytes) return undefined
-    const from = Buffer.from(whole.buffer, whole.byteOffset, headBytes).readUIntBE(0, headBytes)
+  unwrap(node: string, buffer: Uint8Array): { readonly from: number; readonly frame: Uint8Array } | undefined {
+    if (buffer.length <= headBytes) return undefined
+    const from = Buffer.from(buffer.buffer, buffer.byteOffset, headBytes).readUIntBE(0, headBytes)
     this.learn(from, node)
-    return { from, frame: whole.subarray(headBytes) }
+    return { from, frame: buffer.subarray(headBytes) }
   }
 
   async sendSnapshotPiece(to: number, piece: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {

@@ -20,9 +20,9 @@ export function carrySettings(source: ServiceSpec, changes: readonly Carried[]):
     const targets = earlierTargets(spec, from, changes)
     for (const field of new Set(own.map(({ path: [field = ''] }) => field))) {
       const paths = own.flatMap(({ path }) => (path[0] === field ? [path.slice(1)] : []))
-      const needsWhole = (field === 'backup' || field === 'preDeploy') && spec[field] === undefined
-      const isWhole = needsWhole || paths.some((path) => path.length === 0)
-      spec = withKey(spec, field, isWhole ? fieldOf(from, field) : mergedField({ spec, from, targets }, field, paths))
+      const needsEntireField = (field === 'backup' || field === 'preDeploy') && spec[field] === undefined
+      const isEntireField = needsEntireField || paths.some((path) => path.length === 0)
+      spec = withKey(spec, field, isEntireField ? fieldOf(from, field) : mergedField({ spec, from, targets }, field, paths))
     }
   }
   return spec

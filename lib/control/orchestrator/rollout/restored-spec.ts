@@ -52,17 +52,17 @@ function restoredWith(view: View, service: Service, cause: RollbackCause, change
   const isRescue = cause.failure !== undefined
   // A guard comes off only if somebody reads the warning, and the record shows that the guard came with a version.
   const mayOpen = !isRescue && kept?.find(({ specVersion }) => specVersion === cause.to)?.isTracked
-  const whole = mayOpen
+  const fullSpec = mayOpen
     ? checked(view, service, cause, guardingReturned(present, carrySettings(source, changes), source))
     : guarded(changes)
-  if (whole.rejection === undefined || (!isRescue && whole.rejection.code === 'ERR_SKEIN_OVER_QUOTA')) return whole
+  if (fullSpec.rejection === undefined || (!isRescue && fullSpec.rejection.code === 'ERR_SKEIN_OVER_QUOTA')) return fullSpec
   // The version's own routes, ports or dependencies may be impossible by now. A rescue then leaves the present ones.
   const fallbacks = isRescue ? [[], ['routes'], ['ports'], ['dependsOn'], ['routes', 'ports', 'dependsOn']] : [[]]
   for (const fields of fallbacks) {
     const found = withWhatFits(changes, (some) => guarded([...some, ...asTheyAre(service, fields)]))
     if (found !== undefined) return found
   }
-  return whole
+  return fullSpec
 }
 
 /** False if only lasting changes lie between the kept version and the present spec. */

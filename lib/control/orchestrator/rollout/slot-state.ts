@@ -10,12 +10,12 @@ import { hasCanariesBeside, isHeld, type RolloutContext } from './context.js'
 import { versionFor, versionForMove } from './next-version.js'
 
 /** Reads a slot. In a replacement, the slot is filled by its running task, the incumbent, and also has a `successor`. */
-export function slotStateOf(context: RolloutContext, whole: Slot): SlotState {
+export function slotStateOf(context: RolloutContext, fullSlot: Slot): SlotState {
   const { view, service, nowMs, canary } = context
   const slot =
     canary && hasCanariesBeside(context)
-      ? { ...whole, tasks: whole.tasks.filter((task) => task.specVersion < canary.fromVersion) }
-      : whole
+      ? { ...fullSlot, tasks: fullSlot.tasks.filter((task) => task.specVersion < canary.fromVersion) }
+      : fullSlot
   const specVersion = versionFor(context, slot) ?? service.specVersion
   const isCurrent = specVersion === service.specVersion
   const spec = isCurrent ? context.spec : (view.spec(service.id, specVersion) ?? context.spec)

@@ -52,8 +52,8 @@ export function runsIn(objects: readonly StoredObject[]): readonly ListedRun[] {
     .map(([name, run]) => {
       const names = [...run.objects.keys()]
       const [manifest, count, isIncomplete] = names.map((each) => manifestForm.exec(each)).find(Boolean) ?? []
-      const isWhole = names.filter((each) => /^\d+$/.test(each)).length >= Number(count) && names.includes(headName)
-      const finished = !isWhole || names.includes(damagedName) ? 'damaged' : 'complete'
+      const isComplete = names.filter((each) => /^\d+$/.test(each)).length >= Number(count) && names.includes(headName)
+      const finished = !isComplete || names.includes(damagedName) ? 'damaged' : 'complete'
       const sizeBytes = [...run.objects.values()].reduce((sum, each) => sum + each.sizeBytes, 0)
       const state = !manifest ? 'unfinished' : isIncomplete ? 'incomplete' : finished
       return { name, ...run, sizeBytes, manifest, state, ...(manifest && names.includes(pinnedName) && { isPinned: true }) }

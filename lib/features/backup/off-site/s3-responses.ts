@@ -42,8 +42,8 @@ export function pageIn(body: Buffer): { readonly objects: readonly StoredObject[
       sizeBytes: Number(textIn(each, 'Size')),
       modifiedAtMs: Date.parse(textIn(each, 'LastModified')),
     }))
-  const isWhole = objects.every(({ sizeBytes, modifiedAtMs }) => Number.isSafeInteger(sizeBytes + modifiedAtMs))
-  if (!isWhole || !xml.trimEnd().endsWith('</ListBucketResult>')) return undefined
+  const isValid = objects.every(({ sizeBytes, modifiedAtMs }) => Number.isSafeInteger(sizeBytes + modifiedAtMs))
+  if (!isValid || !xml.trimEnd().endsWith('</ListBucketResult>')) return undefined
   if (textIn(xml, 'IsTruncated') !== 'true') return { objects }
   const next = textIn(xml, 'NextContinuationToken').toWellFormed()
   return next === '' ? undefined : { objects, next }

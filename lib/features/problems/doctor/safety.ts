@@ -71,13 +71,13 @@ function quorumRemedy(context: DoctorContext, isLed: boolean): string {
   const { nodes, status } = context
   const stalled = stalledVoters(context)
   if (stalled.length > 0) return `${describeStall(nodeNames(stalled))}; repair or restart ${namesOf(stalled)} first`
-  const isWhole = status.quorum.reachable === status.quorum.voters
+  const areAllReachable = status.quorum.reachable === status.quorum.voters
   const away = nodes.filter(({ role, state }) => role === 'manager' && state !== 'ready')
-  if (isWhole && !isLed && status.quorum.why === undefined)
+  if (areAllReachable && !isLed && status.quorum.why === undefined)
     return `no leader is elected yet, so try again in a moment; if this persists, check the CPU load and network of ${namesOf(away) || 'the managers'}`
   if (away.length > 0) return `bring back ${namesOf(away)}`
   if (status.quorum.why !== undefined) return `${status.quorum.why}; see addresses`
-  if (!isWhole) return 'bring the others back, or wait until they are found'
+  if (!areAllReachable) return 'bring the others back, or wait until they are found'
   const learners = nodes.filter(({ raft }) => raft === 'learner')
   if (learners.length > 0) return `wait until ${namesOf(learners)} may vote`
   return 'the cluster works, but cannot be changed while a manager is stopped; for failover, add or promote nodes until three managers vote (skein node promote); skein doctor --health checks only the present state'

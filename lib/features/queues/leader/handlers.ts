@@ -19,7 +19,7 @@ import { hasJobControl, jobAsOf } from '../../../protocol/store/resources/queue/
 import { responsesOf, transactionOps } from '../../kv/handlers.js'
 import type { Handover } from '../../topics/handover.js'
 import type { JobActivity } from '../activity/job-activity.js'
-import { pageOfJobs, presentQueue, takenJob, takenJobOfLevel5, wholeJob } from './present.js'
+import { pageOfJobs, presentFullJob, presentQueue, takenJob, takenJobOfLevel5 } from './present.js'
 import type { QueueController } from './queue-controller.js'
 
 export interface QueueDeps extends Pick<ControlDeps, 'clock' | 'leaderWaitMs' | 'leading' | 'linearizable' | 'store'> {
@@ -151,7 +151,7 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
       pageOfJobs(store, keyIn(namespace, queue), filter, controller()?.activity.updates),
     'queues.job': async ({ queue, id }, context) => {
       const job = indexOf(queue, context).get(id)
-      return job === undefined ? null : wholeJob(store, job, controller()?.activity.updates)
+      return job === undefined ? null : presentFullJob(store, job, controller()?.activity.updates)
     },
     'queues.retry': (params, context) => sweep({ op: 'queue.retry', ...params, count: 0 }, ['dead'], context),
     'queues.purge': (params, context) => {

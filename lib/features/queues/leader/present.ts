@@ -50,7 +50,11 @@ export function presentQueue(record: QueueRecord, view: View, nowMs: number, wor
   }
 }
 
-export function wholeJob(store: Source, job: JobRecord, activity: ActivityStore | undefined): QueueJob<Uint8Array, Uint8Array> {
+export function presentFullJob(
+  store: Source,
+  job: JobRecord,
+  activity: ActivityStore | undefined,
+): QueueJob<Uint8Array, Uint8Array> {
   return {
     ...presentJob(store, job, withStacks(job.tries.errors)),
     data: asBytes(job.data),

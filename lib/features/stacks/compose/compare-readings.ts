@@ -106,16 +106,16 @@ function isWholeService({ setting }: Pick<Difference, 'setting'>): boolean {
 }
 
 function settingsOfFiles({ services, builds, secrets, configs, networks }: ParsedFiles): ReadonlyMap<string, SettingValue> {
-  const whole = (kind: Setting['kind'], name: string, value: unknown): SettingValue => ({
+  const entireResource = (kind: Setting['kind'], name: string, value: unknown): SettingValue => ({
     setting: { kind, name, path: '' },
     value,
   })
   return byId([
     ...services.flatMap(settingsOfService),
     ...builds.flatMap(({ service, hasImage: _, ...build }) => settingValuesIn(build, { kind: 'build', name: service, path: '' })),
-    ...secrets.map(({ name, labels, from }) => whole('secret', name, { labels, from })),
-    ...configs.map(({ name, labels, from }) => whole('config', name, { labels, from })),
-    ...networks.map((network) => whole('network', network.name, network)),
+    ...secrets.map(({ name, labels, from }) => entireResource('secret', name, { labels, from })),
+    ...configs.map(({ name, labels, from }) => entireResource('config', name, { labels, from })),
+    ...networks.map((network) => entireResource('network', network.name, network)),
   ])
 }
 

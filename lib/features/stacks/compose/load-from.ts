@@ -231,7 +231,7 @@ export function accepted({
 /** Asks the cluster only about a service that may be a process or a container. */
 async function readForDestination(input: Input, supply: Supply): Promise<ParsedStack> {
   const readWith = (containers: readonly { readonly key: string }[]) =>
-    readWhole(input, supply, new Set(containers.map(({ key }) => key)))
+    readWithAllFiles(input, supply, new Set(containers.map(({ key }) => key)))
   const parsed = await readWith([])
   const undecided = undecidedIn(parsed)
   if (undecided.length === 0 || supply.destination === undefined) return parsed
@@ -257,7 +257,7 @@ async function hasDockerfile(
 }
 
 /** Reads the stack repeatedly, loading the missing files after each pass, until none is missing. */
-async function readWhole(
+async function readWithAllFiles(
   { texts, dialect, known, dir, env, dotEnvs }: Input,
   { stack, read, enclosure, nodes, enable }: Supply,
   containers: ReadonlySet<string>,

@@ -4,7 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import type { ParsedFiles } from './load-from.js'
 import { printStack } from './print-stack.js'
 import { serviceName } from './service/service.js'
-import { budgetBytes, wholeBytesOf } from './source/budget.js'
+import { budgetBytes, totalBytesOf } from './source/budget.js'
 import { entryOf, isUsersKey, withValue } from './source/source.js'
 import type { Source, SourceEntry, SourceMap } from './source/source-tree.js'
 
@@ -14,7 +14,7 @@ export function projectText(parsed: ParsedFiles): string {
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_STACK if aliases make it too large */
 export function projectValue(parsed: ParsedFiles): object {
-  if (wholeBytesOf(projectOf(parsed)) <= budgetBytes) return parse(projectText(parsed), { maxAliasCount: -1 }) as object
+  if (totalBytesOf(projectOf(parsed)) <= budgetBytes) return parse(projectText(parsed), { maxAliasCount: -1 }) as object
   const message = `with its aliases written out, the project is larger than ${budgetBytes / 2 ** 20} MiB; print it as YAML`
   throw new SkeinError('ERR_SKEIN_INVALID_STACK', message, { file: parsed.file })
 }

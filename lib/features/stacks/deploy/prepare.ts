@@ -105,8 +105,8 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       o.services === undefined ? 'keeping the images and volumes of a stack' : 'a deploy of selected services',
     )
   const memory = await readMemory(flow, files.name)
-  const whole = withKnownImages(files, memory, { pull, build })
-  const { stack: inputStack, named, isPartial } = select(whole, o)
+  const fullStack = withKnownImages(files, memory, { pull, build })
+  const { stack: inputStack, named, isPartial } = select(fullStack, o)
   if (isPartial && !o.isOneOff) rejectPartialDuring(inputStack.name, memory.unfinished)
   if (!o.isRollback) rejectNewTemplates(inputStack, [...current.map(({ spec }) => spec), ...memory.removed])
   const secrets = await planPayloads(flow, 'secret', inputStack, current, o)
@@ -115,7 +115,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const namespace = await namespaceOfDeploy(flow, current)
   await rejectUnsupportedOnRemote(flow, build ? inputStack : { ...inputStack, builds: [] }, inNamespace(namespace))
   // The mounts of a service depend on the others, and must not differ between a partial deploy and a whole one.
-  const applied = await applyMode(flow, whole, { current, removed: memory.removed }, namespace, o)
+  const applied = await applyMode(flow, fullStack, { current, removed: memory.removed }, namespace, o)
   const isSelected = (name: string): boolean => !inputStack.leftOut.includes(name)
   const mounted = inStartOrder(applied.files.services.filter(({ name }) => isSelected(name)))
   const others = applied.files.services.filter(({ name }) => !isSelected(name))

@@ -36,24 +36,24 @@ function isText(value: unknown): boolean {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-export function select(whole: Stack, { services: refs, dependencies = true }: SelectionOptions): Selection {
-  const specs = new Map(whole.services.map((spec) => [spec.name, spec]))
-  const named = refs === undefined ? [...specs.keys()] : membersNamed(whole.name, refs, [...specs.keys()])
+export function select(fullStack: Stack, { services: refs, dependencies = true }: SelectionOptions): Selection {
+  const specs = new Map(fullStack.services.map((spec) => [spec.name, spec]))
+  const named = refs === undefined ? [...specs.keys()] : membersNamed(fullStack.name, refs, [...specs.keys()])
   const chosen = new Set(named)
   if (dependencies)
     for (const name of chosen) for (const other of namesAwaited(specs.get(name))) if (specs.has(other)) chosen.add(other)
-  if (chosen.size === specs.size) return { named, stack: whole, isPartial: false }
-  const services = whole.services.filter(({ name }) => chosen.has(name))
+  if (chosen.size === specs.size) return { named, stack: fullStack, isPartial: false }
+  const services = fullStack.services.filter(({ name }) => chosen.has(name))
   const usedOf = (kind: 'secret' | 'config') =>
-    whole[`${kind}s`].filter(({ name }) => services.some((spec) => namesUsed(spec, kind).includes(name)))
+    fullStack[`${kind}s`].filter(({ name }) => services.some((spec) => namesUsed(spec, kind).includes(name)))
   const stack = {
-    ...whole,
+    ...fullStack,
     services,
-    builds: whole.builds.filter(({ service }) => chosen.has(service)),
+    builds: fullStack.builds.filter(({ service }) => chosen.has(service)),
     secrets: usedOf('secret'),
     configs: usedOf('config'),
-    networks: whole.networks.filter(({ name }) => services.some(({ task }) => task.networks?.includes(name))),
-    leftOut: [...whole.leftOut, ...[...specs.keys()].filter((name) => !chosen.has(name))],
+    networks: fullStack.networks.filter(({ name }) => services.some(({ task }) => task.networks?.includes(name))),
+    leftOut: [...fullStack.leftOut, ...[...specs.keys()].filter((name) => !chosen.has(name))],
   }
   return { named, stack, isPartial: true }
 }

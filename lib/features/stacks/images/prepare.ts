@@ -22,9 +22,9 @@ import { pinsAtOnceMax, possibleBuilds, withImagePinned, withImagesBuilt } from 
 
 export async function pullStack(deps: ClientDeps, source: StackSource, o: StackPullOptions | undefined) {
   const flow = new Workflow<StackEvent>(deps, 'stacks.pull', o, ['services'])
-  const { whole, selected } = await load(flow, source, o?.services)
-  const builtImages = new Set(whole.services.flatMap(({ name, task }) => (isBuilder(whole, name) ? task.image : [])))
-  const unnamed = whole.builds.flatMap(({ service, hasImage }) => (hasImage ? [] : service))
+  const { fullStack, selected } = await load(flow, source, o?.services)
+  const builtImages = new Set(fullStack.services.flatMap(({ name, task }) => (isBuilder(fullStack, name) ? task.image : [])))
+  const unnamed = fullStack.builds.flatMap(({ service, hasImage }) => (hasImage ? [] : service))
   const wanted = selected.services.filter(({ name, task }) => task.image !== undefined && !unnamed.includes(name))
   const limit = limited(pinsAtOnceMax)
   const results = await Promise.all(wanted.map((spec) => limit(() => resolved(flow, spec))))
@@ -38,35 +38,35 @@ export async function pullStack(deps: ClientDeps, source: StackSource, o: StackP
     if (image === undefined) flow.note('image', `${spec.name}: ${spec.task.image} is built or local, so it is not pulled`)
     else pulled.set(spec.task.image, image)
   // As in one engine, the tag moves for all services that name it.
-  const specs = whole.services.flatMap((spec) => {
+  const specs = fullStack.services.flatMap((spec) => {
     const image = pulled.get(spec.task.image)
     return image === undefined ? [] : { ...spec, task: { ...spec.task, image } }
   })
-  return await record(flow, whole.name, specs)
+  return await record(flow, fullStack.name, specs)
 }
 
 export async function buildStack(deps: ClientDeps, source: StackSource, o: StackBuildOptions | undefined) {
   const flow = new Workflow<StackEvent>(deps, 'stacks.build', o, ['services', 'pull', 'noCache'])
   const { pull, noCache } = o ?? {}
   rejectNonBooleans(flow.name, { pull, noCache })
-  const { whole, selected } = await load(flow, source, o?.services)
+  const { fullStack, selected } = await load(flow, source, o?.services)
   const builds = possibleBuilds(flow, selected).map((each) => ({ ...each, ...(pull && { pull }), ...(noCache && { noCache }) }))
-  const { services } = await withImagesBuilt(flow, { ...whole, builds }, undefined)
+  const { services } = await withImagesBuilt(flow, { ...fullStack, builds }, undefined)
   const isUntouched = (spec: ServiceSpec): boolean =>
-    whole.services.includes(spec) || (isBuilder(whole, spec.name) && !isBuilder(selected, spec.name))
+    fullStack.services.includes(spec) || (isBuilder(fullStack, spec.name) && !isBuilder(selected, spec.name))
   return await record(
     flow,
-    whole.name,
+    fullStack.name,
     services.filter((spec) => !isUntouched(spec)),
   )
 }
 
 async function load(flow: Workflow, source: StackSource, services: readonly string[] | undefined) {
   checkServices(flow.name, services)
-  const whole = await loadSource(flow, source, { enable: services })
-  const { stack: selected } = select(whole, { services, dependencies: false })
+  const fullStack = await loadSource(flow, source, { enable: services })
+  const { stack: selected } = select(fullStack, { services, dependencies: false })
   await rejectWithoutMemory(flow, flow.name)
-  return { whole, selected }
+  return { fullStack, selected }
 }
 
 function isBuilder({ builds }: Stack, name: string): boolean {

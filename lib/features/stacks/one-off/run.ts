@@ -39,33 +39,39 @@ export async function runFromFiles(
   for (const [option, list] of Object.entries({ command, volumes: o.volumes ?? [] }))
     if (!Array.isArray(list) || list.some((each) => typeof each !== 'string'))
       throw invalidOption(option, `${flow.name}: ${option}: expected a list of strings`, undefined)
-  const whole = await loadSource(flow, source, { enable: [service] })
-  const { named, stack: needed } = select(whole, { services: [service], dependencies })
+  const fullStack = await loadSource(flow, source, { enable: [service] })
+  const { named, stack: needed } = select(fullStack, { services: [service], dependencies })
   await rejectWithoutMemory(flow, flow.name)
   const prepare = async () => {
     const selection = { services: named, dependencies: false, prune: false, isOneOff: true }
-    const prepared = await prepareDeploy(flow, whole, { ...selection, ...knownImages, mode })
-    return { prepared, job: await jobOf(flow, whole, prepared, command, o) }
+    const prepared = await prepareDeploy(flow, fullStack, { ...selection, ...knownImages, mode })
+    return { prepared, job: await jobOf(flow, fullStack, prepared, command, o) }
   }
   // Mistakes are reported before anything is built or started.
   const first = await prepare()
   flow.throwIfOver()
   const builds = first.prepared.stack.builds.length > 0
-  if (builds) await flow.cluster.stacks.build({ loaded: whole }, { ...stepOf(flow), services: named })
+  if (builds) await flow.cluster.stacks.build({ loaded: fullStack }, { ...stepOf(flow), services: named })
   const others = needed.services.flatMap(({ name }) => (named.includes(name) ? [] : name))
-  const hasStarted = await startDependencies(flow, whole, others, mode)
+  const hasStarted = await startDependencies(flow, fullStack, others, mode)
   const { prepared, job } = builds || hasStarted ? await prepare() : first
   await writeDefinitions(flow, prepared)
-  await rememberImage(flow, whole.name, prepared.stack.services[0] as ServiceSpec)
+  await rememberImage(flow, fullStack.name, prepared.stack.services[0] as ServiceSpec)
   return await flow.cluster.jobs.run(job, { ...flow.call, input, terminal, onOutput })
 }
 
-async function jobOf(flow: Workflow, whole: Stack, { stack }: PreparedDeploy, command: readonly string[], o: StackRunOptions) {
+async function jobOf(
+  flow: Workflow,
+  fullStack: Stack,
+  { stack }: PreparedDeploy,
+  command: readonly string[],
+  o: StackRunOptions,
+) {
   const spec = stack.services[0] as ServiceSpec
   const { items } = await flow.cluster.services.list({}, flow.call)
   const id = items.find(({ name }) => name === spec.name)?.id ?? spec.name
   const plain = runSpecOf({ id, spec }, command, o)
-  const job = o.volumes?.length ? withVolumes(plain, whole, await readHosts(flow, stack), o) : plain
+  const job = o.volumes?.length ? withVolumes(plain, fullStack, await readHosts(flow, stack), o) : plain
   newServiceSpec(job)
   return job
 }
@@ -73,7 +79,7 @@ async function jobOf(flow: Workflow, whole: Stack, { stack }: PreparedDeploy, co
 /** Leaves running services as they are. Resolves with true if it has deployed a missing or stopped one. */
 async function startDependencies(
   flow: Workflow<StackEvent>,
-  whole: Stack,
+  fullStack: Stack,
   names: readonly string[],
   mode: StackRunOptions['mode'],
 ): Promise<boolean> {
@@ -82,7 +88,7 @@ async function startDependencies(
   const absent = names.filter((name) => !items.some((each) => each.name === name && !each.stopped))
   if (absent.length === 0) return false
   const selection = { services: absent, dependencies: false, start: true, allowEmpty: true, anonymousVolumes: 'keep' } as const
-  await stacks.deploy({ loaded: whole }, { ...stepOf(flow), ...selection, ...knownImages, mode })
+  await stacks.deploy({ loaded: fullStack }, { ...stepOf(flow), ...selection, ...knownImages, mode })
   return true
 }
 

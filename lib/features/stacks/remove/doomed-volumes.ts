@@ -15,7 +15,7 @@ export interface Removal {
   /** The names of their pre-deploy jobs and one-off commands, which go with them. */
   readonly jobs?: readonly string[]
   /** The caller has named no services. */
-  readonly isWhole: boolean
+  readonly isEntireStack: boolean
   /** The volumes that the caller's files declare. Without them, the specs and the engines' labels decide. */
   readonly declared?: readonly string[] | undefined
 }
@@ -33,7 +33,7 @@ export interface VolumeChoice {
 export function doomedVolumes(volumes: readonly Volume[], removals: readonly Removal[]): VolumeChoice {
   const leaving = new Set(removals.flatMap(({ specs, jobs = [] }) => [...specs.map(({ name }) => name), ...jobs]))
   const [doomed, retained, unseen] = [new Map<string, string>(), new Set<string>(), new Set<string>()]
-  for (const { stack, specs, isWhole, declared } of removals) {
+  for (const { stack, specs, isEntireStack, declared } of removals) {
     const mounts = specs.flatMap(({ task }) => task.mounts ?? [])
     // One declaration as external is enough, because that of a removed service may be outdated.
     const external = mounts.flatMap(
@@ -44,13 +44,13 @@ export function doomedVolumes(volumes: readonly Volume[], removals: readonly Rem
       const isLabelled = copies.some(({ labels }) => labels[stackLabel] === stack)
       const isAmong = (sources: readonly string[]) => sources.some((each) => each === name || (isLabelled && fills(each, name)))
       const mayBeOwn =
-        (declared ?? own).some((each) => fills(each, name)) || (isWhole && !declared && name.startsWith(`${stack}_`))
+        (declared ?? own).some((each) => fills(each, name)) || (isEntireStack && !declared && name.startsWith(`${stack}_`))
       if (copies.length === 0 && mayBeOwn && !external.includes(name)) unseen.add(name)
       const staying = services.filter((service) => !leaving.has(service))
-      if (declared ? isAmong(declared) : isAmong(own) || (isWhole && isLabelled && !external.includes(name))) {
+      if (declared ? isAmong(declared) : isAmong(own) || (isEntireStack && isLabelled && !external.includes(name))) {
         if (staying.length === 0) doomed.set(name, stack)
         else retained.add(`volume ${name} stays, because ${staying.join(', ')} still uses it`)
-      } else if (isWhole && staying.length === 0 && !external.includes(name) && (isLabelled || isAmong(own)))
+      } else if (isEntireStack && staying.length === 0 && !external.includes(name) && (isLabelled || isAmong(own)))
         retained.add(`volume ${name} stays, because no service of the files mounts it; skein volume rm ${name} deletes it`)
     }
     for (const name of external) if (!declared?.includes(name)) retained.add(`volume ${name} stays, because it is external`)

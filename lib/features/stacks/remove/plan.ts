@@ -101,7 +101,7 @@ async function removalOf(flow: Workflow, stack: string, o: RemoveStackOptions): 
   const known = [...items.map(({ spec }) => spec), ...removed]
   const names = known.map(({ name }) => name)
   const named = o.services === undefined ? names : membersNamed(stack, o.services, names)
-  const isWhole = items.every(({ name, spec }) => named.includes(name) || isOneOff(spec))
+  const isEntireStack = items.every(({ name, spec }) => named.includes(name) || isOneOff(spec))
   const runs = o.services === undefined ? await runsOf(flow.cluster, names, flow.call) : []
   const preDeploying = items.filter(({ name, spec }) => named.includes(name) && spec.preDeploy)
   return {
@@ -110,9 +110,9 @@ async function removalOf(flow: Workflow, stack: string, o: RemoveStackOptions): 
     specs: known.filter(({ name }) => named.includes(name)),
     services: items.flatMap(({ name }) => (named.includes(name) ? name : [])),
     jobs: [...preDeploying.map(preDeployNameOf), ...runs.map(({ name }) => name)],
-    isWhole: isWhole && o.services === undefined,
+    isEntireStack: isEntireStack && o.services === undefined,
     declared: isNames(o.volumes) ? o.volumes : undefined,
-    keepsHistory: o.keepHistory === true || !isWhole,
+    keepsHistory: o.keepHistory === true || !isEntireStack,
     keepsSettings: o.keepSettings === true,
     isRemembered: images.length + removed.length > 0,
   }
@@ -136,14 +136,14 @@ export async function stillStopping(
 /** The objects that go, as they are once the fence is in place. */
 export async function doomedOf(
   flow: Workflow,
-  { stack, services, isWhole, keepsHistory, keepsSettings }: PlannedRemoval,
+  { stack, services, isEntireStack, keepsHistory, keepsSettings }: PlannedRemoval,
 ): Promise<StackDetails | []> {
   const all = await getStack(flow.cluster, stack, flow.call).catch(noneIfGone)
   if (Array.isArray(all) || !(keepsHistory || keepsSettings)) return all
   // The marked networks are how the next deploy knows that the stack is routed.
   const unmarked = all.networks.filter(({ labels }) => !(routedStackLabel in labels))
   if (!keepsHistory) return { ...all, networks: unmarked }
-  const goes = ({ name }: Service): boolean => isWhole || services.includes(name)
+  const goes = ({ name }: Service): boolean => isEntireStack || services.includes(name)
   const staying = all.services.filter((service) => !goes(service))
   const networks = unmarked.filter(({ name }) => !staying.some(({ spec }) => spec.task.networks?.includes(name)))
   return { ...all, services: all.services.filter(goes), networks, secrets: [], configs: [] }

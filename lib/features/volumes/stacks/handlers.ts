@@ -65,8 +65,8 @@ export function stackMoveHandlers(deps: FilesDeps, { submit, once }: Writer): Ha
       const { op, files, warnings } = await prepareMove(deps, stack, from, { id, to, force, signal: context.signal ?? never })
       await once(context, () => submit([op], context))
       const has = op.op === 'transfer.begin' ? op.stack?.has : op.op === 'stackNode.place' ? op.has : undefined
-      const isWhole = has?.length === projectPathsOf(view(), stack).length
-      return { ...result, files, warnings, ...(view().transfer(id) && { transfer: id }), ...(!isWhole && { services: [] }) }
+      const isComplete = has?.length === projectPathsOf(view(), stack).length
+      return { ...result, files, warnings, ...(view().transfer(id) && { transfer: id }), ...(!isComplete && { services: [] }) }
     },
     'stacks.openFiles': async ({ stack: name, path, to, isNamed }, context) => {
       const before = stackNamed(view(), context, name)

@@ -343,10 +343,10 @@ function copyById(view: View, visibility: Visibility, id: string): DataCopy {
 function copyNamed(view: View, visibility: Visibility, name: string, id = 'newest', advice?: string): DataCopy {
   const all = id === 'newest' ? copiesOf(view, name) : [copyById(view, visibility, id)]
   const copy = all.find((each) => nodeOfCopy(view, each)?.state === 'ready') ?? all[0]
-  const isWhole = copy?.kind === 'copy' || copy?.retired !== undefined || (copy?.kind === 'upload' && !copy.isOpen)
+  const isComplete = copy?.kind === 'copy' || copy?.retired !== undefined || (copy?.kind === 'upload' && !copy.isOpen)
   const retired = isSlotVolume(name) ? 'name a retired volume of `skein volume snapshot ls --retired` with --copy' : undefined
   return (
-    (isWhole && takenOf(view, copy, name)) ||
+    (isComplete && takenOf(view, copy, name)) ||
     missing('copy', `${id === 'newest' ? '' : `${id} `}of the ${describeData(name)}`, advice ?? retired)
   )
 }

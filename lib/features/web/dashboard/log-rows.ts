@@ -58,7 +58,7 @@ export async function* logRows(
 /** @param sign 1 reads the oldest lines, and -1 the newest. */
 async function pageOf(sources: readonly Source[], grep: string, count: number, sign: 1 | -1) {
   const limit = limited(searchesAtOnce)
-  const responses = await Promise.all(sources.map((source) => limit(() => wholeMilliseconds(source, grep, count, sign))))
+  const responses = await Promise.all(sources.map((source) => limit(() => readLinePage(source, grep, count, sign))))
   const all = responses.flatMap(({ lines }) => lines).sort((a, b) => msOf(a) - msOf(b))
   // The page ends where the first response ends, or where it has enough.
   const ends = responses.flatMap(({ nextMs }) => nextMs ?? [])
@@ -70,7 +70,7 @@ async function pageOf(sources: readonly Source[], grep: string, count: number, s
 }
 
 /** About `count` lines of one source. `nextMs` is the nearest time that they do not cover. */
-async function wholeMilliseconds(source: Source, grep: string, count: number, sign: 1 | -1) {
+async function readLinePage(source: Source, grep: string, count: number, sign: 1 | -1) {
   const number = sign === 1 ? { head: count } : { tail: count }
   // An empty `grep` makes the number count over all tasks.
   const response = await collect(source({ grep, ...number })).catch((error: unknown) => {

@@ -8,7 +8,7 @@ import { timerMaxMs } from '../../../base/clock.js'
 import { stderrLogger } from '../../../base/loggers.js'
 import type { Topics } from '../../../protocol/contract/apps/topics.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
-import { checkArguments, checkWhole, warn } from '../options.js'
+import { checkArguments, checkIntegerOption, warn } from '../options.js'
 import { SkeinAdapter } from './adapter.js'
 import { appName } from './app-name.js'
 import { TopicChannel } from './channel.js'
@@ -41,7 +41,7 @@ export function createAdapter(
   options: AdapterOptions = {},
 ): (namespace: { readonly server: object }) => Adapter {
   checkArguments('createAdapter', cluster, 'subscribe', options, ['silenceMs', 'onError'])
-  checkWhole('createAdapter', 'silenceMs', options.silenceMs, timerMaxMs)
+  checkIntegerOption('createAdapter', 'silenceMs', options.silenceMs, timerMaxMs)
   const { prefix = 'socket.io/', deadlineMs = 5_000, silenceMs = 10_000, onError = warning() } = options
   if (typeof onError !== 'function') throw invalidOption('onError', 'createAdapter: onError: expected a function', undefined)
   const app = options.prefix === undefined ? appName() : undefined

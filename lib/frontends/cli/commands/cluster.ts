@@ -39,8 +39,8 @@ async function status(session: Session): Promise<ExitCode> {
     ...(list.limitedTo !== undefined && { problemsLimitedTo: list.limitedTo }),
   }
   const backup = backups === undefined ? [] : backupLines(backups, session.deps.clock.wallMs())
-  const whole = { ...response, ...problems, ...(backup.length > 0 && { backups }) }
-  session.output.value(whole, [...statusText(response), ...backup, ...services, ...lines], response.cluster)
+  const full = { ...response, ...problems, ...(backup.length > 0 && { backups }) }
+  session.output.value(full, [...statusText(response), ...backup, ...services, ...lines], response.cluster)
   return exitCodes.done
 }
 

@@ -76,7 +76,7 @@ async function list(session: Session): Promise<ExitCode> {
 }
 
 async function inspect(session: Session, ref: string): Promise<ExitCode> {
-  session.output.whole(await (await session.cluster()).networks.get(ref, session.call))
+  session.output.json(await (await session.cluster()).networks.get(ref, session.call))
   return exitCodes.done
 }
 

@@ -103,7 +103,7 @@ async function ps(session: Session, ref: string): Promise<ExitCode> {
 }
 
 async function inspect(session: Session, ref: string): Promise<ExitCode> {
-  session.output.whole(await (await session.cluster()).nodes.get(ref, session.call))
+  session.output.json(await (await session.cluster()).nodes.get(ref, session.call))
   return exitCodes.done
 }
 

@@ -64,12 +64,12 @@ async function inspect(session: Session, name: string, id: string | undefined): 
   const { queues, status } = await find(session, name)
   if (id === undefined) {
     const dead = await queues.jobs(name, { ...session.call, state: 'dead', limit: displayedDeadMax })
-    session.output.whole({ ...status, deadJobs: dead.items })
+    session.output.json({ ...status, deadJobs: dead.items })
     return exitCodes.done
   }
   const job = await queues.job(name, id, session.call)
   if (job === undefined) throw notFound('job', id, `queue ${name} has no job ${id}; see skein queue jobs`)
-  session.output.whole(job)
+  session.output.json(job)
   return exitCodes.done
 }
 

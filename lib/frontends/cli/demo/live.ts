@@ -187,7 +187,7 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, print, ending
 
 async function watchUntilEnded(cluster: DemoCluster, { scene, print, ending: { signal } }: Stage): Promise<void> {
   let leader = ''
-  let whole = ''
+  let full = ''
   while (!signal.aborted) {
     try {
       const call = { signal, deadlineMs: requestTimeoutMs }
@@ -202,8 +202,8 @@ async function watchUntilEnded(cluster: DemoCluster, { scene, print, ending: { s
       scene.tasks = tasks.items
       const { desired, running } = await cluster.services.get(service, call)
       const extra = running > desired ? `, plus ${running - desired} about to stop` : ''
-      if (`${running}/${desired}` !== whole) print(`web ${Math.min(running, desired)} of ${desired} running${extra}`)
-      whole = `${running}/${desired}`
+      if (`${running}/${desired}` !== full) print(`web ${Math.min(running, desired)} of ${desired} running${extra}`)
+      full = `${running}/${desired}`
     } catch (error) {
       if (!signal.aborted) print(`waiting: ${messageOf(error)}`)
     }

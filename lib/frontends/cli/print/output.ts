@@ -89,7 +89,7 @@ export class Output {
   }
 
   /** Prints a whole object as JSON, indented in every format except `jsonl`. */
-  whole(value: object): void {
+  json(value: object): void {
     this.#text(`${visibleJson(JSON.stringify(value, jsonValue, this.options.format === 'jsonl' ? 0 : 2))}\n`)
   }
 

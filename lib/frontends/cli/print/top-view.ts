@@ -34,8 +34,8 @@ const format = (value: number | undefined, text: (value: number) => string): str
 const percent = (share: number): string => `${(share * 100).toFixed(1)}%`
 const amount = (value: number): string => String(Math.abs(value) >= 100 ? Math.round(value) : Number(value.toPrecision(2)))
 const duration = (ms: number): string => (ms >= 1_000 ? `${amount(ms / 1_000)}s` : `${amount(ms)}ms`)
-const share = (part: number | undefined, whole = 0): string =>
-  whole > 0 ? format(part, (used) => `${Math.round((100 * used) / whole)}%`) : '-'
+const share = (part: number | undefined, total = 0): string =>
+  total > 0 ? format(part, (used) => `${Math.round((100 * used) / total)}%`) : '-'
 
 const figures: readonly Column<UsageFigures>[] = [
   { head: 'CPU', text: ({ cpus }) => format(cpus, percent) },

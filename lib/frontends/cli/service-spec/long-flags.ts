@@ -196,7 +196,7 @@ export function mountText(mount: Mount): string {
 /** A part in double quotes may hold commas, as in `"volume-opt=o=addr=nas,rw"`. */
 function fieldsIn(text: string, keys: Keys): Fields {
   let fields: Fields = {}
-  for (const [whole, part = whole] of text.matchAll(/"([^"]*)"|[^,]+/g)) {
+  for (const [match, part = match] of text.matchAll(/"([^"]*)"|[^,]+/g)) {
     const [key, value] = part.includes('=') ? pairOf(part) : [part, '']
     if (!Object.hasOwn(keys, key)) throw new InvalidArgumentError(`Unknown key ${key}; expected ${Object.keys(keys).join(', ')}.`)
     fields = { ...fields, ...keys[key]?.(value, fields) }

@@ -46,13 +46,13 @@ export function serveRequests(server: Server, deps: DockerApiDeps, routes: reado
       })
       if (reply.type === 'whole') {
         const hides = reply.json !== undefined && !(await deps.rights()).seesValues
-        sendWhole(response, reply, hides)
+        sendBuffered(response, reply, hides)
       } else if (reply.type === 'hijack' && upgraded) await sendRaw(request, upgraded, reply)
       else await sendStream(response, reply, signal)
     } catch (error) {
       if (signal.aborted) return
       const { status, message } = dockerErrorOf(error)
-      if (!response.headersSent) return sendWhole(response, { type: 'whole', status, json: { message } }, false)
+      if (!response.headersSent) return sendBuffered(response, { type: 'whole', status, json: { message } }, false)
       deps.logger.warn({}, `${request.method} ${request.url?.split('?')[0]} broke off: ${messageOf(error)}`)
       response.destroy()
     } finally {
@@ -98,7 +98,7 @@ function finish(request: IncomingMessage, socket: Duplex): void {
   socket.end().resume()
 }
 
-function sendWhole(response: ServerResponse, reply: ApiResponse & { type: 'whole' }, hidesValues: boolean): void {
+function sendBuffered(response: ServerResponse, reply: ApiResponse & { type: 'whole' }, hidesValues: boolean): void {
   const { status, json, text, headers } = reply
   const body = json === undefined ? text : `${JSON.stringify(json, hidesValues ? withoutValues : undefined)}\n`
   const type = json === undefined ? 'text/plain; charset=utf-8' : 'application/json'

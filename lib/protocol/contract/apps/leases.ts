@@ -250,10 +250,10 @@ export function isClaimName(name: unknown): name is string {
 }
 
 const id = v.pipe(v.string(), v.regex(/^[\w.-]{1,64}$/))
-const whole = (min: number, max: number) => v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max))
+const integer = (min: number, max: number) => v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max))
 const short = v.pipe(v.string(), v.maxLength(256))
 /** Up to the latest time that a `Date` holds. */
-const timeMs = whole(0, 8.64e15)
+const timeMs = integer(0, 8.64e15)
 const claimName = v.custom<string>(isClaimName, claimNameMessage)
 const byLease = v.strictObject({ lease: id })
 
@@ -265,7 +265,7 @@ export const leaseMethods = {
       nonce: v.pipe(id, v.maxLength(32)),
       node: id,
       epoch: v.optional(count),
-      ttlMs: whole(leaseMsMin, leaseMsMax),
+      ttlMs: integer(leaseMsMin, leaseMsMax),
       mayExtend: v.boolean(),
     }),
     result: returns<LeaseResponse & { readonly lease: string; readonly ttlMs: number }>(),

@@ -161,11 +161,11 @@ const dataKey = v.nullish(
     v.check((value) => value.length === 32, 'expected 32 bytes'),
   ),
 )
-const whole = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+const integer = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const joinResponseSchema = v.object({
   ...certified,
   name: v.string(),
-  version: whole,
+  version: integer,
   role: token.role,
   raftId: v.nullish(v.pipe(v.number(), v.safeInteger())),
   dataKey,
@@ -173,22 +173,22 @@ const joinResponseSchema = v.object({
 })
 const renewResponseSchema = v.object({
   ...certified,
-  version: whole,
+  version: integer,
   role: token.role,
   raftId: v.nullish(v.pipe(v.number(), v.safeInteger())),
   dataKey,
   was: v.picklist(['manager', 'worker', 'operator', 'app', 'newcomer', 'returning', 'demoted']),
 })
 const credentialResponseSchema = v.object({ ...certified, role: v.picklist(['manager', 'worker', 'operator', 'app']) })
-const clusterKey = v.object({ id: whole, secret: bytes(keyBytes), removals: whole })
-const keyringSchema = v.object({ previous: v.nullish(clusterKey), primary: clusterKey, next: clusterKey, rotatedAtMs: whole })
+const clusterKey = v.object({ id: integer, secret: bytes(keyBytes), removals: integer })
+const keyringSchema = v.object({ previous: v.nullish(clusterKey), primary: clusterKey, next: clusterKey, rotatedAtMs: integer })
 const trustUpdateSchema = v.object({
   trust: trustSchema,
   removed: v.array(v.string()),
   demoted: v.array(v.string()),
   called: v.array(v.string()),
   keyring: v.nullish(keyringSchema),
-  version: whole,
+  version: integer,
 })
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */

@@ -64,12 +64,12 @@ export function decodeRequest(request: Uint8Array): PieceRequest {
   const view = Buffer.from(request.buffer, request.byteOffset, request.length)
   const kind = view[1]
   const digest = {
-    index: whole(view.readDoubleLE(2), 1, path),
-    term: whole(view.readDoubleLE(10), 1, path),
-    sizeBytes: whole(view.readDoubleLE(18), 1, path),
+    index: checkInteger(view.readDoubleLE(2), 1, path),
+    term: checkInteger(view.readDoubleLE(10), 1, path),
+    sizeBytes: checkInteger(view.readDoubleLE(18), 1, path),
     crc: view.readUInt32LE(26),
   }
-  const offset = whole(view.readDoubleLE(30), 0, path)
+  const offset = checkInteger(view.readDoubleLE(30), 0, path)
   const isIntact = checksumOf(view) === view.readUInt32LE(checksumAt)
   const bytes = request.subarray(headBytes)
   if (kind === 0) return { type: 'offer', digest, isIntact, frame: bytes }
@@ -96,7 +96,7 @@ export function decodeResponse(response: Uint8Array): PieceResponse {
   switch (type) {
     case 'want':
     case 'again':
-      return { type, offset: whole(view.readDoubleLE(2), 0, path) }
+      return { type, offset: checkInteger(view.readDoubleLE(2), 0, path) }
     case 'done':
       return { type }
     case 'refused': {
@@ -139,7 +139,7 @@ function requireLength(bytes: Uint8Array, fromBytes: number, toBytes: number, pa
   })
 }
 
-function whole(value: number, from: number, path: string): number {
+function checkInteger(value: number, from: number, path: string): number {
   if (Number.isSafeInteger(value) && value >= from) return value
   throw badMessage(path, `a whole number from ${from}`, value)
 }

@@ -92,8 +92,8 @@ export class TaskDb {
     const digest = await this.#storage.get(digestKey)
     const wasEmptied = (await this.#storage.get(emptiedKey)) !== undefined
     // Earlier releases wrote no digest.
-    const isWhole = digest === undefined ? !isSummed : compareBytes(digest, this.#digest()) === 0
-    this.#hasForgotten = wasEmptied || unreadable.length > 0 || !isWhole
+    const isIntact = digest === undefined ? !isSummed : compareBytes(digest, this.#digest()) === 0
+    this.#hasForgotten = wasEmptied || unreadable.length > 0 || !isIntact
     // Write the digest even without tasks, so that a completely empty database always means lost data.
     await this.#storage.batch([...unreadable, this.#writeDigest()], writeOptions)
     return this.#hasForgotten ? rows.map(asBegun) : rows

@@ -112,7 +112,7 @@ async function attendPiped(engine: Engine, marked: MarkedExec, options: ExecOpti
     closed.abort(reason)
   }
   const interrupt = (reason: unknown): Promise<void> => (closing ??= close(reason))
-  async function* wholeInput() {
+  async function* fullInput() {
     try {
       yield* input
       signal.throwIfAborted()
@@ -129,7 +129,7 @@ async function attendPiped(engine: Engine, marked: MarkedExec, options: ExecOpti
     }
   }
   const unlisten = whenAborted(signal, () => void interrupt(signal.reason))
-  const streams = { signal: closed.signal, input: wholeInput(), onOutput }
+  const streams = { signal: closed.signal, input: fullInput(), onOutput }
   const code = await attend(engine, marked.exec, streams, execKiller(engine, marked)).finally(unlisten)
   await closing
   closed.signal.throwIfAborted()

@@ -36,7 +36,7 @@ export interface DockerSettings extends Filled<Omit<DockerDriverOptions, 'addres
 type Rule = readonly [expected: string, holds: (value: unknown) => boolean]
 
 const path: Rule = ['a path', (value) => typeof value === 'string' && value !== '']
-const wholeFrom = (least: number): Rule => [
+const integerFrom = (least: number): Rule => [
   `a whole number from ${least}`,
   (value) => Number.isSafeInteger(value) && Number(value) >= least,
 ]
@@ -53,8 +53,8 @@ const rules: Readonly<Record<keyof DockerDriverOptions, Rule>> = {
   ],
   secretsDir: path,
   dir: path,
-  logBytesMax: wholeFrom(2 * lineBytesMax),
-  logFilesMax: wholeFrom(1),
+  logBytesMax: integerFrom(2 * lineBytesMax),
+  logFilesMax: integerFrom(1),
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */

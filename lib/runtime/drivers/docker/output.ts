@@ -58,8 +58,14 @@ export async function* stampedLines(log: AsyncIterable<Frame>): AsyncGenerator<S
 
 export function logLinesOf({ stream, at, lines }: StampedLines): UnitLogLine[] {
   return lines.map((line) => {
-    const isWhole = line.at(-1) === newline
-    const bytes = Buffer.from(isWhole ? line.subarray(0, -1) : line)
-    return { stream, at, text: bytes.toString(), ...(!isUtf8(bytes) && { bytes }), ...(!isWhole && { continues: true as const }) }
+    const isComplete = line.at(-1) === newline
+    const bytes = Buffer.from(isComplete ? line.subarray(0, -1) : line)
+    return {
+      stream,
+      at,
+      text: bytes.toString(),
+      ...(!isUtf8(bytes) && { bytes }),
+      ...(!isComplete && { continues: true as const }),
+    }
   })
 }

@@ -146,9 +146,9 @@ export class Api {
   async pause(ms: number, signal?: AbortSignal): Promise<boolean> {
     const over = new AbortController()
     const releases = [this.closed, signal].map((each) => whenAborted(each, () => over.abort()))
-    const isWhole = await sleep(ms, true, { signal: over.signal }).catch(() => false)
+    const isComplete = await sleep(ms, true, { signal: over.signal }).catch(() => false)
     for (const release of releases) release()
-    return isWhole
+    return isComplete
   }
 
   async rejectionOf(response: IncomingMessage): Promise<ApiError> {

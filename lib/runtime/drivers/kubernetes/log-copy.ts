@@ -70,8 +70,8 @@ export async function copyLog(api: Api, where: Container, taskLog: TaskLog, exit
 }
 
 function stampOf(line: Uint8Array): { readonly nanos: bigint; readonly length: number } | undefined {
-  const [whole, time, fraction = '', zone] = stampForm.exec(Buffer.from(line.subarray(0, stampBytesMax)).toString('latin1')) ?? []
+  const [match, time, fraction = '', zone] = stampForm.exec(Buffer.from(line.subarray(0, stampBytesMax)).toString('latin1')) ?? []
   const ms = Date.parse(`${time}${zone}`)
-  if (whole === undefined || Number.isNaN(ms)) return undefined
-  return { nanos: BigInt(ms) * 1_000_000n + BigInt(fraction.padEnd(9, '0')), length: whole.length }
+  if (match === undefined || Number.isNaN(ms)) return undefined
+  return { nanos: BigInt(ms) * 1_000_000n + BigInt(fraction.padEnd(9, '0')), length: match.length }
 }

@@ -30,20 +30,20 @@ export type KubernetesSettings = ReturnType<typeof resolveKubernetesOptions>
 type Rule = readonly [expected: string, holds: (value: unknown) => boolean]
 
 const text = (expected: string, form: RegExp): Rule => [expected, (value) => typeof value === 'string' && form.test(value)]
-const whole = (least: number, most = Number.MAX_SAFE_INTEGER): Rule => [
+const integer = (least: number, most = Number.MAX_SAFE_INTEGER): Rule => [
   `a whole number from ${least} to ${most}`,
   (value) => Number.isInteger(value) && Number(value) >= least && Number(value) <= most,
 ]
 const rules: Readonly<Record<keyof KubernetesDriverOptions, Rule>> = {
   cpus: ['the number of cores to offer, above 0', (value) => Number.isFinite(value) && Number(value) > 0],
-  memoryBytes: whole(1),
+  memoryBytes: integer(1),
   namespace: text('the name of a Kubernetes namespace', /^[a-z0-9][-a-z0-9]{0,62}$/),
   pod: text('the name of a pod', /^[a-z0-9][-a-z0-9.]{0,252}$/),
   server: ['an https: URL', (value) => typeof value === 'string' && value.startsWith('https://') && URL.canParse(value)],
   accountDir: text('a path', /./),
   allowPrivileged: ['true or false', (value) => typeof value === 'boolean'],
-  startTimeoutMs: whole(1, timerMaxMs),
-  logBytesMax: whole(2 * lineBytesMax),
+  startTimeoutMs: integer(1, timerMaxMs),
+  logBytesMax: integer(2 * lineBytesMax),
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */

@@ -9,11 +9,11 @@ const remedies: readonly (readonly [form: RegExp, remedy: string])[] = [
 
 /** The reason of a 403, with its remedy. A task keeps only the start of a long reason, so this leaves out what does not help. */
 export function explainDenial(message: string): string {
-  const whole = message.replace(/^\S+ (?:"[^"]*" )?is forbidden: /, '')
+  const fullText = message.replace(/^\S+ (?:"[^"]*" )?is forbidden: /, '')
   // Pod Security adds to each violation the fields of the pod that would mend it.
-  const reason = whole.startsWith('violates PodSecurity')
-    ? whole.replace(/ \([^()]* must set securityContext[^()]*\)/g, '')
-    : whole
+  const reason = fullText.startsWith('violates PodSecurity')
+    ? fullText.replace(/ \([^()]* must set securityContext[^()]*\)/g, '')
+    : fullText
   const remedy = remedies.find(([form]) => form.test(reason))?.[1]
   return remedy === undefined ? reason : `${reason}; ${remedy}`
 }

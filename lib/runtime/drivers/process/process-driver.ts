@@ -64,9 +64,9 @@ export function processDriver(options: ProcessDriverOptions = {}): RuntimeDriver
   rejectUnknownOptions('processDriver', options, ['dir', 'logBytesMax', 'logFilesMax', 'endedLogsBytesMax'])
   const { dir, logBytesMax = 1024 * 1024, logFilesMax = 2 } = options
   const { endedLogsBytesMax = dir === undefined ? 64 * 1024 * 1024 : 1024 ** 3 } = options
-  requireWhole('logBytesMax', logBytesMax, 2 * lineBytesMax)
-  requireWhole('logFilesMax', logFilesMax, 1)
-  requireWhole('endedLogsBytesMax', endedLogsBytesMax, 0)
+  requireInteger('logBytesMax', logBytesMax, 2 * lineBytesMax)
+  requireInteger('logFilesMax', logFilesMax, 1)
+  requireInteger('endedLogsBytesMax', endedLogsBytesMax, 0)
   const logStore = new LogStore({ dir, bytesMax: logBytesMax, filesMax: logFilesMax, endedBytesMax: endedLogsBytesMax })
   return new ProcessDriver(dir, logStore)
 }
@@ -357,7 +357,7 @@ function parseRecord(text: string | undefined): ProcessRecord | undefined {
   }
 }
 
-function requireWhole(option: string, got: number, least: number): void {
+function requireInteger(option: string, got: number, least: number): void {
   if (Number.isSafeInteger(got) && got >= least) return
   throw new SkeinError(
     'ERR_SKEIN_INVALID_OPTION',

@@ -126,7 +126,7 @@ t.test('another data key, or chunks out of their order, stop the replica before 
 t.test('an old unencrypted snapshot is restored, wherever its chunks are split', async (t) => {
   const one = await replica()
   applyAll(one, await history())
-  const whole = Buffer.concat([...snapshotChunks(one.store.view() as Tables)])
+  const full = Buffer.concat([...snapshotChunks(one.store.view() as Tables)])
   // A later chunk may begin with any byte, including the marker of sealed data.
   const large = await replica()
   applyAll(large, [
@@ -138,7 +138,7 @@ t.test('an old unencrypted snapshot is restored, wherever its chunks are split',
   const cut = open.indexOf(0xc1)
   t.not(cut, -1)
   for (const [source, chunks] of [
-    [one, [whole]],
+    [one, [full]],
     [large, [open.subarray(0, cut), open.subarray(cut)]],
   ] as const) {
     const late = await replica()

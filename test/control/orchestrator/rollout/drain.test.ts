@@ -51,14 +51,14 @@ t.test('the budget also covers tasks whose node no longer suits them', async (t)
 })
 
 t.test('a drain or an update that must break the budget is refused', async (t) => {
-  const whole = { replicas: 3, availability: { minRunning: 3 } }
+  const full = { replicas: 3, availability: { minRunning: 3 } }
   const drain = (sim: RolloutSimulation) => () => rejectDrainOverBudget(sim.tables, sim.named('n1'))
   const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /web has availability\.minRunning 3.*at most 2/ }
-  t.throws(drain(new RolloutSimulation(whole)), rejection, 'stop-first')
-  t.throws(drain(new RolloutSimulation({ ...whole, ...served, placement: { maxPerNode: 1 } })), rejection, 'no room')
-  t.throws(drain(new RolloutSimulation({ ...whole, ...served, mode: 'global' })), rejection, 'global')
-  t.doesNotThrow(drain(new RolloutSimulation({ ...whole, ...served })))
-  const sim = new RolloutSimulation(whole)
+  t.throws(drain(new RolloutSimulation(full)), rejection, 'stop-first')
+  t.throws(drain(new RolloutSimulation({ ...full, ...served, placement: { maxPerNode: 1 } })), rejection, 'no room')
+  t.throws(drain(new RolloutSimulation({ ...full, ...served, mode: 'global' })), rejection, 'global')
+  t.doesNotThrow(drain(new RolloutSimulation({ ...full, ...served })))
+  const sim = new RolloutSimulation(full)
   t.throws(() => rejectUpdateOverBudget(sim.tables, sim.web, sim.specFor('v2')), {
     message: /availability\.minRunning.*at most 2/,
   })

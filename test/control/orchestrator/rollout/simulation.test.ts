@@ -18,7 +18,7 @@ import {
   requestedAbort,
   type Traffic,
 } from '../../../../lib/control/orchestrator/index.js'
-import { wholeLayoutOf } from '../../../../lib/control/orchestrator/layout.js'
+import { fullLayoutOf } from '../../../../lib/control/orchestrator/layout.js'
 import { planService } from '../../../../lib/control/orchestrator/replicated.js'
 import { isMeantToRun, isServing, nodeIsGone } from '../../../../lib/control/orchestrator/task-predicates.js'
 import { ownSoftware } from '../../../../lib/model/level.js'
@@ -288,7 +288,7 @@ class Simulation {
   /** If the command is lost, the next leader plans from its own tables. */
   #carryOut(planner: Planner): ReturnType<typeof runPlanner> {
     if (planner === planServices)
-      assert.deepEqual(this.#servicePlan(), this.#servicePlan(wholeLayoutOf), 'counting slots equals reading them')
+      assert.deepEqual(this.#servicePlan(), this.#servicePlan(fullLayoutOf), 'counting slots equals reading them')
     const [was, tasks] = [this.service, this.#tasks]
     this.#recordRunning()
     const counting: Planner = (view, nowMs) => planServices(view, nowMs, undefined, () => this.#traffic)
@@ -304,7 +304,7 @@ class Simulation {
     return plan
   }
 
-  #servicePlan(readLayout?: typeof wholeLayoutOf): readonly Op[] {
+  #servicePlan(readLayout?: typeof fullLayoutOf): readonly Op[] {
     return [...planService(this.managers.tables, this.service, this.#nowMs, () => 0, readLayout, this.#traffic)].flatMap(
       ({ ops }) => ops,
     )

@@ -165,11 +165,11 @@ t.test('a copy is found by its note, and is gone only by an answer that is newer
   }
   for (const [what, volumes] of Object.entries(ignored)) t.same(foundOps(tables, { node: far, before: [], volumes }), [], what)
   t.same(orphanedMetadata(tables, { node: far, before: [], volumes: [metadataVolume()] }), [metadataVolumeOf(id)])
-  const whole = { node: far, before: [], volumes: [data, metadataVolume()] }
-  t.same(foundOps(tables, { ...whole, before }), [], 'a copy that was deleted since the question')
-  cluster.apply(...foundOps(tables, whole))
+  const full = { node: far, before: [], volumes: [data, metadataVolume()] }
+  t.same(foundOps(tables, { ...full, before }), [], 'a copy that was deleted since the question')
+  cluster.apply(...foundOps(tables, full))
   t.match(copiesOf(tables, 'rows'), [{ id, atMs, keep: 2, nodeName: 'far' }])
-  t.same([foundOps(tables, whole), orphanedMetadata(tables, whole)], [[], []])
+  t.same([foundOps(tables, full), orphanedMetadata(tables, full)], [[], []])
 })
 
 t.test('only the first attempt after a good copy puts off the alarm', async (t) => {

@@ -51,20 +51,20 @@ t.test('volumes are compressed from level 7 on, and both formats share a target'
 })
 
 t.test('any object that is missing, changed, cut, swapped or foreign is named, and no older run stands in', async (t) => {
-  const whole = memoryTarget()
-  const [older, newer] = [(await write(whole, { volumes })).manifest.run, (await write(whole, { volumes })).manifest.run]
-  const keys = [...whole.objects.keys()].filter((name) => name.includes(newer))
+  const full = memoryTarget()
+  const [older, newer] = [(await write(full, { volumes })).manifest.run, (await write(full, { volumes })).manifest.run]
+  const keys = [...full.objects.keys()].filter((name) => name.includes(newer))
   const harms = {
     missing: () => undefined,
     changed: (bytes: Buffer, at: number) => bytes.map((byte, index) => (index === at % bytes.length ? byte ^ 1 : byte)),
     cut: (bytes: Buffer, at: number) => bytes.subarray(0, at % bytes.length),
     longer: (bytes: Buffer) => Buffer.concat([bytes, Buffer.of(0)]),
-    swapped: (_: Buffer, at: number, name: string) => whole.objects.get(keys.filter((each) => each !== name)[at % 4] ?? ''),
-    foreign: (_: Buffer, _at: number, name: string) => whole.objects.get(name.replace(newer, older)),
+    swapped: (_: Buffer, at: number, name: string) => full.objects.get(keys.filter((each) => each !== name)[at % 4] ?? ''),
+    foreign: (_: Buffer, _at: number, name: string) => full.objects.get(name.replace(newer, older)),
   }
   const cases = [fc.constantFrom(...keys), fc.constantFrom(...Object.values(harms)), fc.nat(1_000)] as const
   const property = fc.asyncProperty(...cases, async (name, harm, at) => {
-    const target = memoryTarget(new Map(whole.objects))
+    const target = memoryTarget(new Map(full.objects))
     const harmed = harm(target.objects.get(name) as Buffer, at, name)
     fc.pre(harmed !== undefined || !name.includes('manifest'))
     if (harmed === undefined) target.objects.delete(name)

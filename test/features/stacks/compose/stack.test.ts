@@ -7,7 +7,7 @@ const read = (text: string, env: Readonly<Record<string, string>> = {}) =>
   parseStack(text, { stack: 'shop', dir: '/srv/shop', env })
 const problemsOf = (text: string): readonly Note[] => read(text).findings.problems
 
-const whole = `
+const full = `
 version: "3.9"
 name: shop
 x-common: &common
@@ -54,7 +54,7 @@ services:
 `
 
 t.test('every honoured key arrives in the spec, exactly', (t) => {
-  const { services, findings } = read(whole.replace('  COST: ${5}\n', ''), { REPLICAS: '3', FROM_SHELL: 'here' })
+  const { services, findings } = read(full.replace('  COST: ${5}\n', ''), { REPLICAS: '3', FROM_SHELL: 'here' })
   t.strictSame(findings.problems, [])
   t.strictSame(services, [
     {
@@ -93,7 +93,7 @@ t.test('every honoured key arrives in the spec, exactly', (t) => {
 })
 
 t.test('a top-level x- key is not interpolated, but an anchor in it is where it is used', (t) => {
-  t.match(read(whole, { REPLICAS: '1' }).findings.problems, [
+  t.match(read(full, { REPLICAS: '1' }).findings.problems, [
     { path: 'services.web.environment.COST', why: /a variable's name must follow/ },
   ])
   t.end()

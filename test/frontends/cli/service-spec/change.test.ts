@@ -155,7 +155,7 @@ t.test('removing an item that does not exist is reported', (t) => {
 
 t.test('every key of a spec is a setting: whatever is dropped is named', (t) => {
   const bare: ServiceSpec = { name: 'web', task: { command: ['node', 'server.js'] } }
-  const whole: ServiceSpec = {
+  const full: ServiceSpec = {
     ...web,
     task: {
       ...web.task,
@@ -174,14 +174,10 @@ t.test('every key of a spec is a setting: whatever is dropped is named', (t) => 
         ? leaves(item, `${path}${key}.`)
         : [`${path}${key}`],
     )
-  const set = leaves(whole, '').filter((path) => path !== 'name' && path !== 'task.command')
-  const named = new Set(differences(whole, bare).map(({ flag }) => flag))
+  const set = leaves(full, '').filter((path) => path !== 'name' && path !== 'task.command')
+  const named = new Set(differences(full, bare).map(({ flag }) => flag))
   t.equal(named.size, set.length, `${[...named].join(', ')} for ${set.join(', ')}`)
-  t.equal(
-    leaves(resolveServiceSpec(whole).resolved, '').length,
-    leaves(whole, '').length,
-    'this test sets every key of the model',
-  )
+  t.equal(leaves(resolveServiceSpec(full).resolved, '').length, leaves(full, '').length, 'this test sets every key of the model')
   t.end()
 })
 

@@ -20,7 +20,7 @@ const types: readonly MessageType[] = [
 ]
 
 const id = fc.integer({ min: 1, max: 2 ** 48 - 1 })
-const whole = fc.oneof(fc.nat(1000), fc.maxSafeNat())
+const integer = fc.oneof(fc.nat(1000), fc.maxSafeNat())
 const data = fc.uint8Array({ maxLength: 300 })
 const ids = fc.uniqueArray(id, { maxLength: 5 })
 const conf: fc.Arbitrary<ConfState> = fc.record({
@@ -32,7 +32,7 @@ const conf: fc.Arbitrary<ConfState> = fc.record({
 })
 
 const plain = fc
-  .tuple(fc.constantFrom(...types), id, id, whole, whole, whole, whole, whole, fc.boolean(), fc.option(data))
+  .tuple(fc.constantFrom(...types), id, id, integer, integer, integer, integer, integer, fc.boolean(), fc.option(data))
   .map(([type, from, to, term, logTerm, index, commit, vote, reject, context]) =>
     makeMessage(type, from, to, Math.max(1, term), { logTerm, index, commit, vote, rejectHint: index, reject, context }),
   )
@@ -47,7 +47,7 @@ const append = fc
     return makeMessage('MsgApp', from, to, last, { index, logTerm: term, entries, commit: index })
   })
 const snapshot = fc
-  .tuple(id, id, conf, whole, data)
+  .tuple(id, id, conf, integer, data)
   .map(([from, to, confState, index, data]) =>
     makeMessage('MsgSnap', from, to, 7, { snapshot: { index, term: 5, confState, data } }),
   )

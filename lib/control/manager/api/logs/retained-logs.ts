@@ -191,7 +191,7 @@ async function queryNode(
   let [beganMs, cut]: [number | undefined, NodeLine['mark']] = [undefined, undefined]
   let deletedMs = 0
   let cancel = clock.after(firstMs, abort)
-  const wholeMs = fullResponseMs[isSearch(request) ? 'search' : 'plain']
+  const totalMs = fullResponseMs[isSearch(request) ? 'search' : 'plain']
   const read = async (): Promise<void> => {
     for await (const { mark, task = '', ...line } of agentLogs(node.id, service, { ...request, kept }, stop.signal)) {
       if (stop.signal.aborted) return
@@ -200,7 +200,7 @@ async function queryNode(
       else if (beganMs === undefined) {
         beganMs = line.at.getTime()
         cancel()
-        cancel = clock.after(wholeMs, abort)
+        cancel = clock.after(totalMs, abort)
       } else deletedMs = Math.max(line.deletedMs ?? 0, (createdAtMs ?? request.sinceMs) === undefined ? 0 : (line.agedMs ?? 0))
     }
   }
@@ -210,7 +210,7 @@ async function queryNode(
     return { node, beganMs, cut, deletedMs }
   } catch (error) {
     if (stop.signal.aborted)
-      return { node, beganMs, failure: `it took over ${(beganMs === undefined ? firstMs : wholeMs) / 1000} s` }
+      return { node, beganMs, failure: `it took over ${(beganMs === undefined ? firstMs : totalMs) / 1000} s` }
     // An earlier release refuses the request's new field, or takes the service's id for that of a task.
     const isOlder = isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')
     return { node, beganMs, failure: messageOf(error), isOlder }

@@ -52,7 +52,7 @@ export function depthOf(source: Source): number {
 }
 
 /** What it costs to walk the whole value. */
-export function wholeBytesOf(source: Source): number {
+export function totalBytesOf(source: Source): number {
   return sizeAt(source, readDepth + 1)
 }
 

@@ -4,7 +4,7 @@ import { pathTo } from '../../../../model/validate.js'
 import type { Field } from '../fields.js'
 import type { Reading } from '../reading.js'
 import { readEnvFiles } from '../service/env-files.js'
-import { wholeBytesOf } from './budget.js'
+import { totalBytesOf } from './budget.js'
 import type { LookUp } from './interpolate.js'
 import { asMap } from './merge.js'
 import { entryOf, isNothing, withValue } from './source.js'
@@ -63,7 +63,7 @@ export function withShellValues(pairs: SourceMap, path: string, { variables, dia
     const at = { path: pathTo(path, key), line }
     const text = variables.valueOf(key, at, diagnostics)
     const value = { ...entry.value, line, value: text ?? null, text: text ?? '' }
-    diagnostics.budget.spend(wholeBytesOf(value), at)
+    diagnostics.budget.spend(totalBytesOf(value), at)
     return { ...entry, value }
   })
   return { ...pairs, entries }

@@ -8,7 +8,7 @@ import { type Field, readMap, readText, wrong } from '../fields.js'
 import { knownNowhere } from '../keys.js'
 import { nearest } from '../nearest.js'
 import type { Reading } from '../reading.js'
-import { valueBytes, wholeBytesOf } from './budget.js'
+import { totalBytesOf, valueBytes } from './budget.js'
 import type { Content } from './contents.js'
 import { withEnvironment } from './environment.js'
 import { mergeServices, withoutResets } from './merge.js'
@@ -65,7 +65,7 @@ export class ServiceFiles {
     const at = { path: pathTo(field.path, 'extends'), line: extending.line, source: extending.value }
     const base = this.#baseOf(at, origin, depth)
     if (base === undefined) return own
-    diagnostics.budget.spend(wholeBytesOf(base), at)
+    diagnostics.budget.spend(totalBytesOf(base), at)
     // In Compose, a tag concerns only the service that has it.
     return mergeServices(dialect === 'compose' && base.kind === 'map' ? withoutResets(base) : base, own, dialect)
   }

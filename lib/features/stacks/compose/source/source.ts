@@ -191,9 +191,9 @@ export function interpolateSource(root: Source, variables: Variables, diagnostic
     const text = variables.fillIn(source.value, { path, line: source.line }, diagnostics)
     return text === undefined ? source : { ...source, value: text, text }
   }
-  const whole = visit(root, '')
-  pay(whole, diagnostics)
-  return whole
+  const full = visit(root, '')
+  pay(full, diagnostics)
+  return full
 }
 
 /** Pays for the written-out size of each service or other definition. Nothing reads the values of top-level `x-` keys. */

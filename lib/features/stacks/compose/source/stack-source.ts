@@ -8,7 +8,7 @@ import { type Field, readMap, readText, readTexts, wrong } from '../fields.js'
 import { knownNowhere } from '../keys.js'
 import { oneOrListOf } from '../readers.js'
 import type { Reading } from '../reading.js'
-import { depthMax, valueBytes, wholeBytesOf } from './budget.js'
+import { depthMax, totalBytesOf, valueBytes } from './budget.js'
 import { withShellValues } from './environment.js'
 import { asMap, mergeServices, mergeStacks, withoutResets } from './merge.js'
 import { ServiceFiles, textOf } from './services.js'
@@ -60,7 +60,7 @@ export function mergeDocuments(
         ? services.complete(overIncluded(own, included, reading), dir)
         : overIncluded(services.complete(own, dir, included), included, reading)
     const later = merged && entryOf(complete, 'services')
-    if (later !== undefined) diagnostics.budget.spend(wholeBytesOf(later.value), { path: 'services', line: later.line })
+    if (later !== undefined) diagnostics.budget.spend(totalBytesOf(later.value), { path: 'services', line: later.line })
     merged =
       merged === undefined
         ? complete
@@ -214,7 +214,7 @@ function joined(
     diagnostics.budget.spend((valueBytes / 8) * byName.size, at)
     for (const entry of more.value.entries) {
       const own = byName.get(entry.key)
-      if (own !== undefined) diagnostics.budget.spend(wholeBytesOf(own.value) + wholeBytesOf(entry.value), at)
+      if (own !== undefined) diagnostics.budget.spend(totalBytesOf(own.value) + totalBytesOf(entry.value), at)
       if (own === undefined) byName.set(entry.key, entry)
       else if (!isDeepStrictEqual(plain(own.value), plain(entry.value)))
         byName.set(entry.key, settle(pathTo(key, entry.key), own, entry))

@@ -9,7 +9,7 @@ const msPerUnit: Readonly<Record<string, number>> = {
   h: 3_600_000,
 }
 const part = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)/g
-const whole = /^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+$/
+const durationForm = /^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+$/
 
 /**
  * Parses a Compose duration (`1m30s`, `500ms`, `.5s`, `0`) into milliseconds, or returns undefined if it is invalid. Fractions of a
@@ -17,7 +17,7 @@ const whole = /^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+$/
  */
 export function parseDurationMs(text: string): number | undefined {
   if (text === '0') return 0
-  if (text.length > 64 || !whole.test(text)) return undefined
+  if (text.length > 64 || !durationForm.test(text)) return undefined
   let ms = 0
   for (const [, amount, unit] of text.matchAll(part)) ms += Number(amount) * (msPerUnit[unit as string] as number)
   const roundedMs = Math.ceil(Math.round(ms * 1e6) / 1e6)

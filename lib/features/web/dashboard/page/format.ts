@@ -35,6 +35,6 @@ export function percent(part: number, total: number): string {
   return `${total > 0 ? Math.min(100, (100 * part) / total) : 0}%`
 }
 
-export const whole = new Intl.NumberFormat('en').format
+export const formatNumber = new Intl.NumberFormat('en').format
 export const timeOfDay = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' }).format
 export const day = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' }).format

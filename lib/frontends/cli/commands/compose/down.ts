@@ -43,7 +43,7 @@ async function down(session: Session, refs: readonly string[], flags: DownFlags)
   const leaving = [...named, ...(flags.removeOrphans ? orphans : [])]
   if (!flags.removeOrphans && orphans.length > 0)
     session.output.print(`${orphans.join(', ')}: not in the Compose files; --remove-orphans removes such services`)
-  const isWhole = refs.length === 0 && services.every(({ name }) => leaving.includes(name))
+  const isEntireStack = refs.length === 0 && services.every(({ name }) => leaving.includes(name))
   const declared =
     files &&
     declaredVolumesOf(
@@ -51,11 +51,11 @@ async function down(session: Session, refs: readonly string[], flags: DownFlags)
       files.services.filter(({ name }) => named.includes(name)),
     )
   return await remove(session, stack, {
-    services: isWhole ? undefined : services.flatMap(({ name }) => (leaving.includes(name) ? name : [])),
+    services: isEntireStack ? undefined : services.flatMap(({ name }) => (leaving.includes(name) ? name : [])),
     keepSettings: true,
-    keepHistory: !(flags.volumes && isWhole),
+    keepHistory: !(flags.volumes && isEntireStack),
     volumes: flags.volumes && (declared ?? true),
-    confirm: () => confirmRemote(session, `remove ${isWhole ? stack : leaving.join(', ')}`, flags).then(() => true),
+    confirm: () => confirmRemote(session, `remove ${isEntireStack ? stack : leaving.join(', ')}`, flags).then(() => true),
   })
 }
 

@@ -99,7 +99,7 @@ export async function printProject(session: Session): Promise<ExitCode> {
   if (services) printLines(activeServices(parsed))
   else if (images) printLines(outline.services.flatMap(({ task }) => task.image ?? []))
   else if (output.options.format === 'table') output.bytes(Buffer.from(projectText(parsed)))
-  else output.whole(projectValue(parsed))
+  else output.json(projectValue(parsed))
   return exitCodes.done
 }
 

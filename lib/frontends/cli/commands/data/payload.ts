@@ -125,7 +125,7 @@ async function list<Item extends Secret | Config>(session: Session, { of, column
 }
 
 async function inspect<Item>(session: Session, { of }: PayloadResource<Item>, ref: string): Promise<ExitCode> {
-  session.output.whole(await of(await session.cluster()).get(ref, session.call))
+  session.output.json(await of(await session.cluster()).get(ref, session.call))
   return exitCodes.done
 }
 

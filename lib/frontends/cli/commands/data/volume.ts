@@ -51,7 +51,7 @@ async function list(session: Session, { loose }: { readonly loose?: boolean }): 
 }
 
 async function inspect(session: Session, name: string): Promise<ExitCode> {
-  session.output.whole(await (await session.cluster()).volumes.get(name, session.call))
+  session.output.json(await (await session.cluster()).volumes.get(name, session.call))
   return exitCodes.done
 }
 

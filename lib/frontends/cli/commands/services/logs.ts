@@ -95,11 +95,11 @@ export async function printLogs<Line extends LogLine>(
   const isForPeople = output.options.format === 'table'
   const printer = new LogPrinter(flags.color === false ? { ...deps, env: { NO_COLOR: '1' } } : deps)
   // Without `--follow`, `--format json` prints a single value, as in all other commands.
-  const whole: LogLine[] | undefined = output.options.format === 'json' && flags.follow !== true ? [] : undefined
+  const collected: LogLine[] | undefined = output.options.format === 'json' && flags.follow !== true ? [] : undefined
   try {
     for await (const line of lines) {
-      if (whole !== undefined) {
-        whole.push(line)
+      if (collected !== undefined) {
+        collected.push(line)
         continue
       }
       const time = flags.timestamps === true ? `${line.at.toISOString()} ` : ''
@@ -113,7 +113,7 @@ export async function printLogs<Line extends LogLine>(
       await abortable(output.ready(), signal, 'logs')
     }
     signal.throwIfAborted() // an aborted stream may end without an error
-    if (whole !== undefined) output.value({ items: whole }, '', '')
+    if (collected !== undefined) output.value({ items: collected }, '', '')
   } catch (error) {
     const interrupted = isSkeinError(signal.reason, 'ERR_SKEIN_ABORTED')
     if (interrupted && flags.follow === true) return exitCodes.interrupted

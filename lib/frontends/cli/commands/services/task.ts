@@ -123,7 +123,7 @@ function explanationLines({ task, text, placement, history }: Why, nowMs: number
 }
 
 async function inspect(session: Session, ref: string): Promise<ExitCode> {
-  session.output.whole(await (await session.cluster()).tasks.get(ref, session.call))
+  session.output.json(await (await session.cluster()).tasks.get(ref, session.call))
   return exitCodes.done
 }
 

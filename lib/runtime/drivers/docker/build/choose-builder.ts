@@ -39,9 +39,9 @@ export function platformArgs(
   { platform }: BuildSettings,
   { Os = 'linux', Arch = '' }: EngineVersion,
 ): Readonly<Record<string, string>> {
-  const argsOf = (prefix: string, whole: string): (readonly [string, string])[] => {
-    const [OS = '', ARCH = '', VARIANT = ''] = whole.split('/')
-    return Object.entries({ PLATFORM: whole, OS, ARCH, VARIANT }).map(([name, value]) => [prefix + name, value])
+  const argsOf = (prefix: string, platform: string): (readonly [string, string])[] => {
+    const [OS = '', ARCH = '', VARIANT = ''] = platform.split('/')
+    return Object.entries({ PLATFORM: platform, OS, ARCH, VARIANT }).map(([name, value]) => [prefix + name, value])
   }
   const all = [...argsOf('BUILD', `${Os}/${Arch}`), ...argsOf('TARGET', platform ?? `${Os}/${Arch}`)]
   return Object.fromEntries(all.filter(([name]) => openArgs.includes(name)))

@@ -35,8 +35,8 @@ export class BuildLog {
   }
 
   add(text: string): void {
-    for (const whole of text.split('\n')) {
-      const line = whole.trimEnd().slice(0, lineCharsMax)
+    for (const rawLine of text.split('\n')) {
+      const line = rawLine.trimEnd().slice(0, lineCharsMax)
       if (line === '') continue
       this.lines.push(line)
       this.#chars += line.length + lineOverhead

@@ -100,7 +100,7 @@ export async function unpackImage(
 async function spool(content: AsyncIterable<Buffer>, path: string): Promise<SavedBlob> {
   const rest = gathered(content)
   const { value: head = Buffer.alloc(0) } = await rest.next()
-  async function* whole(): AsyncGenerator<Buffer> {
+  async function* allChunks(): AsyncGenerator<Buffer> {
     yield head
     yield* rest
   }
@@ -113,7 +113,7 @@ async function spool(content: AsyncIterable<Buffer>, path: string): Promise<Save
   }
   const decompressor = await decompressorFor(head, bufferBytes)
   const file = createWriteStream(path, { mode: 0o600, highWaterMark: 2 * bufferBytes })
-  await pipeline(whole, decompressor, hashed, file)
+  await pipeline(allChunks, decompressor, hashed, file)
   return { digest: `sha256:${hash.digest('hex')}`, sizeBytes: file.bytesWritten, path }
 }
 

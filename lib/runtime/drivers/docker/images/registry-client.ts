@@ -85,10 +85,10 @@ export async function lookUpTag(
 /** Fetches the manifest and computes its digest, instead of taking the registry's word. Never rejects. */
 export async function hashManifest(reference: ImageReference, access: RegistryAccess): Promise<RegistryAnswer> {
   try {
-    const whole = await request('GET', reference.registry, manifestPath(reference), access)
-    if (whole.status !== 200) return rejectionOf(whole)
-    if (!whole.body.includes('"schemaVersion"')) return { type: 'unreachable', why: 'the response is not a manifest' }
-    return { type: 'found', digest: `sha256:${createHash('sha256').update(whole.body).digest('hex')}` }
+    const fullResponse = await request('GET', reference.registry, manifestPath(reference), access)
+    if (fullResponse.status !== 200) return rejectionOf(fullResponse)
+    if (!fullResponse.body.includes('"schemaVersion"')) return { type: 'unreachable', why: 'the response is not a manifest' }
+    return { type: 'found', digest: `sha256:${createHash('sha256').update(fullResponse.body).digest('hex')}` }
   } catch (error) {
     return unreachable(error, access)
   }

@@ -76,9 +76,9 @@ export function usableBridge({
   const option = (name: string): string | undefined => Options?.[`com.docker.network.bridge.${name}`]
   if (option('name') !== device || option('enable_icc') === 'false') return undefined
   const { Subnet = '', IPRange, Gateway } = IPAM?.Config?.[0] ?? {}
-  const whole = parseSubnet(Subnet)
-  if (whole === undefined || whole.size < 2 * subnetSize || IPRange) return undefined
-  const subnet = { first: whole.first + whole.size - subnetSize, size: subnetSize }
+  const fullSubnet = parseSubnet(Subnet)
+  if (fullSubnet === undefined || fullSubnet.size < 2 * subnetSize || IPRange) return undefined
+  const subnet = { first: fullSubnet.first + fullSubnet.size - subnetSize, size: subnetSize }
   const gateway = parseSubnet(`${Gateway}/32`)
   return gateway && overlaps(gateway, subnet) ? undefined : { network: defaultNetwork.id, device, subnet, isShared: true }
 }

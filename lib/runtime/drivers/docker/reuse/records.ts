@@ -3,7 +3,7 @@
 import { mkdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { limited } from '../../../../base/async/limited.js'
-import { writeWhole } from '../../../../base/storage/whole-file.js'
+import { writeFileAtomic } from '../../../../base/storage/atomic-file.js'
 import { array, boolean, natural, number, object, oneOf, optional, read, record, string } from '../../../../base/wire/decode.js'
 import type { GenericIds } from '../../../../model/nodes/generic.js'
 import { type SetAsideContainer, setAsideReasons } from '../../../../model/nodes/set-aside.js'
@@ -88,7 +88,7 @@ export class RecordFile {
       const text = JSON.stringify(current())
       if (text === this.#written) return
       await mkdir(dirname(this.#path), { recursive: true, mode: 0o700 })
-      await writeWhole(this.#path, text)
+      await writeFileAtomic(this.#path, text)
       this.#written = text
     })
   }

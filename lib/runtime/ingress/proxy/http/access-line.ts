@@ -25,8 +25,8 @@ export function accessRecord(request: RequestContext, atMs: number): string {
 }
 
 /** A JSON string of printable ASCII, which can neither end a line nor steer a terminal. */
-export function quoted(whole: string): string {
-  const text = whole.length > textCharsMax ? `${whole.slice(0, textCharsMax)}...` : whole
+export function quoted(fullText: string): string {
+  const text = fullText.length > textCharsMax ? `${fullText.slice(0, textCharsMax)}...` : fullText
   if (plain.test(text)) return `"${text}"`
   return JSON.stringify(text).replace(/[^ -~]/g, (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }

@@ -271,8 +271,8 @@ export class Exchange implements Receiver {
     const request = this.#request
     const { head, body, carrier } = request.downstream
     // undici would drop the `Content-Length: 0` of a DELETE.
-    const isWhole = body === undefined ? isSafe(head) : smallBodyOf(request.downstream) === 'arrived'
-    const plain = connection === 'pooled' && isWhole ? 'undici' : 'node'
+    const isComplete = body === undefined ? isSafe(head) : smallBodyOf(request.downstream) === 'arrived'
+    const plain = connection === 'pooled' && isComplete ? 'undici' : 'node'
     const sender = (): keyof typeof senders => (wantsUpgrade(head) ? 'node' : this.#upstream?.h2c ? 'h2c' : plain)
     const chosenPort = () => this.#upstream?.port ?? port
     this.#isReused = false

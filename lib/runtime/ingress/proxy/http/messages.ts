@@ -54,10 +54,10 @@ const idForm = /^[-\w.:;=+/@]{1,128}$/
 
 /** Undefined for a request that has no single, well-formed target. */
 export function readTarget({ url = '', headers, rawHeaders }: Head): Target | undefined {
-  const [whole, authority = headers.host ?? '', path = '/', query = ''] = targetForm.exec(url) ?? []
+  const [match, authority = headers.host ?? '', path = '/', query = ''] = targetForm.exec(url) ?? []
   let hosts = 0
   for (let index = 0; index < rawHeaders.length; index += 2) if (isNamed(rawHeaders[index] as string, 'host')) hosts++
-  if (whole === undefined || hosts > 1 || !authorityForm.test(authority) || dotSegment.test(path)) return undefined
+  if (match === undefined || hosts > 1 || !authorityForm.test(authority) || dotSegment.test(path)) return undefined
   return { authority, host: plainHost(authority), path, query }
 }
 

@@ -50,8 +50,8 @@ for (const [name, testCase, expected] of cases)
   })
 
 t.test('`stack config` shows the container, and only a named driver turns it into a process', async (t) => {
-  const [whole, short] = [{ services: { db }, volumes: { data: {} } }, { services: { db } }]
-  const cwd = t.testdir({ Dockerfile: 'FROM a', whole: JSON.stringify(whole), short: JSON.stringify(short) })
+  const [full, short] = [{ services: { db }, volumes: { data: {} } }, { services: { db } }]
+  const cwd = t.testdir({ Dockerfile: 'FROM a', whole: JSON.stringify(full), short: JSON.stringify(short) })
   const read = async (load: typeof loadStack | typeof outlineStack, file: string) =>
     (await load(file, { stack: 's', cwd })).services[0] as ServiceSpec
   const [container, plain] = [await read(outlineStack, 'whole'), await read(loadStack, 'whole')]

@@ -72,12 +72,9 @@ t.test('a rate limit has the same spellings in flags and stack files, and needs 
     t.match(inFile(text).findings.problems, [{ why: /as 10, 10\/s/ }])
   }
   t.match(inFile(null).findings.problems, [{ why: /has no value/ }])
-  const whole = { rateLimit: { requests: 5, periodMs: 60_000, burst: 2 } }
-  t.strictSame(
-    [routeIn('rate-limit-burst=2,rate-limit=5/m'), read({ 'x-skein-routes': [keysOf(whole)] }).routes],
-    [whole, [whole]],
-  )
-  t.same(newestFieldOf(specOf(whole)), { path: 'routes.rateLimit', level: 6 })
+  const full = { rateLimit: { requests: 5, periodMs: 60_000, burst: 2 } }
+  t.strictSame([routeIn('rate-limit-burst=2,rate-limit=5/m'), read({ 'x-skein-routes': [keysOf(full)] }).routes], [full, [full]])
+  t.same(newestFieldOf(specOf(full)), { path: 'routes.rateLimit', level: 6 })
 })
 
 t.test('a bad option is refused with its path', async (t) => {

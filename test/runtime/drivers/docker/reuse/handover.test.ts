@@ -76,8 +76,8 @@ function hostOf(t: Test) {
 }
 
 t.test('a peer that is killed at any step of a handover keeps the container, and gives it to one task', async (t) => {
-  let isWhole = false
-  for (let steps = 0; !isWhole; steps++)
+  let isComplete = false
+  for (let steps = 0; !isComplete; steps++)
     await t.test(`after ${steps} steps`, async (t) => {
       const [host, killed] = [hostOf(t), deferred<boolean>()]
       let left = Number.POSITIVE_INFINITY
@@ -86,7 +86,7 @@ t.test('a peer that is killed at any step of a handover keeps the container, and
       })
       await first.run(1)
       left = steps
-      isWhole = await Promise.race([killed.promise, first.exit(1).then(() => first.run(2).then(() => true))])
+      isComplete = await Promise.race([killed.promise, first.exit(1).then(() => first.run(2).then(() => true))])
       const [before = []] = host.runs()
       const { retained, run } = await host.startPeer([1, 2])
       const [old, next] = await Promise.all([1, 2].map((n) => retained.findStarted(taskOf(n))))

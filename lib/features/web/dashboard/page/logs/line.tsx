@@ -87,14 +87,14 @@ function Json({ json: { level, message, fields }, text, check }: { json: JsonLin
 
 /** Of a long text, the part with the first match. */
 function Text({ text, grep, charsMax = displayedMax.chars }: { text: string; grep: string | undefined; charsMax?: number }) {
-  const [isWhole, setWhole] = useState(false)
+  const [isComplete, setWhole] = useState(false)
   if (text.length <= charsMax) return <>{marked(text, grep)}</>
   const from = grep ? Math.max(0, text.search(patternOf(grep)) - charsMax / 2) : 0
   return (
     <>
-      {marked(isWhole ? text : `${from > 0 ? '…' : ''}${text.slice(from, from + charsMax)}…`, grep)}{' '}
-      <button type="button" onClick={() => setWhole(!isWhole)}>
-        {isWhole ? 'Show less' : `Show all ${text.length.toLocaleString('en')} characters`}
+      {marked(isComplete ? text : `${from > 0 ? '…' : ''}${text.slice(from, from + charsMax)}…`, grep)}{' '}
+      <button type="button" onClick={() => setWhole(!isComplete)}>
+        {isComplete ? 'Show less' : `Show all ${text.length.toLocaleString('en')} characters`}
       </button>
     </>
   )

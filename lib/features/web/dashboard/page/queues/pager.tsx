@@ -1,4 +1,4 @@
-import { whole } from '../format.js'
+import { formatNumber } from '../format.js'
 
 interface PagerProps {
   /** Those that have led to the requested page. */
@@ -17,7 +17,7 @@ export function Pager({ cursors, setCursors, shown, total, order }: PagerProps) 
   return (
     <div class="row pager">
       <small>
-        Page {cursors.length + 1} · {whole(total)} in all, {order}
+        Page {cursors.length + 1} · {formatNumber(total)} in all, {order}
       </small>
       <button type="button" class="small end" aria-disabled={!after} onClick={() => setCursors([])}>
         First

@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { QueueRow, Throughput } from '../../protocol.js'
 import { hrefOf } from '../address.js'
-import { duration, rate, whole } from '../format.js'
+import { duration, formatNumber, rate } from '../format.js'
 import { Graph } from '../graphs.js'
 import { Badge, DetailList, Panel, Title } from '../parts.js'
 import { Problems } from '../problems.js'
@@ -40,7 +40,7 @@ export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) 
           facts={{
             Workers: workers?.toString() ?? 'unknown',
             Backlog: backlog || 'none',
-            Schedules: queue.schedules > 0 && whole(queue.schedules),
+            Schedules: queue.schedules > 0 && formatNumber(queue.schedules),
           }}
         />
       </div>
@@ -55,7 +55,7 @@ export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) 
             aria-current={each === state}
           >
             <h2>{each}</h2>
-            <strong>{whole(counts[each])}</strong>
+            <strong>{formatNumber(counts[each])}</strong>
           </a>
         ))}
       </nav>

@@ -1,14 +1,14 @@
 import type { QueueRow } from '../../protocol.js'
 import { hrefOf } from '../address.js'
-import { duration, rate, whole } from '../format.js'
+import { duration, formatNumber, rate } from '../format.js'
 import { Badge, colourOf, Panel, useFirst } from '../parts.js'
 
 const columns: Readonly<Record<string, (queue: QueueRow) => string | undefined | false>> = {
-  Waiting: ({ counts }) => whole(counts.waiting),
-  Delayed: ({ counts }) => whole(counts.delayed),
-  Blocked: ({ counts }) => whole(counts.blocked),
-  Active: ({ counts }) => whole(counts.active),
-  Dead: ({ counts }) => whole(counts.dead),
+  Waiting: ({ counts }) => formatNumber(counts.waiting),
+  Delayed: ({ counts }) => formatNumber(counts.delayed),
+  Blocked: ({ counts }) => formatNumber(counts.blocked),
+  Active: ({ counts }) => formatNumber(counts.active),
+  Dead: ({ counts }) => formatNumber(counts.dead),
   Throughput: ({ throughput }) => throughput && rate(throughput.completed),
   'Longest wait': ({ counts, oldestWaitingMs }) => counts.waiting > 0 && duration(oldestWaitingMs),
   Workers: ({ workers }) => workers?.toString(),

@@ -3,7 +3,7 @@ import { dirname } from 'node:path'
 import { rename } from './busy-files.js'
 
 /** Writes a small file whole or not at all, also across a power cut: temporary file (0600), fsync, rename, fsync of the directory. */
-export async function writeWhole(file: string, content: string): Promise<void> {
+export async function writeFileAtomic(file: string, content: string): Promise<void> {
   const temporary = `${file}.tmp`
   await syncedAfter(temporary, 'w', (handle) => handle.writeFile(content))
   await rename(temporary, file)
