@@ -8,7 +8,7 @@ import { describeTaskReason, type PlacementObstacle, type TaskReason } from '../
 import type { Resources } from '../model/spec/resources.js'
 import { isTerminal, type Task } from '../model/tasks/task.js'
 import { formatClaim } from '../model/traffic/port.js'
-import type { VolumeHome } from '../protocol/store/resources/volume/queries.js'
+import type { VolumeOwner } from '../protocol/store/resources/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 import type { Rule } from './affinity.js'
 import { type Filters, rejectionCode, type Scarcity } from './filters.js'
@@ -22,7 +22,7 @@ export type PlacementReason = { readonly nodes: number; readonly names: readonly
   /** `port` reads like `8080/tcp`. `service` names the service whose task has the port. */
   | { readonly kind: 'port'; readonly port: string; readonly service: string }
   | { readonly kind: 'runtime'; readonly obstacle: string }
-  | { readonly kind: 'volume'; readonly home: VolumeHome }
+  | { readonly kind: 'volume'; readonly owner: VolumeOwner }
   | { readonly kind: 'driver'; readonly driver: string }
   | { readonly kind: 'constraint'; readonly constraint: string }
   /** One task's reservation, and the most that any of these nodes has free. CPU is in cpuNanos, memory in bytes. */
@@ -69,13 +69,13 @@ export function explain(
     const constraint = code === rejectionCode.constraint ? filters.unmetConstraint(row) : ''
     const occupied = code === rejectionCode.port ? asSeenBy(group, filters.occupiedPort(row)) : undefined
     const obstacle = code === rejectionCode.runtime ? (filters.runtimeObstacle(row) ?? '') : ''
-    const home = filters.volumeElsewhere(row)
+    const owner = filters.volumeElsewhere(row)
     const rule = code === rejectionCode.affinity ? filters.brokenRule(row) : undefined
     const scarcity = code === rejectionCode.generic ? filters.scarcest(row) : undefined
-    const key = `${code} ${obstacle}${home?.volume ?? occupied?.service ?? scarcity?.kind ?? (rule ? `${rule.kind} ${rule.service}` : constraint)}`
+    const key = `${code} ${obstacle}${owner?.volume ?? occupied?.service ?? scarcity?.kind ?? (rule ? `${rule.kind} ${rule.service}` : constraint)}`
     let tally = reasons.get(key)
     if (tally === undefined) {
-      tally = { code, obstacle, home, constraint, occupied, rule, scarcity, nodes: 0, names: [], mostFree: 0 }
+      tally = { code, obstacle, owner, constraint, occupied, rule, scarcity, nodes: 0, names: [], mostFree: 0 }
       reasons.set(key, tally)
     }
     tally.nodes++
@@ -101,7 +101,7 @@ interface Tally {
   readonly code: number
   readonly obstacle: string
   readonly constraint: string
-  readonly home: VolumeHome | undefined
+  readonly owner: VolumeOwner | undefined
   readonly occupied: OccupiedPort | undefined
   readonly rule: Rule | undefined
   readonly scarcity: Scarcity | undefined
@@ -118,9 +118,9 @@ function asSeenBy({ spec }: Group, occupied: OccupiedPort | undefined): Occupied
 }
 
 function reasonOf(tally: Tally, { spec }: Group): PlacementReason {
-  const { code, obstacle, home, constraint, occupied, rule, scarcity, nodes, names, mostFree } = tally
+  const { code, obstacle, owner, constraint, occupied, rule, scarcity, nodes, names, mostFree } = tally
   const some = { nodes, names }
-  if (home !== undefined) return { kind: 'volume', home, ...some }
+  if (owner !== undefined) return { kind: 'volume', owner, ...some }
   if (rule !== undefined)
     return { kind: rule.kind, service: rule.service, isOwn: rule.isOwn, isAbsent: rule.nodes.size === 0, ...some }
   if (scarcity !== undefined) return { kind: 'generic', resource: scarcity.kind, need: scarcity.need, mostFree, ...some }
@@ -223,7 +223,7 @@ export function describeReason(reason: PlacementReason): string {
     case 'runtime':
       return `on ${nodes} (${reason.names.join(', ')}) ${reason.obstacle}`
     case 'volume':
-      return `${nodes} ${lack} the ${describeData(reason.home.volume)}, which is on ${reason.home.nodeName}`
+      return `${nodes} ${lack} the ${describeData(reason.owner.volume)}, which is on ${reason.owner.nodeName}`
     case 'driver':
       return `${nodes} ${lack} the driver '${reason.driver}'`
     case 'constraint':

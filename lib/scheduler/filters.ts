@@ -3,7 +3,7 @@
 import { driverObstacle } from '../model/nodes/driver-status.js'
 import { claimsOfTask, type PortClaim } from '../model/traffic/port.js'
 import type { RoutedPlacement } from '../protocol/store/resources/routed/queries.js'
-import type { VolumeHome } from '../protocol/store/resources/volume/queries.js'
+import type { VolumeOwner } from '../protocol/store/resources/volume/queries.js'
 import { breaks, type Rule } from './affinity.js'
 import type { Group } from './groups.js'
 import { type NodeTable, type OccupiedPort, status } from './node-table.js'
@@ -134,8 +134,8 @@ export class Filters {
   }
 
   /** A volume of the group that is on another node. */
-  volumeElsewhere(row: number): VolumeHome | undefined {
-    return this.#group.homes?.find(({ node }) => node !== this.#table.nodes[row]?.id)
+  volumeElsewhere(row: number): VolumeOwner | undefined {
+    return this.#group.owners?.find(({ node }) => node !== this.#table.nodes[row]?.id)
   }
 
   /** Text of the first constraint a node does not meet. */

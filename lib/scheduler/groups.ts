@@ -5,7 +5,7 @@ import { meetsConstraints } from '../model/spec/constraints.js'
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
 import { isUnderWay } from '../model/tasks/rollout.js'
 import { isMeantToRun, isTerminal, type Task, wasDisplaced } from '../model/tasks/task.js'
-import type { VolumeHome } from '../protocol/store/resources/volume/queries.js'
+import type { VolumeOwner } from '../protocol/store/resources/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 
 export interface Group {
@@ -16,7 +16,7 @@ export interface Group {
   /** Handles in slot order. */
   readonly tasks: readonly number[]
   /** The bound volumes that all these tasks mount. */
-  readonly homes?: readonly VolumeHome[]
+  readonly owners?: readonly VolumeOwner[]
 }
 
 /** The key of a task's group, under which placement reports are stored. */
@@ -43,7 +43,7 @@ export function countsForSpread(task: Task): boolean {
  * True if a slot never had a node, or its last node is down, drained, removed or no longer suitable. When capacity is scarce these
  * slots wait, and slots that have just freed their own capacity go first.
  */
-export function isHomeless(view: View, tasks: Iterable<Task>): boolean {
+export function lacksNode(view: View, tasks: Iterable<Task>): boolean {
   const last = lastPlaced(tasks)
   if (last === undefined || wasDisplaced(last) || nodeIsLost(view, last)) return true
   const node = view.node(last.node as string)

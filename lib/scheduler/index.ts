@@ -17,8 +17,8 @@ export {
 } from './explain.js'
 export {
   groupKeyOf,
-  isHomeless,
   isInService,
+  lacksNode,
   lastPlaced,
   lostCapacityEarlier,
   maySuit,
@@ -32,4 +32,4 @@ export { speaksAgainstNode } from './rank.js'
 export { capacityFor, obstacleFor, placementSteps } from './scheduler.js'
 export { awaitsBoot, awaitsNode, isDrawnToNode, isUnresponsive, volumeGiverOf } from './staying.js'
 export { couldRun, hasCapacityFor, hasCapacityToReplace } from './suitable.js'
-export { homesFor, reportKeyOf } from './volumes.js'
+export { reportKeyOf, volumeOwnersFor } from './volumes.js'

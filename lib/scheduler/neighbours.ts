@@ -6,10 +6,10 @@ import {
   boundVolumesOfTask,
   dataOfTask,
   hasMarks,
-  homeOf,
   lastRunOf,
   type SlotRef,
-  type VolumeHome,
+  type VolumeOwner,
+  volumeOwnerOf,
 } from '../protocol/store/resources/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 
@@ -81,25 +81,25 @@ export function tiedVolumes(view: View, task: SlotRef): ReadonlySet<string> {
 }
 
 /**
- * The home of a tied volume, or of the same path in another service. A node that the task's constraints exclude is passed over.
- * @param claimed The homes that the view does not show yet, by `keyOf`.
+ * The owner node of a tied volume, or of the same path in another service. A node that the task's constraints exclude is passed over.
+ * @param claimed The owner nodes that the view does not show yet, by `keyOf`.
  */
-export function neighbourOf(view: View, task: SlotRef, claimed?: ReadonlyMap<string, VolumeHome>): VolumeHome | undefined {
+export function neighbourOf(view: View, task: SlotRef, claimed?: ReadonlyMap<string, VolumeOwner>): VolumeOwner | undefined {
   const data = dataOfTask(view, task)
   if (data.length === 0) return undefined
   const paths = data.filter(({ name }) => isPath(name))
-  const homes = [
-    ...[...tiedVolumes(view, task)].flatMap((name) => homeOf(view, name) ?? claimed?.get(name) ?? []),
-    ...paths.flatMap(({ name }) => bindingsOfPath(view, name).flatMap((each) => homeOf(view, each) ?? [])),
+  const owners = [
+    ...[...tiedVolumes(view, task)].flatMap((name) => volumeOwnerOf(view, name) ?? claimed?.get(name) ?? []),
+    ...paths.flatMap(({ name }) => bindingsOfPath(view, name).flatMap((each) => volumeOwnerOf(view, each) ?? [])),
     ...paths.flatMap(({ name }) => claimed?.get(keyOf(name)) ?? []),
   ]
   // Below level 5 no path can be bound. The slot's history keeps the task with its data, also while its peer is upgraded.
   const path = hasMarks(view) ? undefined : paths.find(({ binds }) => binds)
   const last = path && view.node(lastRunOf(view, task.service, task.slot)?.node ?? '')
-  if (path !== undefined && last !== undefined) homes.unshift({ volume: path.name, node: last.id, nodeName: last.name })
+  if (path !== undefined && last !== undefined) owners.unshift({ volume: path.name, node: last.id, nodeName: last.name })
   const constraints = view.spec(task.service, task.specVersion)?.placement.constraints ?? []
-  return homes.find((home) => {
-    const node = view.node(home.node)
+  return owners.find((owner) => {
+    const node = view.node(owner.node)
     return node === undefined ? constraints.length === 0 : meetsConstraints(node, constraints)
   })
 }

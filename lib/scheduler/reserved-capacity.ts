@@ -4,7 +4,7 @@ import { isHolding } from '../model/data/transfer.js'
 import { isMeantToRun, isTerminal, type Task } from '../model/tasks/task.js'
 import { stopOf } from '../protocol/store/resources/service/stopped.js'
 import { usesData } from '../protocol/store/resources/transfer/queries.js'
-import { followsData, homeOf } from '../protocol/store/resources/volume/queries.js'
+import { followsData, volumeOwnerOf } from '../protocol/store/resources/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 import { type Group, holdsResources, isInService } from './groups.js'
 import { nothing, type PlacementStep, rowsPerStep } from './step.js'
@@ -59,7 +59,7 @@ export class ReservedCapacity {
       for (const transfer of transfers.filter(({ names }) => usesData(view, task, names))) {
         const { to, names, startedAtMs, phaseAtMs } = transfer
         // Until the switch, a fault sends the task back to the data's present node.
-        if (isHolding(transfer)) for (const { node } of [to, homeOf(view, names[0] ?? '') ?? to]) this.#hold(node, task)
+        if (isHolding(transfer)) for (const { node } of [to, volumeOwnerOf(view, names[0] ?? '') ?? to]) this.#hold(node, task)
         else if (task.createdAtMs >= startedAtMs && task.createdAtMs <= phaseAtMs) this.released.add(task.handle)
       }
     }

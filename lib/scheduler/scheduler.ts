@@ -12,15 +12,7 @@ import { packer } from './binpack.js'
 import { explain, type PlacementReport } from './explain.js'
 import { FairQueue, priorityOf } from './fair-queue.js'
 import { Filters } from './filters.js'
-import {
-  awaitsPlacement,
-  countsForSpread,
-  type Group,
-  groupKeyOf,
-  isHomeless,
-  lostCapacityEarlier,
-  specReader,
-} from './groups.js'
+import { awaitsPlacement, countsForSpread, type Group, groupKeyOf, lacksNode, lostCapacityEarlier, specReader } from './groups.js'
 import { Handovers } from './handover.js'
 import { NodeTable, status } from './node-table.js'
 import { pendingGroups } from './pending.js'
@@ -65,12 +57,12 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
       then.push(group)
       continue
     }
-    const [released, replacing, waiting, homeless]: [number[], number[], number[], number[]] = [[], [], [], []]
+    const [released, replacing, waiting, nodeless]: [number[], number[], number[], number[]] = [[], [], [], []]
     for (const handle of group.tasks) {
       const task = view.task(handle)
-      const isNew = task === undefined || task.generation === 1 || isHomeless(view, view.tasksOfSlot(group.service, task.slot))
+      const isNew = task === undefined || task.generation === 1 || lacksNode(view, view.tasksOfSlot(group.service, task.slot))
       if (reserved.released.has(handle)) released.push(handle)
-      else if (isNew) homeless.push(handle)
+      else if (isNew) nodeless.push(handle)
       // It must not take the capacity that the rollout frees for another slot, or the rollout would fail for lack of capacity.
       else if (lostCapacityEarlier(view, view.tasksOfSlot(group.service, task.slot))) waiting.push(handle)
       else replacing.push(handle)
@@ -82,7 +74,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
     if (released.length > 0) foremost.push({ ...group, tasks: released })
     if (replacing.length > 0) first.push({ ...group, tasks: replacing })
     if (waiting.length > 0) first.push({ ...group, tasks: waiting })
-    if (homeless.length > 0) then.push({ ...group, tasks: homeless })
+    if (nodeless.length > 0) then.push({ ...group, tasks: nodeless })
   }
   const handovers = new Handovers(view, table, nowMs)
   if (handovers.endsAtMs !== undefined) yield { ...nothing, wakeAtMs: handovers.endsAtMs }
@@ -177,7 +169,7 @@ function placeAnywhere(table: NodeTable, group: Group, view: View, nowMs: number
   const filters = new Filters(table, group)
   const placeable = Math.min(group.tasks.length, filters.fillHeadroom())
   if (placeable > 0) {
-    fillPenalty(table, group, group.homes === undefined ? view.taskCounts(group.service).failures : [], nowMs)
+    fillPenalty(table, group, group.owners === undefined ? view.taskCounts(group.service).failures : [], nowMs)
     penaliseStalled(table)
     const preferences = readSpread(group.spec.placement.spread).map((attribute) => table.valueColumn(attribute))
     spread(

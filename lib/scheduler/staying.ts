@@ -64,13 +64,13 @@ export function awaitsBoot(view: View, id: string, giver: Task | undefined): boo
 /** True if the task is on the node of its slot's unbound data, or of its service's followers. A replacement would return there. */
 export function isDrawnToNode(view: View, task: Task, spec: ResolvedServiceSpec): boolean {
   const parked = view.service(task.service)?.parked?.find(({ slot }) => slot === task.slot)
-  const home = volumeGiverOf(view, task)?.node ?? view.nodeByName(parked?.nodeName ?? '')?.id
-  return home === task.node || [...nodesOfFollowers(view, spec)].includes(task.node ?? '')
+  const owner = volumeGiverOf(view, task)?.node ?? view.nodeByName(parked?.nodeName ?? '')?.id
+  return owner === task.node || [...nodesOfFollowers(view, spec)].includes(task.node ?? '')
 }
 
 export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: number): Staying {
   const service = view.service(group.service)
-  if (group.homes !== undefined) return { tasks: [], nodes: [], others: group.tasks }
+  if (group.owners !== undefined) return { tasks: [], nodes: [], others: group.tasks }
   if (service === undefined || !returnsToItsNode(service, group.spec)) return placeBesideFollowers(table, group, view, nowMs)
   const [tasks, nodes, others]: [number[], string[], number[]] = [[], [], []]
   new Filters(table, group).fillHeadroom()

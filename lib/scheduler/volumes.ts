@@ -8,9 +8,9 @@ import { transferHolding } from '../protocol/store/resources/transfer/queries.js
 import {
   boundVolumesOfTask,
   followsData,
-  homeOf,
-  homesOfTask,
-  type VolumeHome,
+  type VolumeOwner,
+  volumeOwnerOf,
+  volumeOwnersOfTask,
 } from '../protocol/store/resources/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 import { type Group, groupKeyOf } from './groups.js'
@@ -19,17 +19,17 @@ import type { PlacementStep } from './step.js'
 
 /** The key of the report that explains a pending task. Slots with different volumes wait for different reasons. */
 export function reportKeyOf(view: View, task: Task): string {
-  return keyWith(groupKeyOf(task), homesFor(view, task))
+  return keyWith(groupKeyOf(task), volumeOwnersFor(view, task))
 }
 
-/** The homes that decide where a task runs: those of its own bindings, or else a neighbour's. */
-export function homesFor(view: View, task: Task): readonly VolumeHome[] {
-  const own = homesOfTask(view, task)
+/** The owner nodes that decide where a task runs: those of its own bindings, or else a neighbour's. */
+export function volumeOwnersFor(view: View, task: Task): readonly VolumeOwner[] {
+  const own = volumeOwnersOfTask(view, task)
   return own.length > 0 ? own : [neighbourOf(view, task) ?? []].flat()
 }
 
-function keyWith(groupKey: string, homes: readonly VolumeHome[]): string {
-  return [groupKey, ...homes.map(({ volume }) => volume)].join(' ')
+function keyWith(groupKey: string, owners: readonly VolumeOwner[]): string {
+  return [groupKey, ...owners.map(({ volume }) => volume)].join(' ')
 }
 
 /** Splits groups by volume during one pass. */
@@ -37,7 +37,7 @@ export class VolumePlacer {
   readonly #view: View
   readonly #place: (group: Group) => PlacementStep
   /** The volumes that this pass has bound, by name and by `keyOf`. The view shows them only after the assignments are applied. */
-  readonly #claimed = new Map<string, VolumeHome>()
+  readonly #claimed = new Map<string, VolumeOwner>()
 
   constructor(view: View, place: (group: Group) => PlacementStep) {
     this.#view = view
@@ -62,19 +62,19 @@ export class VolumePlacer {
     yield this.#placeAndClaim({ ...group, tasks: isShared ? unbound.slice(0, 1) : unbound })
     const free = isShared ? yield* this.#placeBound({ ...group, tasks: unbound.slice(1) }) : []
     // A volume may be tied to only some of the slots.
-    if (free.length > 0 && this.#homesOf(unbound[0] as number).length > 0) yield this.#placeAndClaim({ ...group, tasks: free })
+    if (free.length > 0 && this.#ownersOf(unbound[0] as number).length > 0) yield this.#placeAndClaim({ ...group, tasks: free })
   }
 
   /** Places the tasks that have a bound volume, and returns the others. */
   *#placeBound(group: Group): Generator<PlacementStep, readonly number[]> {
     const parts = new Map<string, number[]>()
     for (const handle of group.tasks) {
-      const key = keyWith(group.key, this.#homesOf(handle))
+      const key = keyWith(group.key, this.#ownersOf(handle))
       if (!parts.has(key)) parts.set(key, [])
       parts.get(key)?.push(handle)
     }
     for (const [key, tasks] of parts)
-      if (key !== group.key) yield this.#placeAndClaim({ ...group, key, tasks, homes: this.#homesOf(tasks[0] as number) })
+      if (key !== group.key) yield this.#placeAndClaim({ ...group, key, tasks, owners: this.#ownersOf(tasks[0] as number) })
     // The tasks just placed may have bound a volume that the remaining tasks share.
     const rest = parts.get(group.key) ?? []
     return rest.length === group.tasks.length ? rest : yield* this.#placeBound({ ...group, tasks: rest })
@@ -97,8 +97,8 @@ export class VolumePlacer {
     return this.#view.volume(volume) === undefined
   }
 
-  #homesOf(handle: number): readonly VolumeHome[] {
-    const own = this.#volumesOf(handle).flatMap((volume) => homeOf(this.#view, volume) ?? this.#claimed.get(volume) ?? [])
+  #ownersOf(handle: number): readonly VolumeOwner[] {
+    const own = this.#volumesOf(handle).flatMap((volume) => volumeOwnerOf(this.#view, volume) ?? this.#claimed.get(volume) ?? [])
     const task = this.#view.task(handle)
     return own.length > 0 || task === undefined ? own : [neighbourOf(this.#view, task, this.#claimed) ?? []].flat()
   }

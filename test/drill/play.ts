@@ -94,7 +94,7 @@ export class Year {
   /** Looks up the roles, and moves the operator to a host that the step leaves alone. */
   async #setScene(operator: Operator, actions: readonly Action[]): Promise<Scene> {
     const { hosts } = this.#site
-    const { order, cart } = this.judge.data.homes
+    const { order, cart } = this.judge.data.owners
     const status = await operator.read<{ leaderName?: HostName }>('status')
     const receiver = hostAfter(actions.some((each) => each.kind === 'move' && each.service === 'cache') ? cart : order)
     const roles: Record<string, HostName | undefined> = { db: order, cache: cart, leader: status?.leaderName, receiver }

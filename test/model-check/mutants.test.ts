@@ -118,7 +118,7 @@ const mutants: Readonly<Record<string, Mutant>> = {
   ],
   'a slot that fits on no node holds the update up': [
     'scheduler/groups',
-    'isHomeless',
+    'lacksNode',
     'false',
     'full',
     'deploy good,lose',

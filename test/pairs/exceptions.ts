@@ -213,16 +213,16 @@ export const exceptions: readonly Rule[] = [
     why: 'The image may exist only there, and no other host may run it. Repeating the deploy must succeed.',
     kinds: ['failure'],
     covers: ({ reason, about = '', sinceMs }, { ledger, outages }) =>
-      reason === 'PRECONDITION/image-unavailable' && outages.of([ledger.homes.get(about) ?? ''], sinceMs).length > 0,
+      reason === 'PRECONDITION/image-unavailable' && outages.of([ledger.stackHosts.get(about) ?? ''], sinceMs).length > 0,
   },
   {
     name: "a stack's move fails while one of its two hosts is unavailable",
     why: 'The data can be neither read nor written there. Repeating the move must succeed.',
     kinds: ['failure'],
-    covers: ({ reason = '', about = '', sinceMs }, { ledger: { homes, destinations }, outages }) =>
+    covers: ({ reason = '', about = '', sinceMs }, { ledger: { stackHosts, destinations }, outages }) =>
       withoutData.includes(reason) &&
       destinations.has(about) &&
-      outages.of([homes.get(about) ?? '', destinations.get(about) ?? ''], sinceMs).length > 0,
+      outages.of([stackHosts.get(about) ?? '', destinations.get(about) ?? ''], sinceMs).length > 0,
   },
   {
     name: 'a snapshot finds no other host',
@@ -243,7 +243,7 @@ export const exceptions: readonly Rule[] = [
       return (
         pastDeadline.includes(reason) &&
         outages
-          .of(about === undefined ? judge.data.hosts() : [ledger.homes.get(about) ?? ''], sinceMs)
+          .of(about === undefined ? judge.data.hosts() : [ledger.stackHosts.get(about) ?? ''], sinceMs)
           .some((outage) => Math.min(outage.untilMs, time.nowMs) - Math.max(outage.sinceMs, fromMs) >= progressDeadlineMs)
       )
     },

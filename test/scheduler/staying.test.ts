@@ -16,8 +16,8 @@ function database({ level = 5, hasVolume = true, task = {} } = {}) {
   const db = cluster.service('db', shapeOf('db:1', task))
   cluster.settle()
   const node = () => cluster.running(db)[0]?.node
-  const home = node() as string
-  cluster.service('others', { replicas: 3, task: { image: 'web' }, placement: { constraints: [`node.id == ${home}`] } })
+  const owner = node() as string
+  cluster.service('others', { replicas: 3, task: { image: 'web' }, placement: { constraints: [`node.id == ${owner}`] } })
   if (hasVolume) cluster.apply({ op: 'service.imageVolumes', id: db, specVersion: 1 })
   cluster.settle()
   const crash = (): void => {
@@ -25,17 +25,17 @@ function database({ level = 5, hasVolume = true, task = {} } = {}) {
     cluster.nowMs += 60_000
     cluster.settle()
   }
-  return { cluster, db, home, node, crash }
+  return { cluster, db, owner, node, crash }
 }
 
 t.test('a crash keeps a slot with its image volume, until the node has failed often', async (t) => {
-  const { home, node, crash } = database()
+  const { owner, node, crash } = database()
   crash()
-  t.equal(node(), home)
+  t.equal(node(), owner)
   const plain = database({ hasVolume: false })
   plain.crash()
-  t.not(plain.node(), plain.home)
-  const { cluster, db, home: first } = database()
+  t.not(plain.node(), plain.owner)
+  const { cluster, db, owner: first } = database()
   const nodes = Array.from({ length: failuresMany }, () => {
     cluster.observe(cluster.running(db)[0] as Task, 'failed')
     cluster.nowMs += 1_000
@@ -50,8 +50,8 @@ t.test('a rejection by an engine that is away moves no other slot from its data'
   const db = cluster.service('db', { ...shapeOf('db:1'), replicas: 6 })
   cluster.settle()
   cluster.apply({ op: 'service.imageVolumes', id: db, specVersion: 1 })
-  const home = cluster.running(db)[0]?.node
-  const slots = cluster.running(db).flatMap(({ node, slot }) => (node === home ? slot : []))
+  const owner = cluster.running(db)[0]?.node
+  const slots = cluster.running(db).flatMap(({ node, slot }) => (node === owner ? slot : []))
   const lastIn = (slot = 0) => cluster.inSlot(db, slot).at(-1) as Task
   const end = (slot: number | undefined, state: 'failed' | 'rejected'): void => {
     const message = 'its Docker engine stopped or restarted'
@@ -63,19 +63,19 @@ t.test('a rejection by an engine that is away moves no other slot from its data'
   end(slots[0], 'rejected')
   end(slots[1], 'failed')
   t.same(
-    slots.map((slot) => lastIn(slot).node === home),
+    slots.map((slot) => lastIn(slot).node === owner),
     [false, true],
   )
 })
 
 t.test('an update stays, also if the successor needs the capacity of its predecessor', async (t) => {
   for (const task of [{}, { resources: { reserve: { cpus: 6 } } }]) {
-    const { cluster, db, home } = database({ task })
+    const { cluster, db, owner } = database({ task })
     cluster.update(db, shapeOf('db:2', task))
     cluster.settle()
     cluster.nowMs += 1_000
     cluster.settle()
-    t.match(cluster.running(db), [{ node: home, specVersion: 2 }], JSON.stringify(task))
+    t.match(cluster.running(db), [{ node: owner, specVersion: 2 }], JSON.stringify(task))
   }
 })
 
@@ -104,19 +104,19 @@ t.test('a version with the same image inherits what is known about its VOLUME', 
 
 t.test('an image volume holds no task on a node that is down or no longer suits', async (t) => {
   const down = database()
-  down.cluster.apply({ op: 'node.status', id: down.home, state: 'down', message: '' })
+  down.cluster.apply({ op: 'node.status', id: down.owner, state: 'down', message: '' })
   down.cluster.nowMs += 60_000
   down.cluster.settle()
-  t.not(down.cluster.tasks(down.db).at(-1)?.node ?? down.home, down.home)
-  const { cluster, db, home, node } = database()
-  cluster.update(db, { ...shapeOf('db:1'), placement: { constraints: [`node.id != ${home}`] } })
+  t.not(down.cluster.tasks(down.db).at(-1)?.node ?? down.owner, down.owner)
+  const { cluster, db, owner, node } = database()
+  cluster.update(db, { ...shapeOf('db:1'), placement: { constraints: [`node.id != ${owner}`] } })
   cluster.settle()
-  t.not(node() ?? home, home)
+  t.not(node() ?? owner, owner)
 })
 
 t.test('a single container that started below level 5 stays too', async (t) => {
-  const { cluster, home, node, crash } = database({ level: 4, hasVolume: false })
+  const { cluster, owner, node, crash } = database({ level: 4, hasVolume: false })
   cluster.apply({ op: 'cluster.level', level: 5 })
   crash()
-  t.equal(node(), home)
+  t.equal(node(), owner)
 })

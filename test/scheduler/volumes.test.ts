@@ -126,14 +126,14 @@ for (const level of [4, 5]) {
     const { cluster } = clusterOfThree(level)
     const db = cluster.service('db', shape(1, ['/srv/data']))
     cluster.settle()
-    const [home = ''] = nodesOf(cluster, db)
-    cluster.nodeState(home, 'down')
+    const [owner = ''] = nodesOf(cluster, db)
+    cluster.nodeState(owner, 'down')
     cluster.settleWithin(20_000)
     t.match(pendingReason(cluster, cluster.tasks(db).at(-1) as Task), /lack the directory \/srv\/data, which is on n/)
     t.equal([...cluster.tables.volumes()].length, level - 4, 'an older manager would store no binding')
-    cluster.nodeState(home, 'ready')
+    cluster.nodeState(owner, 'ready')
     cluster.settleWithin(20_000)
-    t.same(nodesOf(cluster, db), [home])
+    t.same(nodesOf(cluster, db), [owner])
   })
 }
 
@@ -158,10 +158,10 @@ t.test('a service follows the path of another, unless its constraints exclude th
   cluster.settle()
   const backup = cluster.service('backup', shape(1, ['/srv/data/'], { readOnly: true }))
   cluster.settle()
-  const [home] = nodesOf(cluster, db)
-  const apart = cluster.service('apart', { ...shape(1, ['/srv/data']), placement: { constraints: [`node.id != ${home}`] } })
+  const [owner] = nodesOf(cluster, db)
+  const apart = cluster.service('apart', { ...shape(1, ['/srv/data']), placement: { constraints: [`node.id != ${owner}`] } })
   cluster.settle()
-  t.same([nodesOf(cluster, backup), nodesOf(cluster, apart).length], [[home], 1])
+  t.same([nodesOf(cluster, backup), nodesOf(cluster, apart).length], [[owner], 1])
 })
 
 t.test('services that exist together all start, however they tie their volumes', async (t) => {

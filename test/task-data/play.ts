@@ -83,16 +83,16 @@ async function setUp(site: DataSite, { kind, operation, variant }: Case): Promis
   for (const host of site.hosts) if (variant === 'old-cluster') host.release = 'last'
   for (const host of site.hosts) host.startPeer()
   await site.within(60_000, () => clusterUnrest(site) === undefined)
-  const home = site.host('h1')
+  const owner = site.host('h1')
   if (variant === 'old-worker') {
     await site.within(10_000, () => site.leader?.peer?.manager.store.view().cluster?.level === releaseLevel)
-    home.release = 'last'
-    ;(await home.stopPeer('keep-tasks'))()
+    owner.release = 'last'
+    ;(await owner.stopPeer('keep-tasks'))()
     await site.within(60_000, () => clusterUnrest(site) === undefined)
   }
   // The election is to be the only fault, so it must not hit the token's host.
-  if (variant === 'election' && site.leader === home) {
-    const allow = await home.stopPeer('keep-tasks')
+  if (variant === 'election' && site.leader === owner) {
+    const allow = await owner.stopPeer('keep-tasks')
     await site.within(10_000, () => site.leader !== undefined)
     allow()
     await site.within(60_000, () => clusterUnrest(site) === undefined)

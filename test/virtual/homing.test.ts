@@ -14,8 +14,8 @@ t.test('a worker returns to its restarted manager without losing its session or 
   await eventually('three voters', async () => managers[0]?.status().quorum.voters === 3)
 
   const weight = ({ id }: Peer): string => createHash('sha256').update(`${worker.id} ${id}`).digest('hex')
-  const home = managers.reduce((one, other) => (weight(other) < weight(one) ? other : one))
-  const queried = managers.find((manager) => manager !== home) as Peer
+  const preferred = managers.reduce((one, other) => (weight(other) < weight(one) ? other : one))
+  const queried = managers.find((manager) => manager !== preferred) as Peer
   const task = { driver: 'process', command: ['sleep', '600'] }
   await queried.services.create({ name: 'stay', mode: { replicas: 1 }, task })
   const running = async (): Promise<readonly string[]> => {
@@ -31,11 +31,11 @@ t.test('a worker returns to its restarted manager without losing its session or 
       if (change.type === 'set' && change.object.id === worker.id) states.push((change.object as { state?: string }).state ?? '')
   })()
 
-  await home.stop()
+  await preferred.stop()
   // Wait for the failover. After an immediate restart, the session could simply reopen on the same manager.
   await eventually('the session goes through another', async () => worker.metrics().skein_session_away === 1)
-  const back = await startPeer(t, dirs[managers.indexOf(home)] ?? first)
-  t.equal(back.address, home.address)
+  const back = await startPeer(t, dirs[managers.indexOf(preferred)] ?? first)
+  t.equal(back.address, preferred.address)
   const moves = (): unknown => worker.metrics().skein_session_moves_total
   await eventually('all three are in touch', async () => (await queried.clusterStatus()).quorum.reachable === 3)
   t.equal(moves(), 0, 'nothing is hurried')

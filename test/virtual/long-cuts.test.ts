@@ -71,7 +71,7 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   const follower = town.managers.find((each) => each !== leader) as TestNode
   const awayWorkers = town.workers.slice(0, 2) as [TestNode, TestNode]
   const away = [follower, ...awayWorkers]
-  const home = town.nodes.filter((node) => !away.includes(node))
+  const main = town.nodes.filter((node) => !away.includes(node))
   const [holder] = awayWorkers
   // A task that can only run on one node stays assigned there, however long the node is away.
   await leader.peer.services.create({
@@ -83,10 +83,10 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   await eventually('it runs', async () => holder.executing.size === 1)
   const rooted = [...holder.executing]
   await deployWeb(leader, 14)
-  const [atHome, atAway, slots] = [executing(home), executing(away), slotsOf(executing(town.nodes))]
-  t.ok(atHome.length > 0 && atAway.length > rooted.length, 'both halves have tasks that might move')
+  const [atMain, atAway, slots] = [executing(main), executing(away), slotsOf(executing(town.nodes))]
+  t.ok(atMain.length > 0 && atAway.length > rooted.length, 'both halves have tasks that might move')
 
-  const heal = split(away, home)
+  const heal = split(away, main)
   await eventually('the smaller half has no leader', async () => follower.peer.status().leader === undefined)
   await t.rejects(follower.peer.kv.put('who', 'the smaller half', { deadlineMs: 2_000 }), 'and takes no write')
   await leader.peer.kv.put('who', 'the larger half')
@@ -97,11 +97,11 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   // Wait for the records too, because they decide which of two attempts in a slot is kept.
   await eventually('the majority side runs all movable tasks, and the records agree', async () => {
     const { running } = await attempts(leader.peer)
-    return running.length === 14 && running.join() === executing(home).join()
+    return running.length === 14 && running.join() === executing(main).join()
   })
-  const during = executing(home)
+  const during = executing(main)
   t.same(
-    atHome.filter((id) => !during.includes(id)),
+    atMain.filter((id) => !during.includes(id)),
     [],
     'what ran there goes on',
   )
@@ -117,7 +117,7 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   })
   t.equal(town.managers.filter(({ peer }) => peer.leading).length, 1)
   t.same(slotsOf(executing(town.nodes)), slots)
-  t.same(executing(home), during, 'nothing at home was stopped, begun or moved back')
+  t.same(executing(main), during, 'nothing at home was stopped, begun or moved back')
   t.same(executing(away), rooted, 'what was replaced is stopped; what was not goes on')
   t.same(begun(away), atAway, 'and was not begun again')
   const { running } = await attempts(leader.peer)

@@ -70,15 +70,15 @@ export function testEndings(
   for (const ending of chosen)
     t.test(`${ending}, in a ${host}`, async (t) => {
       const { managers, workers, nodes } = await startCluster(t, { workers: host === 'worker' || host === 'client' ? 1 : 0 })
-      const [first, home] = [managers[0] as TestNode, (workers[0] ?? managers[2]) as TestNode]
-      const others = nodes.filter((node) => node !== home)
+      const [first, appNode] = [managers[0] as TestNode, (workers[0] ?? managers[2]) as TestNode]
+      const others = nodes.filter((node) => node !== appNode)
       if (host === 'namespace') await first.peer.namespaces.create({ name: 'shop', allow: ['all'] })
       const within = (cluster: Cluster) => (host === 'namespace' ? cluster.namespace('shop') : cluster)
       // The client shares the worker's network, so that it can be cut off.
       const app: Cluster & Pick<Client, 'stop'> =
         host === 'client'
-          ? await connectOver(home.network, await first.peer.invite('worker'), { logger: silentLogger })
-          : home.peer
+          ? await connectOver(appNode.network, await first.peer.invite('worker'), { logger: silentLogger })
+          : appNode.peer
       t.teardown(() => app.stop())
       const [starts, completed, timeoutMs] = [
         new Map<string, number>(),
@@ -109,11 +109,11 @@ export function testEndings(
       if (ending === 'kill during the stop') {
         const stopped = app.stop()
         await pass(200)
-        split([home], others)
+        split([appNode], others)
         await stopped
       }
       if (ending === 'lost lease') {
-        const heal = split([home], others)
+        const heal = split([appNode], others)
         await pass(16_000)
         heal()
       }

@@ -3,7 +3,7 @@
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
-import { couldRun, homesFor, speaksAgainstNode } from '../../scheduler/index.js'
+import { couldRun, speaksAgainstNode, volumeOwnersFor } from '../../scheduler/index.js'
 import { ViewCache } from './view-cache.js'
 
 /**
@@ -12,7 +12,7 @@ import { ViewCache } from './view-cache.js'
  */
 export function nextNode(view: View, service: Service, spec: ResolvedServiceSpec, last: Task): 'now' | 'later' | undefined {
   if (last.observed !== 'rejected' || last.node === undefined || last.pinnedNode !== undefined) return undefined
-  if (homesFor(view, last).length > 0) return undefined
+  if (volumeOwnersFor(view, last).length > 0) return undefined
   const tried = triedNodes(view, service.id, last.specVersion)
   const firstMs = tried.get(last.node)
   for (const node of view.nodes()) {

@@ -8,7 +8,7 @@ import { isTerminal, type Task } from '../../model/tasks/task.js'
 import { claimsOfTask } from '../../model/traffic/port.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { View } from '../../protocol/store/view.js'
-import { homesFor } from '../../scheduler/index.js'
+import { volumeOwnersFor } from '../../scheduler/index.js'
 import { isMeantToRun } from './task-predicates.js'
 
 /** A task counts once it has waited this long. A shorter time reports capacity that a stopping task is about to free. */
@@ -66,7 +66,7 @@ function waitingOf(view: View, { id, specVersion, spec }: Service, nowMs: number
     const task = tasks.findLast((each) => each.observed === 'pending' && isMeantToRun(each))
     if (task === undefined) continue
     read++
-    if (tasks.some(freesCapacity) || homesFor(view, task).length > 0) continue
+    if (tasks.some(freesCapacity) || volumeOwnersFor(view, task).length > 0) continue
     if (nowMs < task.createdAtMs + patienceMs) waiting.hasYoung = true
     else {
       waiting.count++

@@ -2,7 +2,7 @@
 
 import type { Node } from '../../model/nodes/node.js'
 import { rank, type Task } from '../../model/tasks/task.js'
-import { homesOfTask } from '../../protocol/store/resources/volume/queries.js'
+import { volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { hasCapacityFor, isDrawnToNode } from '../../scheduler/index.js'
 import { isMeantToRun } from './task-predicates.js'
@@ -14,7 +14,8 @@ export function movableFromStalled(view: View, node: Node): readonly Task[] {
   const canMove = (task: Task): boolean => {
     const [service, spec] = [view.service(task.service), view.spec(task.service, task.specVersion)]
     if (service === undefined || spec === undefined || spec.mode.isGlobal) return false
-    if (task.pinnedNode !== undefined || homesOfTask(view, task).length > 0 || isDrawnToNode(view, task, spec)) return false
+    if (task.pinnedNode !== undefined || volumeOwnersOfTask(view, task).length > 0 || isDrawnToNode(view, task, spec))
+      return false
     const key = `${task.service} ${task.specVersion}`
     const hasCapacity = hasCapacityByVersion.get(key) ?? hasCapacityFor(view, service, spec, () => true)
     hasCapacityByVersion.set(key, hasCapacity)

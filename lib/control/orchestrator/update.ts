@@ -15,8 +15,8 @@ import {
   breaks,
   hasCapacityFor,
   hasCapacityToReplace,
-  isHomeless,
   isInService,
+  lacksNode,
   type Rule,
   rulesForStaying,
 } from '../../scheduler/index.js'
@@ -93,7 +93,7 @@ export class Freshness {
   /** The time until which a down slot blocks the replacement of `next`. Undefined means until the slot runs. */
   holdsUpUntilMs({ tasks }: Slot, next: Task): number | undefined {
     const hasUsableNode = this.#mayServe(next.node === undefined ? undefined : this.#view.node(next.node))
-    if (!isHomeless(this.#view, tasks) && !(this.#isFull && hasUsableNode)) return undefined
+    if (!lacksNode(this.#view, tasks) && !(this.#isFull && hasUsableNode)) return undefined
     // A slot that never had a node replaces nothing and may wait indefinitely, so it does not block.
     if (tasks.every(({ node }) => node === undefined)) return Number.NEGATIVE_INFINITY
     const last = tasks.at(-1)

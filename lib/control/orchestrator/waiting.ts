@@ -5,7 +5,7 @@ import { instantReports } from '../../model/tasks/reports.js'
 import { isTerminal, type Task, taskId } from '../../model/tasks/task.js'
 import { placementHold } from '../../protocol/store/resources/stack/queries.js'
 import { transferHolding } from '../../protocol/store/resources/transfer/queries.js'
-import { homesOfTask } from '../../protocol/store/resources/volume/queries.js'
+import { volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { awaitsBoot, awaitsNode, isUnresponsive, volumeGiverOf } from '../../scheduler/index.js'
 import { fencedInMs, type Silence } from './fencing.js'
@@ -76,16 +76,16 @@ export function parkedText(view: View, task: Task): string | undefined {
   const last = giver?.node ?? ''
   const hasImageData = view.service(task.service)?.imageVolumesVersion !== undefined
   const data = hasImageData ? "the data of its image's VOLUME" : 'the data of its mounts'
-  const home = view.nodeByName(view.service(task.service)?.parked?.find(({ slot }) => slot === task.slot)?.nodeName ?? '')
-  const holder = giver?.node ?? home?.id ?? ''
-  if (awaitsBoot(view, holder, giver) && homesOfTask(view, task).length === 0) {
+  const owner = view.nodeByName(view.service(task.service)?.parked?.find(({ slot }) => slot === task.slot)?.nodeName ?? '')
+  const holder = giver?.node ?? owner?.id ?? ''
+  if (awaitsBoot(view, holder, giver) && volumeOwnersOfTask(view, task).length === 0) {
     const { name, shutdownAtMs } = view.node(holder) ?? {}
     return `waits for ${name} to ${shutdownAtMs === undefined ? 'be activated' : 'boot'}, which has ${data}; drain that node to start elsewhere without the data`
   }
-  if (isUnresponsive(view, last) && homesOfTask(view, task).length === 0)
+  if (isUnresponsive(view, last) && volumeOwnersOfTask(view, task).length === 0)
     return `waits for ${view.node(last)?.name} to respond, which has ${data}; pause that node to start elsewhere without the data`
-  if (home === undefined || homesOfTask(view, task).length > 0 || !awaitsNode(view, task, home.id)) return undefined
-  return `waiting for capacity on ${home.name}, which has ${data}; free up capacity there, or pause that node to start elsewhere without the data`
+  if (owner === undefined || volumeOwnersOfTask(view, task).length > 0 || !awaitsNode(view, task, owner.id)) return undefined
+  return `waiting for capacity on ${owner.name}, which has ${data}; free up capacity there, or pause that node to start elsewhere without the data`
 }
 
 /** The reason that lists show for a prepared task in its restart delay. It has no countdown, so it changes only with the task. */

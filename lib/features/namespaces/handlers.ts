@@ -14,7 +14,7 @@ import { checkLabels } from '../../model/nodes/check-node.js'
 import { checkNamespaceName, defaultNamespace, type Namespace as NamespaceRecord } from '../../model/tenants/namespace.js'
 import { blockMetadataLevel, checkSettings } from '../../model/tenants/namespace-settings.js'
 import type { CheckedChange, Namespace, NamespaceDetail, namespaceMethods } from '../../protocol/contract/namespaces.js'
-import { homeOf } from '../../protocol/contract/principal.js'
+import { confinedNamespaceOf } from '../../protocol/contract/principal.js'
 import { contentsOf, findNamespace } from '../../protocol/store/resources/namespace/queries.js'
 import { quotas, usageOf } from '../../protocol/store/resources/namespace/quotas.js'
 import type { View } from '../../protocol/store/view.js'
@@ -56,8 +56,8 @@ export function namespaceHandlers(
       return detailOf(name)
     },
     'namespaces.list': async ({ filter }, { principal }) => {
-      const home = homeOf(principal)
-      const all = home === undefined ? [defaultOf(view()), ...view().namespaces()] : [recordOf(home)]
+      const ownNamespace = confinedNamespaceOf(principal)
+      const all = ownNamespace === undefined ? [defaultOf(view()), ...view().namespaces()] : [recordOf(ownNamespace)]
       const found = all.filter((each) => fits(each, filter)).sort(byName)
       return { items: found.map(present), version: view().version, stale: false }
     },

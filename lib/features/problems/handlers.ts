@@ -9,7 +9,7 @@ import { webhookId } from '../../model/problem.js'
 import { allNamespaces } from '../../model/tenants/namespace.js'
 import type { bugReportMethods, PeerReportFetcher } from '../../protocol/contract/insight/bug-report.js'
 import type { ProblemList, problemMethods, Webhook } from '../../protocol/contract/insight/problems.js'
-import { homeOf } from '../../protocol/contract/principal.js'
+import { confinedNamespaceOf } from '../../protocol/contract/principal.js'
 import { findNode } from '../../protocol/store/queries.js'
 import { noWebhook } from '../../protocol/store/resources/problem/ops.js'
 import type { ProblemMonitor } from './monitor.js'
@@ -33,7 +33,8 @@ export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Han
       const ofLeader = own ? undefined : await callLeader(deps, context)
       if (ofLeader !== undefined) return ofLeader
       // A worker and its apps live in `default`, but may list the nodes.
-      const seesCluster = principal.key?.namespace === undefined && (isClusterWide === true || homeOf(principal) !== undefined)
+      const seesCluster =
+        principal.key?.namespace === undefined && (isClusterWide === true || confinedNamespaceOf(principal) !== undefined)
       return monitor.collector.list({ seesCluster, ...(!isClusterWide && { namespace }) })
     },
     'webhook.get': async () => present(),

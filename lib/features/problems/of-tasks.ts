@@ -19,7 +19,7 @@ import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as PublicService } from '../../protocol/contract/service-state.js'
 import { placementHold } from '../../protocol/store/resources/stack/queries.js'
 import { activeTransferOf } from '../../protocol/store/resources/transfer/queries.js'
-import { boundVolumesOfTask, homesOfTask } from '../../protocol/store/resources/volume/queries.js'
+import { boundVolumesOfTask, volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
 import { holdProblemIds } from '../volumes/disks/problems.js'
 import { ownerNodesHint, restoreHint } from '../volumes/transfers/data-hints.js'
 import { isServer, type SlotTrouble, slotsRead, troubleKinds, troublesOf } from './slot-troubles.js'
@@ -92,7 +92,8 @@ export function ofTasks(
 
 function remedyOfNodes({ view, nowMs }: ProblemContext, { id, specVersion }: Service): string {
   const bringBack = "the cluster's admin can bring the node back"
-  const isOutOfReach = (task: Task): boolean => homesOfTask(view, task).some(({ node }) => view.node(node)?.state !== 'ready')
+  const isOutOfReach = (task: Task): boolean =>
+    volumeOwnersOfTask(view, task).some(({ node }) => view.node(node)?.state !== 'ready')
   const bound = [...view.tasksOfService(id)].findLast((task) => task.specVersion === specVersion && isOutOfReach(task))
   if (bound === undefined) return `${bringBack}; its tasks move if it stays down`
   return `${bringBack}; the data is there, so its task waits for it${restoreHint(view, bound, nowMs)}`

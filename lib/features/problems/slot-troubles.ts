@@ -6,7 +6,7 @@ import { waitsForData } from '../../model/data/volume.js'
 import { isFailing } from '../../model/spec/health.js'
 import type { Service } from '../../model/spec/service.js'
 import { endedWithNode, isTerminal, ranAtMostMs, rank, settledMs, type Task, wasDisplaced } from '../../model/tasks/task.js'
-import { homesOfTask } from '../../protocol/store/resources/volume/queries.js'
+import { volumeOwnersOfTask } from '../../protocol/store/resources/volume/queries.js'
 
 /** The most telling first. `looping`: the task runs now, but its last attempts have crashed. `node`: a node is the cause. */
 export const troubleKinds = ['exhausted', 'failing', 'data', 'unhealthy', 'looping', 'pending', 'node', 'starting'] as const
@@ -85,8 +85,8 @@ function ofSlot(
   if (end?.kind === 'finished') return 'finished'
   if (end !== undefined) return { kind: 'exhausted', task: end.task, sinceMs: (first ?? end.task).observedAtMs }
   const sinceMs = isLive ? task.createdAtMs : task.observedAtMs
-  const homes = task.node === undefined || !isLive ? homesOfTask(view, task).map(({ node }) => node) : []
-  const node = [task.node, earlier.at(-1)?.node, ...homes].find((each) => each !== undefined && isTroubled(each))
+  const owners = task.node === undefined || !isLive ? volumeOwnersOfTask(view, task).map(({ node }) => node) : []
+  const node = [task.node, earlier.at(-1)?.node, ...owners].find((each) => each !== undefined && isTroubled(each))
   if (node !== undefined) return { kind: 'node', task, node, sinceMs }
   if (waitsForData(task)) return { kind: 'data', task, sinceMs }
   if (first !== undefined && last !== undefined && (task.observed !== 'pending' || task.desired === 'ready'))

@@ -15,7 +15,7 @@ import { lostBindings } from '../../protocol/store/resources/cluster/rebuild.js'
 import { bindingsOfStack } from '../../protocol/store/resources/stack/data.js'
 import { stacksInRebuild } from '../../protocol/store/resources/stack/queries.js'
 import { closureOf, occupantOf, slotsWithData } from '../../protocol/store/resources/transfer/queries.js'
-import { dataOfTask, homeOf, namespaceOfData } from '../../protocol/store/resources/volume/queries.js'
+import { dataOfTask, namespaceOfData, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { bindingsOfPath, tiedTo } from '../../scheduler/index.js'
 
@@ -45,7 +45,7 @@ interface Group {
   /** The name of the node that has other data of the same tasks. */
   readonly tiedNode: string | undefined
   /** The stack in Compose mode whose tasks mount it, if that stack has no node yet. */
-  readonly homeless?: string
+  readonly nodelessStack?: string
 }
 
 /** A node, with the data that has returned to it or is planned for it. */
@@ -135,7 +135,7 @@ function placeStacks(view: View, lost: readonly Group[], sites: readonly Site[])
 function stackGroupOf(view: View, stack: StackNode, lost: readonly Group[]): Group {
   const own = bindingsOfStack(view, stack)
   const groups = lost.filter(({ names }) => names.some((name) => own.includes(name)))
-  const [tiedNode] = own.flatMap((name) => view.node(homeOf(view, name)?.node ?? '')?.name ?? [])
+  const [tiedNode] = own.flatMap((name) => view.node(volumeOwnerOf(view, name)?.node ?? '')?.name ?? [])
   return {
     names: groups.flatMap(({ names }) => names),
     archives: groups.flatMap(({ archives }) => archives),
@@ -149,7 +149,7 @@ function withItsStack(view: View, group: Group, stacks: readonly StackPlacement[
     bindingsOfStack(view, { stack: name, ...inNamespace(namespace) }).some((each) => group.names.includes(each)),
   )
   if (stack === undefined) return group
-  return stack.to === undefined ? { ...group, homeless: stack.name } : { ...group, tiedNode: group.tiedNode ?? stack.to }
+  return stack.to === undefined ? { ...group, nodelessStack: stack.name } : { ...group, tiedNode: group.tiedNode ?? stack.to }
 }
 
 function reserve(site: Site, group: Group): void {
@@ -175,7 +175,7 @@ function returnRank(view: View, name: string): number {
 }
 
 function siteOf(view: View, node: Node, archives: readonly Archive[], machines: ReadonlyMap<string, Machine>): Site {
-  const isHere = (name: string): boolean => homeOf(view, name)?.node === node.id
+  const isHere = (name: string): boolean => volumeOwnerOf(view, name)?.node === node.id
   const sources = [...view.volumes()].flatMap(({ name }) => (isHere(name) ? sourceOf(name) : []))
   const oldNodes = new Set(archives.flatMap(({ binding, nodeName }) => (isHere(binding) ? nodeName : [])))
   return { node, machine: machines.get(node.id), planned: [], sources, oldNodes }
@@ -191,7 +191,7 @@ function groupsOf(view: View, archives: readonly Archive[]): readonly Group[] {
     if (groups.some(({ names }) => names.includes(binding.name))) continue
     const names = closureOf(view, [binding.name], binding.nodeName, sets)
     const [tiedNode] = [...tiedTo(names, sets)].flatMap((name) =>
-      isLost(view.volume(name)) ? [] : (homeOf(view, name)?.nodeName ?? []),
+      isLost(view.volume(name)) ? [] : (volumeOwnerOf(view, name)?.nodeName ?? []),
     )
     groups.push({
       names,
@@ -217,7 +217,7 @@ function existingData(view: View, { names }: Group, sites: readonly Site[]): str
 
 function obstacleOf(view: View, group: Group, { node, machine, planned, sources }: Site): string | undefined {
   const { names, tiedNode = node.name } = group
-  if (group.homeless !== undefined) return `stack ${group.homeless} has no node`
+  if (group.nodelessStack !== undefined) return `stack ${group.nodelessStack} has no node`
   if (tiedNode !== node.name) return `the tasks have other data on ${tiedNode}`
   const absence = absenceOf(node) ?? (machine === undefined ? `the engine of ${node.name} does not respond` : undefined)
   if (absence !== undefined) return absence

@@ -17,10 +17,10 @@ export async function warnOfLocalCopies(flow: Workflow, stack: string, services:
     return bindsOf(spec).flatMap(({ source }) => (isWithin(source, dir) && existsSync(source) ? source : []))
   })
   if (paths.length === 0) return
-  const home = recordedHostOf(await readHosts(flow, { name: stack, services: [], networks: [] }))
-  if (home === undefined || home.isCaller) return
+  const stackHost = recordedHostOf(await readHosts(flow, { name: stack, services: [], networks: [] }))
+  if (stackHost === undefined || stackHost.isCaller) return
   flow.warn(
     'files',
-    `${stack} mounts ${listOf([...new Set(paths)])} on ${home.name}, so edits on this machine have no effect; edit the files there`,
+    `${stack} mounts ${listOf([...new Set(paths)])} on ${stackHost.name}, so edits on this machine have no effect; edit the files there`,
   )
 }

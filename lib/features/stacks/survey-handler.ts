@@ -11,7 +11,7 @@ import { isAllowed, type SettingGroup } from '../../model/tenants/tenant.js'
 import type { HostSurvey, surveyMethods } from '../../protocol/contract/stack-survey.js'
 import { membersOf, stackNodeOf, stacksMayMove } from '../../protocol/store/resources/stack/queries.js'
 import { mayHaveImageData } from '../../protocol/store/resources/volume/image-data.js'
-import { homeOf, lastRunOf, slotsInUse } from '../../protocol/store/resources/volume/queries.js'
+import { lastRunOf, slotsInUse, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import { slotVolumesOf } from '../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
 
@@ -28,7 +28,7 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
       ])
       const runs = lastRunsOf(store.view(), namespace, request.stack)
       const of = { stack: request.stack, ...inNamespace(namespace) }
-      const home =
+      const stackNode =
         stacksMayMove(store.view()) && membersOf(store.view(), of).length > 0 ? stackNodeOf(store.view(), of) : undefined
       const items = Array.from(store.view().nodes(), ({ id, name }): HostSurvey => {
         const host = hosts.find(({ node }) => node.id === id)?.response
@@ -38,7 +38,7 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
           ...(host && { isCaller: host.machines.includes(request.machine) }),
           networks: networks.filter((name) => host?.networks.includes(name)),
           present: sources.filter((_, at) => found?.[at]?.state === 'present'),
-          ...(home?.node === name && { awaited: home.awaited }),
+          ...(stackNode?.node === name && { awaited: stackNode.awaited }),
           ran: runs.flatMap(({ nodes, ...run }) => (nodes.has(id) ? run : [])),
         }
       })
@@ -59,6 +59,6 @@ function lastRunsOf(view: View, namespace: string, stack: string) {
 
 /** The data of a stopped service may have moved since its last run. */
 function nodesOf(view: View, service: Service): readonly (string | undefined)[] {
-  const homes = service.stopped ? slotVolumesOf(view, service).map(({ name }) => homeOf(view, name)?.node) : []
-  return homes.length > 0 ? homes : slotsInUse(view, service).map((slot) => lastRunOf(view, service.id, slot)?.node)
+  const owners = service.stopped ? slotVolumesOf(view, service).map(({ name }) => volumeOwnerOf(view, name)?.node) : []
+  return owners.length > 0 ? owners : slotsInUse(view, service).map((slot) => lastRunOf(view, service.id, slot)?.node)
 }

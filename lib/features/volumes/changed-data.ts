@@ -7,7 +7,7 @@ import { newServiceSpec } from '../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import { activeTransferOf } from '../../protocol/store/resources/transfer/queries.js'
-import { boundVolumesOfTask, homeOf } from '../../protocol/store/resources/volume/queries.js'
+import { boundVolumesOfTask, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import { plannedIn } from './transfers/adopt.js'
 import { judgeData } from './transfers/verdict.js'
 
@@ -24,16 +24,16 @@ export async function changedData(
     return dataOf(resolved, service, 1).map(({ name }) => name)
   })
   const isChanged = async (name: string): Promise<boolean> => {
-    const [binding, home] = [view.volume(name), homeOf(view, name)]
-    if (!binding?.hasData || binding.awaits || home === undefined || activeTransferOf(view, [name])) return false
-    const tasks = [...view.tasksOfNode(home.node)]
+    const [binding, owner] = [view.volume(name), volumeOwnerOf(view, name)]
+    if (!binding?.hasData || binding.awaits || owner === undefined || activeTransferOf(view, [name])) return false
+    const tasks = [...view.tasksOfNode(owner.node)]
     if (tasks.some((task) => !isTerminal(task.observed) && boundVolumesOfTask(view, task).includes(name))) return false
-    const targets = engines.nodes().filter(({ id }) => id === home.node)
+    const targets = engines.nodes().filter(({ id }) => id === owner.node)
     const [inspection] =
       (await engines.callAll(targets, 'inspectData', { sources: [sourceOf(name)] }, 2 * lookUpMs))[0]?.response ?? []
     return (
       inspection !== undefined &&
-      judgeData({ binding, isWritten: false, here: { ...home, inspection }, others: [], mayMove: false }).type === 'wait'
+      judgeData({ binding, isWritten: false, here: { ...owner, inspection }, others: [], mayMove: false }).type === 'wait'
     )
   }
   const unique = [...new Set(names)]

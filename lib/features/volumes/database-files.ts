@@ -3,7 +3,7 @@ import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { databaseMarkers } from '../../model/data/database-markers.js'
 import { isPath, sourceOf } from '../../model/data/volume.js'
 import { nodeLevelOf } from '../../model/level.js'
-import { homeOf } from '../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
@@ -16,7 +16,7 @@ const inspectTimeoutMs = 8_000
 
 /** Looks for a database's marker file in a binding's data. False if its node does not say. */
 export function holdsDatabase(deps: Deps, name: string): Promise<boolean> {
-  return hasDatabaseFiles(deps, homeOf(deps.store.view(), name)?.node ?? '', sourceOf(name))
+  return hasDatabaseFiles(deps, volumeOwnerOf(deps.store.view(), name)?.node ?? '', sourceOf(name))
 }
 
 /** @param source A volume's name in the engine, or a path. */

@@ -8,7 +8,7 @@ import { unfenced, type Writer } from '../../control/manager/api/writer.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { unscopedData } from '../../model/data/volume.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
-import { hasMarks, homeOf } from '../../protocol/store/resources/volume/queries.js'
+import { hasMarks, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import type { BindOp } from './transfers/rebind.js'
 
@@ -24,16 +24,16 @@ export async function rejectOfflineNodes(
 ): Promise<void> {
   const view = store.view()
   const withEngines = isEverywhere ? [...view.nodes()].filter((node) => engineDriverOf(node) !== undefined) : []
-  const homes = [
+  const owners = [
     ...bindings.flatMap((name) => {
-      const home = homeOf(view, name)
-      return home === undefined ? [] : { ...home, what: `volume ${unscopedData(name)}` }
+      const owner = volumeOwnerOf(view, name)
+      return owner === undefined ? [] : { ...owner, what: `volume ${unscopedData(name)}` }
     }),
     ...withEngines.map(({ id, name }) => ({ node: id, nodeName: name, what: "a global service's volume" })),
   ]
-  const targets = engines.nodes().filter(({ id }) => homes.some(({ node }) => node === id))
+  const targets = engines.nodes().filter(({ id }) => owners.some(({ node }) => node === id))
   const responded = new Set((await engines.callAll(targets, 'listVolumes', {}, 2 * lookUpMs)).map(({ node }) => node.id))
-  const lines = homes.flatMap(({ node, nodeName, what }) =>
+  const lines = owners.flatMap(({ node, nodeName, what }) =>
     responded.has(node) ? [] : `${what} is on ${nodeName}, which is offline`,
   )
   if (lines.length === 0) return

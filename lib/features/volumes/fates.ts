@@ -12,7 +12,13 @@ import type { Service } from '../../model/spec/service.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import { locationsOfSlot } from '../../protocol/store/resources/volume/locations.js'
-import { homeOf, homesOfTask, lastRunOf, type SlotRef, slotsInUse } from '../../protocol/store/resources/volume/queries.js'
+import {
+  lastRunOf,
+  type SlotRef,
+  slotsInUse,
+  volumeOwnerOf,
+  volumeOwnersOfTask,
+} from '../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes } from '../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
 import type { VolumeLook } from '../../runtime/drivers/engine-slots.js'
@@ -76,8 +82,8 @@ function affectedOf(view: View, service: Service, operation: DataOperation, on: 
       spec.mode?.job !== undefined && [...view.tasksOfSlot(id, slot)].every(({ observed }) => isTerminal(observed))
     return notableLocationsOf(view, service, task).flatMap((location): Affected[] => {
       const { kind, target, data } = location
-      const home = homeOf(view, data?.name ?? '')
-      const node = home === undefined ? lastNode : view.node(home.node)
+      const owner = volumeOwnerOf(view, data?.name ?? '')
+      const node = owner === undefined ? lastNode : view.node(owner.node)
       const fate = node && (on ?? node.id) === node.id ? fateOn(view, task, location, operation, node) : 'kept'
       if (node === undefined || fate === 'kept') return []
       const fields = { ...inNamespace(namespace), service: spec.name, slot, target, kind, fate, nodeName: node.name }
@@ -109,7 +115,7 @@ export function wasEmpty(view: View, { data }: StorageLocation): boolean {
 function fateOn(view: View, task: SlotRef, location: StorageLocation, operation: DataOperation, node: Node): Fate {
   const fate = fateOf(location, operation)
   const isLeaving = (operation === 'drain' || operation === 'failover') && fate !== 'kept' && location.kind !== 'anonymous'
-  if (isLeaving && (homesOfTask(view, task).length > 0 || !mayRunElsewhere(view, task, node))) return 'waits'
+  if (isLeaving && (volumeOwnersOfTask(view, task).length > 0 || !mayRunElsewhere(view, task, node))) return 'waits'
   if (recordsSlotVolumes(view, node) || location.kind === 'volume' || location.kind === 'directory') return fate
   // Such a node deletes an anonymous volume with its container.
   const isCopy = operation === 'snapshot' || operation === 'backup'

@@ -38,7 +38,7 @@ import { unboundVolumesIn } from '../../protocol/store/resources/namespace/volum
 import { overtakingOfRemoval } from '../../protocol/store/resources/release/fence-ops.js'
 import { busy, rejectBusy } from '../../protocol/store/resources/transfer/ends.js'
 import { activeTransferOf } from '../../protocol/store/resources/transfer/queries.js'
-import { boundVolumesOfTask, hasMarks, homeOf, namespaceOfData } from '../../protocol/store/resources/volume/queries.js'
+import { boundVolumesOfTask, hasMarks, namespaceOfData, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import { slotVolumesOf } from '../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { within } from '../../protocol/store/within.js'
@@ -116,7 +116,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
     'volumes.acceptEmpty': async ({ specs }, context) => {
       const names = await changedData(deps, specs, context.namespace)
       const binds = await Promise.all(
-        names.map((name) => bindingFor(deps, name, homeOf(view(), name)?.node ?? '', { empty: true })),
+        names.map((name) => bindingFor(deps, name, volumeOwnerOf(view(), name)?.node ?? '', { empty: true })),
       )
       if (binds.length > 0) await submit(binds, context)
       return { items: names.map((name) => describeData(unscopedData(name))) }
@@ -273,7 +273,8 @@ async function bindingFor(
   }
   if (inspection.state === 'unknown') return empty ? { ...bind, awaits: 'creation' } : bind
   // Choosing a copy does not accept a second writer. Binding the same copy again does.
-  const isConfirmed = homeOf(store.view(), name)?.node === node && mayBeSame(store.view().volume(name)?.mark, inspection.mark)
+  const isConfirmed =
+    volumeOwnerOf(store.view(), name)?.node === node && mayBeSame(store.view().volume(name)?.mark, inspection.mark)
   if (!isConfirmed) return { ...bind, mark: inspection.mark, awaits: 'writers' }
   const acceptsWriters = !empty && inspection.writers.length > 0 && levelOf(store.view().cluster) >= acceptedWritersLevel
   return { ...bind, mark: inspection.mark, ...(acceptsWriters && { acceptsWriters }) }
@@ -293,7 +294,8 @@ async function deleteData(
   const source = sourceOf(name)
   const view = store.view()
   // Several slots on one node share a copy of sent files, which goes with the last of them.
-  const isShared = (other: string): boolean => other !== name && sourceOf(other) === source && homeOf(view, other)?.node === node
+  const isShared = (other: string): boolean =>
+    other !== name && sourceOf(other) === source && volumeOwnerOf(view, other)?.node === node
   if (isPath(source) || (isPath(name) && [...view.volumes()].some((other) => isShared(other.name)))) return
   const nodes = node === undefined ? copies.map((copy) => copy.node) : [node]
   const restore = await withdrawBinding(view, submit, name, context)
@@ -326,8 +328,8 @@ async function listVolumes({ store, engines, clock }: VolumeDeps): Promise<reado
   const ofPaths = new Set([...copies.keys()].filter(isPath).map(sourceOf))
   for (const { node, response } of responses) {
     for (const { name, driver, mountpoint, labels, isOurs, isOnNodeDisk } of response.filter((each) => !ofPaths.has(each.name))) {
-      const home = homeOf(view, name)
-      const isAdopted = home === undefined ? view.volume(name) !== undefined && !isOnNodeDisk : home.node === node.id
+      const owner = volumeOwnerOf(view, name)
+      const isAdopted = owner === undefined ? view.volume(name) !== undefined && !isOnNodeDisk : owner.node === node.id
       const isInherited = view.volume(name) === undefined && view.cluster?.restoredFrom?.includes(labels[clusterLabel] ?? '')
       // A copy without a record and metadata may be incomplete, so only an operator can judge it.
       if ((!isOurs && !isAdopted && !isInherited) || (holdsCopy(name) && isDescribed(known, name, response))) continue
@@ -338,7 +340,7 @@ async function listVolumes({ store, engines, clock }: VolumeDeps): Promise<reado
   const users = usersByVolume(view)
   const figuresOf = figuresOfData(view, clock.wallMs())
   return [...copies.keys()].sort().map((name) => {
-    const { node, nodeName } = homeOf(view, name) ?? {}
+    const { node, nodeName } = volumeOwnerOf(view, name) ?? {}
     const [services, automatic] = [[...(users.get(name) ?? [])].sort(), view.volume(name)?.automatic]
     return {
       name,

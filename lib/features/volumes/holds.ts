@@ -6,7 +6,7 @@ import { volumeNameForm } from '../../model/data/mount.js'
 import { sourceOf, volumesOf } from '../../model/data/volume.js'
 import type { Node } from '../../model/nodes/node.js'
 import type { Service } from '../../model/spec/service.js'
-import { dataOfTask, homeOf, slotsInUse } from '../../protocol/store/resources/volume/queries.js'
+import { dataOfTask, slotsInUse, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes, slotVolumesOf } from '../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
 
@@ -104,7 +104,7 @@ function holdsFor(view: View, service: Service): readonly VolumeHold[] {
     ...slotVolumesOf(view, service),
   ]
   const bound = bindings.flatMap(({ name }) => {
-    const node = homeOf(view, name)?.node
+    const node = volumeOwnerOf(view, name)?.node
     return node === undefined ? [] : { volume: sourceOf(name), node }
   })
   const everywhere = spec.mode.isGlobal ? volumesOf(spec, id, 1).map((volume) => ({ volume, node: undefined })) : []

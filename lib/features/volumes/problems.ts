@@ -13,7 +13,7 @@ import { listOf } from '../../model/nodes/host-measures.js'
 import { describeTransferReason, isPlannedWait } from '../../model/reasons/transfer.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { activeTransferOf, copiesOf, newestGoodCopyOf, nodeOfCopy } from '../../protocol/store/resources/transfer/queries.js'
-import { homeOf, namespaceOfData } from '../../protocol/store/resources/volume/queries.js'
+import { namespaceOfData, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import { endOfFiller, endOfQuota, endOfUnmeasured, findDisks, findEarlierData, findUnmeasured } from './disks/problems.js'
 import { endOfMissedData, findMissedData } from './slots/problems.js'
 import { endOfSnapshotCost, findSnapshotCosts } from './snapshot-problems.js'
@@ -140,7 +140,7 @@ function endOfVolume(context: ProblemContext, subject: string): ProblemOutcome {
 function endOfCopies(context: ProblemContext, subject: string, sinceMs: number): ProblemOutcome {
   const { view } = context
   const name = view.volume(subject) ? subject : subject.replace(/\/(away|overdue)$/, '')
-  if (homeOf(view, name) === undefined) return closed('the data was removed')
+  if (volumeOwnerOf(view, name) === undefined) return closed('the data was removed')
   if (subject === `${name}/away`) return copiesOf(view, name).length > 0 ? recovered : closed('its snapshots were removed')
   const copy = newestTransfer(context, name, 'copy')
   const copiedAtMs = copy?.phase === 'done' ? copy.phaseAtMs : (newestGoodCopyOf(view, name)?.atMs ?? 0)
@@ -154,9 +154,10 @@ function endOfCopies(context: ProblemContext, subject: string, sinceMs: number):
 function* findVolumes({ view }: ProblemContext): Generator<Found> {
   const copied = new Set([...view.dataCopies()].flatMap(({ kind, names }) => (kind === 'copy' ? names : [])))
   for (const name of copied) {
-    const [home, copies] = [homeOf(view, name), copiesOf(view, name)]
+    const [owner, copies] = [volumeOwnerOf(view, name), copiesOf(view, name)]
     const holders = copies.map((copy) => nodeOfCopy(view, copy))
-    if (home === undefined || copies.length === 0 || holders.some((node) => node !== undefined && node.state !== 'down')) continue
+    if (owner === undefined || copies.length === 0 || holders.some((node) => node !== undefined && node.state !== 'down'))
+      continue
     const scope = namespaceOfData(view, name)
     yield {
       id: `copies/${name}/away`,

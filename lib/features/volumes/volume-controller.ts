@@ -6,7 +6,7 @@ import { type Engines, lookUpMs } from '../../control/manager/engines/engines.js
 import { isPath, marksLevel, sourceOf, unseenMark } from '../../model/data/volume.js'
 import { nodeLevelOf } from '../../model/level.js'
 import type { Op } from '../../protocol/store/command.js'
-import { boundVolumesOfTask, hasMarks, homeOf } from '../../protocol/store/resources/volume/queries.js'
+import { boundVolumesOfTask, hasMarks, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 
 /** The pause before a round. Until the round, a new volume cannot be told from its replacement; a shorter pause gathers less. */
 const firstPauseMs = 100
@@ -40,7 +40,7 @@ export function volumeController(deps: ControlDeps): Controller {
 /** Resolves with false if some data is still to appear. */
 async function markData(engines: Engines, node: string, { view, signal, submit }: Round): Promise<boolean> {
   if (!hasMarks(view)) return true
-  const unmarked = [...view.volumes()].filter(({ name, mark }) => mark === undefined && homeOf(view, name)?.node === node)
+  const unmarked = [...view.volumes()].filter(({ name, mark }) => mark === undefined && volumeOwnerOf(view, name)?.node === node)
   const tasks = unmarked.length === 0 ? [] : [...view.tasksOfNode(node)]
   const usedIn = (state: string) =>
     new Set(tasks.flatMap((task) => (task.observed === state ? boundVolumesOfTask(view, task) : [])))

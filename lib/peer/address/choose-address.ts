@@ -19,20 +19,20 @@ const loopback = /^(127\.|::1$)/
 /**
  * Keeps the advertised address while the host has it. Routing picks a replacement, because an arbitrary interface may be a
  * container bridge. The original address wins when it returns, because its replacement may be firewalled.
- * @param home the address advertised at startup, or that of the last run once it has appeared
+ * @param original the address advertised at startup, or that of the last run once it has appeared
  * @param told the address advertised last
  * @param bound where the peer listens: a wildcard and its port
  * @param others addresses of the peers that must reach this peer
  */
 export function findAddress(
-  home: string,
+  original: string,
   told: string,
   bound: string,
   interfaces: readonly InterfaceAddress[],
   others: readonly string[],
 ): AddressChoice {
   const outside = interfaces.filter(({ internal, address }) => !internal && !linkLocal.test(address))
-  const here = [home, told].find((each) => outside.some(({ address }) => address === parseAddress(each).host))
+  const here = [original, told].find((each) => outside.some(({ address }) => address === parseAddress(each).host))
   if (here !== undefined) return { state: 'found', address: here }
   const to = hostsOf(others)
   if (to.length > 0 && outside.length > 0) return { state: 'asks-routes', to }

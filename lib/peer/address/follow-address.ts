@@ -80,8 +80,8 @@ async function findNow(
   const addresses = heardAt(bound, interfaces())
   const others = managers().flatMap((each) => (each.node === node ? [] : [each.address]))
   const isBack = awaited !== undefined && hasAddress(addresses, awaited)
-  const home = isBack ? formatHostPort({ host: parseAddress(awaited).host, port: parseAddress(bound).port }) : first
-  const choice = findAddress(home, told, bound, addresses, others)
+  const original = isBack ? formatHostPort({ host: parseAddress(awaited).host, port: parseAddress(bound).port }) : first
+  const choice = findAddress(original, told, bound, addresses, others)
   const sourcesTo = (hosts: readonly string[]) => Promise.all(hosts.slice(0, routesMax).map(sourceTo))
   if (choice.state === 'nowhere') return undefined
   if (choice.state === 'asks-routes') {

@@ -1,5 +1,5 @@
 /**
- * Moves a worker's session back to its home manager, the first in the worker's rendezvous order. Without this, a rolling restart
+ * Moves a worker's session back to its preferred manager, the first in the worker's rendezvous order. Without this, a rolling restart
  * leaves all workers on the manager that restarted first. Each worker moves at a random time, and only over a stable link. The
  * session stays open; only its route to the leader changes.
  */
@@ -12,20 +12,20 @@ import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 /** The planner's input. Times are from the local clock. */
 export interface RebalanceView {
   /** The worker's preferred manager; undefined if no manager is known. */
-  readonly home: string | undefined
+  readonly preferred: string | undefined
   /** The manager that currently carries the session. */
   readonly through: string
-  /** When `home` or `through` last changed, or the last attempt ended. */
+  /** When `preferred` or `through` last changed, or the last attempt ended. */
   readonly sinceMs: number
   /** Drawn from [0, 1) for each try. */
   readonly draw: number
-  /** The link to `home` that is being tried. */
+  /** The link to `preferred` that is being tried. */
   readonly trial: { readonly sinceMs: number; readonly upSinceMs: number | undefined } | undefined
   readonly nowMs: number
 }
 
 export interface RebalancePlan {
-  /** `try`: open a link to `home`. `move`: the link is stable, so move the session. `give-up`: release the link. */
+  /** `try`: open a link to `preferred`. `move`: the link is stable, so move the session. `give-up`: release the link. */
   readonly action: 'none' | 'try' | 'move' | 'give-up'
   readonly checkAtMs: number
 }
@@ -42,8 +42,8 @@ const trialCheckMs = 500
 const idleCheckMs = 5_000
 
 /** The next step, and when to plan again. Pure. */
-export function planRebalance({ home, through, sinceMs, draw, trial, nowMs }: RebalanceView): RebalancePlan {
-  if (home === undefined || home === through) return { action: 'none', checkAtMs: nowMs + idleCheckMs }
+export function planRebalance({ preferred, through, sinceMs, draw, trial, nowMs }: RebalanceView): RebalancePlan {
+  if (preferred === undefined || preferred === through) return { action: 'none', checkAtMs: nowMs + idleCheckMs }
   const goAtMs = sinceMs + settleMs + draw * spreadMs
   if (nowMs < goAtMs) return { action: 'none', checkAtMs: Math.min(goAtMs, nowMs + idleCheckMs) }
   const checkAtMs = nowMs + trialCheckMs
@@ -57,7 +57,7 @@ export interface SessionRebalancerDeps {
   readonly random: Random
   readonly pool: Pick<LinkPool, 'keep' | 'release' | 'link'>
   /** The worker's preferred manager. */
-  home(): ManagerAddress | undefined
+  preferred(): ManagerAddress | undefined
   /** The manager that currently carries the session. */
   through(): string
   /** Whether a heartbeat for the session succeeds through `manager`. */
@@ -70,7 +70,7 @@ const user = 'rebalancer'
 /** Runs `planRebalance` for the lifetime of one session. */
 export class SessionRebalancer {
   readonly #deps: SessionRebalancerDeps
-  #home: ManagerAddress | undefined
+  #preferred: ManagerAddress | undefined
   #through = ''
   #sinceMs = 0
   #draw = 0
@@ -93,18 +93,18 @@ export class SessionRebalancer {
     this.#letGo()
   }
 
-  /** Whether, at the last check, the session went through a manager other than its home. */
+  /** Whether, at the last check, the session went through a manager other than its preferred one. */
   get isAway(): boolean {
-    return !this.#isOver && this.#home !== undefined && this.#home.node !== this.#through
+    return !this.#isOver && this.#preferred !== undefined && this.#preferred.node !== this.#through
   }
 
   #check(): void {
-    const { clock, pool, home, through } = this.#deps
+    const { clock, pool, preferred, through } = this.#deps
     const nowMs = clock.now()
-    const [next, now] = [home(), through()]
-    if (next?.node !== this.#home?.node || next?.address !== this.#home?.address || now !== this.#through) {
+    const [next, now] = [preferred(), through()]
+    if (next?.node !== this.#preferred?.node || next?.address !== this.#preferred?.address || now !== this.#through) {
       this.#letGo()
-      this.#home = next
+      this.#preferred = next
       this.#through = now
       this.#beginAnew()
     }
@@ -113,7 +113,7 @@ export class SessionRebalancer {
       else this.#trial.upSinceMs ??= nowMs
     }
     const plan = planRebalance({
-      home: next?.node,
+      preferred: next?.node,
       through: now,
       sinceMs: this.#sinceMs,
       draw: this.#draw,
@@ -147,8 +147,8 @@ export class SessionRebalancer {
   }
 
   #letGo(): void {
-    if (this.#trial === undefined || this.#home === undefined) return
+    if (this.#trial === undefined || this.#preferred === undefined) return
     this.#trial = undefined
-    this.#deps.pool.release(this.#home.node, user)
+    this.#deps.pool.release(this.#preferred.node, user)
   }
 }

@@ -94,16 +94,16 @@ export class SessionFinder {
   #rebalancer: SessionRebalancer | undefined
   /** The current session's route. */
   #way: Way | undefined
-  /** How often an open session has moved to its home manager. */
+  /** How often an open session has moved to its preferred manager. */
   moves = 0
   /** Releases the link that the session used before its last move. */
   #leave: (() => void) | undefined
 
-  /** Whether an open session goes through a manager other than its home. A manager's home is the leader. */
+  /** Whether an open session goes through a manager other than its preferred one. A manager prefers the leader. */
   get isAway(): boolean {
     const way = this.#way
     if (way?.isDetour !== true) return this.#rebalancer?.isAway === true
-    return way.isOpen && !way.closed.signal.aborted && this.#home()?.node !== way.manager.node
+    return way.isOpen && !way.closed.signal.aborted && this.#preferred()?.node !== way.manager.node
   }
 
   constructor(deps: SessionFinderDeps) {
@@ -174,7 +174,7 @@ export class SessionFinder {
   }
 
   /** The preferred manager: for a worker the first in rendezvous order, for a manager the leader. */
-  #home(): ManagerAddress | undefined {
+  #preferred(): ManagerAddress | undefined {
     const manager = this.#deps.manager()
     if (manager === undefined) return this.#line()[0]
     const leader = manager.leaderNode()
@@ -215,7 +215,7 @@ export class SessionFinder {
       clock,
       random,
       pool,
-      home: () => this.#home(),
+      preferred: () => this.#preferred(),
       through: () => way.manager.node,
       isKnownAt: async (manager) => {
         try {

@@ -61,7 +61,7 @@ export function hasRole({ role, key }: Principal, needed: NeededRole): boolean {
 }
 
 /** The only namespace that the caller reaches. Undefined if it reaches all. */
-export function homeOf(principal: Principal): string | undefined {
+export function confinedNamespaceOf(principal: Principal): string | undefined {
   if (principal.key !== undefined) return principal.key.namespace
   return isOperator(principal) ? undefined : defaultNamespace
 }

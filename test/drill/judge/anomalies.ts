@@ -6,7 +6,7 @@ export const errands = ['page', 'socket', 'order', 'cart'] as const
 export type Errand = (typeof errands)[number]
 
 /** The host that has the data of an errand. */
-export type Homes = Partial<Record<Errand, HostName>>
+export type DataOwners = Partial<Record<Errand, HostName>>
 
 export type Store = 'db' | 'cache'
 export const storeOf: Readonly<Partial<Record<Errand, Store>>> = { order: 'db', cart: 'cache' }

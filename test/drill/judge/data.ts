@@ -1,16 +1,16 @@
 /** The promise of data: nothing acknowledged is lost, the database never runs empty unasked, and it never has two writers. */
 import type { Host } from '../site/host.js'
 import { BrokenPromise } from '../story.js'
-import type { Homes } from './anomalies.js'
+import type { DataOwners } from './anomalies.js'
 import { exec, nameOf, type Placed, runningOn } from './containers.js'
 import { Ledger } from './ledger.js'
 
 export class DataJudge {
   readonly ledgers = { order: new Ledger(), cart: new Ledger() }
   /** Where the database and the cache last ran. */
-  readonly homes: Homes = {}
+  readonly owners: DataOwners = {}
   /** Where the operator has asked the data to go. It may arrive there once. */
-  readonly targets: Homes = {}
+  readonly targets: DataOwners = {}
   readonly #hosts: readonly Host[]
   /** What `initdb` drew for the database. Undefined while the operator has asked for an empty one. */
   #identity: string | undefined
@@ -34,10 +34,10 @@ export class DataJudge {
       if (writers.length > 1) throw new BrokenPromise('data', `two writers run: ${writers.map(nameOf).join(' and ')}`)
       const [writer] = writers
       if (writer === undefined) continue
-      const home = this.ledgers[errand].isLost ? undefined : this.homes[errand]
-      if (home !== undefined && home !== writer.host.name && this.targets[errand] !== writer.host.name)
-        throw new BrokenPromise('data', `${nameOf(writer)} runs without its data, which is on ${home}`)
-      this.homes[errand] = writer.host.name
+      const owner = this.ledgers[errand].isLost ? undefined : this.owners[errand]
+      if (owner !== undefined && owner !== writer.host.name && this.targets[errand] !== writer.host.name)
+        throw new BrokenPromise('data', `${nameOf(writer)} runs without its data, which is on ${owner}`)
+      this.owners[errand] = writer.host.name
     }
     const db = running.find(({ service }) => service === 'db')
     if (db === undefined || this.#identified.has(db.id)) return

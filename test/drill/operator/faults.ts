@@ -68,9 +68,9 @@ async function powerCycle(host: Host, outage: () => Promise<void>): Promise<void
 }
 
 async function reinstall(operator: Operator, host: Host): Promise<void> {
-  const { homes, targets, ledgers } = operator.judge.data
+  const { owners, targets, ledgers } = operator.judge.data
   await host.cutPower()
-  const lost = (['order', 'cart'] as const).filter((errand) => homes[errand] === host.name)
+  const lost = (['order', 'cart'] as const).filter((errand) => owners[errand] === host.name)
   const loss = { hosts: [host.name], startMs: performance.now() }
   for (const errand of lost) ledgers[errand].isLost = operator.judge.journal.excuse('lost data', loss) !== undefined
   host.disk.wipe()

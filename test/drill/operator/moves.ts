@@ -18,8 +18,8 @@ export async function moveData(
 ): Promise<Rest> {
   const { judge } = operator
   const errand = service === 'db' ? 'order' : 'cart'
-  const { homes, targets } = judge.data
-  const to = hostAfter(homes[errand])
+  const { owners, targets } = judge.data
+  const to = hostAfter(owners[errand])
   targets[errand] = to
   judge.journal.recordHost(service, to)
   const repaired = judge.journal.disturb(service)
@@ -27,7 +27,8 @@ export async function moveData(
   if (output.code === 0) {
     repaired()
     // The receiver may be destroyed before the judge has seen the task there. The data then starts on another host.
-    if (!losesDisk) await operator.waitUntil(`${service} runs on ${to}`, () => (homes[errand] === to ? undefined : 'it does not'))
+    if (!losesDisk)
+      await operator.waitUntil(`${service} runs on ${to}`, () => (owners[errand] === to ? undefined : 'it does not'))
   }
   const followUp = async (): Promise<void> => {
     await tidyUp(operator)
@@ -48,7 +49,7 @@ export async function restoreCopy(
 ): Promise<Rest> {
   const { judge } = operator
   const ledger = judge.data.ledgers.order
-  const [orders, home = ''] = [ledger.ids, judge.data.homes.order]
+  const [orders, owner = ''] = [ledger.ids, judge.data.owners.order]
   const followUp = (): Promise<void> => tidyUp(operator)
   // The pause is too short to fail a request.
   const taking = way === 'copy' ? ['volume', 'copy', database] : ['backup', '--to', offSite]
@@ -57,7 +58,7 @@ export async function restoreCopy(
   ledger.isLost = true
   const from = way === 'copy' ? [] : ['--from', offSite]
   const repaired = judge.journal.disturb('db')
-  await operator.insist(['volume', 'restore', database, ...from, '--force', '--to', home], withPassphrase)
+  await operator.insist(['volume', 'restore', database, ...from, '--force', '--to', owner], withPassphrase)
   repaired()
   ledger.recover(orders)
   return followUp

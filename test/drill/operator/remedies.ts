@@ -73,7 +73,7 @@ export async function waitForData(operator: Operator, errand: Stored): Promise<v
     operator.story.tell(`    skein says: ${advice.split('\n')[0]}`)
     if (isLost && service === 'db') data.acceptEmptyDatabase()
     // Where skein cannot know the node, the operator does.
-    isAdvised = (await operator.skein(command.map((word) => (word === 'NODE' ? (data.homes[errand] ?? word) : word)))).code === 0
+    isAdvised = (await operator.skein(command.map((word) => (word === 'NODE' ? (data.owners[errand] ?? word) : word)))).code === 0
     return 'the remedy failed'
   })
 }

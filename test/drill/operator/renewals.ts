@@ -27,7 +27,7 @@ export async function upgrade(operator: Operator): Promise<void> {
   const { judge, site, story } = operator
   await saveCluster(operator)
   const { hosts } = site
-  const constraint = `node.name==${judge.data.homes.cart}`
+  const constraint = `node.name==${judge.data.owners.cart}`
   await operator.insist(['service', 'update', 'shop_cache', '--constraint-add', constraint])
   for (const host of hosts) {
     operator.desk = hosts.find((each) => each !== host) ?? host

@@ -4,7 +4,7 @@ import { type Container, type Data, type Engine, isRunning } from './engine.js'
 import type { Program } from './programs.js'
 import type { DrillSimulation } from './simulation.js'
 
-interface Home {
+interface DataOwner {
   readonly host: HostName
   readonly data: Data
   isDestroyed: boolean
@@ -12,37 +12,37 @@ interface Home {
 
 export class DataJudge {
   readonly #sim: DrillSimulation
-  readonly #homes = new Map<Program['role'], Home>()
+  readonly #owners = new Map<Program['role'], DataOwner>()
 
   constructor(sim: DrillSimulation) {
     this.#sim = sim
   }
 
-  homeOf(role: Program['role']): Home | undefined {
-    return this.#homes.get(role)
+  ownerOf(role: Program['role']): DataOwner | undefined {
+    return this.#owners.get(role)
   }
 
   /** Called just before the container starts. */
   mounted({ host }: Engine, { program: { role } }: Container, data: Data): void {
     const { judge } = this.#sim
     judge.journal.recordHost(role, host)
-    const home = this.#homes.get(role) ?? { host, data, isDestroyed: false }
-    this.#homes.set(role, home.data === data ? home : { host, data, isDestroyed: false })
-    if (home.data.content !== data.content)
-      judge.breaks('data', `${role} starts on ${host} without its data, which was on ${home.host}`)
+    const owner = this.#owners.get(role) ?? { host, data, isDestroyed: false }
+    this.#owners.set(role, owner.data === data ? owner : { host, data, isDestroyed: false })
+    if (owner.data.content !== data.content)
+      judge.breaks('data', `${role} starts on ${host} without its data, which was on ${owner.host}`)
     if (this.#sim.containers().some((other) => other.program.role === role && isRunning(other)))
       judge.breaks('data', `${role} starts on ${host} while another container of it runs`)
   }
 
   destroyed({ host }: Engine): void {
-    for (const home of this.#homes.values()) home.isDestroyed ||= home.host === host
+    for (const owner of this.#owners.values()) owner.isDestroyed ||= owner.host === host
   }
 
   /** The operator accepts a fresh start. */
   givenUp(role: Program['role']): void {
-    const [{ judge }, home] = [this.#sim, this.#homes.get(role)]
-    if (home !== undefined && !judge.journal.excuse('lost data', { hosts: [home.host], startMs: judge.journal.calmAtMs }))
-      judge.breaks('data', `${role} has lost its data on ${home.host}`)
-    this.#homes.delete(role)
+    const [{ judge }, owner] = [this.#sim, this.#owners.get(role)]
+    if (owner !== undefined && !judge.journal.excuse('lost data', { hosts: [owner.host], startMs: judge.journal.calmAtMs }))
+      judge.breaks('data', `${role} has lost its data on ${owner.host}`)
+    this.#owners.delete(role)
   }
 }

@@ -9,10 +9,10 @@ const names = { db: 'shop_db-data', cache: '/srv/shop/data' }
 export async function moveData(operator: Operator, role: 'db' | 'cache'): Promise<void> {
   const { terminal, sim } = operator
   const { data, journal } = sim.judge
-  const [to, startMs] = [hostAfter(data.homeOf(role)?.host), sim.time.nowMs]
+  const [to, startMs] = [hostAfter(data.ownerOf(role)?.host), sim.time.nowMs]
   journal.recordHost(role, to)
   const { isDone } = await operator.disturbing([role], () => terminal.run(`volume move ${names[role]} --to ${to}`))
-  if (isDone && data.homeOf(role)?.host !== to && !journal.excuse('wrong containers', { hosts: [to], startMs }))
+  if (isDone && data.ownerOf(role)?.host !== to && !journal.excuse('wrong containers', { hosts: [to], startMs }))
     sim.judge.breaks('truth', `the move succeeded, but ${role} has not started on ${to}`)
   operator.followUp = async () => {
     await tidyUp(operator)
@@ -25,7 +25,7 @@ export async function moveData(operator: Operator, role: 'db' | 'cache'): Promis
 /** A destroyed disk may hold the copy or the database, so only the copy is taken in such a step. */
 export async function restoreCopy(operator: Operator): Promise<void> {
   const { sim, terminal } = operator
-  const home = sim.judge.data.homeOf('db')?.host
+  const owner = sim.judge.data.ownerOf('db')?.host
   const copy = () => terminal.run(`volume copy ${names.db}`)
   const { isDone } = await copy()
   operator.followUp = async () => {
@@ -33,7 +33,7 @@ export async function restoreCopy(operator: Operator): Promise<void> {
     await tidyUp(operator)
   }
   if (!isDone || operator.losesDisk) return
-  await operator.disturbing(['db'], () => operator.insist(() => terminal.run(`volume restore ${names.db} --force --to ${home}`)))
+  await operator.disturbing(['db'], () => operator.insist(() => terminal.run(`volume restore ${names.db} --force --to ${owner}`)))
 }
 
 /** Waits for the transfers, and deletes the data copies. */

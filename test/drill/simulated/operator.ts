@@ -68,7 +68,7 @@ export class Operator {
     if (action.kind !== 'rollback' && !isFault(action)) this.hasEarlierVersion = false
     this.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
     this.losesDisk = meanwhile?.action.kind === 'reinstall'
-    this.#receiver = hostAfter(this.sim.judge.data.homeOf(action.kind === 'move' ? action.service : 'db')?.host)
+    this.#receiver = hostAfter(this.sim.judge.data.ownerOf(action.kind === 'move' ? action.service : 'db')?.host)
     const later = meanwhile && this.sleep(meanwhile.afterSeconds * 1_000).then(() => this.#perform(meanwhile.action))
     await Promise.all([this.#perform(action), later])
     await this.settle()
@@ -156,7 +156,7 @@ export class Operator {
     const { sim } = this
     if (target === 'leader') return sim.leader ?? sim.host('h1')
     if (target === 'receiver') return sim.host(this.#receiver)
-    return sim.host(target === 'db' || target === 'cache' ? (sim.judge.data.homeOf(target)?.host ?? 'h1') : target)
+    return sim.host(target === 'db' || target === 'cache' ? (sim.judge.data.ownerOf(target)?.host ?? 'h1') : target)
   }
 
   async #perform(action: Action): Promise<void> {
@@ -178,12 +178,12 @@ export class Operator {
     // A question that a fault cuts off is asked again.
     const explanation = await this.terminal.cluster.tasks.why(`shop_${role}.1`).catch(() => undefined)
     const [, name] = /`skein volume bind (\S+)/.exec(explanation?.text ?? '') ?? []
-    const home = data.homeOf(role)
-    if (name === undefined || home === undefined) return
+    const owner = data.ownerOf(role)
+    if (name === undefined || owner === undefined) return
     this.sim.tell(`  | ${explanation?.text}`)
-    if (home.isDestroyed) data.givenUp(role)
-    const [, back] = home.isDestroyed ? [] : (/`skein (volume move \S+ --back)`/.exec(explanation?.text ?? '') ?? [])
-    const line = back ?? `volume bind ${name} ${home.host}${home.isDestroyed ? ' --empty' : ''}`
+    if (owner.isDestroyed) data.givenUp(role)
+    const [, back] = owner.isDestroyed ? [] : (/`skein (volume move \S+ --back)`/.exec(explanation?.text ?? '') ?? [])
+    const line = back ?? `volume bind ${name} ${owner.host}${owner.isDestroyed ? ' --empty' : ''}`
     await this.terminal.run(line)
   }
 }

@@ -2,10 +2,10 @@ import t from 'tap'
 import { loadStack, loadStackText, type Stack } from '../../../lib/features/stacks/compose/index.js'
 import { outlineStack } from '../../../lib/features/stacks/compose/load.js'
 import { rejectStaleFolders, rejectSwitchedData } from '../../../lib/features/stacks/mode/hidden-data.js'
-import { chooseHome, chooseMode } from '../../../lib/features/stacks/mode/home.js'
 import { durableRedirects, projectRedirects } from '../../../lib/features/stacks/mode/node-paths.js'
 import { differencesOf, inComposeMode, portsOf } from '../../../lib/features/stacks/mode/rules.js'
 import { bindsOf, type Host, type Site } from '../../../lib/features/stacks/mode/site.js'
+import { chooseMode, chooseStackHost } from '../../../lib/features/stacks/mode/stack-host.js'
 import { showPublishedPort } from '../../../lib/frontends/docker-api/service-spec/network-fields.js'
 import { copyNameOf, copyPathOf } from '../../../lib/model/data/files.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
@@ -47,7 +47,7 @@ const siteOf = (more: Partial<Site> = {}): Site => ({
   volumes: [],
   ...more,
 })
-const composed = (stack: Stack, site = siteOf()) => inComposeMode(stack, site, chooseHome(stack, site, '/srv/app'))
+const composed = (stack: Stack, site = siteOf()) => inComposeMode(stack, site, chooseStackHost(stack, site, '/srv/app'))
 const specOf = async (web: object, site?: Site) => composed(await load(web), site).services[0] as ServiceSpec
 const hidden = (message: RegExp) => ({ detail: { reason: 'data-would-be-hidden' }, message })
 
@@ -136,14 +136,14 @@ t.test('the mode comes from the option, the file or the running stack', async (t
 
 t.test('a stack stays with its node and its data', async (t) => {
   const stack = await load({ volumes: ['db:/db'] })
-  const homeIn = (site: Partial<Site>) => chooseHome(stack, siteOf(site), '/srv/app').host.name
-  t.equal(homeIn({ hosts: [host('h1', { isCaller: true }), host('h2')], running: [await specOf({})] }), 'h2')
-  t.equal(homeIn({ hosts: [host('h1'), host('h2', { tasks: 9, present: ['app_db'] })] }), 'h2')
+  const hostIn = (site: Partial<Site>) => chooseStackHost(stack, siteOf(site), '/srv/app').host.name
+  t.equal(hostIn({ hosts: [host('h1', { isCaller: true }), host('h2')], running: [await specOf({})] }), 'h2')
+  t.equal(hostIn({ hosts: [host('h1'), host('h2', { tasks: 9, present: ['app_db'] })] }), 'h2')
   const volumes = [{ name: 'app_db', nodeName: 'h1' }]
-  t.equal(homeIn({ volumes }), 'h1', 'a removed stack follows its moved volume, wherever it is deployed from')
-  t.throws(() => homeIn({ volumes, running: stack.services }), hidden(/skein volume move app_db --to h2/))
+  t.equal(hostIn({ volumes }), 'h1', 'a removed stack follows its moved volume, wherever it is deployed from')
+  t.throws(() => hostIn({ volumes, running: stack.services }), hidden(/skein volume move app_db --to h2/))
   const ran = [{ service: 'app_web', hasImageData: true }]
-  t.throws(() => homeIn({ hosts: [host('h1', { ran }), host('h2', { isCaller: true })] }), hidden(/VOLUME of app_web is on h1/))
+  t.throws(() => hostIn({ hosts: [host('h1', { ran }), host('h2', { isCaller: true })] }), hidden(/VOLUME of app_web is on h1/))
 })
 
 t.test('a directory that a stack no longer mounts does not hold it on a node', async (t) => {
@@ -151,7 +151,7 @@ t.test('a directory that a stack no longer mounts does not hold it on a node', a
     { name: '/srv/app/data@app_web.1', nodeName: 'h1' },
     { name: '/old/app/data@app_web.1', nodeName: 'h2' },
   ]
-  t.equal(chooseHome(await load({ volumes: ['./data:/data'] }), siteOf({ volumes }), '/srv/app').host.name, 'h1')
+  t.equal(chooseStackHost(await load({ volumes: ['./data:/data'] }), siteOf({ volumes }), '/srv/app').host.name, 'h1')
 })
 
 t.test("a laptop's relative directory counts, although an absolute one matches", async (t) => {
@@ -160,7 +160,7 @@ t.test("a laptop's relative directory counts, although an absolute one matches",
     { name: '/opt/app/data@app_web.1', nodeName: 'h2' },
   ]
   const stack = await load({ volumes: ['./data:/data', '/var/uploads:/uploads'] })
-  t.throws(() => chooseHome(stack, siteOf({ volumes }), '/srv/app'), hidden(/away from its data/))
+  t.throws(() => chooseStackHost(stack, siteOf({ volumes }), '/srv/app'), hidden(/away from its data/))
 })
 
 t.test('a change of mode that would hide data is rejected', async (t) => {

@@ -130,25 +130,25 @@ t.test('binding elsewhere is refused under a running task, and moves a waiting o
   const { cluster, nodes } = clusterOfThree(5)
   const db = cluster.service('db', { ...mounting(1, ['data']), restart: { when: 'none' } })
   cluster.settle()
-  const [{ node: home = '' }] = cluster.running(db) as [Task]
-  const other = nodes.find((node) => node !== home) as string
+  const [{ node: owner = '' }] = cluster.running(db) as [Task]
+  const other = nodes.find((node) => node !== owner) as string
   const bind = { op: 'volume.bind', name: 'data', node: other, hasData: true } as const
   t.throws(() => rebindOps(cluster.tables, bind), /db.1 runs with the volume data .*stop db/)
-  cluster.apply({ op: 'node.update', id: home, availability: 'drain' })
+  cluster.apply({ op: 'node.update', id: owner, availability: 'drain' })
   cluster.settleWithin(10_000)
   t.match(
     ownerNodesHint(cluster.tables, cluster.tasks(db).at(-1) as Task, ''),
     /`skein node activate n\d`, or .*volume move data`$/,
   )
-  cluster.apply({ op: 'node.update', id: home, availability: 'active' })
-  cluster.nodeState(home, 'down')
+  cluster.apply({ op: 'node.update', id: owner, availability: 'active' })
+  cluster.nodeState(owner, 'down')
   cluster.settleWithin(10_000)
   t.match(
     ownerNodesHint(cluster.tables, cluster.tasks(db).at(-1) as Task, ''),
     /bring n\d back, or .*volume bind data NODE`, with --empty/,
   )
   cluster.apply(...rebindOps(cluster.tables, bind))
-  cluster.nodeState(home, 'ready')
+  cluster.nodeState(owner, 'ready')
   cluster.settleWithin(10_000)
   t.same(
     cluster.running(db).map(({ node }) => node),

@@ -46,11 +46,11 @@ const quotaMs = 60_000
 
 /** A team's writer stops over its quota, and returns within it. */
 export async function judgeWriter(sim: PairSimulation, team: string, wanted: 'stopped' | 'running'): Promise<void> {
-  const home = sim.hosts.find(({ engine }) => [...engine.data.keys()].some((source) => source.includes(`.${team}.`)))
+  const owner = sim.hosts.find(({ engine }) => [...engine.data.keys()].some((source) => source.includes(`.${team}.`)))
   const state = () => (sim.running(`${team}/${names.service}`).length > 0 ? 'running' : 'stopped')
   const anomaly = {
     promise: 'namespaces',
-    hosts: [home?.name ?? ''],
+    hosts: [owner?.name ?? ''],
     text: `a writer is not ${wanted} after its quota has changed`,
   } as const
   await sim.judge.expectWithin(quotaMs, () => state() === wanted, anomaly)

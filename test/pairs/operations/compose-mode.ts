@@ -34,17 +34,17 @@ async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   const labels = async () => (await operator.insist(() => cluster.services.get(`${stack}_db`))).spec.labels
   const first = await filesOf(stack, port, 1)
   await operator.insist(() => cluster.stacks.deploy(first, { mode: 'compose', wait: false }), stack)
-  const home = (await labels())?.[modeLabels.node] ?? ''
-  sim.ledger.homes.set(stack, home)
+  const owner = (await labels())?.[modeLabels.node] ?? ''
+  sim.ledger.stackHosts.set(stack, owner)
   const give = async (label: string, command: () => Promise<unknown>): Promise<void> => {
-    sim.tell(`$ stack ${label} ${stack}, in Compose mode on ${home}`)
+    sim.tell(`$ stack ${label} ${stack}, in Compose mode on ${owner}`)
     await operator.insist(command, stack)
     const locations = sim.hosts.flatMap(({ name, engine }) =>
       [...engine.data.keys()].filter((path) => path.includes(`/${stack}/`)).map((path) => `${name}:${path}`),
     )
-    if (locations.some((location) => location !== `${home}:/checkout-1/${stack}/data`))
+    if (locations.some((location) => location !== `${owner}:/checkout-1/${stack}/data`))
       judge.finds({ promise: 'data', text: `${stack} has its data in ${locations.join(' and ')}` })
-    if ((await labels())?.[modeLabels.node] !== home)
+    if ((await labels())?.[modeLabels.node] !== owner)
       judge.finds({ promise: 'settings', text: `${stack} forgets its mode or its node` })
   }
   await give('follow', () => cluster.stacks.follow(stack))
@@ -55,12 +55,12 @@ async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
 
 async function playMove(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   const { operator, cluster, judge, ledger } = sim
-  const { stack, home: from } = await begin(sim)
+  const { stack, owner: from } = await begin(sim)
   const [to, path] = [hostAfter(from), `/checkout-1/${stack}/data`]
   sim.tell(`$ stack move ${stack} from ${from} to ${to}`)
   ledger.destinations.set(stack, to)
   await Promise.all([operator.insist(() => cluster.stacks.move(stack, to), stack), sim.sleep(200).then(meanwhile)])
-  ledger.homes.set(stack, to)
+  ledger.stackHosts.set(stack, to)
   // The old spec still names the old host.
   await operator.insist(() => cluster.services.restart(`${stack}_db`, { wait: true }), stack)
   const runsOn = (name: HostName) => [...sim.host(name).engine.containers].some((each) => each.source === path && isRunning(each))
@@ -72,13 +72,13 @@ async function playMove(sim: PairSimulation, meanwhile: Meanwhile): Promise<void
 /** An upgrade by `down` and `up` from another checkout, and then a rollback. */
 async function playDown(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   const { operator, cluster, judge } = sim
-  const { stack, port, home } = await begin(sim)
+  const { stack, port, owner } = await begin(sim)
   const expect = async (version: string): Promise<void> => {
     const found = sim.running(`${stack}_db`).map(({ program, source }) => `${program.version} on ${source}`)
     if (found.join() !== (version && `${version} on /checkout-1/${stack}/data`))
       judge.finds({ promise: 'evidence', text: `${stack} runs "${found}" instead of "${version}"` })
-    if (!sim.host(home).engine.data.has(`/checkout-1/${stack}/data`))
-      judge.finds({ promise: 'data', text: `${stack} has lost its data on ${home}` })
+    if (!sim.host(owner).engine.data.has(`/checkout-1/${stack}/data`))
+      judge.finds({ promise: 'data', text: `${stack} has lost its data on ${owner}` })
   }
   sim.tell(`$ compose down ${stack}`)
   const down = operator.insist(() => cluster.stacks.remove(stack, { keepHistory: true }), stack)
@@ -111,9 +111,9 @@ async function playPartial(sim: PairSimulation, meanwhile: Meanwhile): Promise<v
 /** A container's own files outlast a restart and a stop, but not `--force-recreate`. */
 async function playReuse(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   const { operator, cluster, judge } = sim
-  const { stack, port, home } = await begin(sim)
+  const { stack, port, owner } = await begin(sim)
   const { id } = await operator.insist(() => cluster.services.get(`${stack}_db`))
-  const layers = () => sim.host(home).engine.retained.flatMap(({ service, name }) => (service === id ? name : []))
+  const layers = () => sim.host(owner).engine.retained.flatMap(({ service, name }) => (service === id ? name : []))
   const first = layers().join()
   const give = async (label: string, command: () => Promise<unknown>, isRetained: boolean): Promise<void> => {
     sim.tell(`$ compose ${label}, of ${stack}`)
@@ -135,8 +135,8 @@ async function begin(sim: PairSimulation, others = {}) {
   const [stack, port] = [`blog${serial}`, 10_000 + (serial % 10_000)]
   const files = await filesOf(stack, port, 1, others)
   await operator.insist(() => cluster.stacks.deploy(files, { mode: 'compose', wait: false }), stack)
-  const home = (await operator.insist(() => cluster.services.get(`${stack}_db`))).spec.labels?.[modeLabels.node] as HostName
-  ledger.homes.set(stack, home)
+  const owner = (await operator.insist(() => cluster.services.get(`${stack}_db`))).spec.labels?.[modeLabels.node] as HostName
+  ledger.stackHosts.set(stack, owner)
   await operator.insist(() => cluster.stacks.follow(stack), stack)
-  return { stack, port, home }
+  return { stack, port, owner }
 }

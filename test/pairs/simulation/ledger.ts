@@ -18,7 +18,7 @@ export class Ledger {
   /** The slots that skein has chosen for those commands, until they start again. */
   readonly removedSlots = new Set<number>()
   /** The host of each stack in Compose mode. */
-  readonly homes = new Map<string, string>()
+  readonly stackHosts = new Map<string, string>()
   /** The host to which each of those stacks is being moved. */
   readonly destinations = new Map<string, string>()
   /** The host that is between its shutdown and the return of its tasks. */

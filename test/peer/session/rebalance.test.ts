@@ -2,7 +2,7 @@ import t from 'tap'
 import { planRebalance, type RebalanceView, settleMs, spreadMs } from '../../../lib/peer/session/rebalance.js'
 
 const view = (part: Partial<RebalanceView>): RebalanceView => ({
-  home: 'home',
+  preferred: 'home',
   through: 'away',
   sinceMs: 0,
   draw: 0.5,
@@ -14,7 +14,7 @@ const goMs = settleMs + spreadMs / 2
 
 t.test('a worker stays if it is on its home manager or knows none', async (t) => {
   t.equal(planRebalance(view({ through: 'home', nowMs: 10 * goMs })).action, 'none')
-  t.equal(planRebalance(view({ home: undefined, nowMs: 10 * goMs })).action, 'none')
+  t.equal(planRebalance(view({ preferred: undefined, nowMs: 10 * goMs })).action, 'none')
 })
 
 t.test('each worker moves at its own random time within the spread', async (t) => {

@@ -227,10 +227,10 @@ async function pass(clock: ManualClock, ms: number): Promise<void> {
 
 t.test('a worker returns to its home manager over a stable link, keeping its session', async (t) => {
   const { open, lose, back, links, leads, requests, streams, clock, finder } = worker('worker1')
-  const { manager: home } = await open()
-  const away = Object.keys(links()).find((each) => each !== home) as string
+  const { manager: preferred } = await open()
+  const away = Object.keys(links()).find((each) => each !== preferred) as string
   leads(away)
-  lose(home)
+  lose(preferred)
   const { found, manager } = await open()
   t.equal(manager, away)
   const told: unknown[] = []
@@ -240,19 +240,19 @@ t.test('a worker returns to its home manager over a stable link, keeping its ses
   })()
   reading.catch(() => undefined)
   await pass(clock, settleMs + spreadMs + 20_000)
-  t.notMatch(links()[home], /session/, 'while it is gone nothing moves')
-  back(home)
+  t.notMatch(links()[preferred], /session/, 'while it is gone nothing moves')
+  back(preferred)
   const opened = requests.filter((each) => each.endsWith('session.open')).length
   await pass(clock, settleMs + spreadMs + 20_000)
-  t.match(links()[home], /session/)
+  t.match(links()[preferred], /session/)
   t.notMatch(links()[away], /session/)
   t.equal(found.closed.aborted, false)
   t.equal(requests.filter((each) => each.endsWith('session.open')).length, opened, 'no second session')
   await found.api.beat('worker1', 's')
-  t.equal(requests.at(-1), `${home} session.beat`)
-  t.same(streams, [away, home])
-  t.same(told, [{ from: away }, { from: home }])
-  lose(home)
+  t.equal(requests.at(-1), `${preferred} session.beat`)
+  t.same(streams, [away, preferred])
+  t.same(told, [{ from: away }, { from: preferred }])
+  lose(preferred)
   t.equal(found.closed.aborted, true, 'and now it ends with that link')
   over.abort()
   await t.rejects(reading)

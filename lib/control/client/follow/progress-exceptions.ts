@@ -11,13 +11,13 @@ import { type ProgressCheck, progressOfService } from './progress.js'
  * A deploy ends with its rollout, which skips the slots that find no node. The slots that a scale-up adds are still waited for,
  * and so is a service without any other slot.
  */
-export function progressWithoutHomeless(service: Service, tasks: readonly Task[]): ProgressCheck {
+export function progressWithoutNodeless(service: Service, tasks: readonly Task[]): ProgressCheck {
   const { rollout, desired, previous } = service
   // The caller has not asked for the slots that autoscaling adds.
   const isAutoscaled = service.spec.autoscale !== undefined
   const wasSkipped =
     hasEnded(rollout) && previous !== undefined && (isAutoscaled || (declaredReplicas(previous) ?? desired) >= desired)
-  const homeless = slotsWhere(tasks, (ofSlot) => {
+  const nodeless = slotsWhere(tasks, (ofSlot) => {
     const newest = ofSlot.at(-1)
     if (newest?.observed !== 'pending') return false
     const reason = taskReason(newest)
@@ -26,7 +26,7 @@ export function progressWithoutHomeless(service: Service, tasks: readonly Task[]
     const placed = ofSlot.findLast(({ node }) => node !== undefined)
     return placed === undefined ? wasSkipped : placed.away || placed.observed === 'shutdown' || placed.observed === 'orphaned'
   })
-  return progressWithout(homeless.size < desired ? homeless : new Set(), service, tasks)
+  return progressWithout(nodeless.size < desired ? nodeless : new Set(), service, tasks)
 }
 
 /**

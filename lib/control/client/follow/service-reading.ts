@@ -9,7 +9,7 @@ import { isHeldBack } from './canary-wait.js'
 import type { ServiceGoal } from './goals.js'
 import { lastingRejectionOf } from './lasting-rejection.js'
 import { type ProgressCheck, progressOfService } from './progress.js'
-import { progressInPause, progressWithoutHomeless } from './progress-exceptions.js'
+import { progressInPause, progressWithoutNodeless } from './progress-exceptions.js'
 import { progressInMode } from './progress-modes.js'
 import { failedRunError, failureOf, progressInRollout, supersededError } from './rollout-end.js'
 import { stoppedError } from './stop-wait.js'
@@ -44,7 +44,7 @@ export async function judgeService(caller: ControlCaller, reading: ServiceReadin
   if (acceptsPause && isHeldBack(service)) return await judgePause(caller, service, tasks, awaited)
   // Without a change of its own, `converge` waits until a lost slot runs again.
   const followsChange = (awaited !== undefined || hasSeenRollout) && !isUnderWay(service.rollout) && service.job === undefined
-  const inMode = progressInMode(service, tasks, followsChange ? progressWithoutHomeless : progressOfService)
+  const inMode = progressInMode(service, tasks, followsChange ? progressWithoutNodeless : progressOfService)
   const inRollout = progressInRollout(service, awaitsPort(service, inMode) ? { ...inMode, isReached: false } : inMode, monitorMs)
   const checked = withNetworkProblem(service, inRollout)
   const failure = await failureOf(caller, service, tasks, { awaited, exhausted: checked.exhausted })

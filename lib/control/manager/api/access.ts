@@ -4,7 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { checkKeyName, hourOf, idOfKey, type KeyAnchor, type AccessKey as KeyRecord } from '../../../model/tenants/access-key.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { AccessKey, accessMethods } from '../../../protocol/contract/access.js'
-import { homeOf } from '../../../protocol/contract/principal.js'
+import { confinedNamespaceOf } from '../../../protocol/contract/principal.js'
 import { digestOf, issuingRoot, makeAnchor } from '../../../protocol/security/index.js'
 import { keysCreatedBy } from '../../../protocol/store/resources/access-key/queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -83,7 +83,7 @@ export function accessHandlers(deps: ControlDeps, { submit, once }: Writer): Han
 function keysFor(view: View, context: CallContext): KeyRecord[] {
   if (context.isClusterWide) return [...view.accessKeys()]
   const keys = [...view.accessKeysIn(context.namespace)]
-  return homeOf(context.principal) === undefined ? keys : keys.filter(({ reachesAll }) => !reachesAll)
+  return confinedNamespaceOf(context.principal) === undefined ? keys : keys.filter(({ reachesAll }) => !reachesAll)
 }
 
 function findKey(keys: readonly KeyRecord[], ref: string): KeyRecord {

@@ -3,7 +3,7 @@
 import type { StoredAudit } from '../../../model/tenants/audit.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { AuditEntry, auditMethods } from '../../../protocol/contract/insight/audit.js'
-import { homeOf } from '../../../protocol/contract/principal.js'
+import { confinedNamespaceOf } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Handlers } from './handlers.js'
 import type { Writer } from './writer.js'
@@ -14,7 +14,7 @@ const pageEntries = 1_000
 export function auditHandlers(view: () => View, { submit }: Writer): Handlers<keyof typeof auditMethods> {
   return {
     'audit.list': async ({ after, sinceMs }, { principal, namespace, isClusterWide }) => {
-      const isTenant = homeOf(principal) !== undefined
+      const isTenant = confinedNamespaceOf(principal) !== undefined
       const only = isClusterWide ? undefined : namespace
       // The entries of an earlier namespace of this name stay for the cluster's admin alone.
       const fromMs = isTenant ? (view().namespace(namespace)?.createdAtMs ?? 0) : 0

@@ -2,7 +2,7 @@
 
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { authorityMethods } from '../../../protocol/contract/authority.js'
-import { homeOf } from '../../../protocol/contract/principal.js'
+import { confinedNamespaceOf } from '../../../protocol/contract/principal.js'
 import type { statusMethods } from '../../../protocol/contract/status.js'
 import type { ControlDeps } from './deps.js'
 import type { Handlers } from './handlers.js'
@@ -20,9 +20,9 @@ export function clusterHandlers(
       return deps.invite(role)
     },
     'ca.show': async (params, { principal }) => {
-      const home = homeOf(principal)
+      const ownNamespace = confinedNamespaceOf(principal)
       const { offers } = deps.features()
-      const routes = offers.routeCertificates().filter((each) => home === undefined || namespaceOf(each) === home)
+      const routes = offers.routeCertificates().filter((each) => ownNamespace === undefined || namespaceOf(each) === ownNamespace)
       return { ...deps.authority(params), ...(routes.length > 0 && { routes }) }
     },
     'ca.rotate': async (_, context) => {

@@ -18,7 +18,7 @@ import {
   unknownOutcome,
 } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
-import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
+import { confinedNamespaceOf, type Principal } from '../../../protocol/contract/principal.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import { rejectionOfKey } from '../../../protocol/store/resources/access-key/queries.js'
 import { findNamespace } from '../../../protocol/store/resources/namespace/queries.js'
@@ -178,14 +178,14 @@ export class ControlServer implements ControlCaller {
     const handler: typeof unredacted = redact === undefined ? unredacted : (...call) => unredacted(...call).then(redact)
     const visibility = visibilityOf(principal, head.namespace, method)
     const audit = this.audit.entryOfChange(method, params, { principal, namespace: visibility.namespace })
-    const isClusterWide = visibility.seesAll ?? (head.namespace === undefined && homeOf(principal) === undefined)
+    const isClusterWide = visibility.seesAll ?? (head.namespace === undefined && confinedNamespaceOf(principal) === undefined)
     const fingerprints = fingerprintsOf(method, params)
     // A literal that begins with a spread and adds keys gets a new hidden class each time on Node 20.
     const context = Object.assign({}, head, visibility, { principal, audit, isClusterWide, fingerprints })
     const handle = (own: CallContext) =>
       this.audit.before(method, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
     if (visibility.namespace === defaultNamespace || traitsOf(method).stale === 'always') return handle(context)
-    if ('outlivesNamespace' in traitsOf(method) && homeOf(principal) === undefined) {
+    if ('outlivesNamespace' in traitsOf(method) && confinedNamespaceOf(principal) === undefined) {
       const [entry] = this.#deps.store.view().audit.after(0, visibility.namespace)
       if (entry !== undefined) return handle(context)
     }

@@ -2,7 +2,7 @@
 
 import type { EventKind, StoredEvent } from '../../../model/event.js'
 import type { ClusterEvent, eventMethods } from '../../../protocol/contract/insight/events.js'
-import { homeOf } from '../../../protocol/contract/principal.js'
+import { confinedNamespaceOf } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Handlers } from './handlers.js'
 
@@ -15,7 +15,9 @@ export function eventHandlers(view: () => View): Handlers<keyof typeof eventMeth
       const { events } = view()
       // Events about namespaces belong to `default`, but only a caller that reaches all namespaces may learn their names.
       const isHidden = ({ kind }: StoredEvent): boolean =>
-        kind === 'namespace' ? homeOf(context.principal) !== undefined : restrictedTo !== undefined && operatorsKinds.has(kind)
+        kind === 'namespace'
+          ? confinedNamespaceOf(context.principal) !== undefined
+          : restrictedTo !== undefined && operatorsKinds.has(kind)
       const retained = context.seesAll ? [...events.values()] : events.valuesIn(context.namespace)
       const found = retained.filter((event) => event.id > after && (event.wallMs ?? event.atMs) >= sinceMs && !isHidden(event))
       const items = found.map(presentEvent)

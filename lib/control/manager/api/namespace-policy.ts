@@ -5,7 +5,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import * as isolation from '../../../model/tenants/isolation.js'
 import { checkEngineNetwork } from '../../../model/traffic/network.js'
 import type { CheckedChange, ClosedSetting } from '../../../protocol/contract/namespaces.js'
-import { homeOf } from '../../../protocol/contract/principal.js'
+import { confinedNamespaceOf } from '../../../protocol/contract/principal.js'
 import { objectionsOfOthers } from '../../../protocol/store/resources/namespace/grants.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { CallContext } from './handlers.js'
@@ -37,7 +37,7 @@ export function checkChange(view: View, { namespace, principal }: CallContext, c
   const of = (kind: ClosedSetting['kind'], name: string, objections: readonly isolation.Objection[]) =>
     objections.map((objection) => ({ kind, name, ...objection }))
   if (tenant === undefined) {
-    const seesAll = homeOf(principal) === undefined
+    const seesAll = confinedNamespaceOf(principal) === undefined
     return services.flatMap((spec) => of('service', spec.name, objectionsOfOthers(view, resolveServiceSpec(spec), { seesAll })))
   }
   const problems = [

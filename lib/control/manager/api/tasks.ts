@@ -8,7 +8,7 @@ import { type Task as TaskRecord, taskId } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { Params, StreamMethod } from '../../../protocol/contract/control.js'
-import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
+import { confinedNamespaceOf, type Principal } from '../../../protocol/contract/principal.js'
 import type { Task, TaskPage, taskMethods, Why } from '../../../protocol/contract/tasks.js'
 import { findNode, findService, findTask } from '../../../protocol/store/index.js'
 import { newestTask } from '../../../protocol/store/queries.js'
@@ -245,7 +245,8 @@ function explainTask(view: View, record: TaskRecord, deps: ControlDeps, principa
   const reason = deps.waitsFor(record) ?? (taskText(task) || 'no reason recorded')
   const volumes = deps.features().offers.dataHint(record, reason)
   const queuePosition = record.observed === 'pending' ? deps.queuePosition(record) : undefined
-  const line = queuePosition === undefined ? '' : `; ${describeQueuePosition(queuePosition, homeOf(principal) === undefined)}`
+  const line =
+    queuePosition === undefined ? '' : `; ${describeQueuePosition(queuePosition, confinedNamespaceOf(principal) === undefined)}`
   const stop = view.service(record.service)?.stopped
     ? `; the service is stopped: skein service start ${task.serviceName} starts it`
     : ''

@@ -4,7 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { allNamespaces, defaultNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import { wireNameOf } from '../../../protocol/contract/authorize.js'
 import { type AnyMethod, traitsOf } from '../../../protocol/contract/control.js'
-import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
+import { confinedNamespaceOf, type Principal } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /**
@@ -12,8 +12,8 @@ import type { View } from '../../../protocol/store/view.js'
  * @throws {SkeinError} ERR_SKEIN_FORBIDDEN, ERR_SKEIN_INVALID_OPTION
  */
 export function visibilityOf(principal: Principal, requested: string | undefined, method: AnyMethod): Visibility {
-  const home = homeOf(principal)
-  const namespace = home ?? defaultNamespace
+  const ownNamespace = confinedNamespaceOf(principal)
+  const namespace = ownNamespace ?? defaultNamespace
   if (requested === undefined) return { namespace }
   if (requested !== allNamespaces) {
     rejectForeign(principal, requested, method)
@@ -23,15 +23,15 @@ export function visibilityOf(principal: Principal, requested: string | undefined
     const message = `${method}: "${allNamespaces}" serves only for reading; name the namespace to change`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'namespace', got: requested })
   }
-  if (home === undefined) return { namespace, seesAll: true }
+  if (ownNamespace === undefined) return { namespace, seesAll: true }
   return { namespace, node: principal.role === 'worker' ? principal.node : undefined }
 }
 
 /** The message does not depend on whether the namespace exists. @throws {SkeinError} ERR_SKEIN_FORBIDDEN */
 export function rejectForeign(principal: Principal, namespace: string, method: AnyMethod): void {
-  const home = homeOf(principal)
-  if (home === undefined || home === namespace) return
-  const message = `this key reaches namespace ${home} only, and not ${namespace}; the cluster's admin can create an access key for that`
+  const ownNamespace = confinedNamespaceOf(principal)
+  if (ownNamespace === undefined || ownNamespace === namespace) return
+  const message = `this key reaches namespace ${ownNamespace} only, and not ${namespace}; the cluster's admin can create an access key for that`
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: principal.role, verb: wireNameOf(method) })
 }
 

@@ -9,7 +9,7 @@ import { settingGroups } from '../../../model/tenants/tenant.js'
 import type { StreamHead } from '../../../protocol/contract/call.js'
 import { type AnyMethod, traitsOf } from '../../../protocol/contract/control.js'
 import type { Auditing } from '../../../protocol/contract/define.js'
-import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
+import { confinedNamespaceOf, type Principal } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
 import { within } from '../../../protocol/store/within.js'
 
@@ -90,7 +90,7 @@ export function describeRejection(
   const { code, detail } = error as SkeinError
   if (isReadOfStack(method, params, principal)) return undefined
   const named = requested === allNamespaces ? undefined : requested
-  const namespace = homeOf(principal) ?? named ?? defaultNamespace
+  const namespace = confinedNamespaceOf(principal) ?? named ?? defaultNamespace
   if (code !== 'ERR_SKEIN_FORBIDDEN') {
     const isOpen = retryClassOf(error) !== undefined || notRejections.has(code)
     const isWatched = principal.key !== undefined || namespace !== defaultNamespace

@@ -9,7 +9,7 @@ import { defaultDrainTimeoutMs, stoppedNamesMax } from '../../../model/tasks/rol
 import type { Task } from '../../../model/tasks/task.js'
 import { invalid } from '../../../model/validate.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { capacityFor } from '../../../scheduler/index.js'
 import type { PlanStep } from '../plan.js'
@@ -88,7 +88,7 @@ function leastRunningInDrain(view: View, service: Service, drained: Node): numbe
   }
   if (spec === undefined || spec.mode.isGlobal) return running - leaving
   const bound = [...view.tasksOfNode(drained.id)].filter(
-    (task) => task.service === service.id && isServing(task) && homesOfTask(view, task).length > 0,
+    (task) => task.service === service.id && isServing(task) && volumeOwnersOfTask(view, task).length > 0,
   )
   // The services that it runs with leave the node too.
   const anywhere = { ...spec, placement: { ...spec.placement, with: [] } }

@@ -2,7 +2,7 @@
 
 import { hasEnded, isUnderWay, lastGood } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, isTerminal, rank, type Task } from '../../../model/tasks/task.js'
-import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { hasCapacityFor, nodeIsLost } from '../../../scheduler/index.js'
 import { isSameProgram } from '../program.js'
 import { ableTasks, holderOf, type Slot } from '../slots.js'
@@ -86,7 +86,7 @@ const hasCapacityCache = new WeakMap<RolloutContext, boolean>()
 function runsElsewhere(context: RolloutContext, tasks: readonly Task[], good: number): boolean {
   const { view, service } = context
   if (ableTasks(view, tasks).some(({ node }) => node !== undefined)) return true
-  if (tasks.some((task) => task.pinnedNode !== undefined || homesOfTask(view, task).length > 0)) return false
+  if (tasks.some((task) => task.pinnedNode !== undefined || volumeOwnersOfTask(view, task).length > 0)) return false
   const spec = view.spec(service.id, good)
   const hasCapacity = hasCapacityCache.get(context) ?? (spec !== undefined && hasCapacityFor(view, service, spec, () => true))
   hasCapacityCache.set(context, hasCapacity)

@@ -7,7 +7,7 @@
 import { isFailing } from '../../../model/spec/health.js'
 import { trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
-import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { hasCapacityFor, hasCapacityToReplace, volumeGiverOf } from '../../../scheduler/index.js'
 import { waitsForDisk } from '../stalled-nodes.js'
 import { inOrderOfGoing, judgeStops } from '../stops/judge.js'
@@ -84,13 +84,13 @@ function interruptedTasks(context: RolloutContext, tally: Tally, { isFull }: { r
     (tally.doubled > cramped.length || (cramped.length > 0 && tally.waitsUntil(tally.drainedAtMs)))
   const needsItsCapacity = ({ task, successor }: Replacement): boolean => {
     if (view.node(task.node ?? '')?.isStalled) return false
-    const homes = [
-      ...homesOfTask(view, successor).map(({ node }) => node),
+    const owners = [
+      ...volumeOwnersOfTask(view, successor).map(({ node }) => node),
       ...(successor.pinnedNode ? [successor.pinnedNode] : []),
     ]
-    if (homes.length === 0 && isFull) return freshness.canReplace(task)
-    if (homes.length === 0 && volumeGiverOf(view, successor)?.handle !== task.handle) return false
-    return homes.every((node) => node === task.node) && hasCapacityToReplace(view, service, spec, task, () => true)
+    if (owners.length === 0 && isFull) return freshness.canReplace(task)
+    if (owners.length === 0 && volumeGiverOf(view, successor)?.handle !== task.handle) return false
+    return owners.every((node) => node === task.node) && hasCapacityToReplace(view, service, spec, task, () => true)
   }
   const prepared = tally.replacements.filter(
     ({ successor }) => successor.desired === 'ready' && successor.observed === 'ready' && !waitsForDisk(view, successor),

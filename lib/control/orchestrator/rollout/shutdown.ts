@@ -1,7 +1,7 @@
 /** Decides what a host that shuts down still waits for. `replacement` moves the tasks. Pure. */
 import type { ShutdownProgress } from '../../../model/nodes/node.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
-import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { hasCapacityFor } from '../../../scheduler/index.js'
 import { ableTasks } from '../slots.js'
@@ -34,5 +34,5 @@ function isMoving(view: View, task: Task, sinceMs: number): boolean {
   const mayNoneStop = current.mode.replicas <= (service.spec.availability?.minRunning ?? 0)
   if (mayNoneStop && orderAcrossNodes(service, current) === 'stop-first') return false
   if (ableTasks(view, later).some(({ node }) => node !== undefined)) return true
-  return homesOfTask(view, task).length === 0 && hasCapacityFor(view, service, spec, () => true)
+  return volumeOwnersOfTask(view, task).length === 0 && hasCapacityFor(view, service, spec, () => true)
 }

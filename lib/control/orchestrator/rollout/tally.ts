@@ -9,7 +9,7 @@ import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { lastReconnectMs } from '../../../protocol/store/resources/routed/tunnels.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import { transferHolding } from '../../../protocol/store/resources/transfer/queries.js'
-import { isHomeless, lastPlaced, lostCapacityEarlier, nodeIsLost } from '../../../scheduler/index.js'
+import { lacksNode, lastPlaced, lostCapacityEarlier, nodeIsLost } from '../../../scheduler/index.js'
 import { drainsOutsideSlot } from '../draining.js'
 import { startsAtMs, stoppedByMs } from '../restart.js'
 import type { Slot } from '../slots.js'
@@ -284,7 +284,7 @@ export class Tally implements Counts {
   /** True if the slot lacks a node for another reason than this rollout. Such a slot holds nothing up. */
   #wasUnplacedAnyway({ slot }: SlotState): boolean {
     const { view } = this.#context
-    if (this.#rollout === undefined || isHomeless(view, slot.tasks) || lostCapacityEarlier(view, slot.tasks)) return true
+    if (this.#rollout === undefined || lacksNode(view, slot.tasks) || lostCapacityEarlier(view, slot.tasks)) return true
     // Another slot's successor may have taken the capacity of a crashed task, and then lost the node that it would have freed.
     const last = lastPlaced(slot.tasks)
     if (last === undefined || last.specVersion >= this.#rollout.specVersion || !endedByItself(last)) return false

@@ -11,7 +11,7 @@ import { endedByOwnFault, type Task } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import type { View } from '../../../protocol/store/view.js'
-import { isHomeless, lostCapacityEarlier } from '../../../scheduler/index.js'
+import { lacksNode, lostCapacityEarlier } from '../../../scheduler/index.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { ableTasks, holderOf } from '../slots.js'
 import { isMeantToRun, isServing, lostItsNode } from '../task-predicates.js'
@@ -78,7 +78,7 @@ function triesVersion(view: View, { specVersion, trialSlots }: Rollout, slot: nu
 function findsNoNode({ view, nowMs }: RolloutContext, tasks: readonly Task[]): boolean {
   const last = tasks.findLast(isMeantToRun)
   if (last === undefined || last.node !== undefined || nowMs < last.createdAtMs + placementMs) return false
-  return isHomeless(view, tasks) || lostCapacityEarlier(view, tasks)
+  return lacksNode(view, tasks) || lostCapacityEarlier(view, tasks)
 }
 
 function isDownOnOldVersion(view: View, { specVersion }: Rollout, tasks: readonly Task[]): boolean {

@@ -54,7 +54,7 @@ function remedyFor(
   if (isAway && stacksMayMove(view)) return `move the stack with its data (${stackMoveCommand(stack)})`
   const volume = reasons.find((reason) => reason.kind === 'volume')
   if (volume !== undefined)
-    return `let the task run on ${volume.home.nodeName}, which has the ${describeData(volume.home.volume)}, or move the data (skein volume move)`
+    return `let the task run on ${volume.owner.nodeName}, which has the ${describeData(volume.owner.volume)}, or move the data (skein volume move)`
   let best = { capacity: 0, hint: '' }
   for (const candidate of reasons.flatMap((reason) => candidatesFor(spec, reason, count))) {
     const capacity = capacityFor(view, id, candidate.spec ?? spec, count, { opened: view.nodeByName(candidate.opened ?? '')?.id })

@@ -10,7 +10,7 @@ import { hasReason, taskText } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { rebuildHold } from '../../../protocol/store/resources/cluster/rebuild.js'
 import { networkProblemOf } from '../../../protocol/store/resources/routed/tunnels.js'
-import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { obstacleFor, summaryOf } from '../../../scheduler/index.js'
 import type { Silence } from '../fencing.js'
 import { isIdle } from '../global.js'
@@ -220,18 +220,18 @@ function leftBehind({ view, service }: RolloutContext, slots: number): Failure {
 function obstacleOf({ view, service, policy }: RolloutContext, { serving, open, failed, stopBlocker }: Tally): string {
   if (open === 0 && failed.size > 0) return 'the version has run healthy in no slot'
   const report = obstacleFor(view, service)
-  const reasons = report === undefined ? absentHomeOf(view, service.id) : [summaryOf(report)]
+  const reasons = report === undefined ? absentOwnerOf(view, service.id) : [summaryOf(report)]
   if (policy.minRunning > 0 && serving <= policy.minRunning)
     reasons.push(`availability.minRunning is ${policy.minRunning}, so none of the ${serving} running tasks may stop`)
   return reasons.join('; ') || stopBlocker || 'no node can take the remaining slots'
 }
 
 /** Names a slot that cannot start because the node with its data takes no task. */
-function absentHomeOf(view: RolloutContext['view'], service: string): string[] {
+function absentOwnerOf(view: RolloutContext['view'], service: string): string[] {
   for (const task of pendingTasks(view, service)) {
-    const [home] = homesOfTask(view, task)
-    if (home !== undefined)
-      return [`slot ${task.slot} has its ${describeData(home.volume)} on ${home.nodeName}, which cannot take the task`]
+    const [owner] = volumeOwnersOfTask(view, task)
+    if (owner !== undefined)
+      return [`slot ${task.slot} has its ${describeData(owner.volume)} on ${owner.nodeName}, which cannot take the task`]
   }
   return []
 }

@@ -7,7 +7,7 @@ import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import { closureOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { locationsOfSlot } from '../../../protocol/store/resources/volume/locations.js'
-import { homeOf, namespaceOfData, type SlotRef, slotsInUse } from '../../../protocol/store/resources/volume/queries.js'
+import { namespaceOfData, type SlotRef, slotsInUse, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /** A service's choice of a mode, and the binding as that service names it. */
@@ -35,7 +35,7 @@ export function backupModesOf(view: View): (binding: string) => DataMode {
   return (name) => {
     if (all.length === 0) return { mode: 'pause' }
     // Directories that overlap share one archive, and therefore one mode.
-    const names = isPath(name) ? closureOf(view, [name], homeOf(view, name)?.node ?? '') : [name]
+    const names = isPath(name) ? closureOf(view, [name], volumeOwnerOf(view, name)?.node ?? '') : [name]
     const choices = all.filter(({ binding }) => names.includes(binding))
     const [by] = choices
     if (by === undefined) return { mode: 'pause' }

@@ -7,7 +7,7 @@ import type { Service } from '../../../model/spec/service.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import { isRehearsal } from '../../../protocol/store/resources/cluster/rebuild.js'
 import { closureOf, copiesOf, newestGoodCopies, sourcesWithData } from '../../../protocol/store/resources/transfer/queries.js'
-import { boundDataOfTask, homeOf, type SlotRef } from '../../../protocol/store/resources/volume/queries.js'
+import { boundDataOfTask, type SlotRef, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { isServing } from '../task-predicates.js'
 
@@ -35,7 +35,7 @@ function ofService(view: View, service: Service, backup: VolumeBackup): readonly
   const found = new Map<string, Schedule>()
   const add = (slot: SlotRef): boolean => {
     const { size } = found
-    for (const node of new Set(boundDataOfTask(view, slot).flatMap(({ name }) => homeOf(view, name)?.node ?? []))) {
+    for (const node of new Set(boundDataOfTask(view, slot).flatMap(({ name }) => volumeOwnerOf(view, name)?.node ?? []))) {
       const names = copiedWith(view, { ...slot, node })
       found.set(names.join('\n'), { service, backup, node, names })
     }
@@ -52,7 +52,7 @@ function ofService(view: View, service: Service, backup: VolumeBackup): readonly
 export function copiedWith(view: View, slot: SlotRef & Pick<Task, 'node'>): readonly string[] {
   const { node = '' } = slot
   const written = boundDataOfTask(view, slot).filter(
-    ({ name, isWritten }) => isWritten && homeOf(view, name)?.node === node && view.volume(name)?.automatic === undefined,
+    ({ name, isWritten }) => isWritten && volumeOwnerOf(view, name)?.node === node && view.volume(name)?.automatic === undefined,
   )
   return closureOf(
     view,

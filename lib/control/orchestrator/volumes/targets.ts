@@ -90,10 +90,10 @@ function arrivalsOn(view: View, names: readonly string[], node: Node, moving: St
     return spec === undefined ? [] : { slot, spec }
   }
   const followers = followersOf(view, names).flatMap(withSpec)
-  const homeless = followers
+  const nodeless = followers
     .flatMap(({ spec }) => followedStackOf(view, spec) ?? [])
     .filter((stack) => stacksMayMove(view) && hasLostItsNode(view, stack))
-  const stacks = new Map([...homeless, ...(moving ? [moving] : [])].map((stack) => [stackKey(stack), stack]))
+  const stacks = new Map([...nodeless, ...(moving ? [moving] : [])].map((stack) => [stackKey(stack), stack]))
   const coming = [...stacks.values()].flatMap((stack) => slotsOfStack(view, stack))
   const others = followers.filter(({ slot }) => !coming.some(({ service }) => service === slot.service))
   return [...others, ...coming.flatMap(withSpec).map(({ slot, spec }) => ({ slot, spec: onStackNode(spec, node.name) }))]

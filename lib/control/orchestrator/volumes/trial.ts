@@ -9,7 +9,7 @@ import { hasFailed, isTerminal, type Task } from '../../../model/tasks/task.js'
 import { taskReason, taskText } from '../../../model/tasks/task-status.js'
 import { placementHold } from '../../../protocol/store/resources/stack/queries.js'
 import { tasksWithData, usesData } from '../../../protocol/store/resources/transfer/queries.js'
-import { homeOf, homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf, volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { policyOf } from '../rollout/policy.js'
 import { isMeantToRun, isServing } from '../task-predicates.js'
@@ -37,10 +37,10 @@ export function trialOf(view: View, names: readonly string[], sinceMs: number, n
     return last === undefined || isJobTask(view, last) || (last.observed === 'complete' && isMeantToRun(last)) ? [] : [last]
   })
   if (wanted.length === 0) return { state: ran.some(({ observed }) => observed === 'complete') ? 'healthy' : 'idle' }
-  const home = homeOf(view, names[0] ?? '')
-  const node = view.node(home?.node ?? '')
+  const owner = volumeOwnerOf(view, names[0] ?? '')
+  const node = view.node(owner?.node ?? '')
   if (node?.state !== 'ready')
-    return { state: 'open', why: legacyTransferText({ code: 'blocked', why: `${home?.nodeName} is ${node?.state ?? 'gone'}` }) }
+    return { state: 'open', why: legacyTransferText({ code: 'blocked', why: `${owner?.nodeName} is ${node?.state ?? 'gone'}` }) }
   const unwell = wanted.find((task) => !isServing(task) || isFailing(task) || !ran.includes(task))
   if (unwell === undefined) {
     const wakeAtMs = Math.max(...wanted.map((task) => task.observedAtMs + watchMs(view, task)))
@@ -76,8 +76,8 @@ export function trialOf(view: View, names: readonly string[], sinceMs: number, n
 
 /** A binding besides `names` that keeps the task from starting on the node. */
 function otherDataLackedBy(view: View, task: Task, names: readonly string[], node: string): string | undefined {
-  const others = homesOfTask(view, task).filter(({ volume }) => !names.includes(volume))
-  return others.find((home) => home.node !== node || waitsFor(task, displaySourceOf(home.volume)))?.volume
+  const others = volumeOwnersOfTask(view, task).filter(({ volume }) => !names.includes(volume))
+  return others.find((owner) => owner.node !== node || waitsFor(task, displaySourceOf(owner.volume)))?.volume
 }
 
 function waitsFor(task: Task, source: string): boolean {

@@ -9,7 +9,7 @@ import { inNamespace } from '../../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../../model/tenants/namespace-flag.js'
 import { newestBackupOf } from '../../../protocol/store/resources/backup/restore-points.js'
 import { closureOf, slotsWithData } from '../../../protocol/store/resources/transfer/queries.js'
-import { dataOfTask, homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
+import { dataOfTask, namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { savedBindings } from './plan.js'
 
@@ -27,7 +27,9 @@ export async function deletedBindings(deps: Deps): Promise<readonly string[]> {
   const missing = unused.filter((_, at) => results[at])
   // A directory inside another bound directory is saved as a part of that one.
   return missing.filter((name) =>
-    closureOf(view, [name], homeOf(view, name)?.node ?? '').every((each) => missing.includes(each) || !saved.includes(each)),
+    closureOf(view, [name], volumeOwnerOf(view, name)?.node ?? '').every(
+      (each) => missing.includes(each) || !saved.includes(each),
+    ),
   )
 }
 
@@ -35,11 +37,11 @@ export function deletionWarning(view: View, name: string): string {
   const last = newestBackupOf(view, name)
   const remove = withNamespaceFlag(`skein volume rm ${shellName(name)}`, inNamespace(namespaceOfData(view, name))?.namespace)
   const remedy = last ? `retention keeps its last copy, in the backup ${last.id}, until you run` : 'to forget it, run'
-  return `the ${describeData(name)} is missing on ${homeOf(view, name)?.nodeName}, and no service mounts it; ${remedy} ${remove}`
+  return `the ${describeData(name)} is missing on ${volumeOwnerOf(view, name)?.nodeName}, and no service mounts it; ${remedy} ${remove}`
 }
 
 async function isMissing({ store, engines }: Deps, name: string): Promise<boolean> {
-  const [node, source] = [engines.nodes().find(({ id }) => id === homeOf(store.view(), name)?.node), sourceOf(name)]
+  const [node, source] = [engines.nodes().find(({ id }) => id === volumeOwnerOf(store.view(), name)?.node), sourceOf(name)]
   if (node === undefined) return false
   const [finding] = await engines.call(node.id, 'inspectData', { sources: [source] }, 2 * lookUpMs)
   if (finding?.state === 'present' || !isPath(source)) return finding?.state === 'missing'

@@ -15,7 +15,12 @@ import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { inNamespace, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { RunBinding } from '../../../protocol/contract/data/off-site.js'
 import { closureOf, slotsWithData, sourcesWithData, tasksWithData } from '../../../protocol/store/resources/transfer/queries.js'
-import { boundVolumesOfTask, dataOfTask, homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
+import {
+  boundVolumesOfTask,
+  dataOfTask,
+  namespaceOfData,
+  volumeOwnerOf,
+} from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { errexitAdvice, ignoresFailures } from './script-risks.js'
 
@@ -26,9 +31,9 @@ export function isSaved(view: View, name: string, modeOf = backupModesOf(view)):
   if (view.volume(name)?.automatic !== undefined) return false
   // Data that a restore has yet to bring is missed. Otherwise a run without it would push out the runs that have it.
   if (view.volume(name)?.awaits === 'restore') return true
-  const home = homeOf(view, name)
-  if (home === undefined || sourcesWithData(view, [name]).length === 0) return false
-  return view.volume(name)?.isUnchanged !== true || view.node(home.node)?.state === 'ready'
+  const owner = volumeOwnerOf(view, name)
+  if (owner === undefined || sourcesWithData(view, [name]).length === 0) return false
+  return view.volume(name)?.isUnchanged !== true || view.node(owner.node)?.state === 'ready'
 }
 
 export function savedBindings(view: View): readonly string[] {
@@ -94,8 +99,8 @@ export function describeBindings(view: View, names: readonly string[]): readonly
     for (const name of boundVolumesOfTask(view, slot)) users.get(name)?.add(view.spec(slot.service, slot.specVersion)?.name ?? '')
   const outermostFirst = names.filter(isPath).sort((a, b) => sourceOf(a).length - sourceOf(b).length)
   return names.map((binding) => {
-    const { node, nodeName = '' } = homeOf(view, binding) ?? {}
-    const holds = (other: string) => homeOf(view, other)?.node === node && isWithin(sourceOf(binding), sourceOf(other))
+    const { node, nodeName = '' } = volumeOwnerOf(view, binding) ?? {}
+    const holds = (other: string) => volumeOwnerOf(view, other)?.node === node && isWithin(sourceOf(binding), sourceOf(other))
     const heldBy = (isPath(binding) && outermostFirst.find(holds)) || binding
     return {
       binding,

@@ -18,7 +18,7 @@ import type { GroupItem } from '../../../protocol/contract/data/off-site.js'
 import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { activeTransferOf, groupOf } from '../../../protocol/store/resources/transfer/queries.js'
-import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { changesIn } from '../../../runtime/files/mirror/changes.js'
 import { senderOf, transferError } from '../../volumes/transfers/begin.js'
 import { exportFrames } from '../../volumes/transfers/export.js'
@@ -116,7 +116,7 @@ export class RunData {
       throwIfAborted(signal)
       const view = store.view()
       if (!isSaved(view, name)) throw new SkeinError('ERR_SKEIN_NOT_FOUND', 'the data is gone', { kind: 'binding', ref: name })
-      const node = view.node(homeOf(view, name)?.node ?? '')
+      const node = view.node(volumeOwnerOf(view, name)?.node ?? '')
       if (node !== undefined && node.state !== 'ready' && node.state !== 'down') throw again(`${node.name} is ${node.state}`)
       const names = groupOf(view, [name], node?.id ?? '').filter((each) => isSaved(view, each))
       const other = node?.state === 'ready' ? activeTransferOf(view, names) : undefined

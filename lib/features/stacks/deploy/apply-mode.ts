@@ -23,10 +23,10 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { originOf } from '../compose/load-from.js'
 import { rejectStaleFolders, rejectSwitchedData } from '../mode/hidden-data.js'
-import { chooseHome, chooseMode, rejectHiddenData } from '../mode/home.js'
 import { durableRedirects, isTemporary, lostWithNode, projectRedirects, type Redirect, redirected } from '../mode/node-paths.js'
 import { differencesOf, inComposeMode, portsOf } from '../mode/rules.js'
 import { bindsOf, isBound, isMounted, recordedHostOf, type Site } from '../mode/site.js'
+import { chooseMode, chooseStackHost, rejectHiddenData } from '../mode/stack-host.js'
 import { configTextsOf } from '../swarm/config-texts.js'
 import { swarmDifferencesOf, swarmRemarks } from '../swarm/differences.js'
 import { withDataInVolumes } from './admit.js'
@@ -114,17 +114,17 @@ async function rejectLowLevel(flow: Workflow): Promise<void> {
 function translated(inputStack: Stack, site: Site) {
   const { file, paths = [] } = inputStack
   const isText = file !== '-' && !isAbsolute(file)
-  const home = chooseHome(inputStack, site, isText ? undefined : (originOf(inputStack)?.dir ?? dirname(file)))
-  const isOnNode = home.host.isCaller && !isText
+  const stackHost = chooseStackHost(inputStack, site, isText ? undefined : (originOf(inputStack)?.dir ?? dirname(file)))
+  const isOnNode = stackHost.host.isCaller && !isText
   if (isText) rejectTextOverFolders(inputStack, site)
-  const onNode = isOnNode || isText || home.dir === undefined ? [] : projectRedirects(inputStack, site, home.dir)
+  const onNode = isOnNode || isText || stackHost.dir === undefined ? [] : projectRedirects(inputStack, site, stackHost.dir)
   const declined = paths.filter(({ send }) => send === false).map(({ path }) => path)
-  const sent = lostWithNode(onNode, site, home).filter(({ path }) => !declined.includes(path) && existsSync(localPath(path)))
+  const sent = lostWithNode(onNode, site, stackHost).filter(({ path }) => !declined.includes(path) && existsSync(localPath(path)))
   const retained = onNode.filter((each) => !sent.includes(each))
   const others = paths
     .filter(({ path, target }) => target === undefined || !retained.some((each) => each.path === path))
     .map((each) => (sent.some(({ path }) => path === each.path) ? { ...each, send: true } : each))
-  const composed = inComposeMode({ ...inputStack, services: redirected(inputStack.services, retained) }, site, home)
+  const composed = inComposeMode({ ...inputStack, services: redirected(inputStack.services, retained) }, site, stackHost)
   const stack = onNode.length === 0 ? composed : { ...composed, paths: others }
   if (isOnNode) rejectStaleFolders(stack, site)
   return { stack, retained, sent, isOnNode }

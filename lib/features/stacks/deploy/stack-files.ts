@@ -16,7 +16,7 @@ import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { PlannedFiles, StackEvent } from '../../../protocol/contract/stacks.js'
 import { ignoreRemedy, withCode } from '../../blobs/spec-files.js'
 import { readUpload, reserveUpload, sendUpload, type Upload, withRemedy } from '../../blobs/upload.js'
-import { rejectHiddenData } from '../mode/home.js'
+import { rejectHiddenData } from '../mode/stack-host.js'
 import { isBelowLevel } from './read-site.js'
 import {
   groupsOf,

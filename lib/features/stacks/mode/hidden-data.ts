@@ -9,8 +9,8 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { bringBackCommand, folderOfCopy } from '../../../model/stacks/folder-copies.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
-import { rejectHiddenData } from './home.js'
 import { bindsOf, hostsFor, isMounted, type Site } from './site.js'
+import { rejectHiddenData } from './stack-host.js'
 
 /**
  * Copies outlive their stack, so this also applies to a first deploy.

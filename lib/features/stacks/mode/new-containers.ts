@@ -41,11 +41,14 @@ export function routedContainerWarnings(specs: readonly ServiceSpec[], routed: r
 }
 
 export async function warnOfOlderNode(flow: Workflow, specs: readonly ServiceSpec[]): Promise<void> {
-  const home = specs.find((spec) => modeOfService(spec) === 'compose')?.labels?.[modeLabels.node]
-  if (home === undefined) return
-  const node = (await flow.cluster.nodes.list(flow.call)).items.find(({ name }) => name === home)
+  const stackNode = specs.find((spec) => modeOfService(spec) === 'compose')?.labels?.[modeLabels.node]
+  if (stackNode === undefined) return
+  const node = (await flow.cluster.nodes.list(flow.call)).items.find(({ name }) => name === stackNode)
   if (node?.description?.software !== undefined && nodeLevelOf(node) < containerReuseLevel)
-    flow.warn('mode', `${home} runs an older release, so every restart erases a container's files outside volumes; upgrade it`)
+    flow.warn(
+      'mode',
+      `${stackNode} runs an older release, so every restart erases a container's files outside volumes; upgrade it`,
+    )
 }
 
 function noteOn({ current, spec }: Update, { isRollback }: { readonly isRollback?: boolean }): string | undefined {

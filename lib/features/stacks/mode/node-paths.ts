@@ -4,7 +4,7 @@ import { posix } from 'node:path'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { durablePathOf } from '../../../model/stacks/folder-copies.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
-import type { Home } from './rules.js'
+import type { StackHost } from './rules.js'
 import { bindsOf, isBound, isMounted, mapBinds, projectSourcesOf, type Site } from './site.js'
 
 export interface Redirect extends Pick<StackPath, 'path' | 'name'> {
@@ -35,7 +35,7 @@ export function projectRedirects({ paths = [] }: Stack, site: Site, dir: string)
  * Those of the redirects that lead to read-only project files which the stack has lost with a change of its node. A path that
  * vanishes on the same node is not among them, because its disk may only be unmounted.
  */
-export function lostWithNode(redirects: readonly Redirect[], site: Site, { host, isNew }: Home): readonly Redirect[] {
+export function lostWithNode(redirects: readonly Redirect[], site: Site, { host, isNew }: StackHost): readonly Redirect[] {
   const read = projectSourcesOf(site.running)
   const written = site.running.flatMap(bindsOf).filter(({ readOnly }) => !readOnly)
   return redirects.filter(({ to }) => {

@@ -17,7 +17,7 @@ import { parsePorts } from '../../../model/traffic/short-ports.js'
 import { bindsOf, followsStack, type Host, hostsFor, isBound, mapBinds, type Site } from './site.js'
 
 /** Where a stack in Compose mode runs. */
-export interface Home {
+export interface StackHost {
   readonly host: Pick<Host, 'name' | 'isCaller' | 'present' | 'awaited'>
   /** The stack has lost its node, and this deploy gives it another. */
   readonly isNew?: boolean
@@ -30,7 +30,7 @@ interface Member {
   readonly paths: readonly StackPath[]
 }
 
-interface Context extends Home {
+interface Context extends StackHost {
   readonly stack: Stack
   readonly site: Site
 }
@@ -123,13 +123,13 @@ const rules: readonly Rule[] = [
   },
 ]
 
-export function inComposeMode(stack: Stack, site: Site, home: Home): Stack {
-  const { host, dir } = home
+export function inComposeMode(stack: Stack, site: Site, stackHost: StackHost): Stack {
+  const { host, dir } = stackHost
   const labels = { [modeLabels.mode]: 'compose', [modeLabels.node]: host.name, ...(dir && { [modeLabels.dir]: dir }) }
   const members = membersOf(stack).map((input) =>
     rules
       .filter((rule) => rule.appliesToProcesses || runsInEngine(input.spec))
-      .reduce((member, rule) => applied(rule, member, { ...home, stack, site }), input),
+      .reduce((member, rule) => applied(rule, member, { ...stackHost, stack, site }), input),
   )
   const pinned = stack.services.filter(({ placement }) => placement?.constraints?.includes(nodeConstraint(host.name)))
   const markOf = ({ name }: ServiceSpec) => pinned.some((each) => each.name === name) && { [modeLabels.pinned]: 'true' }

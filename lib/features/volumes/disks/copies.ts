@@ -21,7 +21,7 @@ import { scopeOf } from '../../../model/tenants/scope.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { lineageOf } from '../../../protocol/store/resources/disk/queries.js'
 import { isInUse, nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
-import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
+import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { EngineVolume } from '../../../runtime/drivers/engine-store.js'
 import { snapshotLocationsOf } from '../transfers/locations.js'
@@ -61,7 +61,7 @@ export function missingCopies(view: View, inventory: Inventory): readonly DataCo
   const settled = settledIn(view, inventory)
   const hasItsDisk = (): boolean =>
     settled.flatMap(snapshotLocationsOf).some(({ source }) => names.has(source)) ||
-    inventory.volumes.some(({ name }) => homeOf(view, name)?.node === inventory.node)
+    inventory.volumes.some(({ name }) => volumeOwnerOf(view, name)?.node === inventory.node)
   return settled.filter((copy) => {
     const locations = snapshotLocationsOf(copy)
     // The list of volumes leaves out the slots' own.

@@ -15,7 +15,7 @@ import { limits, listOf } from '../../../model/nodes/host-measures.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
-import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
+import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { earlierData } from './earlier.js'
 import { excessOf, holdsOn, remedyOf } from './holds.js'
 import { bindingsByNode } from './sizes.js'
@@ -72,7 +72,7 @@ export function endOfQuota({ view }: ProblemContext, namespace: string): Problem
 
 export function endOfUnmeasured(context: ProblemContext, name: string): ProblemOutcome {
   const { view } = context
-  const node = homeOf(view, name)?.node
+  const node = volumeOwnerOf(view, name)?.node
   if (node === undefined) return closed('the data was removed')
   if (view.disk(node)?.sizes.some((size) => size.name === name)) return recovered
   if (quotaOf(view, namespaceOfData(view, name), 'volumeBytes') === undefined) return closed('the quota was removed')

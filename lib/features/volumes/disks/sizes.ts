@@ -9,7 +9,7 @@ import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
 import { occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
-import { dataOfTask, homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
+import { dataOfTask, namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { DiskReport } from '../../../runtime/drivers/engine-disk.js'
 import { excessOf, mayCleanUp } from './holds.js'
@@ -32,7 +32,7 @@ const youngMs = 120_000
 export function bindingsByNode(view: View): ReadonlyMap<string, readonly string[]> {
   const names = new Map<string, string[]>()
   for (const { name, hasData } of view.volumes()) {
-    const node = hasData ? homeOf(view, name)?.node : undefined
+    const node = hasData ? volumeOwnerOf(view, name)?.node : undefined
     if (node !== undefined && !names.get(node)?.push(name)) names.set(node, [name])
   }
   return names

@@ -7,7 +7,7 @@ import { sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import {
   anonymousPathsOf,
   ownVolumesOfTask,
@@ -76,9 +76,9 @@ export async function admitSlotVolumes(
 
 /** The routine inspections are seconds apart, and a database may have appeared since the last. */
 async function databaseOps({ store, engines }: Deps, binding: VolumeBinding): Promise<readonly Op[]> {
-  const home = engines.nodes().filter(({ id }) => id === homeOf(store.view(), binding.name)?.node)
+  const owner = engines.nodes().filter(({ id }) => id === volumeOwnerOf(store.view(), binding.name)?.node)
   const [response] = await engines.callAll(
-    home,
+    owner,
     'lookAtVolumes',
     { names: [sourceOf(binding.name)], depth: 'fresh' },
     inspectTimeoutMs,

@@ -9,7 +9,7 @@ import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import { ownerOf, scopeOf } from '../../../model/tenants/scope.js'
 import { isInUse, nodeOfCopy, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
-import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { holdsItsSlot, ownVolumesOfTask, pathOf, scopedServiceOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { FoundVolume } from '../../../runtime/drivers/engine-slots.js'
@@ -80,7 +80,7 @@ function suits({ automatic }: VolumeBinding, { kind, template }: Use): boolean {
 
 /** A host that has joined under another name, or a peer that shares the engine, has the very same volume. */
 function isOnNode(view: View, { name }: VolumeBinding, { task: { node = '' }, found }: Question): boolean {
-  if (homeOf(view, name)?.node === node) return true
+  if (volumeOwnerOf(view, name)?.node === node) return true
   return found.some((each) => each.name === sourceOf(name)) && occupantOf(view, node, sourceOf(name)) === undefined
 }
 

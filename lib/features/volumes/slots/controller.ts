@@ -9,7 +9,7 @@ import { levelOf, nodeLevelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { nodeOfCopy, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
-import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
@@ -86,7 +86,7 @@ export class SlotVolumeController {
   async #round({ view, submit }: Round): Promise<Next> {
     for (const ops of chunksOf(planSlotVolumes(view, this.#deps.store.time.now()))) await submit(ops)
     const nodes = this.#deps.engines.nodes().filter((node) => nodeLevelOf(node) >= marksLevel)
-    const automatic = byNode(view.automaticVolumes(), ({ name }) => homeOf(view, name)?.node)
+    const automatic = byNode(view.automaticVolumes(), ({ name }) => volumeOwnerOf(view, name)?.node)
     const retired = byNode(view.dataCopies(), (copy) =>
       copy.retired && !copy.isDropped ? nodeOfCopy(view, copy)?.id : undefined,
     )
@@ -188,7 +188,7 @@ export class SlotVolumeController {
         const [response] = await engines.callAll([node], 'lookAtVolumes', question, responseTimeoutMs, this.loop.signal)
         const ops = due.flatMap(({ name }, index) => {
           const [binding, inspection] = [store.view().volume(name), response?.response[index]]
-          return binding && inspection && homeOf(store.view(), name)?.node === node.id
+          return binding && inspection && volumeOwnerOf(store.view(), name)?.node === node.id
             ? inspectionOps(store.view(), binding, inspection)
             : []
         })

@@ -13,7 +13,7 @@ import type { Service, ServiceSpec } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import { scopedIn } from '../../../protocol/store/resources/namespace/queries.js'
-import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { pathOf, recordsSlotVolumes, slotVolumesOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import { databaseIn } from './hidden-database.js'
 import { hasStarted } from './volume-use.js'
@@ -27,8 +27,8 @@ export async function rejectDroppedDatabase(deps: Deps, service: Service | undef
   if (service === undefined || !image?.includes('@') || image === service.spec.task.image) return
   const mounted = (next.task.mounts ?? []).map(({ target }) => posix.resolve(target))
   const bindings = slotVolumesOf(view, service).filter(({ name }) => !mounted.includes(pathOf(name)))
-  const homes = bindings.map(({ name }) => homeOf(view, name)?.node)
-  const nodes = deps.engines.nodes().filter((node) => homes.includes(node.id) && recordsSlotVolumes(view, node))
+  const owners = bindings.map(({ name }) => volumeOwnerOf(view, name)?.node)
+  const nodes = deps.engines.nodes().filter((node) => owners.includes(node.id) && recordsSlotVolumes(view, node))
   if (nodes.length === 0) return
   const responses = await deps.engines.callAll(nodes, 'findImage', { image, ...scopedIn(view, namespaceOf(service)) }, lookUpMs)
   const found = responses.find(({ response }) => response.id !== undefined)?.response

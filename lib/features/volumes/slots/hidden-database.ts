@@ -12,7 +12,7 @@ import { isPath, sourceOf, unscopedData, type VolumeBinding } from '../../../mod
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { Service, ServiceSpec } from '../../../model/spec/service.js'
 import { scopeOf } from '../../../model/tenants/scope.js'
-import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { pathOf, slotVolumesOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import { isMountedNext, slotOf } from './volume-use.js'
 
@@ -49,8 +49,8 @@ export async function rejectHiddenDatabase(deps: Deps, service: Service | undefi
 
 /** The database's directory, relative to the volume. If the node does not respond, the record decides. */
 export async function databaseIn({ store, engines }: Deps, { name, automatic }: VolumeBinding): Promise<string | undefined> {
-  const home = engines.nodes().filter(({ id }) => id === homeOf(store.view(), name)?.node)
-  const [response] = await engines.callAll(home, 'lookAtVolumes', { names: [sourceOf(name)], depth: 'fresh' }, inspectTimeoutMs)
+  const owner = engines.nodes().filter(({ id }) => id === volumeOwnerOf(store.view(), name)?.node)
+  const [response] = await engines.callAll(owner, 'lookAtVolumes', { names: [sourceOf(name)], depth: 'fresh' }, inspectTimeoutMs)
   return response === undefined && automatic?.hold === 'database' ? '' : response?.response[0]?.database
 }
 
@@ -64,8 +64,8 @@ function sourceOfCover({ kind, mount, data }: StorageLocation, scope: string): s
 async function stateOf({ store, engines }: Deps, source: string, { name }: VolumeBinding): Promise<'missing' | 'empty' | 'data'> {
   const view = store.view()
   if (view.volume(source)?.awaits === 'creation') return 'data'
-  const home = homeOf(view, isPath(source) ? name : source)
-  const nodes = engines.nodes().filter(({ id }) => (home?.node ?? id) === id)
+  const owner = volumeOwnerOf(view, isPath(source) ? name : source)
+  const nodes = engines.nodes().filter(({ id }) => (owner?.node ?? id) === id)
   if (isPath(source)) {
     const [inspection] = (await engines.callAll(nodes, 'inspectData', { sources: [source] }, lookUpMs)).flatMap(
       ({ response }) => response,
@@ -84,7 +84,7 @@ function rejection(
   { name }: VolumeBinding,
   { cover, source, state }: { readonly cover: StorageLocation; readonly source: string; readonly state: 'missing' | 'empty' },
 ): SkeinError {
-  const [path, node] = [pathOf(name), homeOf(store.view(), name)?.nodeName ?? 'NODE']
+  const [path, node] = [pathOf(name), volumeOwnerOf(store.view(), name)?.nodeName ?? 'NODE']
   const skein = (...args: string[]): string => commandText(['skein', ...args, ...(namespace ? ['--namespace', namespace] : [])])
   const unpack = isPath(source)
     ? `(mkdir -p ${commandText([source])} && ${commandText(['tar', '-x', '--numeric-owner', '-C', source])})`

@@ -8,7 +8,7 @@ import { isSlotVolume, isSlotVolumeDisplayName, newSlotBinding, withoutEngineNam
 import type { DataCopy } from '../../../model/data/transfer.js'
 import { isCalled, isPath, ownerOfData, sourceOf, unscopedData } from '../../../model/data/volume.js'
 import { currentAmong } from '../../../protocol/store/resources/volume/locations.js'
-import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
+import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { slotOf } from './volume-use.js'
 
@@ -30,7 +30,9 @@ export function slotBindingNamed(view: View, namespace: string, name: string, in
   const labels = [
     ...new Set(
       matches.map((each) =>
-        slotOf(each.name) === 0 ? `${unscopedData(each.name)} on ${homeOf(view, each.name)?.nodeName}` : unscopedData(each.name),
+        slotOf(each.name) === 0
+          ? `${unscopedData(each.name)} on ${volumeOwnerOf(view, each.name)?.nodeName}`
+          : unscopedData(each.name),
       ),
     ),
   ]

@@ -11,7 +11,7 @@ import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { activeTransferOf, isInUse, nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import { currentAmong, locationsOfSlot } from '../../../protocol/store/resources/volume/locations.js'
-import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
+import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { isInner, ownVolumesOfTask, pathOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { evictionsOf } from './bounds.js'
@@ -40,7 +40,7 @@ interface Subject {
 
 export function planSlotVolumes(view: View, nowMs: number): readonly Op[] {
   const ofBindings = [...view.automaticVolumes()].flatMap((binding) => {
-    const [{ automatic, name }, node] = [binding, homeOf(view, binding.name)?.node]
+    const [{ automatic, name }, node] = [binding, volumeOwnerOf(view, binding.name)?.node]
     if (automatic === undefined || node === undefined) return []
     const transfer = activeTransferOf(view, [name])
     return transfer === undefined ? opsOfBinding(view, { binding, automatic, node }) : opsOfTransfer(view, transfer)
@@ -56,7 +56,7 @@ export function dropOp({ id, kind }: DataCopy): Op {
 
 /** @param how `expires` is false while the slot may return to the volume. */
 export function retireOp(view: View, { name, automatic }: VolumeBinding, how: { expires: boolean; isMissed?: boolean }): Op {
-  const id = retiredIdOf(homeOf(view, name)?.node ?? '', sourceOf(name))
+  const id = retiredIdOf(volumeOwnerOf(view, name)?.node ?? '', sourceOf(name))
   return { op: 'slotVolume.retire', name, usedAtMs: automatic?.usedAtMs ?? 0, id, isMissed: false, ...how }
 }
 
@@ -74,7 +74,7 @@ function opsOfBinding(view: View, subject: Subject): readonly Op[] {
     const op = retireOp(view, binding, retirement)
     // Otherwise the event follows the measurement, which tells whether the volume is empty.
     const isOutOfReach = view.node(node)?.state !== 'ready' && automatic.isEmpty !== true && op.op === 'slotVolume.retire'
-    const nodeName = homeOf(view, binding.name)?.nodeName ?? ''
+    const nodeName = volumeOwnerOf(view, binding.name)?.nodeName ?? ''
     return isOutOfReach
       ? [op, retiredEvent(view, { ...retirement, id: op.id, name: binding.name, service: automatic.service, nodeName })]
       : [op]
@@ -95,7 +95,7 @@ function retirementOf(view: View, subject: Subject): { expires: boolean; isMisse
   const successor = successorOf(view, subject)
   if (successor === undefined || mayRollBackTo(view, service, automatic, successor)) return undefined
   const isReplacedHere = rivalsOf(view, service, binding).some(
-    (rival) => homeOf(view, rival.name)?.node === node && rival.automatic?.tasks.includes(taskId(successor)),
+    (rival) => volumeOwnerOf(view, rival.name)?.node === node && rival.automatic?.tasks.includes(taskId(successor)),
   )
   if (isReplacedHere || automatic.kind === 'compose-anonymous') return { expires: true }
   const spec = view.spec(service.id, successor.specVersion)

@@ -8,7 +8,7 @@ import { ownerOf, scopeOf } from '../../../model/tenants/scope.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { nodeOfCopy, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { currentAmong } from '../../../protocol/store/resources/volume/locations.js'
-import { homeOf, lastRunOf } from '../../../protocol/store/resources/volume/queries.js'
+import { lastRunOf, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { scopedServiceOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { FoundVolume, VolumeLook } from '../../../runtime/drivers/engine-slots.js'
@@ -26,7 +26,7 @@ export interface Survey {
 }
 
 export function automaticOn(view: View, node: string): readonly VolumeBinding[] {
-  return [...view.automaticVolumes()].filter(({ name }) => homeOf(view, name)?.node === node)
+  return [...view.automaticVolumes()].filter(({ name }) => volumeOwnerOf(view, name)?.node === node)
 }
 
 export function retiredOn(view: View, node: string): readonly DataCopy[] {
@@ -93,7 +93,7 @@ function foundOps(
   })
   if (binding !== undefined) {
     const isNews = users.some((task) => binding.automatic?.tasks.includes(taskId(task)) === false)
-    return isNews && homeOf(view, binding.name)?.node === node ? [useOp(binding.name, users)] : []
+    return isNews && volumeOwnerOf(view, binding.name)?.node === node ? [useOp(binding.name, users)] : []
   }
   const [copy] = retiredOn(view, node).filter(({ sources }) => sources[0] === volume.name)
   if (copy !== undefined) return users.length > 0 && !isGivenUp(view, copy) ? [useOp(copy.names[0] ?? '', users)] : []
@@ -135,7 +135,7 @@ export function isCandidate(view: View, binding: VolumeBinding): boolean {
   const [last, rivals] = [lastRunOf(view, service.id, slotOf(binding.name)), rivalsOf(view, service, binding)]
   if (last === undefined) return currentAmong([binding, ...rivals]) === binding
   const isOfLastRun = binding.automatic?.tasks.includes(taskId(last)) === true
-  return isOfLastRun || (rivals.length === 0 && last.node === homeOf(view, binding.name)?.node)
+  return isOfLastRun || (rivals.length === 0 && last.node === volumeOwnerOf(view, binding.name)?.node)
 }
 
 /** Deletes a retired volume that is empty, and records the size of any other. No container may have it any more. */

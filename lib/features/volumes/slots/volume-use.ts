@@ -7,7 +7,7 @@ import { mountAround, type VolumeBinding } from '../../../model/data/volume.js'
 import type { Service } from '../../../model/spec/service.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
-import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { movableVolumesOfTask, pathOf, slotVolumesOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { SlotVolume } from '../../../runtime/drivers/engine-store.js'
@@ -43,7 +43,7 @@ export function rivalsOf(view: View, service: Service, { name }: VolumeBinding):
   const isRival = (other: string): boolean =>
     other !== name &&
     pathOf(other) === pathOf(name) &&
-    (slotOf(name) > 0 || homeOf(view, other)?.node === homeOf(view, name)?.node)
+    (slotOf(name) > 0 || volumeOwnerOf(view, other)?.node === volumeOwnerOf(view, name)?.node)
   return slotVolumesOf(view, service, slotOf(name)).filter((other) => isRival(other.name))
 }
 

@@ -23,7 +23,7 @@ import {
   stacksMayMove,
 } from '../../../protocol/store/resources/stack/queries.js'
 import { stackKey } from '../../../protocol/store/resources/stack/rows.js'
-import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { surveyNode } from '../slots/controller.js'
 import { transferError } from '../transfers/begin.js'
@@ -143,7 +143,7 @@ function lostDataMessages(view: View, stack: StackNode, present: readonly string
   const waits = (what: string, name: string) =>
     `${what} was on ${stack.node}, so its tasks wait; restore it with \`skein volume restore ${shellName(name)} --from URL\``
   const lost = bindingsOfStack(view, stack).filter(
-    (name) => !view.volume(name)?.automatic && view.node(homeOf(view, name)?.node ?? '') === undefined,
+    (name) => !view.volume(name)?.automatic && view.node(volumeOwnerOf(view, name)?.node ?? '') === undefined,
   )
   return [
     ...lost.map((name) => waits(`the ${describeData(name)}`, name)),

@@ -20,7 +20,13 @@ import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { taskStatus } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
-import { dataOfTask, foldersReadBy, hasMarks, homeOf, homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
+import {
+  dataOfTask,
+  foldersReadBy,
+  hasMarks,
+  volumeOwnerOf,
+  volumeOwnersOfTask,
+} from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { bindingsOfPath } from '../../../scheduler/index.js'
 import { writeHoldReason } from '../disks/holds.js'
@@ -50,7 +56,7 @@ export async function admitTask(
   const [task, node] = [view.taskById(id), view.node(ref)]
   // The node is about to be told to stop such a task.
   if (task?.node !== ref || node === undefined || isTerminal(task.observed)) return waiting()
-  if (homesOfTask(view, task).some((home) => home.node !== ref)) return waiting(displaceOps(view, [task]))
+  if (volumeOwnersOfTask(view, task).some((owner) => owner.node !== ref)) return waiting(displaceOps(view, [task]))
   const occupied = occupiedData(view, task)
   if (occupied !== undefined) return waiting(explainOps(view, task, occupied.why, occupied.name))
   const { mounts = [] } = view.spec(task.service, task.specVersion)?.task ?? {}
@@ -97,7 +103,7 @@ export async function admitTask(
   if (own.type === 'refuse') return { admission: { type: 'wait', refusal: own.why }, ops: explainOps(view, task, own.why) }
   if (own.type === 'displace') return waiting([...own.ops, ...displaceOps(view, [task])])
   // A move or a database may have bound the slot meanwhile.
-  if (homesOfTask(store.view(), task).some((home) => home.node !== ref)) return waiting()
+  if (volumeOwnersOfTask(store.view(), task).some((owner) => owner.node !== ref)) return waiting()
   const existing = mounted.flatMap(({ binding: { name, hasData, awaits } }) =>
     isPath(sourceOf(name)) && hasData && awaits !== 'creation' ? [sourceOf(name)] : [],
   )
@@ -135,7 +141,7 @@ function occupiedData(view: View, task: Task): { readonly name: string; readonly
 function mountedBy(view: View, task: Task): readonly Mounted[] {
   return checkedDataOf(view, task).flatMap(({ name, isWritten }) => {
     const here = [name, ...(isPath(name) ? bindingsOfPath(view, name) : [])].flatMap((each) =>
-      homeOf(view, each)?.node === task.node ? (view.volume(each) ?? []) : [],
+      volumeOwnerOf(view, each)?.node === task.node ? (view.volume(each) ?? []) : [],
     )
     const binding = here.find(({ hasData }) => hasData) ?? here[0]
     return binding === undefined ? [] : [{ binding, isWritten }]
@@ -157,7 +163,7 @@ function isCandidate(view: View, task: Task, name: string, node: Node): boolean 
   if (node.availability !== 'active') return false
   if (!meetsConstraints(node, view.spec(task.service, task.specVersion)?.placement.constraints ?? [])) return false
   const prefix = name.slice(0, name.lastIndexOf('.') + 1)
-  return ![...view.volumes()].some((other) => other.name.startsWith(prefix) && homeOf(view, other.name)?.node === node.id)
+  return ![...view.volumes()].some((other) => other.name.startsWith(prefix) && volumeOwnerOf(view, other.name)?.node === node.id)
 }
 
 /** Only a preparing task can show a reason. A task that was ready before its peer restarted makes way for a new one. */

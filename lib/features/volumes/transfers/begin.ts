@@ -15,7 +15,7 @@ import { restorePointsOf } from '../../../protocol/store/resources/backup/restor
 import { rejectBusy } from '../../../protocol/store/resources/transfer/ends.js'
 import { checkPlan, taken } from '../../../protocol/store/resources/transfer/ops.js'
 import { occupantOf, sourcesWithData } from '../../../protocol/store/resources/transfer/queries.js'
-import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
+import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { slotLabelsOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { judgeData } from './verdict.js'
@@ -31,13 +31,13 @@ export function transferError(message: string): SkeinError {
 
 /** The node that has the data, if it can send it. */
 export function senderOf(view: View, name: string): Node {
-  const home = homeOf(view, name)
-  if (home === undefined) {
+  const owner = volumeOwnerOf(view, name)
+  if (owner === undefined) {
     const message = `${describeData(name)}: none is bound to a node; see the list of volumes`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'volume', ref: shellName(name) })
   }
-  const node = view.node(home.node)
-  const absence = node === undefined ? `${home.nodeName} is gone` : absenceOf(node)
+  const node = view.node(owner.node)
+  const absence = node === undefined ? `${owner.nodeName} is gone` : absenceOf(node)
   if (node !== undefined && absence === undefined) return node
   throw transferError(`the ${describeData(name)} cannot be read: ${absence}`)
 }
@@ -111,7 +111,7 @@ export function returnPlan(view: View, id: string, name: string): TransferPlan {
   const [copy] = [...view.dataCopies()]
     .filter(({ kind, names, isDropped }) => kind === 'source' && !isDropped && names.includes(name))
     .sort((a, b) => b.atMs - a.atMs)
-  const [to, from] = [view.node(copy?.node ?? ''), homeOf(view, name)]
+  const [to, from] = [view.node(copy?.node ?? ''), volumeOwnerOf(view, name)]
   if (copy === undefined || to === undefined || from === undefined)
     throw transferError(`no move has kept a source of the ${describeData(name)}; move it with --to`)
   const obstacle = absenceOf(to)

@@ -6,28 +6,28 @@ import { bindCommand, describeData, shellName, waitsForData } from '../../../mod
 import { unknownNode } from '../../../model/legacy-text/markers.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { newestBackupOf, restorePointsOf } from '../../../protocol/store/resources/backup/restore-points.js'
-import { homesOfTask } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { homesFor } from '../../../scheduler/index.js'
+import { volumeOwnersFor } from '../../../scheduler/index.js'
 import { holdsOn } from '../disks/holds.js'
 
-/** Names the homes that `reason` does not, and gives a task that waits for its data's node the ways out. */
+/** Names the owner nodes that `reason` does not, and gives a task that waits for its data's node the ways out. */
 export function ownerNodesHint(view: View, task: Task, reason: string): string {
   const isPending = task.observed === 'pending'
-  const homes = isPending ? homesFor(view, task) : homesOfTask(view, task)
-  const awaited = homes.find(({ volume }) => isLost(view.volume(volume)))
+  const owners = isPending ? volumeOwnersFor(view, task) : volumeOwnersOfTask(view, task)
+  const awaited = owners.find(({ volume }) => isLost(view.volume(volume)))
   if (awaited !== undefined)
     return `; the command with --restore brings the data, and \`skein volume restore ${shellName(awaited.volume)} --from URL --run RUN\` takes it from another backup`
-  const hints = homes
+  const hints = owners
     .filter(({ volume }) => !reason.includes(describeData(volume)))
     .map(({ volume, nodeName }) => `; its ${describeData(volume)} is on ${nodeName}`)
-  const away = homes.find(({ node }) => view.node(node)?.state !== 'ready' || view.node(node)?.availability !== 'active')
-  const stuck = away ?? homes.find(({ node }) => node !== homes[0]?.node)
+  const away = owners.find(({ node }) => view.node(node)?.state !== 'ready' || view.node(node)?.availability !== 'active')
+  const stuck = away ?? owners.find(({ node }) => node !== owners[0]?.node)
   if (!isPending || stuck === undefined) return hints.join('')
   if (stuck.node === unknownNode)
     return `${hints.join('')}; the backup does not say where the data is: name its node with \`${bindCommand(stuck.volume)}\`, with --empty to start without it`
   if (away === undefined)
-    return `${hints.join('')}; bring the data together with \`skein volume move ${shellName(stuck.volume)} --to ${homes[0]?.nodeName}\``
+    return `${hints.join('')}; bring the data together with \`skein volume move ${shellName(stuck.volume)} --to ${owners[0]?.nodeName}\``
   if (view.node(away.node)?.state === 'ready')
     return `${hints.join('')}; run \`skein node activate ${away.nodeName}\`, or move the data with \`skein volume move ${shellName(stuck.volume)}\``
   const isDown = (view.node(stuck.node)?.state ?? 'down') === 'down'
@@ -37,7 +37,7 @@ export function ownerNodesHint(view: View, task: Task, reason: string): string {
 
 /** Offers the source of a move, or the newest restore points, to a task whose data is out of reach. skein never falls back to a copy by itself. */
 export function restoreHint(view: View, task: Task, nowMs: number): string {
-  for (const { volume, node } of homesOfTask(view, task)) {
+  for (const { volume, node } of volumeOwnersOfTask(view, task)) {
     const isDown = (view.node(node)?.state ?? 'down') === 'down'
     if (!isDown && !(task.observed === 'preparing' && waitsForData(task) && !holdsOn(view, task).length)) continue
     const source = [...view.dataCopies()].find((each) => each.kind === 'source' && !each.isDropped && each.names.includes(volume))

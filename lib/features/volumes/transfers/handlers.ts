@@ -24,7 +24,7 @@ import { isTerminal } from '../../../model/tasks/task.js'
 import { inNamespace, sees, type Visibility } from '../../../model/tenants/namespace.js'
 import type { SpareCopy, transferMethods, VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
 import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
-import { homeOf as namespaceOfCaller } from '../../../protocol/contract/principal.js'
+import { confinedNamespaceOf as namespaceOfCaller } from '../../../protocol/contract/principal.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNode } from '../../../protocol/store/index.js'
 import { restorePointsOf } from '../../../protocol/store/resources/backup/restore-points.js'
@@ -38,7 +38,7 @@ import {
   nodeOfCopy,
   tasksWithData,
 } from '../../../protocol/store/resources/transfer/queries.js'
-import { homeOf, namespaceOfData } from '../../../protocol/store/resources/volume/queries.js'
+import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { frameOf } from '../../../runtime/files/mirror/changes.js'
 import { existingCopies } from '../disks/existing-copies.js'
@@ -106,7 +106,7 @@ export function transferHandlers(
       const moves = [...view().transfers()].filter(
         (each) => each.kind === 'move' && each.names.includes(name) && each.to.node === to.id,
       )
-      const isThere = homeOf(view(), name)?.node === to.id
+      const isThere = volumeOwnerOf(view(), name)?.node === to.id
       const known = moves.find((each) => isActive(each) || (isThere && (each.phase === 'starting' || each.phase === 'done')))
       if (known !== undefined) return present(view(), known)
       if (isThere) throw transferError(`the ${describeData(name)} is on ${to.name} already`)

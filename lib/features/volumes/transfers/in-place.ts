@@ -7,7 +7,7 @@ import { type DataCopy, isWithin } from '../../../model/data/transfer.js'
 import { describeData, isPath, sourceOf, unseenMark } from '../../../model/data/volume.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { closureOf } from '../../../protocol/store/resources/transfer/queries.js'
-import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
 import { warningsOfFollowers } from '../stacks/present-files.js'
@@ -51,5 +51,7 @@ export async function arrivalOps({ store, engines }: TransferDeps, id: string, c
 }
 
 function namesIn(view: View, { names, sources: [source = ''] }: DataCopy): readonly string[] {
-  return closureOf(view, names, homeOf(view, names[0] ?? '')?.node ?? '').filter((name) => isWithin(sourceOf(name), source))
+  return closureOf(view, names, volumeOwnerOf(view, names[0] ?? '')?.node ?? '').filter((name) =>
+    isWithin(sourceOf(name), source),
+  )
 }

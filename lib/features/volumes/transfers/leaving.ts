@@ -4,7 +4,7 @@ import { absenceOf, followersOf, stopObstacleOf, targetsFor } from '../../../con
 import type { VolumeBinding } from '../../../model/data/volume.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { groupOf } from '../../../protocol/store/resources/transfer/queries.js'
-import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { isMountedNext } from '../slots/volume-use.js'
@@ -21,7 +21,7 @@ export function leavingData(view: View, from: Node, nowMs: number): readonly str
     const service = view.service(binding.automatic?.service ?? '')
     return service !== undefined && isMountedNext(view, service, binding) && canMove(binding)
   }
-  const isHere = ({ name }: VolumeBinding): boolean => homeOf(view, name)?.node === from.id
+  const isHere = ({ name }: VolumeBinding): boolean => volumeOwnerOf(view, name)?.node === from.id
   return [...[...view.volumes()].filter(isHere), ...[...view.automaticVolumes()].filter(isHere).filter(isWanted)].map(
     ({ name }) => name,
   )

@@ -12,7 +12,7 @@ import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { boundVolumesOfTask, homeOf, lastRunOf } from '../../../protocol/store/resources/volume/queries.js'
+import { boundVolumesOfTask, lastRunOf, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { notableLocationsOf, wasEmpty } from '../fates.js'
 
@@ -45,7 +45,7 @@ function leftOn(
   o: { lastNode: string; imagePaths: readonly string[] },
 ): readonly string[] {
   return notableLocationsOf(view, service, task, o.imagePaths).flatMap((location) => {
-    const hasMoved = location.data !== undefined && homeOf(view, location.data.name)?.node === task.node
+    const hasMoved = location.data !== undefined && volumeOwnerOf(view, location.data.name)?.node === task.node
     return hasMoved || wasEmpty(view, location) || fateOf(location, 'failover') !== 'named'
       ? []
       : dataOutcomeMessage(location, 'named', o.lastNode)

@@ -4,7 +4,7 @@ import { describeData } from '../../../model/data/volume.js'
 import { isTerminal, rank, type Task } from '../../../model/tasks/task.js'
 import { taskStatus } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { boundVolumesOfTask, homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { boundVolumesOfTask, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 export type BindOp = Extract<Op, { op: 'volume.bind' }>
@@ -12,7 +12,7 @@ export type BindOp = Extract<Op, { op: 'volume.bind' }>
 /** Data that is mounted together with it, and has not been used yet, moves along. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export function rebindOps(view: View, bind: BindOp): readonly Op[] {
   const { name, node } = bind
-  const from = homeOf(view, name)
+  const from = volumeOwnerOf(view, name)
   if (from === undefined || from.node === node) return [bind]
   const tasks = [...view.tasksOfNode(from.node)].filter(
     (task) => !isTerminal(task.observed) && boundVolumesOfTask(view, task).includes(name),

@@ -7,7 +7,7 @@ import { dataOf, isPath, keyOf } from '../../../model/data/volume.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { addResources, fits, noResources } from '../../../model/spec/resources.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { bindingsOfPath, couldRun, tiedTo } from '../../../scheduler/index.js'
 import type { AdoptOp, Planned } from './adopt.js'
@@ -30,18 +30,18 @@ export function reserveOps(view: View, planned: readonly Planned[], adopted: rea
     for (const each of group) left.delete(each)
     if (group.length < 2) continue
     const data = group.flatMap((each) => each.data)
-    const homes = data.flatMap(({ name }) => [
-      ...(isPath(name) ? bindingsOfPath(view, name) : [name]).flatMap((each) => homeOf(view, each)?.node ?? []),
+    const owners = data.flatMap(({ name }) => [
+      ...(isPath(name) ? bindingsOfPath(view, name) : [name]).flatMap((each) => volumeOwnerOf(view, each)?.node ?? []),
       ...adopted.flatMap((op) => (op.name === name && op.node) || []),
     ])
     const need = group.map(({ spec }) => spec.task.reserve).reduce(addResources, noResources)
     const load = ({ id }: Node): number =>
       [...view.sharesOfNode(id)].reduce((sum, each) => sum + each.holding, added.get(id) ?? 0)
     const [node] = [...view.nodes()]
-      .filter((each) => homes.every((home) => home === each.id) && group.every(({ spec }) => couldRun(view, each, spec)))
+      .filter((each) => owners.every((owner) => owner === each.id) && group.every(({ spec }) => couldRun(view, each, spec)))
       .filter(
         (each) =>
-          homes.length > 0 || fits(addResources(reservedOn(view, each), need), each.description?.resources ?? noResources),
+          owners.length > 0 || fits(addResources(reservedOn(view, each), need), each.description?.resources ?? noResources),
       )
       .sort((a, b) => load(a) - load(b))
     // The scheduler explains why the services cannot be together.

@@ -12,7 +12,7 @@ import { withServiceValues } from '../../../model/tasks/task-templates.js'
 import { rejectBusy } from '../../../protocol/store/resources/transfer/ends.js'
 import { taken } from '../../../protocol/store/resources/transfer/ops.js'
 import { closureOf, groupOf, nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
-import { boundVolumesOfTask, homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { boundVolumesOfTask, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { slotLabelsOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { checkTarget, faultOfData, firstOf, inspectTimeoutMs, sameNamespace, type TransferDeps, transferError } from './begin.js'
@@ -34,7 +34,7 @@ interface Candidate {
   readonly index: number
   readonly names: readonly string[]
   /** Undefined if the data's node is down or gone. */
-  readonly home: Node | undefined
+  readonly owner: Node | undefined
   /** What an earlier restore has half overwritten counts as `missing`. */
   readonly state: 'missing' | 'empty' | 'data'
   /** No task may start on what is there. */
@@ -51,24 +51,25 @@ export async function restorePlan(
   const view = deps.store.view()
   const { name, to } = request
   const sourceNode = copy.id === undefined ? undefined : sourceNodeOf(view, copy as DataCopy)
-  const bindings = closureOf(view, copy.names, homeOf(view, name)?.node ?? '')
+  const bindings = closureOf(view, copy.names, volumeOwnerOf(view, name)?.node ?? '')
   rejectBusy(view, [name])
   const candidates = await Promise.all(copy.sources.map((source, index) => examine(deps, bindings, source, index)))
   const chosen = choose(view, candidates, request)
   const names = sameNamespace(view, name, chosen.flatMap((each) => each.names).sort())
   rejectBusy(view, names)
-  const home = liveHomeOf(view, name)
-  return await firstOf(name, to ? [to] : targetsOf(view, names, home, sourceNode), async (target) => {
-    const left = home && home.id !== target.id ? groupOf(view, names, home.id).find((each) => !names.includes(each)) : undefined
+  const owner = liveOwnerOf(view, name)
+  return await firstOf(name, to ? [to] : targetsOf(view, names, owner, sourceNode), async (target) => {
+    const left =
+      owner && owner.id !== target.id ? groupOf(view, names, owner.id).find((each) => !names.includes(each)) : undefined
     if (left !== undefined) {
       const remedy = `restore there${copy.names.includes(left) ? ', or restore both with --all' : ''}`
-      throw transferError(`the tasks also need the ${describeData(left)}, which is on ${home?.name}; ${remedy}`)
+      throw transferError(`the tasks also need the ${describeData(left)}, which is on ${owner?.name}; ${remedy}`)
     }
     const parts = chosen.map(
-      ({ source, index, home, names: [own = ''] }, at): TransferPart => ({
+      ({ source, index, owner, names: [own = ''] }, at): TransferPart => ({
         source,
         labels: isSlotVolume(own) ? slotLabelsOf(view, own) : labelsOf(view, source),
-        overwrites: home?.id === target.id,
+        overwrites: owner?.id === target.id,
         ...(index !== at && { index }),
         ...(request.origin && { origin: request.origin }),
       }),
@@ -76,7 +77,7 @@ export async function restorePlan(
     const ends = { from: refOf(sourceNode ?? target), to: refOf(target) }
     const plan: TransferPlan = { id, kind: 'restore', names, parts, ...ends, ...(copy.id && { spare: copy.id }) }
     await checkTarget(deps, plan, target)
-    const present = chosen.flatMap(({ source, home, state }) => (home?.id === target.id && state !== 'missing' ? source : []))
+    const present = chosen.flatMap(({ source, owner, state }) => (owner?.id === target.id && state !== 'missing' ? source : []))
     return sourceNode === undefined ? plan : await safeguarded(deps, plan, present)
   })
 }
@@ -88,22 +89,22 @@ function sourceNodeOf(view: View, copy: DataCopy): Node {
   throw transferError(`the snapshot ${copy.id} cannot be read: ${absence}`)
 }
 
-function liveHomeOf(view: View, name: string): Node | undefined {
-  const node = view.node(homeOf(view, name)?.node ?? '')
+function liveOwnerOf(view: View, name: string): Node | undefined {
+  const node = view.node(volumeOwnerOf(view, name)?.node ?? '')
   return node?.state === 'down' ? undefined : node
 }
 
 async function examine(deps: TransferDeps, bindings: readonly string[], source: string, index: number): Promise<Candidate> {
   const view = deps.store.view()
   const names = bindings.filter((name) => isWithin(sourceOf(name), source))
-  const [home] = names.flatMap((name) => liveHomeOf(view, name) ?? [])
-  const part = { source, index, names, home }
-  if (home === undefined || names.some((name) => view.volume(name)?.awaits === 'restore'))
+  const [owner] = names.flatMap((name) => liveOwnerOf(view, name) ?? [])
+  const part = { source, index, names, owner }
+  if (owner === undefined || names.some((name) => view.volume(name)?.awaits === 'restore'))
     return { ...part, state: 'missing', isLost: true }
   try {
-    const [inspection] = await deps.engines.call(home.id, 'lookAtData', { places: [{ source }] }, inspectTimeoutMs)
+    const [inspection] = await deps.engines.call(owner.id, 'lookAtData', { places: [{ source }] }, inspectTimeoutMs)
     const state = inspection?.state ?? 'data'
-    return { ...part, state, isLost: state === 'missing' || (await faultOfData(deps, names, home.id, false)) !== undefined }
+    return { ...part, state, isLost: state === 'missing' || (await faultOfData(deps, names, owner.id, false)) !== undefined }
   } catch {
     // The data of an engine that does not respond counts as intact. With --force it can still be restored on another node.
     return { ...part, state: 'data', isLost: false }
@@ -126,17 +127,17 @@ function choose(view: View, candidates: readonly Candidate[], { name, force, all
     throw transferError(`${message}; upgrade all managers, or restore both with --all`)
   }
   const intact = force ? undefined : chosen.find(({ state }) => state === 'data')
-  if (intact !== undefined) throw taken(intact.source, intact.home?.name ?? '', 'replace its data with --force')
+  if (intact !== undefined) throw taken(intact.source, intact.owner?.name ?? '', 'replace its data with --force')
   return chosen
 }
 
 /** The data stays on its node if it can. Lost data joins what the same tasks mount, or else stays beside its copy. */
-function targetsOf(view: View, names: readonly string[], home: Node | undefined, sourceNode: Node | undefined): readonly Node[] {
+function targetsOf(view: View, names: readonly string[], owner: Node | undefined, sourceNode: Node | undefined): readonly Node[] {
   const able = targetsFor(view, names, undefined)
   if (able.length === 0) return [...view.nodes()]
   const among = (node: Node | undefined): readonly Node[] => able.filter(({ id }) => id === node?.id)
   const siblings = followersOf(view, names).flatMap((slot) => boundVolumesOfTask(view, slot))
-  const [fixed] = [home, ...siblings.map((name) => liveHomeOf(view, name))].flatMap(among)
+  const [fixed] = [owner, ...siblings.map((name) => liveOwnerOf(view, name))].flatMap(among)
   return fixed === undefined ? [...among(sourceNode), ...able] : [fixed]
 }
 

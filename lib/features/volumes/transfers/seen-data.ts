@@ -10,7 +10,7 @@ import { dataOf, imagePathsOf, isPath, mountAround, sourceOf } from '../../../mo
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
 import { taskId } from '../../../model/tasks/task.js'
 import { scopedOf } from '../../../model/tenants/scope.js'
-import { homeOf, lastRunOf, type SlotRef } from '../../../protocol/store/resources/volume/queries.js'
+import { lastRunOf, type SlotRef, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { ownVolumesOfTask, pathOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { DataPlace, InnerVolume } from '../../../runtime/drivers/engine-data.js'
 import type { Destination } from '../../../runtime/files/mirror/changes.js'
@@ -185,10 +185,10 @@ function locationOf({ service, slot, spec }: ImageUser, path: string): string | 
 
 export async function destinationOf({ store, engines }: Deps, name: string): Promise<Destination> {
   const isSent = isCopyPath(name)
-  const home = engines.nodes().find(({ id }) => id === homeOf(store.view(), name)?.node)
+  const owner = engines.nodes().find(({ id }) => id === volumeOwnerOf(store.view(), name)?.node)
   const places = [{ source: sourceOf(name), folder: isSent ? rootName : '' }]
   // The data may be imported elsewhere because its engine is broken.
-  const [inspection] = await engines.callAll(home === undefined ? [] : [home], 'lookAtData', { places }, inspectTimeoutMs)
+  const [inspection] = await engines.callAll(owner === undefined ? [] : [owner], 'lookAtData', { places }, inspectTimeoutMs)
   const top = inspection?.response[0]?.top
   return { isSent, top, ...(isPath(sourceOf(name)) && top?.holds !== 'files' && { mayBeFile: true }) }
 }

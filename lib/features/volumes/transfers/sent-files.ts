@@ -8,7 +8,7 @@ import { preDeployLabels } from '../../../model/spec/one-off.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { dataOfTask, homeOf } from '../../../protocol/store/resources/volume/queries.js'
+import { dataOfTask, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 export function retainedFilesOps(
@@ -47,11 +47,11 @@ export function checkedOps(view: View, task: Task, node: Node, { copy, isData }:
   const ops = bindingsOn(view, node, own.source)
     .filter((name) => (view.volume(name)?.isUnchanged === true) === isData)
     .map((name): Op => ({ op: 'volume.checked', name, node: node.id, isUnchanged: !isData }))
-  const home = homeOf(view, own.name)
-  if (!isData || !own.binds || home?.node === node.id) return ops
+  const owner = volumeOwnerOf(view, own.name)
+  if (!isData || !own.binds || owner?.node === node.id) return ops
   // The node has returned before another one took the slot.
-  if (home === undefined) return [...ops, { op: 'volume.bind', name: own.name, node: node.id, hasData: true } as const]
-  const detail = `a task has changed ${copyPathOf(copy)} on ${node.name}, but the slot has gone on to ${home.nodeName} without that change; it remains in the engine's volume ${own.source}`
+  if (owner === undefined) return [...ops, { op: 'volume.bind', name: own.name, node: node.id, hasData: true } as const]
+  const detail = `a task has changed ${copyPathOf(copy)} on ${node.name}, but the slot has gone on to ${owner.nodeName} without that change; it remains in the engine's volume ${own.source}`
   return [...ops, ...eventOps(view.spec(task.service, task.specVersion)?.name ?? '', task, detail)]
 }
 
@@ -60,7 +60,7 @@ export function releasedCopy(view: View, task: Task, node: Node, copy: string) {
   const own = ownCopy(view, task, copy)
   if (own === undefined) return undefined
   const names = bindingsOn(view, node, own.source)
-  const hasLeft = names.length === 0 && homeOf(view, own.name) !== undefined
+  const hasLeft = names.length === 0 && volumeOwnerOf(view, own.name) !== undefined
   const isUser = (other: Task): boolean =>
     other.desired === 'running' &&
     !isTerminal(other.observed) &&
@@ -75,6 +75,6 @@ function ownCopy(view: View, task: Task, copy: string): SlotData | undefined {
 
 function bindingsOn(view: View, node: Node, volume: string): readonly string[] {
   return Array.from(view.volumes(), ({ name }) => name).filter(
-    (name) => isPath(name) && homeOf(view, name)?.node === node.id && sourceOf(name) === volume,
+    (name) => isPath(name) && volumeOwnerOf(view, name)?.node === node.id && sourceOf(name) === volume,
   )
 }

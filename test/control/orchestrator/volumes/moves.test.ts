@@ -10,7 +10,7 @@ import { isActive, type Transfer } from '../../../../lib/model/data/transfer.js'
 import { isTerminal, type Task } from '../../../../lib/model/tasks/task.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
 import { groupOf, sourcesWithData } from '../../../../lib/protocol/store/resources/transfer/queries.js'
-import { boundVolumesOfTask, homeOf } from '../../../../lib/protocol/store/resources/volume/queries.js'
+import { boundVolumesOfTask, volumeOwnerOf } from '../../../../lib/protocol/store/resources/volume/queries.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 import { runPlanner } from '../run-planner.js'
 
@@ -41,7 +41,7 @@ function play(seed: number): readonly string[] {
   function write(): void {
     for (const task of [...tables.tasks()].filter(runs)) {
       for (const name of boundVolumesOfTask(tables, task)) {
-        assert.equal(task.node, homeOf(tables, name)?.node, `a second writer of ${name}`)
+        assert.equal(task.node, volumeOwnerOf(tables, name)?.node, `a second writer of ${name}`)
         assert.equal(disks.get(`${task.node} ${name}`), truth.get(name), `a task runs on an empty or partial ${name}`)
         truth.set(name, (truth.get(name) ?? 0) + 1)
         disks.set(`${task.node} ${name}`, truth.get(name) ?? 0)
@@ -88,7 +88,7 @@ function play(seed: number): readonly string[] {
 
   let serial = 0
   const move = (): void => {
-    const [from, to] = [tables.node(homeOf(tables, 'aa')?.node ?? ''), tables.node(pick(nodes))]
+    const [from, to] = [tables.node(volumeOwnerOf(tables, 'aa')?.node ?? ''), tables.node(pick(nodes))]
     if (from === undefined || to === undefined || from === to) return
     const names = groupOf(tables, ['aa'], from.id)
     const parts = sourcesWithData(tables, names).map((source) => ({ source }))
@@ -137,7 +137,7 @@ function play(seed: number): readonly string[] {
     write()
     cluster.nowMs += 300
     for (const [name, count] of truth)
-      assert.equal(disks.get(`${homeOf(tables, name)?.node} ${name}`), count, `${name} has lost writes`)
+      assert.equal(disks.get(`${volumeOwnerOf(tables, name)?.node} ${name}`), count, `${name} has lost writes`)
   }
   write()
   for (let step = 0; step < 200; step++) runStep(step < 2 ? move : pick(random() < 0.08 ? upsets : progress))
@@ -177,7 +177,7 @@ t.test('a move deletes the volumes that it leaves, and keeps the directories', a
     const { tables } = cluster
     cluster.service('db', mounting(1, sources))
     cluster.settle()
-    const from = tables.node(homeOf(tables, '/srv/bb@db.1')?.node ?? '')
+    const from = tables.node(volumeOwnerOf(tables, '/srv/bb@db.1')?.node ?? '')
     const names = groupOf(tables, ['/srv/bb@db.1'], from?.id ?? '')
     const [to, other] = targetsFor(tables, names, from?.id)
     assert(from && to)

@@ -13,7 +13,7 @@ import { undoRetentionMs, warnedMs } from '../../../../lib/model/data/restore.js
 import { type DataCopy, isActive, type Transfer } from '../../../../lib/model/data/transfer.js'
 import { undoCopyOf } from '../../../../lib/protocol/store/resources/transfer/legs.js'
 import { copiesInNamespace, copiesOf } from '../../../../lib/protocol/store/resources/transfer/queries.js'
-import { homeOf } from '../../../../lib/protocol/store/resources/volume/queries.js'
+import { volumeOwnerOf } from '../../../../lib/protocol/store/resources/volume/queries.js'
 import type { DataPlace } from '../../../../lib/runtime/drivers/engine-data.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 import { runPlanner } from '../run-planner.js'
@@ -29,12 +29,12 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
   const names = ['aa', 'bb']
   const db = cluster.service('db', { replicas: 1, task: { ...mounting(1, names).task, resources: { reserve } } })
   cluster.settle()
-  const home = tables.node(homeOf(tables, 'aa')?.node ?? '')
-  const sourceNode = [...tables.nodes()].find((node) => node !== home)
-  assert(home && sourceNode)
+  const owner = tables.node(volumeOwnerOf(tables, 'aa')?.node ?? '')
+  const sourceNode = [...tables.nodes()].find((node) => node !== owner)
+  assert(owner && sourceNode)
   const parts = names.map((source) => ({ source }))
   cluster.apply(
-    { op: 'transfer.begin', id: 'c', kind: 'copy', names, parts, from: refOf(home), to: refOf(sourceNode), keep: 1 },
+    { op: 'transfer.begin', id: 'c', kind: 'copy', names, parts, from: refOf(owner), to: refOf(sourceNode), keep: 1 },
     { op: 'transfer.step', id: 'c', from: 'preparing', to: 'syncing' },
     { op: 'transfer.finish', id: 'c', pass: 1, marks: {} },
   )
@@ -79,7 +79,7 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
   const begin = async (name: string) => cluster.apply({ op: 'transfer.begin', ...(await plan(name)) })
   const cancel = () => cluster.apply({ op: 'transfer.abandon', id: 'r', as: 'cancelled', reason: '' })
   const fail = (isFinal: boolean, why = 'broken') => cluster.apply(...opsAfterSetback(now(), { why, isFinal, errorsInARow: 9 }))
-  return { deps, cluster, tables, home, sourceNode, reserve, data, now, runs, plan, begin, cancel, fail, settle, work, playTo }
+  return { deps, cluster, tables, owner, sourceNode, reserve, data, now, runs, plan, begin, cancel, fail, settle, work, playTo }
 }
 
 function enginesOver(data: ReadonlyMap<string, string>, freeMiB: number) {
@@ -211,9 +211,9 @@ t.test("a restore that reads from the copy's node puts the old data back when th
 })
 
 t.test('an upload that the tasks of a sent folder would not see is refused', async (t) => {
-  const { deps, cluster, home, data, plan } = shop()
+  const { deps, cluster, owner, data, plan } = shop()
   const name = '/skein-files/shop/uploads@app.1'
-  cluster.apply({ op: 'spare.upload', id: 'u', name, to: refOf(home) })
+  cluster.apply({ op: 'spare.upload', id: 'u', name, to: refOf(owner) })
   const ofUpload = { ...(await plan('aa')), names: [name], spare: 'u' }
   data.set('skein-copy-u/0', '')
   await t.rejects(safeguarded(deps, ofUpload, []), /would see none of this archive/)
@@ -237,11 +237,11 @@ t.test('a disk that fills after the first survey fails the restore before a task
 })
 
 t.test('a restore is done when its task waits only for other data', async (t) => {
-  const { cluster, tables, home, data, now, plan, playTo } = shop()
+  const { cluster, tables, owner, data, now, plan, playTo } = shop()
   for (const name of ['aa', 'bb']) data.delete(name)
-  cluster.nodeState(home.id, 'down')
+  cluster.nodeState(owner.id, 'down')
   const full = await plan('aa')
-  const third = [...tables.nodes()].find(({ id }) => id !== home.id && id !== full.to.node)
+  const third = [...tables.nodes()].find(({ id }) => id !== owner.id && id !== full.to.node)
   assert(third)
   cluster.apply({ op: 'transfer.begin', ...full, to: refOf(third), names: ['aa'], parts: full.parts.slice(0, 1) })
   playTo('the end')

@@ -22,7 +22,7 @@ import type { Network as NetworkRecord } from '../../../../model/traffic/network
 import type { KeyEntry } from '../../../../protocol/contract/apps/kv.js'
 import type { Network } from '../../../../protocol/contract/networks.js'
 import type { Node, ReportedLoad } from '../../../../protocol/contract/nodes.js'
-import { homeOf, type Principal } from '../../../../protocol/contract/principal.js'
+import { confinedNamespaceOf, type Principal } from '../../../../protocol/contract/principal.js'
 import type { Service } from '../../../../protocol/contract/service-state.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
 import type { KeyObject } from '../../../../protocol/contract/watch.js'
@@ -219,9 +219,9 @@ export function serviceNameOf(view: Pick<View, 'service' | 'spec'>, task: TaskRe
 
 /** A drain names a tenant's task `shop/web.1`. A caller that reaches one namespace gets only the tasks of that one. */
 export function withOwnTasks(node: Node, principal: Principal): Node {
-  const home = homeOf(principal)
-  if (node.drain === undefined || home === undefined) return node
-  const prefix = home === defaultNamespace ? '' : `${home}/`
+  const ownNamespace = confinedNamespaceOf(principal)
+  if (node.drain === undefined || ownNamespace === undefined) return node
+  const prefix = ownNamespace === defaultNamespace ? '' : `${ownNamespace}/`
   const own = node.drain.stopped.filter((name) => name.slice(0, name.indexOf('/') + 1) === prefix)
   return { ...node, drain: { ...node.drain, stopped: own.map((name) => name.slice(prefix.length)) } }
 }

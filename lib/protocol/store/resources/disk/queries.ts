@@ -5,7 +5,7 @@ import { isPath, sourceOf } from '../../../../model/data/volume.js'
 import { levelOf } from '../../../../model/level.js'
 import { type DataSize, disksLevel } from '../../../../model/nodes/disk.js'
 import type { View } from '../../view.js'
-import { homeOf, namespaceOfData } from '../volume/queries.js'
+import { namespaceOfData, volumeOwnerOf } from '../volume/queries.js'
 
 export interface NodeSizes {
   readonly node: string
@@ -44,6 +44,6 @@ export function volumeBytesIn(view: View, namespace: string, disks: Iterable<Nod
 
 /** Leaves out what a move has left behind, and unbound data on a lost node, which nobody can delete. */
 function counts(view: View, node: string, name: string): boolean {
-  const home = homeOf(view, name)
-  return home === undefined ? (view.node(node)?.state ?? 'down') !== 'down' : home.node === node
+  const owner = volumeOwnerOf(view, name)
+  return owner === undefined ? (view.node(node)?.state ?? 'down') !== 'down' : owner.node === node
 }

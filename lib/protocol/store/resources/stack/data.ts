@@ -4,7 +4,7 @@ import type { Transfer } from '../../../../model/data/transfer.js'
 import { type StackNode, type StackRef, stackConstraintOf } from '../../../../model/stacks/stack-node.js'
 import type { View } from '../../view.js'
 import { groupOf, slotsWithData } from '../transfer/queries.js'
-import { boundVolumesOfTask, homeOf } from '../volume/queries.js'
+import { boundVolumesOfTask, volumeOwnerOf } from '../volume/queries.js'
 import { movableVolumesOfTask } from '../volume/slot-queries.js'
 import { membersOf, stackNodeOf } from './queries.js'
 
@@ -14,14 +14,14 @@ export function bindingsOfStack(view: View, of: StackRef): readonly string[] {
   const names = slotsWithData(view)
     .filter(({ service }) => ids.has(service))
     .flatMap((slot) => [...boundVolumesOfTask(view, slot), ...movableVolumesOfTask(view, slot).map(({ name }) => name)])
-  return [...new Set(names)].filter((name) => homeOf(view, name) !== undefined).sort()
+  return [...new Set(names)].filter((name) => volumeOwnerOf(view, name) !== undefined).sort()
 }
 
 /** The bindings that have to leave the stack's node with the stack. */
 export function movingWith(view: View, stack: StackNode): readonly string[] {
   const node = view.nodeByName(stack.node)?.id
   if (node === undefined) return []
-  const here = bindingsOfStack(view, stack).filter((name) => homeOf(view, name)?.node === node)
+  const here = bindingsOfStack(view, stack).filter((name) => volumeOwnerOf(view, name)?.node === node)
   return groupOf(view, here, node)
 }
 

@@ -20,7 +20,7 @@ import { slotKey } from '../service/keys.js'
 import { forgetSlotsIfUnused } from '../service/ops.js'
 import { stopOf } from '../service/stopped.js'
 import { claimVolumes, settleVolumes } from '../volume/ops.js'
-import { homesOfTask } from '../volume/queries.js'
+import { volumeOwnersOfTask } from '../volume/queries.js'
 
 const desired = oneOf('ready', 'running', 'shutdown', 'remove')
 const handles = array(natural)
@@ -101,9 +101,9 @@ export const taskOps = {
       const node = draft.tables.node(nodes[index] as string)
       if (task === undefined || task.observed !== 'pending' || rank(task.desired) > rank('running')) continue
       if (node === undefined || node.state !== 'ready' || node.availability !== 'active') continue
-      const [home] = homesOfTask(draft.tables, task)
+      const [owner] = volumeOwnersOfTask(draft.tables, task)
       if (!canClaimAddresses(draft, task, node.id) || !claimVolumes(draft, task, node)) continue
-      const message = legacyTaskText({ code: 'placed', node: node.name, ...(home && { data: describeData(home.volume) }) })
+      const message = legacyTaskText({ code: 'placed', node: node.name, ...(owner && { data: describeData(owner.volume) }) })
       observed(draft, claimAddresses(draft, task, node.id), { state: 'assigned', message }, node.id)
     }
   }),

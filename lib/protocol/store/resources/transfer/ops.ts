@@ -22,7 +22,7 @@ import { operation } from '../../operation.js'
 import type { View } from '../../view.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
-import { homeOf, namespaceOfData } from '../volume/queries.js'
+import { namespaceOfData, volumeOwnerOf } from '../volume/queries.js'
 import { holdForTransfer } from '../volume/slot-ops.js'
 import { abandon, busy, enterPhase, makeWay, writeDataCopy, writeTransfer } from './ends.js'
 import { abandonRestore, endLeg, forgoUndo, markOverwritten } from './legs.js'
@@ -252,7 +252,7 @@ export function checkPlan(view: View, plan: TransferPlan): void {
   const copy = view.dataCopy(plan.spare ?? '')
   const isThere =
     plan.spare === undefined
-      ? names.every((each) => homeOf(view, each)?.node === from.node)
+      ? names.every((each) => volumeOwnerOf(view, each)?.node === from.node)
       : copy !== undefined && !copy.isDropped && !copy.isOpen
   if (!isThere || view.transfer(id) !== undefined || view.node(to.node) === undefined) throw superseded(id)
   if (kind === 'copy' && !isRunCopy(plan)) {
@@ -285,7 +285,7 @@ export function taken(
 
 function boundOn(view: View, node: string, source: string, besides: readonly string[] = []): string | undefined {
   return Array.from([...view.volumes(), ...view.automaticVolumes()], ({ name }) => name).find(
-    (name) => overlaps(sourceOf(name), source) && homeOf(view, name)?.node === node && !besides.includes(name),
+    (name) => overlaps(sourceOf(name), source) && volumeOwnerOf(view, name)?.node === node && !besides.includes(name),
   )
 }
 

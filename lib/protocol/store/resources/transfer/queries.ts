@@ -19,7 +19,7 @@ import { engineDriverOf } from '../../../../model/nodes/driver-status.js'
 import { isTerminal, type Task } from '../../../../model/tasks/task.js'
 import type { View } from '../../view.js'
 import { knowsDisks } from '../disk/queries.js'
-import { boundVolumesOfTask, dataOfTask, homeOf, type SlotRef } from '../volume/queries.js'
+import { boundVolumesOfTask, dataOfTask, type SlotRef, volumeOwnerOf } from '../volume/queries.js'
 import { movableVolumesOfTask, slotVolumesOf } from '../volume/slot-queries.js'
 
 /** The slots with mounts or own volumes that run, or may: each live task, and each slot under its service's current spec. */
@@ -44,7 +44,7 @@ export function slotsWithData(view: View): readonly SlotRef[] {
 
 /** Adds the bindings on the node whose paths overlap these, and those in `sets` that share a name with them. Sorted. */
 export function closureOf(view: View, names: readonly string[], node: string, sets: readonly (readonly string[])[] = []) {
-  const isHere = (name: string): boolean => homeOf(view, name)?.node === node
+  const isHere = (name: string): boolean => volumeOwnerOf(view, name)?.node === node
   const paths = Array.from(view.volumes(), ({ name }) => name).filter((name) => isPath(name) && isHere(name))
   const all = new Set(names)
   for (const name of all) {
@@ -86,14 +86,14 @@ export function usesData(view: View, task: SlotRef & { readonly node?: string | 
     names.some((other) => {
       if (binds || name === other) return name === other
       if (task.node === undefined) return keyOf(name) === keyOf(other)
-      return task.node === homeOf(view, other)?.node && overlaps(source, sourceOf(other))
+      return task.node === volumeOwnerOf(view, other)?.node && overlaps(source, sourceOf(other))
     }),
   )
 }
 
 /** The tasks on the data's nodes that use it, also those that have ended. */
 export function tasksWithData(view: View, names: readonly string[]): readonly Task[] {
-  const nodes = new Set(names.flatMap((name) => homeOf(view, name)?.node ?? []))
+  const nodes = new Set(names.flatMap((name) => volumeOwnerOf(view, name)?.node ?? []))
   return [...nodes].flatMap((node) => [...view.tasksOfNode(node)].filter((task) => usesData(view, task, names)))
 }
 

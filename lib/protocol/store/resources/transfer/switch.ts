@@ -12,7 +12,7 @@ import { knowsDisks } from '../disk/queries.js'
 import { leftBehindWithStack } from '../stack/data.js'
 import { followTransfer } from '../stack/ops.js'
 import { writeBinding } from '../volume/ops.js'
-import { homeOf } from '../volume/queries.js'
+import { volumeOwnerOf } from '../volume/queries.js'
 import { releaseRetired } from '../volume/slot-ops.js'
 import { enterPhase, keepSources, writeDataCopy } from './ends.js'
 import { settleCopies } from './legs.js'
@@ -74,18 +74,18 @@ function obstacleTo({ tables }: Draft, transfer: Transfer): string | undefined {
   const stray =
     leftBehindBy(tables, transfer) ??
     leftBehindWithStack(tables, transfer) ??
-    names.find((name) => (homeOf(tables, name)?.node ?? from.node) !== from.node)
+    names.find((name) => (volumeOwnerOf(tables, name)?.node ?? from.node) !== from.node)
   return stray && `the ${describeData(stray)} has changed`
 }
 
 /** Records what stays on the nodes that lose the bindings. */
 function leaveBehind(draft: Draft, { id, kind, names: all, to, namespace, totalBytes }: Transfer): void {
   const { tables, atMs } = draft
-  const homes = all.flatMap((name) => (tables.volume(name)?.hasData && homeOf(tables, name)) || [])
-  for (const [index, node] of [...new Set(homes.map((home) => home.node))].entries()) {
+  const owners = all.flatMap((name) => (tables.volume(name)?.hasData && volumeOwnerOf(tables, name)) || [])
+  for (const [index, node] of [...new Set(owners.map((owner) => owner.node))].entries()) {
     const nodeName = tables.node(node)?.name
     if (node === to.node || nodeName === undefined) continue
-    const names = homes.flatMap((home) => (home.node === node ? home.volume : []))
+    const names = owners.flatMap((owner) => (owner.node === node ? owner.volume : []))
     const marks = names.flatMap((name) => {
       const mark = tables.volume(name)?.mark
       return mark === undefined ? [] : [[sourceOf(name), mark] as const]

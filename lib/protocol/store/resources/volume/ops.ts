@@ -11,7 +11,7 @@ import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { beforeRebinding } from '../transfer/ends.js'
 import { isReleasable, transferHolding } from '../transfer/queries.js'
-import { boundDataOfTask, boundVolumesOfTask, hasMarks, homeOf, lastRunOf } from './queries.js'
+import { boundDataOfTask, boundVolumesOfTask, hasMarks, lastRunOf, volumeOwnerOf } from './queries.js'
 
 export const volumeOps = {
   /** Records a volume that an engine already has, unless the name is known. Without `node` the volume is network storage. */
@@ -71,7 +71,7 @@ export const volumeOps = {
   /** Records what identifies the data. Skipped unless the name is bound to this node. */
   'volume.mark': operation({ level: 5, fields: { name: string, node: string, mark: string } }, (draft, { name, node, mark }) => {
     const was = draft.tables.volume(name)
-    if (was === undefined || homeOf(draft.tables, name)?.node !== node) return
+    if (was === undefined || volumeOwnerOf(draft.tables, name)?.node !== node) return
     writeBinding(draft, { ...was, hasData: true, mark, awaits: was.awaits === 'creation' ? undefined : was.awaits })
   }),
 }
@@ -80,7 +80,7 @@ export const volumeOps = {
 export function claimVolumes(draft: Draft, task: Task, { id, name: nodeName }: Node): boolean {
   const { tables } = draft
   const names = boundVolumesOfTask(tables, task)
-  if (names.some((name) => (homeOf(tables, name)?.node ?? id) !== id)) return false
+  if (names.some((name) => (volumeOwnerOf(tables, name)?.node ?? id) !== id)) return false
   if (transferHolding(tables, task) !== undefined) return false
   for (const name of names) {
     const was = tables.volume(name)

@@ -10,14 +10,14 @@ import type { View } from '../../view.js'
 import { hasHoldingSlotVolume, holdsItsSlot, ownVolumesOfTask, type SlotRef } from './slot-queries.js'
 
 /** The node that has a volume's data. The node may have left the cluster. */
-export interface VolumeHome {
+export interface VolumeOwner {
   readonly volume: string
   readonly node: string
   readonly nodeName: string
 }
 
 /** Undefined if the volume is not bound to a node. */
-export function homeOf(view: View, volume: string): VolumeHome | undefined {
+export function volumeOwnerOf(view: View, volume: string): VolumeOwner | undefined {
   const binding = view.volume(volume)
   if (binding?.node === undefined) return undefined
   const node = view.node(binding.node) ?? view.nodeByName(binding.nodeName)
@@ -61,9 +61,9 @@ export function boundVolumesOfTask(view: View, task: SlotRef): readonly string[]
   return boundDataOfTask(view, task).map(({ name }) => name)
 }
 
-/** The homes of those of a task's volumes that are bound already. */
-export function homesOfTask(view: View, task: SlotRef): readonly VolumeHome[] {
-  return boundVolumesOfTask(view, task).flatMap((name) => homeOf(view, name) ?? [])
+/** The owner nodes of those of a task's volumes that are bound already. */
+export function volumeOwnersOfTask(view: View, task: SlotRef): readonly VolumeOwner[] {
+  return boundVolumesOfTask(view, task).flatMap((name) => volumeOwnerOf(view, name) ?? [])
 }
 
 const afterStart = new Set<Task['observed']>(['starting', 'running', 'complete', 'failed', 'shutdown'])

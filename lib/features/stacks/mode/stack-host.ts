@@ -10,7 +10,7 @@ import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeLabels, modeOfService, type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
-import type { Home } from './rules.js'
+import type { StackHost } from './rules.js'
 import { bindsOf, followsStack, type Host, hostsFor, recordedHostOf, type Site } from './site.js'
 
 const writtenOnNode: readonly PlaceKind[] = ['directory', 'host', 'per-node']
@@ -43,7 +43,7 @@ export function chooseMode(stack: Stack, running: readonly ServiceSpec[], reques
  * @param dir The project directory on the caller's machine.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
-export function chooseHome(stack: Stack, site: Site, dir: string | undefined): Home {
+export function chooseStackHost(stack: Stack, site: Site, dir: string | undefined): StackHost {
   const labels = rememberedBy(stack, site.running)?.labels
   const followers = stack.services.filter(followsStack)
   const anchors = followers.flatMap((spec) => anchorsOf(spec, site))
