@@ -8,7 +8,7 @@ export interface DecodedText {
 }
 
 /** The advice given for a file with an invalid encoding. */
-export const encodingRemedy = 'save the file as UTF-8, in the editor or with `iconv -f WINDOWS-1252 -t UTF-8`'
+export const encodingHint = 'save the file as UTF-8, in the editor or with `iconv -f WINDOWS-1252 -t UTF-8`'
 
 const utf32 = { le: [0xff, 0xfe, 0, 0], be: [0, 0, 0xfe, 0xff] } as const
 const utf16 = { le: [0xff, 0xfe], be: [0xfe, 0xff] } as const

@@ -37,9 +37,9 @@ export function accessOver({ call, caller, warn }: Calls): AccessKeys {
     self: async (o) => (await call('access.self', {}, o)).key,
     async revoke(ref, o) {
       const { survivors = [] } = (await call('access.revoke', { ref }, o)) ?? {}
-      const remedy = 'revoke those that you do not trust with skein access revoke; skein access ls shows who created each'
+      const hint = 'revoke those that you do not trust with skein access revoke; skein access ls shows who created each'
       if (survivors.length > 0)
-        warn(o, 'access', `the access keys that ${ref} has created still work: ${listOf(survivors)}; ${remedy}`)
+        warn(o, 'access', `the access keys that ${ref} has created still work: ${listOf(survivors)}; ${hint}`)
     },
   }
 }

@@ -26,7 +26,7 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   if (task.observed === 'pending' && task.desired === 'running') return parkedText(view, task)
   if (isServing(task)) return scaleDownText(view, task, silence, nowMs)
   if (task.desired !== 'ready' || isTerminal(task.observed)) return undefined
-  // Every delay ends by itself, but this wait needs the remedy that the task's message gives.
+  // Every delay ends by itself, but this wait needs the fix that the task's message gives.
   if (task.observed === 'preparing' && waitsForData(task)) return undefined
   const before = [...view.tasksOfSlot(task.service, task.slot)].filter(({ generation }) => generation < task.generation)
   const incumbent = before.find((each) => isServing(each) && !nodeIsGone(view, each))
@@ -49,8 +49,8 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   const inTime = seconds(startMs - nowMs)
   const spec = view.spec(task.service, task.specVersion)
   if (spec !== undefined && isQuarantined(task, spec.restart)) {
-    const remedy = `fix the task and update the service, or try now with \`skein service restart ${spec.name}\``
-    return `waits ${inTime} to spare the other nodes, less if the lost nodes return; ${remedy}`
+    const hint = `fix the task and update the service, or try now with \`skein service restart ${spec.name}\``
+    return `waits ${inTime} to spare the other nodes, less if the lost nodes return; ${hint}`
   }
   return startMs === task.startAfterMs
     ? `waits ${inTime} after the attempt before it`

@@ -1,4 +1,4 @@
-/** What can be wrong with a backup, each with its remedy. */
+/** What can be wrong with a backup, each with a hint. */
 import { SkeinError } from '../../base/errors.js'
 import { releaseVersion } from '../../base/version.js'
 

@@ -12,9 +12,9 @@ import { invalid } from '../../model/validate.js'
 import type { SendOptions } from '../../protocol/contract/services.js'
 import { ignoreFile } from '../../runtime/files/folder.js'
 import { blobsClient } from './client.js'
-import { readUpload, reserveUpload, sendUpload, type Upload, withRemedy } from './upload.js'
+import { readUpload, reserveUpload, sendUpload, type Upload, withHint } from './upload.js'
 
-export const ignoreRemedy = `list what the task does not need in ${ignoreFile}`
+export const ignoreFileHint = `list what the task does not need in ${ignoreFile}`
 
 /** Sends nothing. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, and as `readUpload` */
 export async function readFilesOf(
@@ -25,7 +25,7 @@ export async function readFilesOf(
   const uploads: Upload[] = []
   const read = async (where: string, name: string, use: 'code' | 'mount'): Promise<Upload> => {
     const upload = await readUpload(resolve(name), { name, use }, signal).catch((error: unknown) => {
-      throw withRemedy(error, ignoreRemedy)
+      throw withHint(error, ignoreFileHint)
     })
     if (upload === undefined) throw invalid(where, `${resolve(name)} does not exist on this machine`, name)
     uploads.push(upload)

@@ -63,9 +63,9 @@ export async function readUpload(source: Source, options: FolderOptions, signal?
 }
 
 /** The same error, with what the user can do about it. */
-export function withRemedy(error: unknown, remedy: string): unknown {
+export function withHint(error: unknown, hint: string): unknown {
   if (!(error instanceof SkeinError) || isSkeinError(error, 'ERR_SKEIN_ABORTED')) return error
-  return new SkeinError(error.code, `${error.message}; ${remedy}`, error.detail, { cause: error.cause })
+  return new SkeinError(error.code, `${error.message}; ${hint}`, error.detail, { cause: error.cause })
 }
 
 /** False if the upload has to be sent. Without a reservation, a stored upload could be collected before the write that names it. */

@@ -12,9 +12,9 @@ const tokenUsers = new Map([
 export function expiryWarning(registry: string, username: string, namespace: string | undefined): string | undefined {
   const token = ecrHost.test(registry) ? { lifetime: 'twelve hours', helper: 'ecr-login' } : tokenUsers.get(username)
   if (token === undefined) return undefined
-  const remedy =
+  const hint =
     namespace === undefined
       ? `start every node with --credential-helper ${registry}=${token.helper}`
       : 'log in again on a schedule'
-  return `this token for ${registry} expires after ${token.lifetime}, and a later failover then cannot pull; ${remedy}`
+  return `this token for ${registry} expires after ${token.lifetime}, and a later failover then cannot pull; ${hint}`
 }

@@ -5,7 +5,7 @@ import { plainName } from '../../model/apps/machine.js'
 
 export type MachineStep = ErrorDetail['ERR_SKEIN_MACHINE_FAILED']['step']
 
-/** Leaves room for the remedy in an error that crosses a link. */
+/** Leaves room for the hint in an error that crosses a link. */
 const thrownCharsMax = 600
 
 export function machineFailed(

@@ -8,11 +8,11 @@ const stopped = "this manager's replica has stopped"
 
 export function differs(name: string, { from, to, by }: Digest, version: number): SkeinError {
   const what = `replicas differ: for the commands after index ${from} up to ${to}, apply gave other results here than it gave on ${by}`
-  const remedy =
+  const hint =
     version === 0
       ? 'Either apply is not deterministic, or its code has changed; give the codec a version, and raise it with each change'
       : `Therefore ${stopped}. Make apply deterministic; if its code has changed, start the old code again, then deploy with a higher codec.version`
-  return machineFailed(name, 'replay', `${what}. ${remedy}`)
+  return machineFailed(name, 'replay', `${what}. ${hint}`)
 }
 
 export function outdated(record: Machine, version: number): SkeinError {

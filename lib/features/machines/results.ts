@@ -32,8 +32,8 @@ export function resultOf(method: 'apply' | 'query', run: () => unknown): Result 
       return { type: 'threw', words: `${method} returned a promise; make it synchronous`, sizeBytes: opaqueBytes }
     const copied = copyPlain(own)
     if (copied.ok) return { type: 'value', value: copied.value, sizeBytes: copied.sizeBytes }
-    const remedy = copied.sizeBytes > messageBytesMax ? 'return less at a time' : plainDataHint
-    const message = `${method} ran, but its result cannot be serialized because it ${copied.reason}; ${remedy}`
+    const hint = copied.sizeBytes > messageBytesMax ? 'return less at a time' : plainDataHint
+    const message = `${method} ran, but its result cannot be serialized because it ${copied.reason}; ${hint}`
     return { type: 'local', words: message, own, sizeBytes: opaqueBytes + copied.sizeBytes }
   } catch (own) {
     const code = isError(own) && 'code' in own && typeof own.code === 'string' ? { code: own.code.slice(0, 128) } : {}

@@ -3,7 +3,7 @@
 import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
 import { closed, type Ending, nodeOutcome, recovered, unknown } from '../../control/manager/problem-outcome.js'
 import { nodeLevelOf } from '../../model/level.js'
-import { closedRemedy, dialLevel } from '../../model/nodes/dials.js'
+import { closedPortRemedy, dialLevel } from '../../model/nodes/dials.js'
 import type { Node } from '../../model/nodes/node.js'
 import { ifLagging } from './of-overload.js'
 
@@ -25,7 +25,7 @@ export function* findDials(context: ProblemContext): Generator<Found> {
       node: node.id,
       title: `${subject} ${node.name} cannot be reached`,
       detail: `from ${context.view.node(dial.from)?.name ?? dial.from}, ${dial.fault}; ${effect}`,
-      remedy: closedRemedy([node]),
+      remedy: closedPortRemedy([node]),
       graceMs,
       ...ifLagging(context, [node.id, dial.from]),
     }

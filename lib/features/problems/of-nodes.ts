@@ -11,13 +11,13 @@ import {
   unknown,
 } from '../../control/manager/problem-outcome.js'
 import { findLevel, softwareOf } from '../../model/level.js'
-import { closedRemedy, portsOf } from '../../model/nodes/dials.js'
+import { closedPortRemedy, portsOf } from '../../model/nodes/dials.js'
 import { driverTroubles } from '../../model/nodes/driver-status.js'
 import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../model/nodes/host-measures.js'
 import { lockedOutRemedy, type Node, returnsUntilMs } from '../../model/nodes/node.js'
 import { nodeText } from '../../model/nodes/node-status.js'
 import { isLagging } from '../../model/nodes/overload.js'
-import { describeDiskError, isStalled, stallRemedy } from '../../model/nodes/stalled-disk.js'
+import { describeDiskError, isStalled, stalledDiskRemedy } from '../../model/nodes/stalled-disk.js'
 import { ifLagging } from './of-overload.js'
 
 /** A new leader needs a moment to hear from every node. */
@@ -111,7 +111,7 @@ function ofStall({ view, load, quorum, voterIds = [], isSilent }: ProblemContext
       `a write has waited for ${span(load(node.id)?.writeAgeMs ?? 0)}; no task can start there, and running ones may hang`,
       isCritical && (margin < 0 ? 'nothing in the cluster can be changed' : 'the loss of one more manager stops all changes'),
     ),
-    remedy: stallRemedy,
+    remedy: stalledDiskRemedy,
     isLive: true,
   } as const
 }
@@ -197,7 +197,7 @@ export function* findHosts(context: ProblemContext, troubled: ReadonlyMap<string
         ...about('datagrams'),
         title: `UDP is blocked at ${name}`,
         detail: 'failures are detected a little later',
-        remedy: context.dialOf(id)?.fault === undefined ? `open UDP port ${portsOf([node])} there` : closedRemedy([node]),
+        remedy: context.dialOf(id)?.fault === undefined ? `open UDP port ${portsOf([node])} there` : closedPortRemedy([node]),
         causes: [`dial/${id}`],
       }
     const last = context.view.hostCheck(id)

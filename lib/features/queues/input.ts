@@ -118,6 +118,6 @@ export function bytesOfJob([id, data, , , group]: NewJob): number {
   return Buffer.byteLength(id) + data.length + Buffer.byteLength(group)
 }
 
-export function tooLarge(label: string, what: string, size: number, limit: number, remedy: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_TOO_LARGE', `${label}: ${size} ${what}, at most ${limit}; ${remedy}`, { what, size, limit })
+export function tooLarge(label: string, what: string, size: number, limit: number, hint: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_TOO_LARGE', `${label}: ${size} ${what}, at most ${limit}; ${hint}`, { what, size, limit })
 }

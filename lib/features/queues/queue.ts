@@ -103,9 +103,9 @@ export function createQueue<Data = unknown, Result = unknown>(
   ) => {
     const weight = weightOfKeys(keys)
     const bytes = jobs.reduce((sum, job) => sum + bytesOfJob(job), weight.bytes)
-    const remedy = 'add less together with checks and writes'
-    if (jobs.length > jobsPerCommand) throw tooLarge(label, 'jobs', jobs.length, jobsPerCommand, remedy)
-    if (bytes > transactionBytesMax) throw tooLarge(label, 'bytes', bytes, transactionBytesMax, remedy)
+    const hint = 'add less together with checks and writes'
+    if (jobs.length > jobsPerCommand) throw tooLarge(label, 'jobs', jobs.length, jobsPerCommand, hint)
+    if (bytes > transactionBytesMax) throw tooLarge(label, 'bytes', bytes, transactionBytesMax, hint)
     const isAlone = keys !== undefined || o?.requestId !== undefined
     const onWarning = o?.onWarning
     const { news, version } = await adder.add({ jobs, replaces, keys, head, isAlone, items: jobs.length + weight.items, bytes })

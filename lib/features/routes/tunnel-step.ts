@@ -45,8 +45,8 @@ export async function tunnelSteps(
   const ends = failed.flatMap(({ node, to }) => [node, to]).map(({ id, name }) => ({ name, load: load(id) }))
   const blocked = failed.filter(({ node, to }) => !isLagging(load(node.id)) && !isLagging(load(to.id)))
   const listening = [...new Set(blocked.map(({ to }) => to))].filter(({ address }) => address !== '')
-  const portRemedy = listening.length > 0 ? dialRemedy(listening) : 'of two nodes, one must be able to dial the other'
-  const remedy = [overloadRemedy(ends), blocked.length > 0 && portRemedy].filter(Boolean).join('; ')
+  const portHint = listening.length > 0 ? dialRemedy(listening) : 'of two nodes, one must be able to dial the other'
+  const hint = [overloadRemedy(ends), blocked.length > 0 && portHint].filter(Boolean).join('; ')
   const state = failed.length === entries.length * taskOn.size ? 'broken' : 'warning'
-  return [{ step: 'tunnel', state, text: `no connection passes ${message}; ${remedy}` }]
+  return [{ step: 'tunnel', state, text: `no connection passes ${message}; ${hint}` }]
 }

@@ -202,9 +202,9 @@ function targetOf(stack: string, releases: readonly Release[], to: number | unde
     const message = `to: expected a retained release of ${stack} that has services (${numbers}), got ${to}; see skein stack history ${stack}`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'to', got: to })
   }
-  const remedy =
+  const hint =
     numbers === '' ? 'its next deploy begins its history' : `to restore another, name it with --to (the option to): ${numbers}`
-  const message = `rollback: stack ${stack} has no earlier release that succeeded; ${remedy}; nothing was changed`
+  const message = `rollback: stack ${stack} has no earlier release that succeeded; ${hint}; nothing was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no earlier release', reason: 'no-rollback' })
 }
 

@@ -7,16 +7,16 @@ export async function passphraseOf({ deps }: Session): Promise<string> {
   return passphraseIn(deps) ?? (await lineOfStdin(deps, 'set SKEIN_PASSPHRASE, or give it on stdin'))
 }
 
-/** @param remedy The advice to give if the line is empty. */
-export async function lineOfStdin(deps: CliDeps, remedy: string): Promise<string> {
+/** @param hint The advice to give if the line is empty. */
+export async function lineOfStdin(deps: CliDeps, hint: string): Promise<string> {
   if (deps.isTyped) deps.stderr.write('passphrase (visible as you type): ')
   const [line = ''] = Buffer.from(await deps.readStdin({ line: true }))
     .toString()
     .split(/\r?\n/)
-  if (line === '') throw noPassphrase(remedy)
+  if (line === '') throw noPassphrase(hint)
   return line
 }
 
-export function noPassphrase(remedy: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `passphrase: ${remedy}`, { option: 'passphrase' })
+export function noPassphrase(hint: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `passphrase: ${hint}`, { option: 'passphrase' })
 }

@@ -230,10 +230,10 @@ async function controlUrl(deps: CliDeps, options: SharedOptions): Promise<{ read
   } catch (error) {
     const missing = codeOf(error) === 'ENOENT'
     const reason = missing ? 'no peer runs there, or a passphrase keeps its key off the disk' : messageOf(error)
-    const remedy = `${localRemedy(dir, error)}, or name a cluster with --connect skein://TOKEN@host:port, SKEIN_CONNECT or --dir`
+    const hint = `${localHint(dir, error)}, or name a cluster with --connect skein://TOKEN@host:port, SKEIN_CONNECT or --dir`
     throw new SkeinError(
       'ERR_SKEIN_INVALID_OPTION',
-      `no cluster to talk to: ${file}: ${reason}; ${remedy}`,
+      `no cluster to talk to: ${file}: ${reason}; ${hint}`,
       { option: 'connect' },
       { cause: error },
     )
@@ -245,7 +245,7 @@ async function controlUrl(deps: CliDeps, options: SharedOptions): Promise<{ read
 }
 
 /** Beside an installed peer, `skein up` would found a second cluster. sudo drops SKEIN_DIR, so the advice names the flag. */
-function localRemedy(dir: string, error: unknown): string {
+function localHint(dir: string, error: unknown): string {
   if (codeOf(error) === 'EACCES') return `it belongs to another user, so run sudo skein … --dir ${dir}`
   if (!existsSync(installedDir)) return 'start one with `skein up`'
   if (dir === installedDir) return 'start the installed peer with sudo systemctl start and the name of its unit'

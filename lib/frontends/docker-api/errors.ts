@@ -72,7 +72,7 @@ const rpcOfCode: Partial<Readonly<Record<ErrorCode, RpcCode>>> = {
 const noLeader =
   "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online."
 
-/** Uses Docker's text where clients know one, and otherwise skein's, which names the remedy. */
+/** Uses Docker's text where clients know one, and otherwise skein's, which includes a hint. */
 export function dockerErrorOf(error: unknown): DockerError {
   if (error instanceof DockerError) return error
   if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return notFound(error.detail.kind, error.detail.ref)

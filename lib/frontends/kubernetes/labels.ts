@@ -18,6 +18,6 @@ export function annotationsFrom(draft: Draft, app: App, labels: Texts | undefine
 /** Only a spec that another client has written has a `note`. */
 function mappingOfRoutes({ promises, spec }: App): string {
   if (promises.routes.length > 0) return 'the routes that skein reads in them become an Ingress'
-  const remedy = "; a deploy by Docker's client makes none, so export the stack file with -c"
-  return `the service gets no Ingress, because it has no routes${spec.note === undefined ? '' : remedy}`
+  const hint = "; a deploy by Docker's client makes none, so export the stack file with -c"
+  return `the service gets no Ingress, because it has no routes${spec.note === undefined ? '' : hint}`
 }

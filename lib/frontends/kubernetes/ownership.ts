@@ -39,8 +39,8 @@ export function initContainersOf(draft: Draft, app: App, folders: readonly DataF
   for (const folder of folders) {
     const { uid, gid = uid } = folder.isClaim ? (ownerOf(folder) ?? {}) : folder.mount.readOnly ? {} : idsOf(app)
     if (!uid || (!idsOf(app).uid && hasPrivateFile(app))) continue
-    const remedy = `if the nodes cannot pull ${initImage}, name another image`
-    if (steps.size === 0) draft.note(app, folder.at, `an init container gives the volumes to user ${uid}; ${remedy}`)
+    const hint = `if the nodes cannot pull ${initImage}, name another image`
+    if (steps.size === 0) draft.note(app, folder.at, `an init container gives the volumes to user ${uid}; ${hint}`)
     const command = folder.isClaim ? ['mkdir', '-p', '-m', '775'] : ['chown', `${uid}:${gid}`]
     const securityContext = folder.isClaim ? { ...confined, runAsUser: uid, runAsGroup: gid, runAsNonRoot: true } : asRoot
     const name = `skein-${command[0]}-${uid}`

@@ -65,8 +65,8 @@ export class Services {
     const headless = this.#headless.get(app) ?? app.name
     if (headless !== app.name) this.#addOne(app, headless, { clusterIP: 'None' }, inner)
     if (hasTemplate(task.container?.hostname ?? '')) {
-      const remedy = this.#headless.has(app) ? `ask for POD.${headless}` : 'only the pods of a StatefulSet have names in DNS'
-      draft.note(app, 'task.container.hostname', `other pods cannot resolve this name; ${remedy}`)
+      const hint = this.#headless.has(app) ? `ask for POD.${headless}` : 'only the pods of a StatefulSet have names in DNS'
+      draft.note(app, 'task.container.hostname', `other pods cannot resolve this name; ${hint}`)
     }
     this.#publish(app)
   }

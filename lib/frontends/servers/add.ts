@@ -205,9 +205,9 @@ async function dialEachOther(jobs: readonly Job[], isDue: (work: Work) => boolea
   const dial = async ({ shell, work: from }: Job) => {
     const isNeeded = (to: Work) => to.isNew || (from.isNew && isManager(to))
     const addresses = jobs.flatMap(({ work }) => (work !== from && isDue(work) && isNeeded(work) && work.address) || [])
-    const remedy = `open that port for TCP and UDP in ${otherFirewalls}, or name another address with --advertise`
+    const hint = `open that port for TCP and UDP in ${otherFirewalls}, or name another address with --advertise`
     return (await undialled(shell, addresses)).map((address) =>
-      serverError(shell.target, 'firewall', `it cannot reach ${address}; ${remedy}`),
+      serverError(shell.target, 'firewall', `it cannot reach ${address}; ${hint}`),
     )
   }
   return (await Promise.all(jobs.map(dial))).flat()

@@ -102,9 +102,9 @@ export function describeNodeSource({ version, from }: NodeSource): string {
 export function nodeWarnings(version: string | undefined, wallMs: number): string[] {
   if (version === undefined) return []
   const date = passedEndOfLife(version, wallMs)
-  const remedy = passedEndOfLife(pinnedNode.version, wallMs)
+  const hint = passedEndOfLife(pinnedNode.version, wallMs)
     ? 'skein server upgrade --node FILE installs another'
     : `skein server upgrade --node-mirror ${officialMirror} installs ${pinnedNode.version}`
-  if (date !== undefined) return [`Node ${version} reached its end of life on ${date}; ${remedy}`]
-  return isBehindPin(version) ? [`Node ${version} is out of date; ${remedy}`] : []
+  if (date !== undefined) return [`Node ${version} reached its end of life on ${date}; ${hint}`]
+  return isBehindPin(version) ? [`Node ${version} is out of date; ${hint}`] : []
 }

@@ -69,8 +69,8 @@ function conflictWith({ name, role, address }: KnownNode, works: readonly Work[]
   // Beside its dead node, a reinstalled server would get another name, and the dead node would keep its vote.
   const heir = works.find((work) => work.isNew && work.address && formatHostPort(work.address) === address)?.info.target
   if (heir !== undefined) {
-    const remedy = `if you have reinstalled the server, first run ${commandText(['skein', 'server', 'rm', heir])}`
-    return serverError(heir, 'reinstalled', `the cluster still has the node ${name} at ${address}; ${remedy}`)
+    const hint = `if you have reinstalled the server, first run ${commandText(['skein', 'server', 'rm', heir])}`
+    return serverError(heir, 'reinstalled', `the cluster still has the node ${name} at ${address}; ${hint}`)
   }
   // The leader's settings decide about certificates, so managers must not differ.
   if (role !== 'manager' || !works.some(({ start }) => start === 'restart')) return undefined

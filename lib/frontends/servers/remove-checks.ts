@@ -99,7 +99,7 @@ function quorumObstacles(removal: Removal, { voters, reachable }: Status['quorum
   const standbys = removal.staying.filter((node) => node.raft === 'learner' && isUp(node))
   const left = staying.length + standbys.length + successorsOf(removal).length
   if (left - missing > left / 2) return []
-  const remedy =
+  const hint =
     away.length > 0
       ? `bring back ${away.join(' and ')}, or remove ${away.length === 1 ? 'it' : 'them'} first with --force`
       : 'see skein doctor'
@@ -107,7 +107,7 @@ function quorumObstacles(removal: Removal, { voters, reachable }: Status['quorum
     left === 0
       ? 'no remaining server can become a manager'
       : `only ${Math.max(0, left - missing)} of the ${left} remaining managers would respond`
-  return [serverError(leaving[0].target, 'quorum', `removing it would lose the quorum: ${reason}; ${remedy}`)]
+  return [serverError(leaving[0].target, 'quorum', `removing it would lose the quorum: ${reason}; ${hint}`)]
 }
 
 /** Remaining nodes that reach the others only through this manager. A successor changes the links, so the leader decides then. */

@@ -65,7 +65,7 @@ function otherClusterOf(
 function boundData({ target, node }: Leaver, { volumes, staying, force }: Removal): unknown[] {
   if (node === undefined || (force && (staying.length === 0 || node.state === 'down'))) return []
   const to = staying.find(({ state, availability }) => state === 'ready' && availability === 'active')
-  const remedyOf = ({ name, namespace }: Removal['volumes'][number]): string => {
+  const hintOf = ({ name, namespace }: Removal['volumes'][number]): string => {
     const command = (...args: string[]) =>
       commandText(['skein', 'volume', ...args, ...(namespace ? ['--namespace', namespace] : [])])
     if (node.state === 'down') return `restore it from a snapshot with ${command('restore', name)}, or add --force`
@@ -76,7 +76,7 @@ function boundData({ target, node }: Leaver, { volumes, staying, force }: Remova
   // A database in an image's VOLUME moves with the drain, and blocks no removal.
   return boundTo(node, volumes)
     .filter(({ binding }) => binding === undefined)
-    .map((each) => serverError(target, 'data', `${each.name} has its data there; ${remedyOf(each)}`))
+    .map((each) => serverError(target, 'data', `${each.name} has its data there; ${hintOf(each)}`))
 }
 
 function boundTo(node: Node | undefined, volumes: Removal['volumes']): Removal['volumes'] {

@@ -47,9 +47,9 @@ export function gateObstacles({ next, nodes, status: { quorum, stale }, findings
     .map(({ id }) => id)
   const pairs = Object.values(judgePairs(staying, dials)).flat()
   const cut = pairs.map((pair) => pair.map(nameOf).join(' and ')).join(', ')
-  const remedy = overloadRemedy(nodes.filter(({ id }) => pairs.flat().includes(id))) ?? "open the peers' port there"
+  const hint = overloadRemedy(nodes.filter(({ id }) => pairs.flat().includes(id))) ?? "open the peers' port there"
   if (failureTolerance(quorum.voters, staying, pairs) < 0)
-    found.push(cut === '' ? 'too few other managers are ready' : `no connection succeeds between ${cut}; ${remedy}`)
+    found.push(cut === '' ? 'too few other managers are ready' : `no connection succeeds between ${cut}; ${hint}`)
   for (const { id, name } of nodes.filter(({ role }) => role === 'worker')) {
     const own = dials.filter(({ from }) => from === id)
     if (own.length > 0 && own.every(({ fault }) => fault !== undefined))

@@ -66,8 +66,8 @@ export async function switchBack(server: Server, awaitReturn: () => Promise<unkn
     await awaitReturn()
     return `${target} was switched back, and runs ${previous} again`
   } catch (error) {
-    const remedy = `If the new release has damaged ${dir}, use skein server rm and skein server add; without a quorum, restore the backup`
-    return `switching back has failed too: ${messageOf(error)}\nRun skein server upgrade again once ${target} responds. ${remedy}`
+    const hint = `If the new release has damaged ${dir}, use skein server rm and skein server add; without a quorum, restore the backup`
+    return `switching back has failed too: ${messageOf(error)}\nRun skein server upgrade again once ${target} responds. ${hint}`
   }
 }
 

@@ -109,18 +109,18 @@ export function isLoopbackRegistry(registry: string): boolean {
   return /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/.test(registry)
 }
 
-/** Explains why a registry did not deliver or take an image, with the remedy. */
+/** Explains why a registry did not deliver or take an image, with a hint. */
 export function registryErrorMessage(
   registry: string,
   { type, why }: { readonly type: string; readonly why: string },
   login: Pick<Credentials, 'username'> | undefined,
 ): string {
   if (type === 'missing') return `${driverPhrases.imageMissing} in ${registry}; check the name and the tag (${why})`
-  const remedy = `run \`skein registry login ${registry}\``
+  const hint = `run \`skein registry login ${registry}\``
   if (/too ?many ?requests|rate limit|(?:HTTP|status:?) 429\b/i.test(why))
-    return `the rate limit of ${registry} is reached; try again later, or ${remedy} ${login ? 'with another account' : 'for a higher limit'} (${why})`
+    return `the rate limit of ${registry} is reached; try again later, or ${hint} ${login ? 'with another account' : 'for a higher limit'} (${why})`
   if (type !== 'denied') return `the registry ${registry} cannot be reached (${why})`
   if (login !== undefined)
-    return `${driverPhrases.imageDenied} by ${registry} for ${login.username}; check the name, or ${remedy} again (${why})`
-  return `${driverPhrases.imageDenied} by ${registry}: the image is not found, or needs credentials; check the name, or ${remedy} (${why})`
+    return `${driverPhrases.imageDenied} by ${registry} for ${login.username}; check the name, or ${hint} again (${why})`
+  return `${driverPhrases.imageDenied} by ${registry}: the image is not found, or needs credentials; check the name, or ${hint} (${why})`
 }

@@ -85,7 +85,7 @@ export function portsOf(nodes: readonly { readonly address: string }[]): string 
 }
 
 /** Also names the option with which a worker needs no open port. */
-export function closedRemedy(nodes: readonly Pick<Node, 'name' | 'address' | 'role'>[]): string {
+export function closedPortRemedy(nodes: readonly Pick<Node, 'name' | 'address' | 'role'>[]): string {
   return dialRemedy(nodes) + (nodes.some(({ role }) => role === 'worker') ? '; a worker behind NAT may use --listen none' : '')
 }
 

@@ -13,7 +13,7 @@ export function describeStall(names: readonly string[]): string {
   return names.length === 1 ? `the disk of ${names[0]} takes no writes` : `the disks of ${listOf(names)} take no writes`
 }
 
-export const stallRemedy = "check that host's storage and kernel log (dmesg); if the disk does not recover, reboot the host"
+export const stalledDiskRemedy = "check that host's storage and kernel log (dmesg); if the disk does not recover, reboot the host"
 
 export function describeDiskError(error: string): string {
   return `its peer exited because it could not write to its disk: ${error}`

@@ -37,7 +37,7 @@ export interface RoutedReport {
   readonly publicKey: string
   /** The UDP port on which WireGuard listens. */
   readonly port: number
-  /** Why the node cannot use routed networks, with the remedy. Empty if it can. */
+  /** Why the node cannot use routed networks, with a hint. Empty if it can. */
   readonly obstacle: string
   /** The networks whose subnets overlap something on this host. */
   readonly clashes: readonly { readonly network: string; readonly why: string }[]

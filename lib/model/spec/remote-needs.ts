@@ -8,7 +8,7 @@ import type { ServiceSpec } from './service.js'
 
 type Named = Pick<ServiceSpec, 'name' | 'task'>
 
-const exportRemedy = 'use another driver, or move the whole stack with `skein stack export --kubernetes`'
+const exportHint = 'use another driver, or move the whole stack with `skein stack export --kubernetes`'
 
 /** @param others The services of the same namespace. The list may include the spec itself. */
 export function objectionsOfRemote(spec: Named, can: Abilities, others: readonly Named[], owner: InNamespace = {}): Objection[] {
@@ -16,21 +16,21 @@ export function objectionsOfRemote(spec: Named, can: Abilities, others: readonly
   const lacks = lacksOf({ ...task, ...owner, networks: task.networks?.map((name) => ({ name })) }, can)
   const unresolved = namesUsed(spec, others).map(({ path, name }) => ({
     path,
-    why: `the ${driverOf(task)} driver does not resolve the service name ${name}; give the address of a route or a published port; or else ${exportRemedy}`,
+    why: `the ${driverOf(task)} driver does not resolve the service name ${name}; give the address of a route or a published port; or else ${exportHint}`,
   }))
-  return [...lacks.map(withRemedy), ...unresolved]
+  return [...lacks.map(withHint), ...unresolved]
 }
 
 /** For an image that a deploy would build, or that is in the built-in registry. */
 export function ownImageObjection({ task }: Named): Objection {
   const reason = `the ${driverOf(task)} driver cannot run ${task.image}, which only skein has; name a registry in \`image\``
-  return { path: 'task.image', why: `${reason}; or else ${exportRemedy}` }
+  return { path: 'task.image', why: `${reason}; or else ${exportHint}` }
 }
 
-function withRemedy({ path, why }: Objection): Objection {
-  // A check that needs a command has a simpler remedy, which comes first.
-  const hasRemedy = path === 'task.ready.command' || path === 'task.health.command'
-  return { path, why: `${why}; ${hasRemedy ? 'or else ' : ''}${exportRemedy}` }
+function withHint({ path, why }: Objection): Objection {
+  // A check that needs a command has a simpler fix, which comes first.
+  const hasHint = path === 'task.ready.command' || path === 'task.health.command'
+  return { path, why: `${why}; ${hasHint ? 'or else ' : ''}${exportHint}` }
 }
 
 /** The variables and arguments that give another service as a host. A name inside a file or an image cannot be seen. */

@@ -48,8 +48,8 @@ export class MigrationOrder {
     const wait: MigrationStep = { type: 'wait', until: 'converged', names, migration: { held, optional } }
     // An unchanged migration that is merely retried has usually succeeded long ago.
     const running = names.filter((name) => this.#services.get(name)?.action !== 'retry')
-    const remedy = `to stop and rerun it, use skein service restart ${running[0]}; to abandon this release, roll the stack back`
-    const text = `waiting for the migration ${running.join(', ')} before updating ${held.join(', ')}; ${remedy}`
+    const hint = `to stop and rerun it, use skein service restart ${running[0]}; to abandon this release, roll the stack back`
+    const text = `waiting for the migration ${running.join(', ')} before updating ${held.join(', ')}; ${hint}`
     return running.length === 0 ? [wait] : [{ type: 'note', about: 'rollout', text }, wait]
   }
 

@@ -34,10 +34,10 @@ export function rejectTakenAddresses(planner: ReleasePlanner, stack: string, exi
       )
       const address = route ?? ports.slice(0, 1).map(formatClaim).join()
       const isOrphan = other.spec.labels?.[stackLabel] === stack && !planner.intent.services.some((each) => each.name === holder)
-      const remedy = isOrphan
+      const hint = isOrphan
         ? `to replace ${holder}, which the files no longer name, deploy with --prune (the option prune, or --remove-orphans in skein compose)`
         : `choose another ${route ? 'host or path' : 'port'}, or remove it there`
-      const message = `service ${name}: ${route ? 'route' : 'port'} ${address} is taken by service ${holder}; ${remedy}; nothing was changed`
+      const message = `service ${name}: ${route ? 'route' : 'port'} ${address} is taken by service ${holder}; ${hint}; nothing was changed`
       throw new SkeinError('ERR_SKEIN_PORT_IN_USE', message, { address, reason: route ? 'host-taken' : 'port-taken' })
     }
     earlier.push({ spec })
@@ -64,8 +64,8 @@ export function sharedVolumeWarnings(
       const other = spec.labels?.[stackLabel] ?? stack
       return other !== stack && !isOneOff(spec) && definedBy(other, spec).includes(volume) ? `${spec.name} of stack ${other}` : []
     })
-    const remedy = 'remove its `name` to give each stack its own volume, or declare it `external` to share it on purpose'
-    return users.length === 0 ? [] : `volume ${volume} is also used by ${users.join(', ')}, so they share its data; ${remedy}`
+    const hint = 'remove its `name` to give each stack its own volume, or declare it `external` to share it on purpose'
+    return users.length === 0 ? [] : `volume ${volume} is also used by ${users.join(', ')}, so they share its data; ${hint}`
   })
 }
 

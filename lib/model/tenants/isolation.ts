@@ -83,7 +83,7 @@ export function objectionsToCaller(
   const reserved = Object.values(preDeployLabels).filter((label) => Object.hasOwn(labels, label))
   const objections = reserved.map((label) => ({ path: `labels.${label}`, why: 'only the leader sets this label; remove it' }))
   if (priority === undefined || priority <= priorityMax || priority === was?.priority) return objections
-  const why = `${priority} is above ${priorityMax}, the ceiling of namespace ${name}; ${remedy(name, `--priority-max ${priority}`)}`
+  const why = `${priority} is above ${priorityMax}, the ceiling of namespace ${name}; ${grantHint(name, `--priority-max ${priority}`)}`
   return [...objections, { path: 'priority', why }]
 }
 
@@ -100,7 +100,7 @@ export function closed({ name, allow }: Tenant, guarded: Iterable<GuardedSetting
     .filter(({ group }) => !isAllowed(group, allow))
     .map(({ path, group }) => ({
       path,
-      why: `needs ${group}, which is closed in namespace ${name}; ${remedy(name, `--allow-add ${group}`)}`,
+      why: `needs ${group}, which is closed in namespace ${name}; ${grantHint(name, `--allow-add ${group}`)}`,
     }))
 }
 
@@ -112,7 +112,7 @@ export function ungranted(tenant: Tenant, spec: ResolvedServiceSpec, indexes?: r
   const { name, hosts = [], ports = [] } = tenant
   const objections = new Map<string, string>()
   const foreign = (what: string, own: readonly string[], flag: string): string =>
-    `${what} is not given to namespace ${name}, which has ${listed(own)}; ${remedy(name, flag)}`
+    `${what} is not given to namespace ${name}, which has ${listed(own)}; ${grantHint(name, flag)}`
   for (const [index, { host }] of (spec.routes ?? []).entries()) {
     if (coversHost(hosts, host)) continue
     const anyHost = `a route of a namespace must name its host; namespace ${name} has ${listed(hosts)}, and the cluster's admin gives out more`
@@ -151,7 +151,7 @@ export function rejectViolations(namespace: string, subject: string, objections:
   throw new SkeinError('ERR_SKEIN_NOT_ALLOWED', message, { namespace, path: first.path, problems })
 }
 
-function remedy(namespace: string, flag: string): string {
+function grantHint(namespace: string, flag: string): string {
   return `the cluster's admin can run skein namespace update ${namespace} ${flag}`
 }
 

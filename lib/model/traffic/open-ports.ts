@@ -25,7 +25,7 @@ function bypassesOf(spec: ServiceSpec): readonly string[] {
     if (keys.length === 0) return []
     const port =
       published === 0 ? 'a published port' : `the published port ${formatClaim({ port: published, protocol, address })}`
-    const remedy = `remove it from \`ports\`${target === undefined ? '' : ` and set \`port: ${target}\` in the route`}, or publish it on 127.0.0.1`
-    return `${spec.name}: ${port} bypasses the access rules of route ${keys.sort().join(', ')}; ${remedy}`
+    const hint = `remove it from \`ports\`${target === undefined ? '' : ` and set \`port: ${target}\` in the route`}, or publish it on 127.0.0.1`
+    return `${spec.name}: ${port} bypasses the access rules of route ${keys.sort().join(', ')}; ${hint}`
   })
 }

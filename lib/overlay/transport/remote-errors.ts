@@ -26,7 +26,7 @@ export function errorToWire(error: unknown, method = ''): WireError {
 export function errorFromWire(code: string, message: string, detail: unknown, method: string): SkeinError {
   const text = message.slice(0, messageMaxChars)
   if (!codeForm.test(code)) return new SkeinError('ERR_SKEIN_REMOTE', text, { method })
-  // The caller adds the remedy, because the older release that sends this error does not.
+  // The caller adds the hint, because the older release that sends this error does not.
   const level = code === 'ERR_SKEIN_UNKNOWN_METHOD' && !hasUpgradeAdvice(text) ? methods.get(method)?.level : undefined
   if (level !== undefined)
     return new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', `${text}, which needs ${firstReleaseOf(level)}; ${upgradeAdvice}`, {

@@ -10,7 +10,7 @@ const untouched = ['tasks', 'lost+found']
 /** `UID_MIN` and `UID_MAX` of login.defs(5). The accounts of services lie outside. */
 const personIds = { first: 1_000, last: 60_000 }
 
-/** Why root must not run a peer on this directory, with the remedy. Undefined for other users, and for root's own directory. */
+/** Why root must not run a peer on this directory, with a hint. Undefined for other users, and for root's own directory. */
 export async function rootRejectionReason(dir: string): Promise<string | undefined> {
   const owner = await otherOwnerOf(dir)
   if (owner === undefined) return undefined

@@ -31,7 +31,7 @@ export interface StateDir {
 
 const manager = v.object({ node: v.string(), address: v.string() })
 
-/** Release 0.1.0 opens only format 1 and quotes any other value in its error, so the value includes the remedy. */
+/** Release 0.1.0 opens only format 1 and quotes any other value in its error, so the value includes a hint. */
 function writeFormat(level: number): number | string {
   return level === 1 ? 1 : `${level}: start it with skein ${firstReleaseOf(level)} or newer`
 }
@@ -185,7 +185,7 @@ async function makeDirectory(path: string): Promise<void> {
   }
 }
 
-/** Wraps a file system error with the directory's path and a remedy. */
+/** Wraps a file system error with the directory's path and a hint. */
 export function unusable({ path }: Pick<StateDir, 'path'>, cause: unknown): SkeinError {
   const advice = otherOwnerAdvice(path, cause) ?? 'give a directory this user can write, or make this one writable'
   const message = `dir ${path}: ${messageOf(cause)}; ${advice}`

@@ -8,7 +8,7 @@ const rememberMs = 5_000
 const patienceMs = 5_000
 /** Maximum number of addresses in one log line. */
 const toldMax = 8
-const addressRemedy =
+const addressHint =
   'Set advertise to an address or name that the other peers can reach. Containers on several hosts can use a routed network instead (skein deploy --routed)'
 
 export class FoundingObstacles {
@@ -85,7 +85,7 @@ export class FoundingObstacles {
       if (this.#unresponsive.has(address)) return `${name} advertises ${address}, which this peer cannot reach`
       return (this.#responders.get(address) ?? id) === id ? [] : `${name} advertises ${address}, where another peer responds`
     })
-    return wrong.length === 0 ? undefined : `${wrong.slice(0, toldMax).join('; ')}. ${addressRemedy}`
+    return wrong.length === 0 ? undefined : `${wrong.slice(0, toldMax).join('; ')}. ${addressHint}`
   }
 
   /** One line that lists the present participants, the known addresses of missing ones, and wrong addresses. */

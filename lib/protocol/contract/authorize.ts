@@ -34,7 +34,7 @@ export function laneOf(method: string): CallLane {
   return methods.get(method)?.lane ?? 'other'
 }
 
-/** Returns the role's scope for the method, or an error that includes the remedy. */
+/** Returns the role's scope for the method, or an error that includes a hint. */
 export function authorize(role: LinkRole, method: string): Scope | SkeinError<'ERR_SKEIN_FORBIDDEN'> {
   return methods.get(method)?.scopes[role] ?? forbidden(role, method)
 }
@@ -48,12 +48,12 @@ export function authorizeKey(
 ): SkeinError<'ERR_SKEIN_FORBIDDEN'> | undefined {
   const { key } = principal
   if (key === undefined || hasRole(principal, needed)) return undefined
-  const message = `access ${labelOfKey(key)} has the role ${key.role}, and may not ${what}; ${remedyFor(key, needed)}`
+  const message = `access ${labelOfKey(key)} has the role ${key.role}, and may not ${what}; ${hintFor(key, needed)}`
   return new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: key.role, verb: wireNameOf(method) })
 }
 
-function remedyFor({ namespace }: KeyHolder, needed: NeededRole): string {
-  if (needed === 'none') return remedies.key
+function hintFor({ namespace }: KeyHolder, needed: NeededRole): string {
+  if (needed === 'none') return hints.key
   if (needed === 'clusterAdmin') return `the key reaches namespace ${namespace} only, and this is for the cluster's admin`
   return `that needs the role ${needed}, and an admin of namespace ${namespace} can create such a key`
 }
@@ -88,13 +88,13 @@ export function authorizeOutgoing(role: LinkRole, method: string, callerRole: Li
     // The worker forwards under its own identity, so an `own` method would be authorized for the wrong node.
     if (scope === 'any') return undefined
   }
-  const remedy = 'ask by --dir of a manager, or by --connect or connect() with the manager’s join string'
-  const message = `${method} is for managers, and ${articles[role] ?? 'a'} ${role} was reached; ${remedy}`
+  const hint = 'ask by --dir of a manager, or by --connect or connect() with the manager’s join string'
+  const message = `${method} is for managers, and ${articles[role] ?? 'a'} ${role} was reached; ${hint}`
   return new SkeinError('ERR_SKEIN_NOT_LEADER', message, { leader: undefined })
 }
 
 function forbidden(role: LinkRole, method: string): SkeinError<'ERR_SKEIN_FORBIDDEN'> {
-  return new SkeinError('ERR_SKEIN_FORBIDDEN', `${articles[role] ?? 'a'} ${role} may not call ${method}; ${remedies[role]}`, {
+  return new SkeinError('ERR_SKEIN_FORBIDDEN', `${articles[role] ?? 'a'} ${role} may not call ${method}; ${hints[role]}`, {
     role,
     verb: method,
   })
@@ -102,7 +102,7 @@ function forbidden(role: LinkRole, method: string): SkeinError<'ERR_SKEIN_FORBID
 
 const articles: Partial<Readonly<Record<LinkRole, string>>> = { operator: 'an', app: 'an' }
 
-const remedies: Readonly<Record<LinkRole, string>> = {
+const hints: Readonly<Record<LinkRole, string>> = {
   manager: 'this method cannot be called remotely',
   operator: 'this method is for peers',
   worker:

@@ -111,6 +111,6 @@ function keysOf(secret: Uint8Array): KeyPair {
 }
 
 function bad(part: string, message: string): SkeinError {
-  const remedy = 'copy the key again, or ask an admin to make another with skein access create'
-  return new SkeinError('ERR_SKEIN_BAD_JOIN_STRING', `access key, ${part}: ${message}; ${remedy}`, { part })
+  const hint = 'copy the key again, or ask an admin to make another with skein access create'
+  return new SkeinError('ERR_SKEIN_BAD_JOIN_STRING', `access key, ${part}: ${message}; ${hint}`, { part })
 }

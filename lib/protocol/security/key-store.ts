@@ -161,10 +161,10 @@ export class KeyStore {
   #locked(tried: boolean): SkeinError<'ERR_SKEIN_LOCKED'> {
     const what = tried ? 'this passphrase does not open them (or the file is damaged)' : 'they are encrypted with a passphrase'
     // Do not suggest `skein unlock` after a wrong passphrase: the user may be running that very command.
-    const remedy = tried
+    const hint = tried
       ? 'give the right one (option `passphrase`, env SKEIN_PASSPHRASE)'
       : `give the passphrase (option \`passphrase\`, env SKEIN_PASSPHRASE), or take the lock off with \`skein unlock --dir ${this.#dir}\``
-    const message = `the keys in ${this.#dir} are locked: ${what}; ${remedy}`
+    const message = `the keys in ${this.#dir} are locked: ${what}; ${hint}`
     return new SkeinError('ERR_SKEIN_LOCKED', message, { dir: this.#dir, tried })
   }
 }

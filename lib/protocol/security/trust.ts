@@ -71,7 +71,7 @@ export function identify(
   if (anchor === undefined) {
     // The certificate is unverified, so use its fields only for the error.
     if (trust.type === 'roots' && cluster !== trust.cluster) throw otherCluster(trust.cluster, cluster)
-    throw bad('unknown-root', `no root that this peer trusts has issued it; ${remedyOfUnknown(trust, leaf)}`)
+    throw bad('unknown-root', `no root that this peer trusts has issued it; ${unknownRootHint(trust, leaf)}`)
   }
   if (trust.type === 'roots' && cluster !== trust.cluster) throw otherCluster(trust.cluster, cluster)
   const role = roleOf(leaf)
@@ -109,8 +109,8 @@ export function checkTime({ notBeforeMs, notAfterMs }: Validity, nowMs: number):
     throw bad('expired', `it expired at ${iso(notAfterMs)}, and ${clock}; if the clocks are right, ${again}`)
 }
 
-/** The remedy for the error about an unknown root. */
-function remedyOfUnknown(trust: Trust, leaf: ReadCertificate): string {
+/** The hint for the error about an unknown root. */
+function unknownRootHint(trust: Trust, leaf: ReadCertificate): string {
   const role = roleOf(leaf)
   // A join string does not help an existing node, because its directory keeps its old identity.
   if (trust.type === 'roots' && (role === 'manager' || role === 'worker'))

@@ -37,12 +37,12 @@ export function withRaisedVersion<Item extends { readonly version: number }>(rec
   return { ...record, version: record.version + jump }
 }
 
-/** @throws {SkeinError} ERR_SKEIN_CORRUPT that names `what` and the `remedy` */
-export function unsealed<Item extends Sealed>(record: Item, { unseal }: Saving, what: string, remedy: string): Item {
+/** @throws {SkeinError} ERR_SKEIN_CORRUPT that names `what` and the `hint` */
+export function unsealed<Item extends Sealed>(record: Item, { unseal }: Saving, what: string, hint: string): Item {
   try {
     return { ...record, sealed: unseal(record) }
   } catch (cause) {
-    const message = `${what}: it does not open with this cluster's key, and a backup without it would not be whole; ${remedy}`
+    const message = `${what}: it does not open with this cluster's key, and a backup without it would not be whole; ${hint}`
     throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: what }, { cause })
   }
 }

@@ -8,7 +8,7 @@ import { decodeRecordBody, type SnapshotMark, type WalBatch } from './batch.js'
 import { readEntireFile, type WalFile, type WalFiles } from './files.js'
 import type { RaftDisk } from './raft-disk.js'
 import { scanRecords } from './record.js'
-import { damageRemedy } from './recover.js'
+import { damagedLogRemedy } from './recover.js'
 import { Replay, ReplayError, type WalContents } from './replay.js'
 import { decodeSegmentHeader, type SegmentHeader, segmentHeaderBytes, segmentName, segmentSeq } from './segment.js'
 import type { SnapshotId } from './snapshot-reader.js'
@@ -89,7 +89,7 @@ export async function inspectLog(dir: string): Promise<LogReport> {
       file: logDir,
       why: 'the log is missing, though snapshots of it exist',
       lost: 'term, vote and entries',
-      remedy: damageRemedy,
+      remedy: damagedLogRemedy,
     })
   }
   return {
@@ -179,7 +179,7 @@ function judge(logDir: string, found: readonly Found[]): { readonly contents: Wa
   const tell = (at: { file: string; offset?: number }, why: string, before: Found | undefined): void => {
     const last = before === undefined ? undefined : lastEntryOf(before)
     const lost = last === undefined ? 'what this file held' : `whatever followed entry ${last.index} of term ${last.term}`
-    damage.push({ ...at, why, lost, remedy: damageRemedy })
+    damage.push({ ...at, why, lost, remedy: damagedLogRemedy })
   }
   found.forEach((each, i) => {
     const { path: file, seq, header, sealed, torn } = each
@@ -214,7 +214,7 @@ function replayed(logDir: string, found: readonly Found[], damage: Damage[]): Wa
   } catch (error) {
     if (!(error instanceof ReplayError)) throw error
     // If damage was already reported, the replay error is only its consequence.
-    if (damage.length === 0) damage.push({ file: logDir, why: error.message, lost: 'those entries', remedy: damageRemedy })
+    if (damage.length === 0) damage.push({ file: logDir, why: error.message, lost: 'those entries', remedy: damagedLogRemedy })
     return { hardState: undefined, snapshot: undefined, entries: [] }
   }
 }
@@ -231,7 +231,7 @@ async function inspectSnapshots(
       file: dir,
       why: `the snapshot at ${current.index} that the log refers to is missing`,
       lost: `entries 1 to ${current.index}`,
-      remedy: damageRemedy,
+      remedy: damagedLogRemedy,
     })
   }
   for (const id of snapshots.list()) {
@@ -250,7 +250,7 @@ async function inspectSnapshots(
         ...(offset !== undefined && { offset }),
         why: 'the snapshot is damaged',
         lost: isCurrent ? `entries 1 to ${id.index}` : 'nothing: the log does not need this snapshot',
-        remedy: isCurrent ? damageRemedy : 'remove the file',
+        remedy: isCurrent ? damagedLogRemedy : 'remove the file',
       })
     }
     const state = isCurrent ? 'current' : id.index > (current?.index ?? 0) ? 'newer' : 'older'

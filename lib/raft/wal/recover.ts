@@ -230,7 +230,7 @@ function found({ path, header, fileBytes, scan, batches }: SegmentRead): Segment
 }
 
 /** The advice given to the operator when a log is damaged. */
-export const damageRemedy =
+export const damagedLogRemedy =
   'remove the data directory and let this peer join again as a new member, under a new raft id: it may have forgotten what it voted for. ' +
   'An older copy of the directory is no remedy: it has forgotten votes and entries that others count on. ' +
   'If the majority is lost with it, `skein raft recover` makes another peer, whose log is whole, go on alone'
@@ -240,7 +240,7 @@ export function corrupt(file: string, offset: number | undefined, reason: string
   const where = offset === undefined ? file : `${file} at offset ${offset}`
   return new SkeinError(
     'ERR_SKEIN_CORRUPT',
-    `${where}: ${reason}. To go on, ${damageRemedy}`,
+    `${where}: ${reason}. To go on, ${damagedLogRemedy}`,
     offset === undefined ? { file } : { file, offset },
   )
 }

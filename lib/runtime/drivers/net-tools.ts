@@ -22,7 +22,7 @@ export function restoreRules(script: string): Promise<string> {
   return runNetTool('iptables-restore', ['--noflush', '--wait'], script)
 }
 
-/** Resolves with the program's output. An error names the remedy where one is known. */
+/** Resolves with the program's output. An error includes a hint where one is known. */
 export function runNetTool(program: string, args: readonly string[], input = ''): Promise<string> {
   const options = { env: netToolsEnv(), cwd: '/', timeout: timeoutMs, maxBuffer: 64 * 1024 ** 2 }
   const packages = program === 'wg' ? 'wireguard-tools' : 'iproute2 and iptables'

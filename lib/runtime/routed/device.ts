@@ -47,7 +47,7 @@ export class WireGuardDevice {
     return hasDevice(this.#name)
   }
 
-  /** Creates or repairs everything except WireGuard's peers. @throws {Error} with the cause and the remedy */
+  /** Creates or repairs everything except WireGuard's peers. @throws {Error} with the cause and a hint */
   async ensure(plan: RoutedPlan): Promise<void> {
     if (process.platform !== 'linux') throw new Error('routed networks need Linux')
     if (this.#cleanup === undefined) await runNetTool('wg', ['--version'])

@@ -156,8 +156,8 @@ t.test('a manager without its data key, or with another one, is refused with the
   const keys = await store.read(undefined)
   if (keys === undefined) throw new Error('no keys')
   await store.write({ ...keys, dataKey: undefined })
-  const remedy = /keys\.json holds no data key.*put back the keys\.json that belongs to them/
-  await t.rejects(startPeer(t, { dir }), { code: 'ERR_SKEIN_CORRUPT', message: remedy })
+  const hint = /keys\.json holds no data key.*put back the keys\.json that belongs to them/
+  await t.rejects(startPeer(t, { dir }), { code: 'ERR_SKEIN_CORRUPT', message: hint })
   await store.write({ ...keys, dataKey: makeSealKey() })
   await t.rejects(startPeer(t, { dir }), { code: 'ERR_SKEIN_CORRUPT', message: /another data key than that in keys\.json/ })
 

@@ -110,9 +110,9 @@ const has = ({ docker }: TestEngine, image: string): Promise<boolean> =>
     .then(Boolean, () => false)
 
 t.test('without a login, a pull and a push name the registry and the remedy', async (t) => {
-  const remedy = new RegExp(`access denied.*skein registry login ${registry.address}`)
-  t.match(await rejection(specOf('denied', { image: app })), remedy)
-  await t.rejects(build(app, 'v1'), remedy)
+  const hint = new RegExp(`access denied.*skein registry login ${registry.address}`)
+  t.match(await rejection(specOf('denied', { image: app })), hint)
+  await t.rejects(build(app, 'v1'), hint)
 })
 
 t.test('a login is checked with the registry', async (t) => {

@@ -19,7 +19,7 @@ export async function checkDiallable(deps: GuardDeps, node: Node): Promise<void>
   await survey.runRound(node.id)
   const fault = survey.book.dialOf(node.id)?.fault
   if (fault === undefined) return
-  const message = `node ${node.name} is unreachable (${fault}), and a manager must accept connections: ${remedyFor(deps, [node])}`
+  const message = `node ${node.name} is unreachable (${fault}), and a manager must accept connections: ${hintFor(deps, [node])}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node cannot be dialled', reason: 'node-unavailable' })
 }
 
@@ -29,14 +29,14 @@ export async function checkOthersLinked(deps: GuardDeps, view: View, { id, name 
   await Promise.all([...new Set(survey.fatalCuts(id).flat())].map((each) => survey.runRound(each)))
   const cut = survey.fatalCuts(id)
   if (cut.length === 0) return
-  const remedy = remedyFor(
+  const hint = hintFor(
     deps,
     [...new Set(cut.flat())].flatMap((each) => view.node(each) ?? []),
   )
-  const message = `without manager ${name} the quorum would be lost: ${describeCut(cut, (each) => view.node(each)?.name ?? each)}; ${remedy}`
+  const message = `without manager ${name} the quorum would be lost: ${describeCut(cut, (each) => view.node(each)?.name ?? each)}; ${hint}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'quorum', reason: 'quorum-at-risk' })
 }
 
-function remedyFor(deps: GuardDeps, nodes: readonly Node[]): string {
+function hintFor(deps: GuardDeps, nodes: readonly Node[]): string {
   return overloadRemedy(nodes.map(({ id, name }) => ({ name, load: deps.load(id) }))) ?? dialRemedy(nodes)
 }

@@ -42,14 +42,14 @@ export function checkDemotable({ name, raftId }: Node, { conf, reachable, voters
   if (raftId === undefined || !conf.voters.includes(raftId) || mayRemoveVoter(conf, reachable, raftId)) return
   const left = conf.voters.filter((id) => id !== raftId)
   const responsive = left.filter((id) => reachable.has(id)).length
-  const [counts, remedy] =
+  const [counts, hint] =
     left.length === 0
       ? ['it is the only voter', votersWanted === 1 ? moreVoters : 'promote another node first, and wait until it votes']
       : [
           `of the ${left.length} voters that stay only ${responsive} respond, and ${Math.floor(left.length / 2) + 1} are needed`,
           'bring a manager back, or promote another node first',
         ]
-  const message = `demoting manager ${name} would lose the quorum: ${counts}; ${remedy}`
+  const message = `demoting manager ${name} would lose the quorum: ${counts}; ${hint}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'quorum', reason: 'quorum-at-risk' })
 }
 

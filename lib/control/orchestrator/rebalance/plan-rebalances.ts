@@ -111,7 +111,7 @@ export function rebalancePlanOf(view: View, service: Service, nowMs: number): Re
 export function rejectBusyRebalance(view: View, service: Service): void {
   const obstacle = obstacleOf(view, service, view.spec(service.id, service.specVersion) as ResolvedServiceSpec)
   if (obstacle === undefined || obstacle.kind === 'pinned' || service.rebalance?.state === 'moving') return
-  const remedy = obstacle.kind === 'budget' ? 'lower it, or add replicas' : 'try again afterwards'
-  const message = `service ${service.spec.name} cannot be rebalanced: ${obstacle.reason}; ${remedy}`
+  const hint = obstacle.kind === 'budget' ? 'lower it, or add replicas' : 'try again afterwards'
+  const message = `service ${service.spec.name} cannot be rebalanced: ${obstacle.reason}; ${hint}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rebalance', reason: 'not-applicable' })
 }

@@ -18,11 +18,11 @@ export function requestedRollback(view: View, service: Service, to: number | und
   const numbers = kept.map(({ specVersion }) => specVersion)
   const target = to ?? defaultTarget(view, service)
   if (target === undefined || kept.length === 0) {
-    const remedy =
+    const hint =
       kept.length === 0
         ? 'only an update of its tasks makes one'
         : `to restore a failed, unproven or equal version, name it with --to, or set to: ${numbers.join(' or ')}`
-    const message = `rollback: service ${spec.name} has no earlier version to return to; ${remedy}`
+    const message = `rollback: service ${spec.name} has no earlier version to return to; ${hint}`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no earlier version', reason: 'no-rollback' })
   }
   if (numbers.includes(target)) return rollbackOp(view, service, { to: target })

@@ -36,8 +36,8 @@ export async function deletedBindings(deps: Deps): Promise<readonly string[]> {
 export function deletionWarning(view: View, name: string): string {
   const last = newestBackupOf(view, name)
   const remove = withNamespaceFlag(`skein volume rm ${shellName(name)}`, inNamespace(namespaceOfData(view, name))?.namespace)
-  const remedy = last ? `retention keeps its last copy, in the backup ${last.id}, until you run` : 'to forget it, run'
-  return `the ${describeData(name)} is missing on ${volumeOwnerOf(view, name)?.nodeName}, and no service mounts it; ${remedy} ${remove}`
+  const hint = last ? `retention keeps its last copy, in the backup ${last.id}, until you run` : 'to forget it, run'
+  return `the ${describeData(name)} is missing on ${volumeOwnerOf(view, name)?.nodeName}, and no service mounts it; ${hint} ${remove}`
 }
 
 async function isMissing({ store, engines }: Deps, name: string): Promise<boolean> {

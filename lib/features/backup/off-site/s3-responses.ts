@@ -10,7 +10,7 @@ export interface S3Response {
 
 const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
 const fullCodes = /Quota|StorageFull|InsufficientStorage|cap_exceeded/i
-const remedies: readonly (readonly [codes: RegExp, hint: string])[] = [
+const hints: readonly (readonly [codes: RegExp, hint: string])[] = [
   [fullCodes, targetFullMessage],
   [/NoSuchBucket/, 'the bucket does not exist; create it, or correct the URL'],
   [/InvalidAccessKeyId|SignatureDoesNotMatch/, 'the key is wrong; check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'],
@@ -60,7 +60,7 @@ export function isPassing(status: number, code: string): boolean {
 /** @param explanation The server's own message, without credentials and without the bucket's name. */
 export function describeS3Error(status: number, code: string, explanation: string): string {
   const summary = `${status} ${code}`.trim()
-  const byCode = status === 507 ? targetFullMessage : remedies.find(([codes]) => codes.test(summary))?.[1]
+  const byCode = status === 507 ? targetFullMessage : hints.find(([codes]) => codes.test(summary))?.[1]
   // Backblaze B2 reports a cap as AccessDenied, and only its message tells the two apart.
   const hint = /\bcap exceeded/i.test(explanation) ? 'the account has reached a cap; raise it under Caps & Alerts' : byCode
   return `${hint ?? "the server has refused the request; see the server's log"} (${summary}${explanation && `: ${explanation}`})`

@@ -322,11 +322,11 @@ async function copyOf(deps: MachineDeps, name: string, head: CallHead): Promise<
   const copy =
     machines.get(name) ?? (await machines.named(name, { ...head, deadlineMs: Math.min(namingMs, head.deadlineMs / 2) }))
   if (copy !== undefined) return copy
-  const remedy =
+  const hint =
     tenantOf(name) === undefined
       ? 'name it in createPeer({ machines }) of every manager'
       : "the cluster's admin can give it to this namespace, with a function in createPeer({ machines }) of every manager"
-  const message = `machine ${plainName(name)}: the leader, ${deps.name()}, does not have it; ${remedy}. No other manager that answers has it either`
+  const message = `machine ${plainName(name)}: the leader, ${deps.name()}, does not have it; ${hint}. No other manager that answers has it either`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'machine', reason: 'machine-unavailable' })
 }
 

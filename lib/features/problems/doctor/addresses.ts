@@ -2,7 +2,7 @@
 
 import { nodeLevelOf } from '../../../model/level.js'
 import {
-  closedRemedy,
+  closedPortRemedy,
   type DialReport,
   dependants,
   describeCut,
@@ -91,7 +91,7 @@ function remarksOnClosed(context: DoctorContext, { dials }: DialReport): readonl
     dials.filter(isFailed).map(({ from }) => from),
   )
   const ofWitnesses = witnesses.every(({ load }) => isLagging(load)) ? overloadRemedy(witnesses) : undefined
-  const remedy = ofWitnesses ?? remedyUnlessLagging(closed, closedRemedy)
+  const remedy = ofWitnesses ?? remedyUnlessLagging(closed, closedPortRemedy)
   return [watch({ code: 'nodes-unreachable', nodes: nodeNames(closed), details }, remedy)]
 }
 

@@ -11,7 +11,7 @@ import { portsOf } from '../../../model/nodes/dials.js'
 import { type HostMeasure, hostMeasures, isPast, span } from '../../../model/nodes/host-measures.js'
 import { lockedOutRemedy } from '../../../model/nodes/node.js'
 import { remedyUnlessLagging } from '../../../model/nodes/overload.js'
-import { describeStall, isStalled, stallRemedy } from '../../../model/nodes/stalled-disk.js'
+import { describeStall, isStalled, stalledDiskRemedy } from '../../../model/nodes/stalled-disk.js'
 import { describeQuorum } from '../../../model/reasons/finding.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
@@ -183,7 +183,7 @@ function findSyncs(context: DoctorContext): Finding {
     more: remarkOn(
       context.nodes.filter(({ load }) => isStalled(load)),
       'disks-stalled',
-      stallRemedy,
+      stalledDiskRemedy,
     ),
   })
 }

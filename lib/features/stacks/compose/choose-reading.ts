@@ -50,8 +50,8 @@ export function chooseReading(
   const keepsName =
     earlier !== undefined && (earlier.project === undefined || earlier.project.toLowerCase() === compose.name.toLowerCase())
   if (keepsName && swarm.name !== compose.name && later?.project !== undefined) {
-    const remedy = wishes.isCompose ? 'choose one with -p' : 'name the one that you mean'
-    const message = `these files may be the stack ${swarm.name} or, as Compose names it, ${compose.name}, and both exist; ${remedy}`
+    const hint = wishes.isCompose ? 'choose one with -p' : 'name the one that you mean'
+    const message = `these files may be the stack ${swarm.name} or, as Compose names it, ${compose.name}, and both exist; ${hint}`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'stack' })
   }
   const name = follows && !keepsName ? compose.name : swarm.name

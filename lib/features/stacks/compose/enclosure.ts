@@ -31,8 +31,8 @@ export function lacksDirectory(path: string, at: Place, enclosure: Enclosure | u
     return true
   }
   if (enclosure.hasDirectory) return false
-  const remedy = 'use a named volume or an absolute path, or pass `dir`'
-  recordError(at, `${path} is relative, and a stack that is given as text has no directory; ${remedy}`, diagnostics)
+  const hint = 'use a named volume or an absolute path, or pass `dir`'
+  recordError(at, `${path} is relative, and a stack that is given as text has no directory; ${hint}`, diagnostics)
   return true
 }
 

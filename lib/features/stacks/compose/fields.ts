@@ -33,8 +33,8 @@ export function readMap(field: Field, honoured: Readers, known: KnownKeys, diagn
       if (!isNothing(value)) report(child, known[key] as string, diagnostics)
     } else if (!key.startsWith('x-') || key.startsWith('x-skein-')) {
       const meant = nearest(key, [...Object.keys(honoured), ...Object.keys(known)])
-      const remedy = meant === undefined ? 'remove it, or begin it with `x-`' : `did you mean \`${meant}\`?`
-      diagnostics.problems.push({ path: child.path, line, why: `unknown key; ${remedy}` })
+      const hint = meant === undefined ? 'remove it, or begin it with `x-`' : `did you mean \`${meant}\`?`
+      diagnostics.problems.push({ path: child.path, line, why: `unknown key; ${hint}` })
     }
   }
 }
@@ -141,8 +141,8 @@ export function readChoice<Choice extends string>(
   return wrong(field, choices.join(', '), diagnostics, meant === undefined ? '' : `; did you mean \`${meant}\`?`)
 }
 
-export function wrong({ path, line, source }: Field, expected: string, diagnostics: Diagnostics, remedy = ''): undefined {
-  diagnostics.problems.push({ path, line, why: `expected ${expected}, got ${describeSource(source)}${remedy}` })
+export function wrong({ path, line, source }: Field, expected: string, diagnostics: Diagnostics, hint = ''): undefined {
+  diagnostics.problems.push({ path, line, why: `expected ${expected}, got ${describeSource(source)}${hint}` })
   return undefined
 }
 

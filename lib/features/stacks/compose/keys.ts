@@ -35,7 +35,7 @@ export const knownServiceKeys = known({
 })
 
 /** Alternatives for keys that apply to containers only. */
-export const processRemedies = known({
+export const processHints = known({
   build: 'the service runs `command` on the nodes themselves; to build and run a container add `x-skein-driver: docker`',
   cpus: 'use `deploy.resources.limits.cpus`',
   'label_file labels': 'labels of containers; for labels of the service use `deploy.labels`',

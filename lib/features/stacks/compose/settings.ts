@@ -152,8 +152,8 @@ async function foundFiles(
     if (dir === dirname(dir)) break
   }
   const names = [...composeStems, ...(search.isCompose ? [] : stackStems)].map((stem) => `${stem}.yaml`).join(', ')
-  const remedy = search.isCompose ? 'name a Compose file with -f FILE' : 'name a stack file with -c FILE'
-  const message = `${start} has no ${names} (or .yml), nor has a directory above it; ${remedy}`
+  const hint = search.isCompose ? 'name a Compose file with -f FILE' : 'name a stack file with -c FILE'
+  const message = `${start} has no ${names} (or .yml), nor has a directory above it; ${hint}`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'compose-file' })
 }
 

@@ -130,10 +130,10 @@ export function withDataInVolumes(
     if (isNew) flow.note('volume', `${spec.name}: in a namespace, ./${path} is kept in the volume ${source}`)
     const outer = written.find((other) => other !== mount.source && isInside(mount.source, other))
     if (outer !== undefined) {
-      const remedy = 'to share the data, mount the same path in each service'
+      const hint = 'to share the data, mount the same path in each service'
       flow.warn(
         'volume',
-        `${spec.name}: ./${path} is a volume of its own, which ./${relative(dir, outer)} does not show; ${remedy}`,
+        `${spec.name}: ./${path} is a volume of its own, which ./${relative(dir, outer)} does not show; ${hint}`,
       )
     }
     const labels = { [namespaceLabel]: stack.name }

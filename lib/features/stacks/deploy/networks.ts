@@ -44,8 +44,8 @@ export async function networksToMake(
     if (having.length > 0) return { type: 'note', about: 'network', text }
     const user = services.find(({ task }) => task.networks?.includes(name))?.name
     const group = items[0]?.namespace === undefined ? '' : ', which needs foreign-networks'
-    const remedy = `create it with \`skein network create ${name}\`; to join a Docker network of the nodes${group}, add \`--existing ${name}\``
-    const message = `${user}: the cluster has no network ${name}; ${remedy}; nothing was changed`
+    const hint = `create it with \`skein network create ${name}\`; to join a Docker network of the nodes${group}, add \`--existing ${name}\``
+    const message = `${user}: the cluster has no network ${name}; ${hint}; nothing was changed`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'network', ref: name })
   })
   for (const { name, engine } of networks) {

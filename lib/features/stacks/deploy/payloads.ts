@@ -74,10 +74,8 @@ export async function planPayloads(
   const others = services.filter(({ spec }) => spec.labels?.[stackLabel] !== stack.name && !isOneOff(spec))
   const warnings = outdated.flatMap(({ name, labels }) => {
     const users = others.flatMap(({ spec }) => (namesUsed(spec, kind).includes(name) ? spec.name : []))
-    const remedy = `deploy their stacks again, or update them to ${names.get(labels[generationLabel] ?? name)}`
-    return users.length === 0
-      ? []
-      : `${kind} ${name} has been replaced, but these services keep it: ${users.join(', ')}; ${remedy}`
+    const hint = `deploy their stacks again, or update them to ${names.get(labels[generationLabel] ?? name)}`
+    return users.length === 0 ? [] : `${kind} ${name} has been replaced, but these services keep it: ${users.join(', ')}; ${hint}`
   })
   return { create, relabel, names, outdated, unused, warnings }
 }

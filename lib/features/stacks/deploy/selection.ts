@@ -97,7 +97,7 @@ export function rejectConflicts(
   }
 }
 
-function rejection(problem: string, remedy: string): SkeinError {
-  const message = `${problem}, because only some services are deployed; ${remedy}; nothing was changed`
+function rejection(problem: string, hint: string): SkeinError {
+  const message = `${problem}, because only some services are deployed; ${hint}; nothing was changed`
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'services', reason: 'in-use' })
 }

@@ -14,8 +14,8 @@ import { namedSourceOf } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { PlannedFiles, StackEvent } from '../../../protocol/contract/stacks.js'
-import { ignoreRemedy, withCode } from '../../blobs/spec-files.js'
-import { readUpload, reserveUpload, sendUpload, type Upload, withRemedy } from '../../blobs/upload.js'
+import { ignoreFileHint, withCode } from '../../blobs/spec-files.js'
+import { readUpload, reserveUpload, sendUpload, type Upload, withHint } from '../../blobs/upload.js'
 import { rejectHiddenData } from '../mode/stack-host.js'
 import { isBelowLevel } from './read-site.js'
 import {
@@ -133,7 +133,7 @@ class FilesPlan {
     const source = name.startsWith('.') ? name : `./${name}`
     const upload = await this.#uploadOf({ path, source, ...(files !== undefined && { files }) }, 'code').catch(
       (error: unknown) => {
-        throw withRemedy(error, `${ignoreRemedy}; nothing was changed`)
+        throw withHint(error, `${ignoreFileHint}; nothing was changed`)
       },
     )
     if (upload === undefined) throw this.#missing(service, path, 'x-skein-files')
@@ -195,15 +195,15 @@ class FilesPlan {
         return asItIs
       }
       if (isUnfit && send === undefined && before === undefined) return this.#stay(group, messageOf(error), 'warn')
-      throw withRemedy(error, `${ignoreRemedy}, or mount the node's own path with \`x-skein-send: false\`; nothing was changed`)
+      throw withHint(error, `${ignoreFileHint}, or mount the node's own path with \`x-skein-send: false\`; nothing was changed`)
     }
     // A checkout without the data must not take it away.
     if (hasCopy && (upload === undefined || upload.isEmpty)) return asItIs
     const services = [...new Set(uses.map(({ service }) => service))]
     if (upload === undefined && send === true) throw this.#missing(services.join(', '), path, 'x-skein-send')
     if (upload === undefined && before !== undefined) {
-      const remedy = "bring it back, or mount the node's own path with `x-skein-send: false`"
-      const message = `${services.join(', ')}: ${localPath(path)} does not exist, but the running version was sent from ${source}; ${remedy}; nothing was changed`
+      const hint = "bring it back, or mount the node's own path with `x-skein-send: false`"
+      const message = `${services.join(', ')}: ${localPath(path)} does not exist, but the running version was sent from ${source}; ${hint}; nothing was changed`
       throw new SkeinError('ERR_SKEIN_INVALID_STACK', message, { file: this.#stack.file })
     }
     if (upload === undefined) return undefined
@@ -282,8 +282,8 @@ class FilesPlan {
     if (files === null || (files === undefined && !existsSync(localPath(path)))) return undefined
     const services = [...new Set(uses.map(({ service }) => service))]
     this.#staying.push({ path: source, services, action: 'stay', why })
-    const remedy = remark === 'note' ? 'to send it, set `x-skein-send: true`' : 'to accept that, set `x-skein-send: false`'
-    if (remark !== undefined) this.#report(remark, `${source} is not sent: ${why}; each node mounts its own ${path}; ${remedy}`)
+    const hint = remark === 'note' ? 'to send it, set `x-skein-send: true`' : 'to accept that, set `x-skein-send: false`'
+    if (remark !== undefined) this.#report(remark, `${source} is not sent: ${why}; each node mounts its own ${path}; ${hint}`)
     return undefined
   }
 

@@ -27,10 +27,10 @@ export function planStopped(
   const starts = start ? stopped : []
   const staying = all.filter((service) => service.stopped && !starts.some(({ id }) => id === service.id))
   const reject = (name: string, summary: string): never => {
-    const remedy = stopped.some((each) => each.name === name)
+    const hint = stopped.some((each) => each.name === name)
       ? 'add --start (the option start)'
       : `start it with skein service start ${name}`
-    const message = `${summary}; ${remedy}; nothing was changed`
+    const message = `${summary}; ${hint}; nothing was changed`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stopped', reason: 'service-stopped', name })
   }
   const tried: readonly ServiceSpec[] = [

@@ -112,8 +112,8 @@ export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack, 
       const stays = !built.isPushed && stored === undefined
       // Pinned at once, because the next build may move the same tag.
       specs.set(spec.name, await withImagePinned(flow, stays ? constrained(spec, `${builderPrefix}${built.node}`) : spec))
-      const remedy = 'to run it anywhere, name a registry in `image`'
-      if (stays) flow.note('image', `${spec.name} stays on ${built.nodeName}, which built its image; ${remedy}`)
+      const hint = 'to run it anywhere, name a registry in `image`'
+      if (stays) flow.note('image', `${spec.name} stays on ${built.nodeName}, which built its image; ${hint}`)
     }
   }
   return { ...stack, services: [...specs.values()], builds: [] }

@@ -63,8 +63,8 @@ function switchedMounts(before: ServiceSpec, { name, task: { mounts = [] } }: Se
       mounts.some((each) => describeMountSource(each) === describeMountSource(was))
     )
       return []
-    const remedy = 'change the mount in a separate deploy, and move the data with `skein volume export` and `skein volume import`'
-    return `${name} has written ${was.target} to ${describeMountSource(was)}, and would get ${describeMountSource(next)}; ${remedy}`
+    const hint = 'change the mount in a separate deploy, and move the data with `skein volume export` and `skein volume import`'
+    return `${name} has written ${was.target} to ${describeMountSource(was)}, and would get ${describeMountSource(next)}; ${hint}`
   })
 }
 
@@ -81,8 +81,8 @@ function looseMounts(spec: ServiceSpec, site: Site): readonly string[] {
     spec.placement !== undefined ||
     dataOf(resolveServiceSpec(spec).resolved, '', 1).some(({ binds }) => binds)
   if (isHeld || hostsFor(spec, site).length <= 1) return []
-  const remedy = 'keep it on its node with `deploy.placement.constraints`, or upload the path with `x-skein-send: true`'
+  const hint = 'keep it on its node with `deploy.placement.constraints`, or upload the path with `x-skein-send: true`'
   return bindsOf(spec)
     .filter(({ source, shared }) => !shared && !isSystemPath(source))
-    .map(({ source }) => `${spec.name} could move to a node without its ${source}; ${remedy}`)
+    .map(({ source }) => `${spec.name} could move to a node without its ${source}; ${hint}`)
 }

@@ -21,7 +21,7 @@ interface Anchor {
   readonly hosts: readonly Host[]
   /** The cluster has recorded this location, for example after a move. */
   readonly isBound?: true
-  remedy(to: string): string
+  hint(to: string): string
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
@@ -73,7 +73,7 @@ export function chooseStackHost(stack: Stack, site: Site, dir: string | undefine
   const away = anchors.filter(({ hosts }) => hosts.length > 0 && !hosts.includes(host))
   rejectHiddenData(
     `Compose mode would run ${stack.name} on ${host.name}, away from its data`,
-    away.map((each) => `${each.what} is on ${each.hosts.map(({ name }) => name).join(', ')}; ${each.remedy(host.name)}`),
+    away.map((each) => `${each.what} is on ${each.hosts.map(({ name }) => name).join(', ')}; ${each.hint(host.name)}`),
   )
   const isNew = labels !== undefined && host !== recorded && host.name !== labels[modeLabels.node]
   return { host, isNew, dir: (host.isCaller ? dir : undefined) ?? labels?.[modeLabels.dir] }
@@ -101,7 +101,7 @@ function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: Site): readon
       what: `the ${describeData(name)}`,
       hosts: hosts.filter((host) => host.name === nodeName),
       isBound: true as const,
-      remedy: (to: string) =>
+      hint: (to: string) =>
         `deploy on that node, move it with \`skein volume move ${shellName(name)} --to ${to}\`, ${constraintHint}`,
     }),
   )
@@ -110,7 +110,7 @@ function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: Site): readon
     .map((name) => ({
       what: `the volume ${name}`,
       hosts: hosts.filter(({ present }) => present.includes(name)),
-      remedy: (to: string) => `deploy on that node, copy the volume to ${to}, ${constraintHint}`,
+      hint: (to: string) => `deploy on that node, copy the volume to ${to}, ${constraintHint}`,
     }))
   const runs = hosts.flatMap((host) => host.ran.filter(({ service }) => service === spec.name).map((run) => ({ ...run, host })))
   const mounted = running.filter(({ name }) => name === spec.name).flatMap(bindsOf)
@@ -120,12 +120,12 @@ function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: Site): readon
     .map(({ source }) => ({
       what: `the directory ${source}`,
       hosts: runs.map(({ host }) => host),
-      remedy: (to: string) => `remove the service and copy the directory to ${to}, ${constraintHint}`,
+      hint: (to: string) => `remove the service and copy the directory to ${to}, ${constraintHint}`,
     }))
   const ofImage = {
     what: `the data in the image's VOLUME of ${spec.name}`,
     hosts: runs.flatMap(({ host, hasImageData }) => (hasImageData ? host : [])),
-    remedy: () => `copy it into a named volume, ${constraintHint}`,
+    hint: () => `copy it into a named volume, ${constraintHint}`,
   }
   return [...bound, ...unbound, ...paths, ofImage]
 }

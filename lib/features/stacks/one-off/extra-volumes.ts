@@ -25,8 +25,8 @@ export function withVolumes(job: ServiceSpec, stack: Stack, hosts: readonly Host
     const { source } = mount
     if (caller !== undefined) return isSystemPath(source) ? mount : { ...mount, createSource: true }
     if (text.startsWith('/') && !ownDirs.some((dir) => source === dir || isInside(source, dir))) return mount
-    const remedy = 'run the command on that node, pipe the data through stdin or stdout, or use skein compose cp'
-    const message = `-v ${text}: ${source} is a path of this machine, and ${job.name} runs on another; ${remedy}; nothing was changed`
+    const hint = 'run the command on that node, pipe the data through stdin or stdout, or use skein compose cp'
+    const message = `-v ${text}: ${source} is a path of this machine, and ${job.name} runs on another; ${hint}; nothing was changed`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volumes', reason: 'unsupported' })
   }
   const added = (o.volumes ?? []).map((text): Mount => {

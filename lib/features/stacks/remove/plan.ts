@@ -69,8 +69,8 @@ async function rejectOfflineTasks({ cluster, call }: Workflow, services: readonl
     const { items } = await cluster.tasks.list({ service }, call).catch((error: unknown) => ({ items: noneIfGone(error) }))
     const task = items.find(({ away, observed }) => away && !isTerminal(observed))
     if (task === undefined) continue
-    const remedy = `bring ${task.nodeName} back, or use skein stack rm, which does not wait for it`
-    const message = `${task.name} may still run on ${task.nodeName}, which is offline; ${remedy}; nothing was removed`
+    const hint = `bring ${task.nodeName} back, or use skein stack rm, which does not wait for it`
+    const message = `${task.name} may still run on ${task.nodeName}, which is offline; ${hint}; nothing was removed`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node is down', reason: 'node-unavailable' })
   }
 }

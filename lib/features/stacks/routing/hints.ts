@@ -25,7 +25,7 @@ export function routingHints(stack: Stack, routed: readonly string[], deployed: 
   const before = (specs: readonly ServiceSpec[]) => specs.flatMap(({ name }) => deployed.get(name) ?? [])
   const hints: RoutingHint[] = []
   const add = (type: Remark['type'], text: string, isNew: boolean) => hints.push({ type, about: 'network', text, isNew })
-  const remedyFor = (specs: readonly ServiceSpec[]) =>
+  const hintFor = (specs: readonly ServiceSpec[]) =>
     stack.networks.some(({ name }) => specs.some((spec) => networksOf(spec).includes(name)))
       ? 'deploy with --routed'
       : 'use a network from skein network create --routed'
@@ -36,7 +36,7 @@ export function routingHints(stack: Stack, routed: readonly string[], deployed: 
     const proxied = members.filter((spec) => isRouted(spec) && !isDnsrr(spec))
     if (members.some(isUndecided)) {
       const summary = `the members of ${server} exchange their addresses, which work only within one node on this network`
-      add('warning', `${namesOf(members)}: ${summary}; ${remedyFor(members)}`, isNew)
+      add('warning', `${namesOf(members)}: ${summary}; ${hintFor(members)}`, isNew)
       warned.push(...members)
     } else if (proxied.length > 0) {
       const summary = `a service's virtual address hides the members of ${server} from each other`
@@ -56,7 +56,7 @@ export function routingHints(stack: Stack, routed: readonly string[], deployed: 
   const direct = containers.filter((spec) => isDnsrr(spec) && isUndecided(spec) && !warned.includes(spec))
   if (direct.length > 0) {
     const summary = "`endpoint_mode: dnsrr` gives the containers' own addresses only on a routed network"
-    add('warning', `${namesOf(direct)}: ${summary}; ${remedyFor(direct)}`, before(direct).length < direct.length)
+    add('warning', `${namesOf(direct)}: ${summary}; ${hintFor(direct)}`, before(direct).length < direct.length)
   }
   const isUsedBy = (specs: readonly ServiceSpec[], name: string) => specs.some((spec) => networksOf(spec).includes(name))
   const overlays = written

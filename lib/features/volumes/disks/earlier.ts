@@ -69,8 +69,8 @@ export function adoptOps(
       .get(namespace)
       ?.map((each) => each.id) ?? []
   if (!ids.includes(id)) {
-    const remedy = ids.length > 0 ? `choose one of ${ids.join(', ')}` : 'let its nodes join first'
-    const message = `namespace ${namespace}: no node that responds has data of an earlier one with the id ${id}; ${remedy}`
+    const hint = ids.length > 0 ? `choose one of ${ids.join(', ')}` : 'let its nodes join first'
+    const message = `namespace ${namespace}: no node that responds has data of an earlier one with the id ${id}; ${hint}`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'namespace', ref: id })
   }
   const own = responses.flatMap(({ node, response }) =>

@@ -22,7 +22,7 @@ export function mayCleanUp({ spec }: Service): boolean {
   return isOneOff(spec) && spec.restart?.when === 'none'
 }
 
-export function remedyOf(cause: WriteHold['cause'], service: string): string {
+export function writeHoldRemedy(cause: WriteHold['cause'], service: string): string {
   const more = cause === 'quota' ? 'a larger quota' : 'more room'
   return `delete files with \`skein service run ${service} -- rm …\`, remove a volume, or ask the cluster's admin for ${more}`
 }
@@ -37,5 +37,5 @@ export function writeHoldReason(view: View, task: Task, cause: WriteHold['cause'
   const isHeld = holdsOn(view, task).some((hold) => hold.cause === cause)
   if (!isHeld || service === undefined) return undefined
   const reason = cause === 'quota' ? excessOf(view, namespaceOf(service)) : "its service was filling the node's disk"
-  return reason && `${reason}; ${remedyOf(cause, service.spec.name)}`
+  return reason && `${reason}; ${writeHoldRemedy(cause, service.spec.name)}`
 }

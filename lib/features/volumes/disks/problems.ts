@@ -17,7 +17,7 @@ import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
 import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { earlierData } from './earlier.js'
-import { excessOf, holdsOn, remedyOf } from './holds.js'
+import { excessOf, holdsOn, writeHoldRemedy } from './holds.js'
 import { bindingsByNode } from './sizes.js'
 
 export function* findDisks({ view }: ProblemContext): Generator<Found> {
@@ -34,7 +34,7 @@ export function* findDisks({ view }: ProblemContext): Generator<Found> {
       severity: 'critical',
       title: `${qualifiedName(service, service.spec.name)} was filling the disk of ${view.node(node)?.name ?? node}`,
       detail: 'its task was killed, and the next one there waits for disk space',
-      remedy: remedyOf('disk', service.spec.name),
+      remedy: writeHoldRemedy('disk', service.spec.name),
       scope: namespaceOf(service),
       service: service.id,
     }
@@ -50,7 +50,7 @@ export function* findDisks({ view }: ProblemContext): Generator<Found> {
       severity: 'warning',
       title: `Namespace ${name} is over its quota volumeBytes`,
       detail: joined(excess, stopped.length > 0 && `stopped: ${listOf([...new Set(stopped)])}`),
-      remedy: remedyOf('quota', (stopped.length === 1 && stopped[0]) || 'SERVICE'),
+      remedy: writeHoldRemedy('quota', (stopped.length === 1 && stopped[0]) || 'SERVICE'),
       scope: name,
     }
   }

@@ -139,8 +139,8 @@ async function hostPathsLeft({ store, engines }: FilesDeps, stack: StackNode, fr
 
 function rejectLeaving(stack: StackNode, { to, force }: MoveRequest, lines: readonly string[]): void {
   if (force || lines.length === 0) return
-  const remedy = `copy that to ${to.name} yourself, then run \`${stackMoveCommand(stack, to.name)} --force\``
-  const message = [`moving stack ${stack.stack} would leave data behind, so it stays on ${stack.node}`, ...lines, remedy].join(
+  const hint = `copy that to ${to.name} yourself, then run \`${stackMoveCommand(stack, to.name)} --force\``
+  const message = [`moving stack ${stack.stack} would leave data behind, so it stays on ${stack.node}`, ...lines, hint].join(
     '\n  ',
   )
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'data-would-be-hidden' })

@@ -131,8 +131,8 @@ function occupiedData(view: View, task: Task): { readonly name: string; readonly
   for (const { name, source } of checkedDataOf(view, task)) {
     const occupant = occupantOf(view, task.node ?? '', source)
     if (occupant === undefined) continue
-    const remedy = 'phase' in occupant || occupant.isDropped ? 'that finishes automatically' : 'see `skein volume snapshot ls`'
-    return { name, why: `a transfer has other data in the place of the ${describeData(name)} on its node; ${remedy}` }
+    const hint = 'phase' in occupant || occupant.isDropped ? 'that finishes automatically' : 'see `skein volume snapshot ls`'
+    return { name, why: `a transfer has other data in the place of the ${describeData(name)} on its node; ${hint}` }
   }
   return undefined
 }

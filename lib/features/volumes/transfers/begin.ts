@@ -163,10 +163,10 @@ export async function checkTarget({ store, engines }: TransferDeps, plan: Transf
       continue
     const back = occupant.kind === 'source' ? `go back to it with \`skein volume move ${shellName(name)} --back\`, or ` : ''
     const newer = kind === 'restore' ? retainedCopyMessage(view, name, occupant) : ''
-    const remedy = occupant.isDropped
+    const hint = occupant.isDropped
       ? 'it is being deleted, so try again in a moment'
       : `${newer}${back}delete it with \`skein volume snapshot rm ${occupant.id}\``
-    throw taken(source, target.name, remedy)
+    throw taken(source, target.name, hint)
   }
   if (kind === 'move' || spare !== undefined) checkPlan(view, plan)
   const places = parts.filter(({ overwrites }) => !overwrites).map(({ source }) => ({ source }))

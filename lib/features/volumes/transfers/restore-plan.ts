@@ -62,8 +62,8 @@ export async function restorePlan(
     const left =
       owner && owner.id !== target.id ? groupOf(view, names, owner.id).find((each) => !names.includes(each)) : undefined
     if (left !== undefined) {
-      const remedy = `restore there${copy.names.includes(left) ? ', or restore both with --all' : ''}`
-      throw transferError(`the tasks also need the ${describeData(left)}, which is on ${owner?.name}; ${remedy}`)
+      const hint = `restore there${copy.names.includes(left) ? ', or restore both with --all' : ''}`
+      throw transferError(`the tasks also need the ${describeData(left)}, which is on ${owner?.name}; ${hint}`)
     }
     const parts = chosen.map(
       ({ source, index, owner, names: [own = ''] }, at): TransferPart => ({

@@ -130,8 +130,6 @@ function restoreSpaceOf(
 }
 
 function copyIsGone({ spare, from, names: [name = ''] }: TransferPlan): Error {
-  const remedy = `choose another of \`skein volume snapshot ls ${shellName(name)}\` with --copy`
-  return transferError(
-    `the snapshot ${spare} is gone from ${from.nodeName}, so the ${describeData(name)} is unchanged; ${remedy}`,
-  )
+  const hint = `choose another of \`skein volume snapshot ls ${shellName(name)}\` with --copy`
+  return transferError(`the snapshot ${spare} is gone from ${from.nodeName}, so the ${describeData(name)} is unchanged; ${hint}`)
 }

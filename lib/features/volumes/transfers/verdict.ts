@@ -42,9 +42,9 @@ export function judgeData(question: DataQuestion): DataVerdict {
   // The user has switched back to Compose or Swarm, and has not stopped the service there.
   const hasTwin = service !== undefined && writingServices.includes(service) && !binding.acceptsWriters
   if (verdict.type !== 'go' || !(isNew || hasTwin) || !isWritten || writers.length === 0) return verdict
-  const remedy = `stop that container, or accept two writers with \`${bindCommand(binding.name, here.nodeName)}\``
+  const hint = `stop that container, or accept two writers with \`${bindCommand(binding.name, here.nodeName)}\``
   return wait(
-    `the container ${writers.slice(0, 3).join(', ')} on ${here.nodeName} may write the ${describeData(binding.name)}; ${remedy}`,
+    `the container ${writers.slice(0, 3).join(', ')} on ${here.nodeName} may write the ${describeData(binding.name)}; ${hint}`,
   )
 }
 
@@ -80,8 +80,8 @@ function judgeFirstUse({ binding: { name }, here, others, mayMove }: DataQuestio
   if (copies.length > 1) return wait(severalCopies(name, copies))
   if (only === undefined || only === here) return go
   if (mayMove) return { type: 'move', to: only }
-  const remedy = `copy it to ${here.nodeName}, or start without it with \`${bindCommand(name, here.nodeName)} --empty\``
-  return wait(`the ${describeData(name)} is on ${only.nodeName}, but the task's other data is on ${here.nodeName}; ${remedy}`)
+  const hint = `copy it to ${here.nodeName}, or start without it with \`${bindCommand(name, here.nodeName)} --empty\``
+  return wait(`the ${describeData(name)} is on ${only.nodeName}, but the task's other data is on ${here.nodeName}; ${hint}`)
 }
 
 export function severalCopies(name: string, copies: readonly Pick<Copy, 'nodeName'>[]): string {

@@ -131,9 +131,9 @@ export function rejectMixedForms(form: 'create' | 'update', options: OptionValue
 
 function valueOption(setting: ValueSetting, surroundings: FlagContext, none: readonly string[] = []): Option {
   const { placeholder, description, fallback, choices } = setting
-  const remedy = none.length === 0 ? '' : none[0] === '' ? "; '' unsets it" : `; ${none[0]} unsets it`
+  const hint = none.length === 0 ? '' : none[0] === '' ? "; '' unsets it" : `; ${none[0]} unsets it`
   if (placeholder === '') return optionOf(setting, description)
-  const option = optionOf(setting, `${description}${fallback === 'none' ? '' : ` (default ${fallback})`}${remedy}`)
+  const option = optionOf(setting, `${description}${fallback === 'none' ? '' : ` (default ${fallback})`}${hint}`)
   if (choices !== undefined) return option.choices(choices)
   return option.argParser((text: string) => (none.includes(text) ? new Nothing(text) : setting.parse(text, surroundings)))
 }

@@ -23,8 +23,8 @@ export function promiseWarnings(was: ServiceSpec, now: ServiceSpec): readonly st
   const routes = after.routes
     .map(({ key, guards }) => `${key} (${Object.keys(guards).join(', ') || 'no access rule'})`)
     .join(', ')
-  const remedy = "Docker's clients send no x-skein-routes, so change routes and access rules with `skein stack deploy`"
-  return [...ofMounts, `${now.name} keeps its routes as they are: ${routes}; ${remedy}`]
+  const hint = "Docker's clients send no x-skein-routes, so change routes and access rules with `skein stack deploy`"
+  return [...ofMounts, `${now.name} keeps its routes as they are: ${routes}; ${hint}`]
 }
 
 /** Names the folders of which other services of the stack write a copy that this service does not see. */

@@ -48,16 +48,16 @@ function rejectUnproxied(autoscale: Autoscale, { ports = [], task }: ResolvedSer
   }
   const direct = ports.find(({ mode, published }) => mode === 'host' && published !== undefined)
   if (direct === undefined) return
-  const remedy = 'publish it in ingress mode, and let a process listen on $PORT'
-  throw invalid(path, `${lack}: clients reach port ${direct.published} in host mode, without the proxy; ${remedy}`, got)
+  const hint = 'publish it in ingress mode, and let a process listen on $PORT'
+  throw invalid(path, `${lack}: clients reach port ${direct.published} in host mode, without the proxy; ${hint}`, got)
 }
 
 function rejectSharedData(resolved: ResolvedServiceSpec): void {
   const ofSecond = new Set(dataOf(resolved, 'new', 2).map(({ source }) => source))
   const shared = dataOf(resolved, 'new', 1).find(({ source, isWritten }) => isWritten && ofSecond.has(source))
   if (shared === undefined) return
-  const remedy = 'put {{.Task.Slot}} in its name, mount it read-only, or set max to 1'
-  throw invalid('autoscale', `the replicas would share the volume ${shared.source}, and all write to it; ${remedy}`, undefined)
+  const hint = 'put {{.Task.Slot}} in its name, mount it read-only, or set max to 1'
+  throw invalid('autoscale', `the replicas would share the volume ${shared.source}, and all write to it; ${hint}`, undefined)
 }
 
 function rejectUnreadable({ port }: AutoscaleMetric, { ports = [], task }: ResolvedServiceSpec): void {

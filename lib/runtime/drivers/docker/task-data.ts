@@ -42,7 +42,7 @@ export interface TaskDataParts {
   lastTaskOf(container: string): string | undefined
 }
 
-/** A waiting task asks again after a pause that doubles. A longer limit delays the start after the remedy. */
+/** A waiting task asks again after a pause that doubles. A longer limit delays the start after the fix. */
 const retryBackoff = { firstMs: 250, maxMs: 2_000 }
 const predecessorPollMs = 250
 

@@ -1,19 +1,19 @@
 /** Explains the API server's rejections for a user who has written a task, and no pod. Pure. */
 
-const remedies: readonly (readonly [form: RegExp, remedy: string])[] = [
+const hints: readonly (readonly [form: RegExp, hint: string])[] = [
   [/ cannot \w+ resource /, "add this right to the Role of the peer's account"],
   [/^violates PodSecurity "restricted/, 'set a numeric user above 0, cap_drop: [ALL] and security_opt: [no-new-privileges]'],
   // A limit without a reservation is sent with a request of 0.
   [/but request is 0\b|no request is specified or request is 0|must specify requests\./, 'give the task a reservation'],
 ]
 
-/** The reason of a 403, with its remedy. A task keeps only the start of a long reason, so this leaves out what does not help. */
+/** The reason of a 403, with a hint. A task keeps only the start of a long reason, so this leaves out what does not help. */
 export function explainDenial(message: string): string {
   const fullText = message.replace(/^\S+ (?:"[^"]*" )?is forbidden: /, '')
   // Pod Security adds to each violation the fields of the pod that would mend it.
   const reason = fullText.startsWith('violates PodSecurity')
     ? fullText.replace(/ \([^()]* must set securityContext[^()]*\)/g, '')
     : fullText
-  const remedy = remedies.find(([form]) => form.test(reason))?.[1]
-  return remedy === undefined ? reason : `${reason}; ${remedy}`
+  const hint = hints.find(([form]) => form.test(reason))?.[1]
+  return hint === undefined ? reason : `${reason}; ${hint}`
 }

@@ -1,4 +1,4 @@
-/** Turns the bare error code of a failed spawn into a message with the cause and the remedy. */
+/** Turns the bare error code of a failed spawn into a message with the cause and a hint. */
 import { closeSync, existsSync, openSync, readSync } from 'node:fs'
 import { isError } from '../../../base/errors.js'
 import { type ReadyCommand, tooLongFor } from './command.js'

@@ -214,8 +214,8 @@ function portsOf(
   // A fixed port allows one process on each node. Files for releases that ignored `ports` would lose their other replicas.
   const isFixed = !driver.runsContainer && ports.some(({ target, mode }) => target !== undefined && mode === undefined)
   if (!isFixed || replicas <= 1 || placement?.maxPerNode === 1) return ports
-  const remedy = 'write `- published: 8080` and listen on $PORT, or set `deploy.placement.max_replicas_per_node: 1`'
-  return report(at, `replicas on one node cannot listen on the same port; ${remedy}`, diagnostics)
+  const hint = 'write `- published: 8080` and listen on $PORT, or set `deploy.placement.max_replicas_per_node: 1`'
+  return report(at, `replicas on one node cannot listen on the same port; ${hint}`, diagnostics)
 }
 
 /** Reports templates that the nodes would not expand. */

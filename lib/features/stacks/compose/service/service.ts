@@ -12,7 +12,7 @@ import { declarationsForFiles } from '../../../../model/nodes/driver-status.js'
 import { type Diagnostics, recordError, report } from '../diagnostics.js'
 import { lacksDirectory } from '../enclosure.js'
 import { type Field, readDuration, readPairs, readText } from '../fields.js'
-import { knownServiceKeys, processRemedies } from '../keys.js'
+import { knownServiceKeys, processHints } from '../keys.js'
 import { defined, mapOf, type Reader, readLabels, type Values } from '../readers.js'
 import { entryOf, isNothing } from '../source/source.js'
 import type { Source } from '../source/source-tree.js'
@@ -105,7 +105,7 @@ export function readService(
   // A driver that declares nothing gets mounts only together with an image.
   const { volumes, tmpfs, 'x-skein-send': send } = forContainers
   const keys = driver.mounts && !driver.isAssumed ? { ...common, volumes, tmpfs, 'x-skein-send': send } : common
-  const declared = mapOf(keys, { ...knownServiceKeys, ...reasons, ...processRemedies })(field, diagnostics)
+  const declared = mapOf(keys, { ...knownServiceKeys, ...reasons, ...processHints })(field, diagnostics)
   return { key, name: `${context.stack}_${key}`, field, driver, declared }
 }
 

@@ -44,8 +44,8 @@ export function readMount(field: Field, volumes: StackVolumes, bases: Bases, dia
   const volume = volumes.get(mount.source)
   if (volume !== undefined)
     return { ...mount, ...volume, ...defined({ labels: unlessEmpty({ ...mount.labels, ...volume.labels }) }) }
-  const remedy = `add \`volumes: {${mount.source}: {}}\`, or write ./${mount.source} for a directory`
-  return recordError(field, `no volume ${mount.source} at the top level; ${remedy}`, diagnostics)
+  const hint = `add \`volumes: {${mount.source}: {}}\`, or write ./${mount.source} for a directory`
+  return recordError(field, `no volume ${mount.source} at the top level; ${hint}`, diagnostics)
 }
 
 export function readTmpfs(field: Field, diagnostics: Diagnostics): Mount | undefined {

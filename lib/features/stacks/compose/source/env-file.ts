@@ -1,6 +1,6 @@
 /** The text of a file of KEY=VALUE lines: the `.env` beside a stack file, an `env_file`, an `--env-file`. */
 
-import { type DecodedText, encodingRemedy } from '../../../../base/text/decode-text.js'
+import { type DecodedText, encodingHint } from '../../../../base/text/decode-text.js'
 import type { StackMode } from '../../../../model/stacks/stack-mode.js'
 import { type Environment, InterpolationError, interpolate, type LookUp, TooLong, valueIn } from './interpolate.js'
 
@@ -230,7 +230,7 @@ function valued(
     }
   }
   if (raw.kind === 'broken') return rejected(raw.why)
-  if (isDamaged && raw.text.includes('\uFFFD')) return rejected(`its value is not UTF-8; ${encodingRemedy}`)
+  if (isDamaged && raw.text.includes('\uFFFD')) return rejected(`its value is not UTF-8; ${encodingHint}`)
   if (raw.kind === 'literal') return { name, line, value: raw.text, unset: [] }
   const result = interpolate(raw.text, lookUp)
   return result.ok

@@ -1,7 +1,7 @@
 /** Resolves `extends`, so that each service of a stack file is self-contained. */
 
 import { dirname, resolve } from '../../../../base/paths.js'
-import { encodingRemedy } from '../../../../base/text/decode-text.js'
+import { encodingHint } from '../../../../base/text/decode-text.js'
 import type { Note } from '../../../../model/stacks/note.js'
 import { pathTo } from '../../../../model/validate.js'
 import { type Field, readMap, readText, wrong } from '../fields.js'
@@ -143,5 +143,5 @@ export function textOf(content: Content): string | { readonly why: string } {
   if (!('text' in content)) return content
   const [first] = content.damaged
   if (first === undefined) return content.text.replace(/\r\n?/g, '\n')
-  return { why: `is not UTF-8 in line ${first}; ${encodingRemedy}` }
+  return { why: `is not UTF-8 in line ${first}; ${encodingHint}` }
 }

@@ -73,11 +73,11 @@ export function rebuildPrinter({ clock }: CliDeps, print: (line: string) => void
       print(`${nameOf(each)}: ${each.from} → ${each.to ?? `waits: ${withNamespaceFlag(each.why ?? '', each.namespace)}`}`)
     for (const each of event.unmet) {
       // The tasks cannot start yet, so a command that waited for them would fail.
-      const remedy = withNamespaceFlag(
+      const hint = withNamespaceFlag(
         commandText(['skein', 'service', 'update', each.service, '--detach', '--constraint-rm', each.constraint]),
         each.namespace,
       )
-      print(`${qualifiedName(each, each.service)}: no node meets ${each.constraint}; add or label such a node, or run ${remedy}`)
+      print(`${qualifiedName(each, each.service)}: no node meets ${each.constraint}; add or label such a node, or run ${hint}`)
     }
   }
 }

@@ -26,10 +26,10 @@ export function addCopyOptions(command: Command): Command {
 export async function copyOfTask(session: Session, source: string, destination: string, flags: CopyFlags): Promise<ExitCode> {
   const request = copyRequestOf(source, destination)
   const { tasks } = await session.cluster()
-  const remedy = `name one, such as ${request.ref}.1`
+  const hint = `name one, such as ${request.ref}.1`
   const task = request.ref.includes('.')
     ? await tasks.get(request.ref, session.call)
-    : onlyOf(request.ref, await runningTasksOf(session, request.ref), remedy)
+    : onlyOf(request.ref, await runningTasksOf(session, request.ref), hint)
   return await copy(session, { ...request, ref: task.id }, flags)
 }
 
@@ -46,9 +46,9 @@ export async function runningTasksOf(session: Session, service: string): Promise
   })
 }
 
-export function onlyOf(service: string, [first, ...others]: readonly [Task, ...Task[]], remedy: string): Task {
+export function onlyOf(service: string, [first, ...others]: readonly [Task, ...Task[]], hint: string): Task {
   if (others.every(({ slot }) => slot === first.slot)) return first
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${service} has ${others.length + 1} running tasks; ${remedy}`, {
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${service} has ${others.length + 1} running tasks; ${hint}`, {
     option: 'index',
   })
 }

@@ -181,7 +181,7 @@ function rejectWhenFull(
   namespace: string | undefined,
   kind: keyof typeof rowsMax,
   requester: string,
-  remedy: string,
+  hint: string,
 ): void {
   if (namespace !== undefined) {
     checkTenantCapacity(tables, namespace, kind === 'lease' ? 'leases' : 'locks', tables.leases.counts(kind), {
@@ -192,7 +192,7 @@ function rejectWhenFull(
   }
   const limit = rowsMax[kind]
   if (tables.leases.count(kind) < limit) return
-  const message = `${requester}: the cluster has reached its limit of ${limit} ${kind}s; ${remedy}`
+  const message = `${requester}: the cluster has reached its limit of ${limit} ${kind}s; ${hint}`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: `${kind}s`, size: limit + 1, limit })
 }
 

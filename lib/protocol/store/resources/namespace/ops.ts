@@ -111,7 +111,7 @@ function rejectContents(view: View, name: string): void {
   const remove = "its deployers or the cluster's admin can remove"
   const wait = 'wait until the tasks have stopped; if their node is down, bring it back or give it up with skein node rm --force'
   const isStopping = contents.some(([sort]) => sort === stillStopping)
-  const remedy = !isStopping ? `${remove} those` : contents.length === 1 ? wait : `${wait}; ${remove} the rest`
-  const message = `namespace ${name} is not empty (${lists.join('; ')}); ${remedy}`
+  const hint = !isStopping ? `${remove} those` : contents.length === 1 ? wait : `${wait}; ${remove} the rest`
+  const message = `namespace ${name} is not empty (${lists.join('; ')}); ${hint}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace is not empty', reason: 'not-empty' })
 }

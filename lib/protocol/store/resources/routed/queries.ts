@@ -53,7 +53,7 @@ export function lastWithdrawal(blocks: readonly Block[]): number {
   return blocks.reduce((last, { withdrawnAt = 0 }) => Math.max(last, withdrawnAt), 0)
 }
 
-/** Why the node cannot run containers on the network, with the remedy. Undefined if it can. */
+/** Why the node cannot run containers on the network, with a hint. Undefined if it can. */
 export function routingBlocker(view: View, node: Node, network: RoutedNetwork): string | undefined {
   if (nodeLevelOf(node) < routedLevel) return `it needs skein ${firstReleaseOf(routedLevel)} or later; upgrade the node`
   if (engineDriverOf(node) === undefined) return 'it needs a Docker engine'

@@ -46,16 +46,16 @@ export function claimPorts(view: Services, id: string, spec: ResolvedServiceSpec
 /** Where the free ports of a service come from. */
 interface Pool {
   readonly ranges: readonly PortRange[]
-  readonly remedy: string
+  readonly hint: string
   /** The parts of `ranges` that belong to others. */
   reserved(): readonly PortRange[]
 }
 
 function poolOf(view: Services, namespace: string | undefined): Pool {
   if (namespace === undefined)
-    return { ranges: [freeRange], remedy: 'name a port in "published"', reserved: () => grantedPorts(view) }
-  const remedy = `the cluster's admin can run skein namespace update ${namespace} --port-add RANGE`
-  return { ranges: portRanges(view.namespace(namespace)?.ports), remedy, reserved: () => [] }
+    return { ranges: [freeRange], hint: 'name a port in "published"', reserved: () => grantedPorts(view) }
+  const hint = `the cluster's admin can run skein namespace update ${namespace} --port-add RANGE`
+  return { ranges: portRanges(view.namespace(namespace)?.ports), hint, reserved: () => [] }
 }
 
 function rejectTaken(
@@ -115,7 +115,7 @@ function freePort(taken: ReadonlySet<number>, pool: Pool): number {
       port = others[1]
     }
   const address = pool.ranges.map((range) => [...new Set(range)].join('-')).join(', ')
-  throw new SkeinError('ERR_SKEIN_PORT_IN_USE', `all ports of ${address} are published; ${pool.remedy}`, {
+  throw new SkeinError('ERR_SKEIN_PORT_IN_USE', `all ports of ${address} are published; ${pool.hint}`, {
     address,
     reason: 'no-free-port',
   })

@@ -273,13 +273,9 @@ function rejectTaken(view: View, to: NodeRef, source: string, besides: readonly 
   if (isBound || (occupant !== undefined && occupant !== own)) throw taken(source, to.nodeName)
 }
 
-export function taken(
-  source: string,
-  nodeName: string,
-  remedy = 'remove or rename it there, or choose another node',
-): SkeinError {
+export function taken(source: string, nodeName: string, hint = 'remove or rename it there, or choose another node'): SkeinError {
   const name = source.startsWith('/') ? `${source}@` : source
-  const message = `${nodeName} already has a ${describeData(name)}; ${remedy}`
+  const message = `${nodeName} already has a ${describeData(name)}; ${hint}`
   return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'volume', name: describeData(name).replace(/^\S+ /, '') })
 }
 

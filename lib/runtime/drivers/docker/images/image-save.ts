@@ -131,8 +131,8 @@ async function* gathered(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, 
   if (bufferedBytes > 0) yield Buffer.concat(buffered)
 }
 
-function unusable(reason: string, remedy = 'build or pull it again'): SkeinError {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `the engine does not hand out all of the image: ${reason}; ${remedy}`, {
+function unusable(reason: string, hint = 'build or pull it again'): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `the engine does not hand out all of the image: ${reason}; ${hint}`, {
     what: 'image',
     reason: 'image-unavailable',
   })

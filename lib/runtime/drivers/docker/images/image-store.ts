@@ -196,9 +196,9 @@ export class DockerStore implements EngineStore {
               )
       this.#ledger.hold(ready.info.Id, untilCreatedMs)
       if (fitOf(ready.info, wanted) !== 'none') return ready
-      const remedy = 'use an image for that platform, or set the task’s platform on a node that emulates it'
+      const hint = 'use an image for that platform, or set the task’s platform on a node that emulates it'
       throw new Error(
-        `${driverPhrases.wrongPlatform}: it is built for ${ready.info.Os}/${ready.info.Architecture}, not for ${wanted}; ${remedy}`,
+        `${driverPhrases.wrongPlatform}: it is built for ${ready.info.Os}/${ready.info.Architecture}, not for ${wanted}; ${hint}`,
       )
     } catch (error) {
       throw new SkeinError('ERR_SKEIN_TASK_REJECTED', driverPhrases.image(image, failureOf(error).why), { task: id })

@@ -127,8 +127,8 @@ t.test('a deploy that would close a serving route is refused with the routes tha
   t.equal(await deploy(deps, `${router}.entrypoints=web`), 0)
   t.equal(await deploy(deps, `${router}.middlewares=unknown`), 1)
   t.equal(await deploy(deps, vpn), 1)
-  const [, remedy] = /a\.test\/ is served now.*?`(x-skein-routes: [^`]+)`/.exec(deps.err()) ?? []
-  t.equal(await deploy(deps, vpn, remedy), 0, deps.err())
+  const [, hint] = /a\.test\/ is served now.*?`(x-skein-routes: [^`]+)`/.exec(deps.err()) ?? []
+  t.equal(await deploy(deps, vpn, hint), 0, deps.err())
   t.same(routes(), [{ host: 'a.test', tls: 'acme' }])
   t.equal(await deploy(deps, vpn, 'x-skein-routes: []'), 0)
   t.equal(routes(), undefined)
