@@ -63,9 +63,9 @@ const coveredInCi = [
   'system/engine/outside-events', // system/engine/travel and system/engine/docker-containers
   'system/engine/unobserved', // virtual/unobserved and pairs/played
   'system/overlay-namespaces', // system/packets
-  'overlay/swim/targets', // overlay/swim/field-verdicts
+  'overlay/swim/targets', // overlay/swim/field-decisions
   'overlay/gossip/field-bugs', // overlay/gossip/gossip and overlay/gossip/comparison
-  'overlay/swim/field-lifetimes', // overlay/swim/field-verdicts
+  'overlay/swim/field-lifetimes', // overlay/swim/field-decisions
 ]
 
 /** The suites that name their files. */
@@ -235,7 +235,7 @@ const smoke = [
   'virtual/read-then-watch',
   'virtual/reasons',
   'virtual/rebuild',
-  'virtual/release-verdicts',
+  'virtual/release-results',
   'virtual/routed-stacks',
   'virtual/server-removal',
   'virtual/stack-runs',

@@ -39,12 +39,12 @@ export async function playReal(args: DrillArguments): Promise<boolean> {
   year.judge.close()
   const { requests, failed, orders } = year.judge.tally
   const summary = `${year.played.length} steps, ${requests} requests of which ${failed} failed under the exceptions above, ${orders} orders kept`
-  const verdict =
+  const result =
     failure instanceof BrokenPromise
       ? `BROKEN PROMISE, ${failure.promise}: ${failure.message}`
       : failure && `THE DRILL FAILED: ${failure.stack}`
   story.tell([...reportOf(year.judge)].join('\n'))
-  story.tell(verdict ?? `all promises held: ${summary}`)
+  story.tell(result ?? `all promises held: ${summary}`)
   const replay = `npm run drill -- ${flagsOf(args)}--steps '${year.played.map(formatStep).join('; ')}'`
   if (failure !== undefined) story.tell(`replay: ${replay}`)
   story.end()

@@ -74,7 +74,7 @@ t.test('peers whose packets are lost', { skip: namespaceSkipReason() ?? packetFi
       await network.cut?.(isAlone)
       await wait(4_000)
       await network.cut?.([])
-      // Wait long enough for any down verdict caused by the cut.
+      // Wait long enough for any down decision caused by the cut.
       await wait(8_000)
       t.same(await running(client), tasks)
     })

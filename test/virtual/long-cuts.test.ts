@@ -65,7 +65,7 @@ t.test(
 
 t.test('a cluster partitioned for longer than every timeout reunites with one running task per slot', async (t) => {
   // The split lasts some 70 s of the peers: past the grace (3 s), the pause tolerance (30 s), the brake (60 s after the grace, since
-  // three of seven are away), the verdicts after it and the replacements. Nothing more would expire in ten minutes.
+  // three of seven are away), the decisions after it and the replacements. Nothing more would expire in ten minutes.
   const town = await startCluster(t, { managers: 3, workers: 4 })
   const leader = await leaderOf(town)
   const follower = town.managers.find((each) => each !== leader) as TestNode

@@ -1,4 +1,4 @@
-/** Runs `judgeNodes` during a term: schedules the checks, records the verdicts and retries failed writes. */
+/** Runs `judgeNodes` during a term: schedules the checks, records the decisions and retries failed writes. */
 import type { Clock } from '../../base/clock.js'
 import type { NodeState } from '../../model/nodes/node.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
@@ -6,7 +6,7 @@ import type { View } from '../../protocol/store/view.js'
 import type { AwakeTime } from './awake-time.js'
 import { Confirmations, type DialResult } from './confirmations.js'
 import { type HeartbeatSettings, provenDeadMs } from './heartbeat.js'
-import { judgeNodes, type Member } from './node-verdicts.js'
+import { judgeNodes, type Member } from './node-liveness.js'
 import type { Sessions } from './sessions.js'
 
 /** The leader's view of which nodes are alive. Implemented over SWIM. */
@@ -43,7 +43,7 @@ const nodesPerPauseMs = 50
 export class NodeWatch {
   readonly #deps: NodeWatchDeps
   readonly #confirmations: Confirmations | undefined
-  /** Verdicts whose proposals are in flight. */
+  /** Decisions whose proposals are in flight. */
   readonly #recording = new Map<string, NodeState>()
   /** Nodes judged down whose records do not show it yet, each with its message. */
   readonly #lost = new Map<string, string>()
@@ -103,7 +103,7 @@ export class NodeWatch {
     this.#confirmations?.drop(node)
   }
 
-  /** Discards pending verdicts on a node that has just registered. */
+  /** Discards pending decisions on a node that has just registered. */
   registered(node: string): void {
     this.#lost.delete(node)
     this.#recording.delete(node)
@@ -140,7 +140,7 @@ export class NodeWatch {
         nodes++
         const signs = sessions.signs(node)
         if (signs === undefined) return undefined
-        // List the fields explicitly. An object spread costs as much as the whole verdict, and there may be thousands of nodes.
+        // List the fields explicitly. An object spread costs as much as the whole decision, and there may be thousands of nodes.
         const { session, heardMs, silentFromMs, ended } = signs
         return { session, heardMs, silentFromMs, ended, member: membership?.member(node) }
       },
@@ -180,7 +180,7 @@ export class NodeWatch {
       },
       () => {
         done()
-        // The proposal failed, for example without a quorum. Check again later, and record the verdict if it still holds.
+        // The proposal failed, for example without a quorum. Check again later, and record the decision if it still holds.
         this.#arm(this.#deps.clock.now() + this.#deps.settings().heartbeatMs)
       },
     )

@@ -9,7 +9,7 @@
  * 3. Observed states only advance, and terminal states are final.
  * 4. A row's age is the time since its owner's last update, measured on the local clock.
  *
- * Rows never decide whether a node is down. See `node-verdicts`.
+ * Rows never decide whether a node is down. See `node-liveness`.
  */
 
 import type { TaskObservation } from '../../model/command.js'

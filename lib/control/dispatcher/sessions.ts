@@ -1,8 +1,8 @@
-/** The session and liveness evidence of each node. Callers pass the time in, and `node-verdicts` draws the conclusions. Pure. */
+/** The session and liveness evidence of each node. Callers pass the time in, and `node-liveness` draws the conclusions. Pure. */
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
-import type { Signs } from './node-verdicts.js'
+import type { Signs } from './node-liveness.js'
 
 interface Entry {
   /** undefined: the node is known to the cluster and has not registered with this leader yet. */

@@ -124,6 +124,6 @@ export function startAfterQuarantine(view: View, slot: Slot, task: Task, nowMs: 
  * If no replacement is allowed, the task keeps that state indefinitely.
  */
 function mayComeBack(occupancy: Occupancy, task: Task): boolean {
-  if (occupancy.state === 'ended') return occupancy.last === task || occupancy.verdict.kind === 'exhausted'
+  if (occupancy.state === 'ended') return occupancy.last === task || occupancy.decision.kind === 'exhausted'
   return occupancy.state === 'empty' || (occupancy.state === 'filled' && occupancy.task.observed !== 'running')
 }

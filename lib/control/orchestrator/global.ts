@@ -74,5 +74,5 @@ function nodesFor(view: View, spec: ResolvedServiceSpec): readonly string[] {
 function keepsSlot(view: View, node: Node | undefined, { occupancy }: SlotState): boolean {
   if (node === undefined || isInService(node)) return false
   if (occupancy.state === 'filled' && isLingering(view, occupancy.task)) return true
-  return node.availability !== 'drain' || (occupancy.state === 'ended' && occupancy.verdict.kind === 'finished')
+  return node.availability !== 'drain' || (occupancy.state === 'ended' && occupancy.decision.kind === 'finished')
 }

@@ -25,7 +25,7 @@ export { planRebalances, rebalancePlanOf, rejectBusyRebalance } from './rebalanc
 export { Reconciler } from './reconciler.js'
 export { planServices } from './replicated.js'
 export { type Arrival, arrivalOps, arrivalsOf } from './rollout/arrivals.js'
-export type { Traffic, TrafficOf } from './rollout/canary-verdict.js'
+export type { Traffic, TrafficOf } from './rollout/canary-decision.js'
 export { drainOps, rejectDrainOverBudget, rejectUpdateOverBudget } from './rollout/drain.js'
 export { dryRun, dryRunDrain } from './rollout/dry-run.js'
 export { policyOf } from './rollout/policy.js'

@@ -22,9 +22,10 @@ import { SlotFiller } from './fill.js'
 import { planJob } from './jobs/plan-job.js'
 import { type Layout, layoutOf } from './layout.js'
 import { inSteps, leftoversOf, type PlanStep } from './plan.js'
+import { decideCanary, type Traffic, type TrafficOf } from './rollout/canary-decision.js'
 import { canariesOf } from './rollout/canary-tasks.js'
-import { canaryVerdict, type Traffic, type TrafficOf } from './rollout/canary-verdict.js'
 import type { RolloutContext } from './rollout/context.js'
+import { decideRollout, noRolloutDecision, type RolloutDecision } from './rollout/decision.js'
 import { planDrains, strandedOps } from './rollout/drain.js'
 import { planProof } from './rollout/proof.js'
 import { type Moves, nextMoves, noMoves } from './rollout/replacement.js'
@@ -32,7 +33,6 @@ import { isResting, skippedPlans } from './rollout/resting-service.js'
 import { Tally } from './rollout/tally.js'
 import { trialOf, trialOps } from './rollout/trial-slots.js'
 import { unobservedOps } from './rollout/unobserved.js'
-import { noVerdict, type RolloutVerdict, verdictOn } from './rollout/verdict.js'
 import { reportWaitOf } from './shrink.js'
 import { gateAt, gateOf, passesDependencies } from './start-conditions.js'
 import { planCancelled, planStarted, planStopped } from './stopping.js'
@@ -115,7 +115,7 @@ export function* planService(
   const layout = yield* readLayout(context)
   const {
     moves,
-    verdict,
+    decision,
     surplus = [],
   } = levelOf(view.cluster) < 3 ? steerWithoutRecord(context, layout) : yield* steer(context, layout, silence, traffic)
   const filler = new SlotFiller(context, silence, moves)
@@ -123,20 +123,20 @@ export function* planService(
   yield* inSteps(layout.slotStates, (slotState) => filler.fill(slotState))
   // Discard the plan if the service was changed or removed meanwhile. That change triggers another pass.
   if (view.service(service.id) !== service) return
-  if (verdict.isHalted) return yield verdict
+  if (decision.isHalted) return yield decision
   const gateOps = (gate.state === 'wait' && service.rollout?.phase !== 'paused' && gate.ops) || []
   yield {
     ops: [
       ...unobservedOps(context),
       ...trialOps(context),
-      ...verdict.ops,
+      ...decision.ops,
       ...gateOps,
       ...parkingOps(context, layout.surplus),
       ...strandedOps(view, moves.stranded),
       ...filler.changes.ops(service.id, service.specVersion),
     ],
     wakeAtMs: [
-      verdict.wakeAtMs,
+      decision.wakeAtMs,
       filler.wakeAtMs,
       layout.undecidedUntilMs,
       gate.state === 'wait' ? gate.untilMs : undefined,
@@ -146,7 +146,7 @@ export function* planService(
 
 interface Steering {
   readonly moves: Moves
-  readonly verdict: RolloutVerdict
+  readonly decision: RolloutDecision
   readonly surplus?: readonly Task[] | undefined
 }
 
@@ -171,26 +171,26 @@ function* steer(
         takenOver: canaries.takenOver,
       }
     : usual
-  const verdict = isUnderWay(context.service.rollout)
-    ? verdictOn(
+  const decision = isUnderWay(context.service.rollout)
+    ? decideRollout(
         context,
         tally,
         moves,
         silence,
-        canaries && canaryVerdict(context, canary, { ...canaries, begun: moves.begun }, tally, traffic),
+        canaries && decideCanary(context, canary, { ...canaries, begun: moves.begun }, tally, traffic),
       )
     : { ...planProof(context, tally, silence), isHalted: false }
-  return { moves, surplus: canaries?.surplus, verdict: { ...verdict, wakeAtMs: earlier(verdict.wakeAtMs, tally.wakeAtMs) } }
+  return { moves, surplus: canaries?.surplus, decision: { ...decision, wakeAtMs: earlier(decision.wakeAtMs, tally.wakeAtMs) } }
 }
 
 /** Below level 3 an older manager may lead next, so an update must proceed as that release would do it. */
 function steerWithoutRecord({ view, service, spec, nowMs }: RolloutContext, layout: Layout): Steering {
-  if (layout.undecidedUntilMs !== undefined) return { moves: noMoves, verdict: noVerdict }
+  if (layout.undecidedUntilMs !== undefined) return { moves: noMoves, decision: noRolloutDecision }
   const slotStates = layout.slotStates.filter(({ occupancy }) => occupancy.state !== 'vacant')
   const retained =
     spec.placement.maxPerNode > 0
       ? new Set(slotStates.flatMap(({ occupancy }) => (occupancy.state === 'filled' ? [occupancy.task] : [])))
       : undefined
   const { tasks, wakeAtMs } = nextReplacements(slotStates, new Freshness(view, service, spec, retained), nowMs)
-  return { moves: { ...noMoves, replaced: tasks }, verdict: { ...noVerdict, wakeAtMs } }
+  return { moves: { ...noMoves, replaced: tasks }, decision: { ...noRolloutDecision, wakeAtMs } }
 }

@@ -25,7 +25,7 @@ export type RestartDecision =
   | { readonly again: false; readonly kind: 'finished' | 'exhausted'; readonly reason: string }
 
 /** Decides what follows `last`, given that the slot has no other live, started task. `tasks` is the whole slot, oldest first. */
-export function verdictAfter(
+export function restartDecisionAfter(
   view: View,
   tasks: readonly Task[],
   last: Task,

@@ -171,7 +171,7 @@ function isFailing({ slot, occupancy }: SlotState, nowMs: number): boolean {
     case 'vacant':
       return false
     case 'ended':
-      return occupancy.verdict.kind === 'exhausted'
+      return occupancy.decision.kind === 'exhausted'
     case 'empty':
       return hasFailed(occupancy.last)
     case 'filled':

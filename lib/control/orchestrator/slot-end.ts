@@ -23,7 +23,7 @@ export function slotEnd(view: View, service: string, slot: number): SlotEnd | un
   // The time affects only when the next task starts, not whether there is one, so any value works.
   const occupancy = occupancyOf(view, { number: slot, tasks }, version.service, version.spec, 0)
   if (occupancy.state !== 'ended') return undefined
-  return { task: occupancy.last, kind: occupancy.verdict.kind, reason: occupancy.verdict.reason }
+  return { task: occupancy.last, kind: occupancy.decision.kind, reason: occupancy.decision.reason }
 }
 
 /** The failing task of a slot whose restarts are used up, for ERR_SKEIN_TASKS_EXHAUSTED. @param service Service id. */

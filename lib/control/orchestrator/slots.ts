@@ -4,7 +4,7 @@ import { isTerminal, rank, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
 import { nodeIsLost } from '../../scheduler/index.js'
 import { isSameProgram } from './program.js'
-import { type RestartDecision, verdictAfter } from './restart.js'
+import { type RestartDecision, restartDecisionAfter } from './restart.js'
 import { finishedBeforeRollback } from './rollout/completed-runs.js'
 import { endedByItself, isLingering, isMeantToRun, isOver, leavesAtShutdown, nodeIsGone } from './task-predicates.js'
 
@@ -29,7 +29,7 @@ export type Occupancy =
       readonly createAfterMs: number | undefined
     }
   /** The last task has ended, and the restart policy starts no other. */
-  | { readonly state: 'ended'; readonly last: Task; readonly verdict: Extract<RestartDecision, { readonly again: false }> }
+  | { readonly state: 'ended'; readonly last: Task; readonly decision: Extract<RestartDecision, { readonly again: false }> }
 
 /**
  * Yields non-empty slots by number. The caller may pause between slots, because only one planner at a time adds or deletes tasks.
@@ -76,7 +76,7 @@ export function occupancyOf(view: View, slot: Slot, service: Service, spec: Reso
     return {
       state: 'ended',
       last: finished,
-      verdict: { again: false, kind: 'finished', reason: 'it completed before the rollback' },
+      decision: { again: false, kind: 'finished', reason: 'it completed before the rollback' },
     }
   const tasks = withoutAbandoned(view, slot.tasks, service, spec)
   const remaining = tasks.filter((task) => task.desired !== 'remove')
@@ -86,11 +86,11 @@ export function occupancyOf(view: View, slot: Slot, service: Service, spec: Reso
   if (last === undefined) return filled ?? { state: 'vacant' }
   const hasBegun = filled !== undefined && rank(filled.task.observed) >= rank('starting')
   if (filled !== undefined && (hasBegun || last.observed !== 'complete')) return filled
-  const verdict = verdictAfter(view, tasks, last, service, spec, nowMs)
-  if (verdict.again)
-    return filled ?? { state: 'empty', last, startAfterMs: verdict.startAfterMs, createAfterMs: verdict.createAfterMs }
+  const decision = restartDecisionAfter(view, tasks, last, service, spec, nowMs)
+  if (decision.again)
+    return filled ?? { state: 'empty', last, startAfterMs: decision.startAfterMs, createAfterMs: decision.createAfterMs }
   // The task completed while its node was unreachable. Drop a replacement that has not started, or the work would be done twice.
-  return filled === undefined || verdict.kind === 'finished' ? { state: 'ended', last, verdict } : filled
+  return filled === undefined || decision.kind === 'finished' ? { state: 'ended', last, decision } : filled
 }
 
 /**

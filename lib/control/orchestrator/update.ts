@@ -217,6 +217,6 @@ function trialUntilMs(slotStates: readonly SlotState[], freshness: Freshness, no
 function isDown(occupancy: Occupancy): boolean {
   if (occupancy.state === 'filled') return occupancy.task.observed !== 'running' || occupancy.task.desired !== 'running'
   if (occupancy.state !== 'ended') return occupancy.state === 'empty'
-  const { last, verdict } = occupancy
-  return verdict.kind === 'exhausted' && endedByItself(last)
+  const { last, decision } = occupancy
+  return decision.kind === 'exhausted' && endedByItself(last)
 }

@@ -32,8 +32,8 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   const incumbent = before.find((each) => isServing(each) && !nodeIsGone(view, each))
   const standings = standingsOf(view, task, silence, nowMs)
   if (incumbent !== undefined) {
-    const verdict = standings && judgeStops(standings, [incumbent], 'replace')
-    return verdict?.awaited === undefined ? 'waits for its turn to replace the task before it' : verdict.reason
+    const decision = standings && judgeStops(standings, [incumbent], 'replace')
+    return decision?.awaited === undefined ? 'waits for its turn to replace the task before it' : decision.reason
   }
   const [unfenced] = before
     .map((each) => ({ each, inMs: fencedInMs(view, each, silence) }))

@@ -240,9 +240,9 @@ export class AcmeController {
       if (isWildcard(host)) return await this.#addRecord(challengeRecord(host, answer), signal)
       for (let round = 1; ; round++, await wait()) {
         const responses = await proxies.callAll({ type: 'challenge', host, token, answer })
-        const verdict = judgeChallenge(responses, this.#deps.node, round)
-        if (verdict === 'published') return
-        if (verdict === 'failed') throw new Error(`no node can answer the challenge: ${listProblems(responses)}`)
+        const decision = judgeChallenge(responses, this.#deps.node, round)
+        if (decision === 'published') return
+        if (decision === 'failed') throw new Error(`no node can answer the challenge: ${listProblems(responses)}`)
       }
     }
     return await orderCertificate(host, { ...acme, accountKey, signal, publish, limited, pause: wait })

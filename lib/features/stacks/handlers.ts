@@ -18,8 +18,8 @@ import {
   isRestorable,
   lastRestorable,
   type Release,
+  releaseResultsLevel,
   releasesLevel,
-  verdictsLevel,
 } from '../../model/stacks/release.js'
 import { rejectPartialDuring } from '../../model/stacks/release-conflicts.js'
 import { warningsOf } from '../../model/stacks/release-warnings.js'
@@ -37,7 +37,7 @@ import { changedMeanwhile } from '../../protocol/store/resources/release/ops.js'
 import { unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
 import type { OfStack } from '../../protocol/store/resources/release/rows.js'
 import type { View } from '../../protocol/store/view.js'
-import { haveSucceeded, lastVerdictOn, verdictOn, verdictOnFound } from './release-verdict.js'
+import { evaluateExistingServices, evaluateRelease, finalReleaseResult, haveSucceeded } from './release-result.js'
 
 /** How often a deploy that waits for another checks again. Most deploys write for less than a second. */
 const claimPollMs = 50
@@ -87,7 +87,9 @@ export function releaseHandlers({ store, clock }: ControlDeps, { submit, once }:
     await awaitTurn(op, context)
     const [last, nowMs] = [view().releasesOf(op).at(-1), store.time.peek()]
     if (last !== undefined && last.version > op.since) throw changedMeanwhile(last, op.since)
-    const replaced = last ? lastVerdictOn(view(), last, nowMs) : verdictOnFound(view(), servicesOfStack(view(), op), nowMs)
+    const replaced = last
+      ? finalReleaseResult(view(), last, nowMs)
+      : evaluateExistingServices(view(), servicesOfStack(view(), op), nowMs)
     if (selection === undefined) return void (await submit([{ ...op, replaced }], context))
     rejectPartialDuring(op.stack, unfinishedRelease(view(), op)?.number)
     const rest = servicesOfStack(view(), op).filter(({ spec }) => !selection.includes(spec.name))
@@ -98,7 +100,9 @@ export function releaseHandlers({ store, clock }: ControlDeps, { submit, once }:
   return {
     'stacks.history': async ({ stack }, context) => {
       const releases = releasesOf(stack, context)
-      const items = releases.map((each) => presentRelease(view(), { ...each, ...verdictOn(view(), each, store.time.peek()) }))
+      const items = releases.map((each) =>
+        presentRelease(view(), { ...each, ...evaluateRelease(view(), each, store.time.peek()) }),
+      )
       return { items: items.reverse(), version: view().version, stale: false }
     },
     'releases.target': async ({ stack, to }, context) => {
@@ -148,7 +152,7 @@ export function releaseHandlers({ store, clock }: ControlDeps, { submit, once }:
     },
     'releases.report': async ({ stack, outcome, reason = '', code, ...params }, context) => {
       const report = { ...stackIn(stack, context), ...params }
-      const ofError = code !== undefined && levelOf(view().cluster) >= verdictsLevel && { code }
+      const ofError = code !== undefined && levelOf(view().cluster) >= releaseResultsLevel && { code }
       const verdict = outcome && { verdict: { outcome, reason: clipped(reason), ...ofError } }
       if (report.place !== undefined) await awaitTurn(report, context)
       await submit([{ op: 'release.report', ...report, ...verdict }], context)

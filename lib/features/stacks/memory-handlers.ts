@@ -14,7 +14,7 @@ import { anonymousPathsOf } from '../../protocol/store/resources/volume/slot-que
 import type { View } from '../../protocol/store/view.js'
 import { anonymousTemplateOf } from '../volumes/slots/choice.js'
 import { lastGoodImagesOf, rejectedImagesOf } from './rejected-images.js'
-import { lastVerdictOn } from './release-verdict.js'
+import { finalReleaseResult } from './release-result.js'
 
 export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps): Handlers<keyof typeof stackMemoryMethods> {
   const view = () => store.view()
@@ -34,7 +34,7 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps)
         const of = stackIn(stack, context)
         const newest = view().releasesOf(of).at(-1)
         // Once its services are gone, the release can no longer be judged.
-        const closed = newest && { closed: { id: newest.id, verdict: lastVerdictOn(view(), newest, store.time.peek()) } }
+        const closed = newest && { closed: { id: newest.id, verdict: finalReleaseResult(view(), newest, store.time.peek()) } }
         return submit([{ op: 'release.down', ...of, by: callerName(view(), context), keepsHistory, ...closed }], context)
       }),
   }

@@ -8,7 +8,7 @@ import { servicesOfStack } from '../../protocol/store/resources/release/capture.
 import type { OfStack } from '../../protocol/store/resources/release/rows.js'
 import type { View } from '../../protocol/store/view.js'
 import { tagOf } from './images/known.js'
-import { haveSucceeded, verdictOn } from './release-verdict.js'
+import { evaluateRelease, haveSucceeded } from './release-result.js'
 
 /** Each release passes the list on, because a tag can outlive the history. Only the newest build of a tag matters. */
 export function rejectedImagesOf(view: View, of: OfStack, nowMs: number): readonly RejectedImage[] {
@@ -16,7 +16,7 @@ export function rejectedImagesOf(view: View, of: OfStack, nowMs: number): readon
   const last = releases.findLast(({ run }) => run !== undefined)
   const { builtImages = [], rejectedImages = [], stoppedService } = last?.run ?? {}
   if (last === undefined || builtImages.length + rejectedImages.length === 0) return []
-  const hasFailed = stoppedService !== undefined || verdictOn(view, last, nowMs).outcome === 'failed'
+  const hasFailed = stoppedService !== undefined || evaluateRelease(view, last, nowMs).outcome === 'failed'
   const good = lastGoodImagesOf(view, of).map(({ pin }) => imageText(pin))
   return [
     ...rejectedImages.filter(({ image }) => !builtImages.some((built) => tagOf(built) === tagOf(image))),

@@ -52,10 +52,10 @@ import { slotBindingNamed } from './slots/names.js'
 import { slotOf } from './slots/volume-use.js'
 import { admitTask } from './transfers/admit.js'
 import { adoptVolumes, type Planned, plannedIn } from './transfers/adopt.js'
+import { mayBeSame } from './transfers/data-decision.js'
 import { type BindOp, rebindOps } from './transfers/rebind.js'
 import { reserveOps } from './transfers/reserve.js'
 import { checkedOps, releasedCopy, retainedFilesOps } from './transfers/sent-files.js'
-import { mayBeSame } from './transfers/verdict.js'
 
 /** An engine that takes longer is left out of the list. */
 export const listWithinMs = 5_000

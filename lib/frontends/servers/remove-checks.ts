@@ -13,13 +13,13 @@ import { type Leaver, type Removal, successorsOf } from './remove-plan.js'
 import { serverError } from './ssh.js'
 import { isVoter } from './upgrade-plan.js'
 
-interface Verdict {
+interface RemovalCheck {
   readonly obstacles: readonly unknown[]
   readonly notes: readonly string[]
 }
 
 /** Removing all servers ends the cluster, so nothing is checked then. */
-export async function checkRemoval(client: Client | undefined, removal: Removal): Promise<Verdict> {
+export async function checkRemoval(client: Client | undefined, removal: Removal): Promise<RemovalCheck> {
   if (client === undefined || removal.staying.length === 0) return { obstacles: [], notes: [] }
   const drains = await Promise.all(removal.leavers.map((leaver) => checkDrain(client, leaver, removal)))
   const quorum = quorumObstacles(removal, (await client.clusterStatus()).quorum)
@@ -48,29 +48,29 @@ async function checkIdleServices(client: Client, removal: Removal): Promise<read
 
 /** Judges the cluster's own plan for the node's drain. `services` are the qualified names of those that have tasks there. */
 export async function checkDrain(client: Client, { target, node }: Leaver, { leavers, force }: Removal) {
-  const verdict = { obstacles: [] as unknown[], notes: [] as string[], services: [] as string[], hasDatabase: false }
-  if (node === undefined || node.state === 'down') return verdict
+  const result = { obstacles: [] as unknown[], notes: [] as string[], services: [] as string[], hasDatabase: false }
+  if (node === undefined || node.state === 'down') return result
   const plans = await client.nodes.planDrain(node.id).catch((error: unknown): readonly DrainedService[] => {
-    if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) verdict.obstacles.push(error)
+    if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) result.obstacles.push(error)
     else if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
-      verdict.notes.push(`the leader's release cannot check whether the tasks of ${node.name} fit elsewhere`)
+      result.notes.push(`the leader's release cannot check whether the tasks of ${node.name} fit elsewhere`)
     else throw error
     return []
   })
   for (const plan of plans) {
     const [name, { unplaced, steps }] = [qualifiedName(plan, plan.name), plan]
-    verdict.services.push(name)
+    result.services.push(name)
     const data = plan.data ?? []
     const hasDatabase = data.some(({ kind }) => kind === 'database')
-    verdict.hasDatabase ||= hasDatabase
-    verdict.notes.push(...linesOfFates(data.filter(({ fate }) => fate !== 'waits')))
+    result.hasDatabase ||= hasDatabase
+    result.notes.push(...linesOfFates(data.filter(({ fate }) => fate !== 'waits')))
     // Its task waits only until its volume has moved.
     if (hasDatabase) continue
     if (unplaced !== undefined) {
       const message = `no other server can run ${unplaced.count === 1 ? 'a task' : `${unplaced.count} tasks`} of service ${name}: ${unplaced.why}`
-      if (force) verdict.notes.push(`STRAND: ${message}`)
+      if (force) result.notes.push(`STRAND: ${message}`)
       else
-        verdict.obstacles.push(
+        result.obstacles.push(
           serverError(
             target,
             'stranded',
@@ -78,9 +78,9 @@ export async function checkDrain(client: Client, { target, node }: Leaver, { lea
           ),
         )
     } else if (!force && steps.some(({ to }) => to !== undefined && leavers.some((each) => each.node?.name === to)))
-      verdict.notes.push(`service ${name} would move to a server that also leaves; it is checked again before any task moves`)
+      result.notes.push(`service ${name} would move to a server that also leaves; it is checked again before any task moves`)
   }
-  return verdict
+  return result
 }
 
 /**

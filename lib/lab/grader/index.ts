@@ -1,7 +1,7 @@
 /**
  * grader: runs a student's Raft under hostile schedules, and tells the shortest story of a failure.
  *
- * May import: base, sim (its event queue and its seeds). Must never know: how the student's Raft keeps its state. Verdicts rest on messages and applied commands.
+ * May import: base, sim (its event queue and its seeds). Must never know: how the student's Raft keeps its state. Results rest on messages and applied commands.
  * Source: Ongaro and Ousterhout 2014, figures 2, 3, 8 and 13.
  * @module
  */

@@ -1,4 +1,4 @@
-/** The limits on a student's code. docs/reference/limits.md lists them. Counted limits give the same verdict on every machine. */
+/** The limits on a student's code. docs/reference/limits.md lists them. Counted limits give the same result on every machine. */
 export const limits = {
   /** In one call of the student's code. Sending the longest log entry by entry to four followers takes about 600. */
   messagesPerCall: 2_000,

@@ -36,7 +36,7 @@ function showEntry(item: unknown): string | undefined {
   return `t${item.term}:${'command' in item && typeof item.command === 'string' ? clip(item.command, 20) : 'no-op'}`
 }
 
-/** The fields that have the paper's names, from the first source that has each. They serve the story, and never a verdict. */
+/** The fields that have the paper's names, from the first source that has each. They serve the story, and never a result. */
 export function showState(sources: readonly unknown[]): string {
   const field = (name: string): unknown =>
     sources.map((source) => (source as Record<string, unknown> | null)?.[name]).find((value) => value !== undefined)

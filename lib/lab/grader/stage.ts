@@ -49,7 +49,7 @@ export function runStage(subject: Subject, request: StageRequest, onFailure?: (r
     const run = playSeed(subject, stage, seed, habits, story)
     if (habits.capsLeaderCommit !== undefined || clarity(run) === 0 || !run.sim.steps.some((step) => 'entriesOf' in step))
       return run
-    // This takes as long as many seeds, so it waits until a verdict depends on it.
+    // This takes as long as many seeds, so it waits until a result depends on it.
     habits = { ...habits, capsLeaderCommit: capsLeaderCommit(run.sim.options) }
     return play(seed, story)
   }

@@ -8,7 +8,7 @@ import { formatScript, fragmentOf, type Link, parseLink, seconds, settingFields,
 import { brokenText } from './safety.js'
 import { Timeline } from './timeline.js'
 
-export interface LinkVerdict {
+export interface ChallengeResult {
   /** `invalid`: the text is not a link to a known challenge, so nothing was judged. */
   readonly outcome: 'solved' | 'unsolved' | 'invalid'
   /** Sentences for the student. They may quote the link and the teacher's file. */
@@ -24,7 +24,7 @@ export interface LinkVerdict {
  * Judges a whole address, or its part from `#`, also within other text. Never throws for a bad link.
  * @param challengeId The challenge that was assigned. By default it is the one that the link names.
  */
-export function checkLink(address: string, course: Course = builtInCourse, challengeId?: string): LinkVerdict {
+export function checkLink(address: string, course: Course = builtInCourse, challengeId?: string): ChallengeResult {
   let link: Link
   try {
     link = parseLink(fragmentOf(linkIn(address)))
@@ -49,7 +49,7 @@ function linkIn(text: string): string {
 }
 
 /** Replays until the goal is met or the challenge's time is over, whatever moment the link shows. */
-export function judge(link: Link, challenge: Challenge): LinkVerdict {
+export function judge(link: Link, challenge: Challenge): ChallengeResult {
   const { id, title, actionsMax, withinMs, goal } = challenge
   const start = parseLink(challenge.link)
   const info = { challenge: { id, title, actionsMax }, actions: Math.max(0, link.script.length - start.script.length) }

@@ -143,8 +143,8 @@ function readChallenge(value: YamlValue, earlier: readonly Challenge[]): Challen
   if (judge({ ...start, atMs }, challenge).outcome === 'solved')
     required('goal').reject('the run meets this goal without any action of the student')
   const solution = optional('solution')
-  const verdict = solution && judge(readLink(solution), challenge)
-  if (verdict?.outcome === 'unsolved') solution!.reject(`this link does not solve the challenge. ${verdict.reason}`)
+  const result = solution && judge(readLink(solution), challenge)
+  if (result?.outcome === 'unsolved') solution!.reject(`this link does not solve the challenge. ${result.reason}`)
   return challenge
 }
 

@@ -112,7 +112,7 @@ export interface Overlap {
 }
 
 /** From this feature level, a release records its warnings, its error's code, and whether it is restorable despite a failure. */
-export const verdictsLevel = 8
+export const releaseResultsLevel = 8
 export const warningBytesMax = 16 * 1024
 
 /** True if a rollback may return to this release by default. */

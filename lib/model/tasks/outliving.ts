@@ -22,7 +22,7 @@ export function outlivesPeer(template: Template, state: TaskState, { recover }: 
 
 /**
  * The leader time until which a task on a down node is not replaced, or undefined if there is no wait. A node that went down
- * through silence gets no wait, because that verdict itself takes longer than `containerWaitMs`.
+ * through silence gets no wait, because that decision itself takes longer than `containerWaitMs`.
  */
 export function awaitedUntilMs(task: Task, template: Template, node: Node | undefined): number | undefined {
   if (task.desired !== 'running' || !outlivesPeer(template, task.observed, abilitiesOn(node, driverOf(template))))

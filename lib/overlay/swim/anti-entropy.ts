@@ -43,7 +43,7 @@ const remindMs = 60_000
  */
 export class Sync {
   readonly #local: Local
-  readonly #settleOpposite: (verdict: Brief) => boolean
+  readonly #settleOpposite: (death: Brief) => boolean
   #requestedMs = Number.NEGATIVE_INFINITY
   #isWaiting = false
   /** Until when incoming updates may postpone a sync. Undefined while the digests match. */
@@ -62,7 +62,7 @@ export class Sync {
   readonly #requested = new Map<NodeId, { atMs: number; owed: number }>()
 
   /** @param settleOpposite handles a member that is dead in one table and alive in the other. Returns false to sync as usual. */
-  constructor(local: Local, settleOpposite: (verdict: Brief) => boolean) {
+  constructor(local: Local, settleOpposite: (death: Brief) => boolean) {
     this.#local = local
     this.#settleOpposite = settleOpposite
   }
@@ -191,8 +191,8 @@ export class Sync {
   }
 
   /** While a partition heals, a dead-or-alive conflict is settled by probing the member concerned. */
-  #leavesToAccused(verdict: Brief, other: Brief): boolean {
-    return verdict.state === 'dead' && other.state === 'alive' && verdict.epoch === other.epoch && this.#settleOpposite(verdict)
+  #leavesToAccused(death: Brief, other: Brief): boolean {
+    return death.state === 'dead' && other.state === 'alive' && death.epoch === other.epoch && this.#settleOpposite(death)
   }
 
   /** Pulls these members' records, except those requested within `responseMs`, whose reply is probably in flight. */

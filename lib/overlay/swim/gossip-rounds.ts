@@ -46,7 +46,7 @@ export class GossipRounds {
 
   /** Schedules a round for a new rumour. */
   hasten(pace: Pace): void {
-    // Small groups need no round for calm rumours. Seeds introduce newcomers, members reach verdicts themselves, and pings carry
+    // Small groups need no round for calm rumours. Seeds introduce newcomers, members reach decisions themselves, and pings carry
     // both.
     if (pace === 'calm' && this.#local.introductions.reachAll) return
     this.#hasNewRumour = true

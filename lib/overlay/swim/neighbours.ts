@@ -9,7 +9,7 @@ const settleMs = 2500
 /** The longest delay of an announcement when members keep joining. */
 const settleMaxMs = 30_000
 /**
- * Neighbours linked at first: two, as a verdict needs two witnesses. Opening all links at once keeps a host with a hundred
+ * Neighbours linked at first: two, as a decision needs two witnesses. Opening all links at once keeps a host with a hundred
  * processes busy for seconds.
  */
 const firstCount = 2

@@ -68,7 +68,7 @@ interface Misses {
  */
 export class Prober {
   readonly #local: Local
-  readonly #verdict: (id: NodeId, saw: Seen) => void
+  readonly #onResult: (id: NodeId, saw: Seen) => void
   readonly #lanesChanged: (lanes: Lanes) => void
   readonly #order: ProbeOrder
   readonly #trips = new RoundTrips()
@@ -89,9 +89,9 @@ export class Prober {
   #seq: number
   coordinate: Coordinate = origin
 
-  constructor(local: Local, verdict: (id: NodeId, saw: Seen) => void, lanesChanged: (lanes: Lanes) => void) {
+  constructor(local: Local, onResult: (id: NodeId, saw: Seen) => void, lanesChanged: (lanes: Lanes) => void) {
     this.#local = local
-    this.#verdict = verdict
+    this.#onResult = onResult
     this.#lanesChanged = lanesChanged
     this.#order = new ProbeOrder(local.random)
     // Start at random, so that an ack meant for the previous run does not match a new probe.
@@ -127,7 +127,7 @@ export class Prober {
     const probe = this.#probed.get(id) ?? this.#probe(member)
     if (dial === 'unheard') return
     // Report the refusal again. It may count now that another member has seen a refusal too.
-    if (probe.triage === 'refused') this.#verdict(id, 'refused')
+    if (probe.triage === 'refused') this.#onResult(id, 'refused')
     else this.#dial(probe, member)
   }
 
@@ -136,7 +136,7 @@ export class Prober {
     return this.#probed.has(id)
   }
 
-  /** Cancels all open probes and indirect pings without a verdict. */
+  /** Cancels all open probes and indirect pings without a decision. */
   reset(): void {
     for (const probe of this.#probes.values()) this.#end(probe)
     for (const { nack } of this.#errands.values()) this.#local.timers.cancel(nack)
@@ -387,7 +387,7 @@ export class Prober {
     // A silent relay may have failed with the target. Probe it now, because random probing is slow to find all of a mass failure.
     const [silent] = unheard
     if (silent !== undefined && unheard.size < relays && this.underWay < pursuedMax) this.check(silent)
-    this.#verdict(probe.id, probe.triage === undefined || probe.triage === 'local' ? 'silent' : probe.triage)
+    this.#onResult(probe.id, probe.triage === undefined || probe.triage === 'local' ? 'silent' : probe.triage)
   }
 
   #end(probe: Probe): void {

@@ -26,11 +26,11 @@ const [tellAgainMs, tellDegradedAgainMs] = [500, 5000]
 const outbidMs = 1000
 /** Limit on the table size, tombstones included, because an attacker can invent ids for free. */
 const membersMax = 32_768
-/** Rate limit for probes that verify old verdicts. When a large partition heals, each member receives thousands of verdicts. */
+/** Rate limit for probes that verify old reports. When a large partition heals, each member receives thousands of reports. */
 const [checksMax, checksPerSecond] = [16, 16]
 /**
- * After a dead member returns, old verdicts are distrusted for this long, as they may come from the other side of a partition.
- * This is several times what healing takes. A flapping or lying member can prolong the state, and members then verify verdicts at
+ * After a dead member returns, old reports are distrusted for this long, as they may come from the other side of a partition.
+ * This is several times what healing takes. A flapping or lying member can prolong the state, and members then verify reports at
  * a limited rate.
  */
 const reunionMs = 60_000
@@ -94,28 +94,27 @@ export class Ledger {
     const order = compareRecords(record, current)
     if (order < 0) return this.#takeProfile(current, record, origin)
     if (order === 0) return this.#takeTestimony(current, record, origin) || this.#takeProfile(current, record, origin)
-    if (record.state === 'dead' && isHere(current)) return this.#weighVerdict(current, record, origin, from)
+    if (record.state === 'dead' && isHere(current)) return this.#handleDeathReport(current, record, origin, from)
     return this.#accept(record, origin === 'history' ? 'history' : 'news')
   }
 
-  /** Handles a death verdict on an alive or suspect member. Without enough witnesses the verdict counts only as a suspicion. */
-  #weighVerdict(current: MemberRecord, verdict: MemberRecord, origin: Origin, from: NodeId): boolean {
-    if (verdict.epoch > current.epoch)
-      return this.#accept(revised(verdict, { profile: verdict.profile ?? current.profile }), 'news')
-    const accusations = this.suspicions.together(current.state === 'suspect' ? current.accusations : [], verdict.accusations)
+  /** Handles a death report about an alive or suspect member. Without enough witnesses it counts only as a suspicion. */
+  #handleDeathReport(current: MemberRecord, death: MemberRecord, origin: Origin, from: NodeId): boolean {
+    if (death.epoch > current.epoch) return this.#accept(revised(death, { profile: death.profile ?? current.profile }), 'news')
+    const accusations = this.suspicions.together(current.state === 'suspect' ? current.accusations : [], death.accusations)
     const proof = this.suspicions.proofOf(accusations)
     if (origin !== 'news' && current.state === 'alive' && !(proof !== undefined && this.#isUndivided)) {
-      this.#investigate(verdict)
+      this.#investigate(death)
       return false
     }
     if (proof !== undefined)
-      return this.#accept(revised(verdict, { accusations: proof }), origin === 'history' ? 'history' : 'news')
+      return this.#accept(revised(death, { accusations: proof }), origin === 'history' ? 'history' : 'news')
     const opinion = accusations.length > 0 ? accusations : [{ by: from, saw: 'silent' } as const]
-    return this.#learnSuspicion(current, revised(verdict, { state: 'suspect', accusations: opinion }))
+    return this.#learnSuspicion(current, revised(death, { state: 'suspect', accusations: opinion }))
   }
 
   /**
-   * True if no dead member returned recently. Old verdicts with witnesses are then accepted without a probe. Otherwise, after a
+   * True if no dead member returned recently. Old reports with witnesses are then accepted without a probe. Otherwise, after a
    * fifth of 10,000 members failed, each survivor would probe hundreds.
    */
   get #isUndivided(): boolean {
@@ -123,18 +122,18 @@ export class Ledger {
   }
 
   /**
-   * After a partition each side holds the other side dead, so the accused member is probed and the verdict is not synced. Returns
+   * After a partition each side holds the other side dead, so the accused member is probed and the report is not synced. Returns
    * false if no partition is healing.
    */
-  settleOpposite(verdict: Brief): boolean {
+  settleOpposite(death: Brief): boolean {
     if (this.#isUndivided) return false
-    this.#investigate(verdict)
+    this.#investigate(death)
     return true
   }
 
   /** Probes the accused member and gives it the chance to refute. */
-  #investigate(verdict: Brief): void {
-    const { id, epoch, incarnation, state, profileVersion } = verdict
+  #investigate(death: Brief): void {
+    const { id, epoch, incarnation, state, profileVersion } = death
     if (this.#prober.isProbing(id) || !this.#checks.take(this.#local.nowMs)) return
     // Omit the accusations, so that the member does not reply to each accuser separately.
     this.tell(id, { id, epoch, incarnation, state, profileVersion, profile: undefined, accusations: [] })

@@ -4,7 +4,7 @@ import { briefBytes, recordBytes } from './record-bytes.js'
 
 /**
  * A rumour's urgency. `calm` is for new members, which arrive in batches and on which nothing depends yet. It is also for
- * verdicts that all members reach on their own.
+ * decisions that all members reach on their own.
  */
 export type Pace = 'pressing' | 'calm'
 

@@ -47,7 +47,7 @@ export function deadAtMs(evidence: Case, options: ResolvedSwimOptions): number {
   return degradedMs === undefined ? silentMs : Math.max(silentMs, degradedMs + options.pauseToleranceMs)
 }
 
-/** The number of credible accusers needed to accept a refusal or another member's verdict. */
+/** The number of credible accusers needed to accept a refusal or another member's decision. */
 export function witnessesNeeded(members: number): number {
   return members <= 2 ? 1 : 2
 }

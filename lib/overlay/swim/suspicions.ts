@@ -18,10 +18,10 @@ import type { Timer } from './timers.js'
 
 /** Intervals at which an accuser probes again: for a suspect, and for a degraded member. */
 const [recheckMs, recheckDegradedMs] = [500, 5000]
-/** Accusations attached to a verdict: just enough for other members to accept it. */
+/** Accusations attached to a decision: just enough for other members to accept it. */
 const proofs = 2
 
-/** Verdicts due within this time get their own timer. A periodic scan covers the rest. */
+/** Decisions due within this time get their own timer. A periodic scan covers the rest. */
 const soonMs = 1000
 
 /** Kept small, with integer times that need no heap allocation. In a partition every member holds one per unreachable member. */
@@ -29,15 +29,15 @@ interface Suspicion {
   sinceMs: number
   refusedMs: number | undefined
   heardMs: number | undefined
-  /** When the verdict is to be checked. */
+  /** When the decision is to be checked. */
   dueMs: number
-  verdict: Timer | undefined
+  timer: Timer | undefined
 }
 
 export interface Judged {
   /** Stores and spreads a record that this member produced. */
   readonly publish: (record: MemberRecord) => void
-  /** Like `publish`, for a verdict that other members reach on their own from the same accusations. */
+  /** Like `publish`, for a decision that other members reach on their own from the same accusations. */
   readonly conclude: (record: MemberRecord) => void
   /** Probe this member now. */
   readonly check: (id: NodeId, dial?: Dial) => void
@@ -91,7 +91,7 @@ export class Suspicions {
     const { nowMs, id: own, options, table } = this.#local
     let suspicion = this.#open.get(member.id)
     if (suspicion === undefined) {
-      suspicion = { sinceMs: Math.trunc(nowMs), refusedMs: undefined, heardMs: undefined, dueMs: 0, verdict: undefined }
+      suspicion = { sinceMs: Math.trunc(nowMs), refusedMs: undefined, heardMs: undefined, dueMs: 0, timer: undefined }
       this.#open.set(member.id, suspicion)
       // Notify a linked suspect at once, so that it can refute in time. A degraded member has time to spare.
       if (this.#local.links.has(member.id) && !isDegraded(member))
@@ -135,7 +135,7 @@ export class Suspicions {
     return mergeAccusations(current, more, this.#isBelieved)
   }
 
-  /** The accusations to attach to a verdict, or undefined if too few are credible. */
+  /** The accusations to attach to a decision, or undefined if too few are credible. */
   proofOf(accusations: readonly Accusation[]): readonly Accusation[] | undefined {
     const credible = this.#credible(accusations)
     return credible.length >= witnessesNeeded(this.#local.table.hereCount) ? credible.slice(0, proofs) : undefined
@@ -169,24 +169,24 @@ export class Suspicions {
     this.dialability.prune()
   }
 
-  /** Schedules the verdict according to the current evidence. */
+  /** Schedules the decision according to the current evidence. */
   #weigh(id: NodeId, suspicion: Suspicion): void {
     const { nowMs, options, timers } = this.#local
     const member = this.#local.table.get(id)
     if (member === undefined) return
     const atMs = this.#deadAtMs(member, suspicion)
-    // Even an overdue verdict goes through a timer, because timers compensate for local stalls.
+    // Even an overdue decision goes through a timer, because timers compensate for local stalls.
     const checkAtMs = Math.ceil(Number.isFinite(atMs) ? Math.max(atMs, nowMs) : nowMs + options.probeIntervalMs)
     // Keep an earlier timer, which reschedules itself when it fires.
-    if (suspicion.verdict?.callback !== undefined && suspicion.verdict.dueMs <= checkAtMs) return
-    timers.cancel(suspicion.verdict)
+    if (suspicion.timer?.callback !== undefined && suspicion.timer.dueMs <= checkAtMs) return
+    timers.cancel(suspicion.timer)
     const isSoon = checkAtMs - nowMs <= soonMs
-    suspicion.verdict = isSoon ? timers.at(checkAtMs, this.#judge, id) : undefined
+    suspicion.timer = isSoon ? timers.at(checkAtMs, this.#judge, id) : undefined
     suspicion.dueMs = checkAtMs
     if (!isSoon) this.#watch()
   }
 
-  /** While suspicions are open, scans periodically for verdicts that are due soon. */
+  /** While suspicions are open, scans periodically for decisions that are due soon. */
   #watch(): void {
     if (this.#isWatching) return
     this.#isWatching = true
@@ -195,7 +195,7 @@ export class Suspicions {
       if (this.#open.size > 0) this.#watch()
       const soon = this.#local.nowMs + soonMs
       for (const [id, suspicion] of this.#open)
-        if (suspicion.verdict === undefined && suspicion.dueMs <= soon) this.#weigh(id, suspicion)
+        if (suspicion.timer === undefined && suspicion.dueMs <= soon) this.#weigh(id, suspicion)
     })
   }
 
@@ -203,7 +203,7 @@ export class Suspicions {
   readonly #judge = (_: number, id: NodeId): void => {
     const [member, suspicion] = [this.#local.table.get(id), this.#open.get(id)]
     if (member?.state !== 'suspect' || suspicion === undefined) return
-    suspicion.verdict = undefined
+    suspicion.timer = undefined
     if (this.#deadAtMs(member, suspicion) > this.#local.nowMs) this.#weigh(id, suspicion)
     else
       this.#judged.conclude(revised(member, { state: 'dead', accusations: this.#credible(member.accusations).slice(0, proofs) }))
@@ -211,8 +211,8 @@ export class Suspicions {
 
   readonly #check = (_: number, id: NodeId): void => this.#judged.check(id)
 
-  #forget(id: NodeId, { verdict }: Suspicion): void {
-    this.#local.timers.cancel(verdict)
+  #forget(id: NodeId, { timer }: Suspicion): void {
+    this.#local.timers.cancel(timer)
     this.#local.timers.cancel(this.#rechecks.get(id))
     this.#rechecks.delete(id)
     this.#open.delete(id)

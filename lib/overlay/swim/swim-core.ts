@@ -110,7 +110,7 @@ export class SwimCore {
       (accused, saw) => this.#ledger.suspicions.accuse(accused, saw),
       (lanes) => this.#change({ lanes }),
     )
-    this.#sync = new Sync(this.#local, (verdict) => this.#ledger.settleOpposite(verdict))
+    this.#sync = new Sync(this.#local, (death) => this.#ledger.settleOpposite(death))
     this.#ledger = new Ledger(this.#local, this.#prober)
   }
 

@@ -1,8 +1,8 @@
-/** The lines of `DEBUG=skein:swim`. Each function returns undefined for what is neither a probe nor a verdict. Pure. */
+/** The lines of `DEBUG=skein:swim`. Each function returns undefined for what is neither a probe nor a decision. Pure. */
 import type { Accusation, Seen } from './member.js'
 import type { Effect, Lane, Packet, SwimEvent, SwimMessage } from './messages.js'
 
-const verdicts: Readonly<Record<SwimEvent['type'], string | undefined>> = {
+const decisions: Readonly<Record<SwimEvent['type'], string | undefined>> = {
   joined: 'has joined',
   alive: 'is alive again',
   suspect: 'is suspect',
@@ -21,7 +21,7 @@ const observations: Readonly<Record<Seen, string>> = {
 export function traceOfEffect(effect: Effect): string | undefined {
   if (effect.type === 'send') return probeLine(effect.packet.message, `to ${effect.packet.to}`, effect.lane)
   if (effect.type === 'triage') return `dials ${effect.peer} at ${effect.address} to see whether it runs`
-  return effect.type === 'event' ? verdictLine(effect.event) : undefined
+  return effect.type === 'event' ? decisionLine(effect.event) : undefined
 }
 
 export function traceOfReceived({ message, from }: Packet, lane: Lane): string | undefined {
@@ -34,11 +34,11 @@ function probeLine(message: SwimMessage, direction: string, lane: Lane): string 
   return `${message.type} ${message.seq}${target} ${direction} (${lane})`
 }
 
-function verdictLine({ type, member: { id, incarnation, accusations } }: SwimEvent): string | undefined {
-  const verdict = verdicts[type]
-  if (verdict === undefined) return undefined
+function decisionLine({ type, member: { id, incarnation, accusations } }: SwimEvent): string | undefined {
+  const decision = decisions[type]
+  if (decision === undefined) return undefined
   const evidence = accusations.length === 0 ? '' : `: ${accusations.map(accusationText).join(', ')}`
-  return `${id} ${verdict} (incarnation ${incarnation})${evidence}`
+  return `${id} ${decision} (incarnation ${incarnation})${evidence}`
 }
 
 function accusationText({ by, saw }: Accusation): string {

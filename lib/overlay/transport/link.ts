@@ -400,15 +400,15 @@ export class Link implements RpcLink {
   #check(dueMs: number): void {
     const { clock, silentAfterMs } = this.#deps.options
     const nowMs = clock.now()
-    const verdict = judgeSilence({ nowMs, dueMs, heardMs: this.#heardMs, silentAfterMs })
-    if (verdict === 'silent') {
+    const decision = judgeSilence({ nowMs, dueMs, heardMs: this.#heardMs, silentAfterMs })
+    if (decision === 'silent') {
       this.#goDown({ evidence: 'silent', reason: `nothing received for ${silentAfterMs} ms` })
       return
     }
     // This process stalled and the peer's data may be unread, so restart the timeout.
-    if (verdict === 'late') this.#heardMs = nowMs
+    if (decision === 'late') this.#heardMs = nowMs
     // Ping sparingly: most links are idle and a ping wakes two processes. Two unanswered pings suffice to drop a link.
-    if (nowMs - this.#heardMs >= silentAfterMs / 2 || verdict === 'late') this.#outbox.sendLossy(channels.control, ping)
+    if (nowMs - this.#heardMs >= silentAfterMs / 2 || decision === 'late') this.#outbox.sendLossy(channels.control, ping)
   }
 
   #failHandshake(error: SkeinError): void {

@@ -54,12 +54,12 @@ export function followAddress(deps: AddressDeps): void {
     const address = await findNow(deps, core.told)
     if (signal.aborted) return
     const before = core.told
-    const verdict = core.check(clock.now(), address)
-    if (verdict?.type === 'lost')
+    const decision = core.check(clock.now(), address)
+    if (decision?.type === 'lost')
       logger.warn({ address: before }, 'this machine has lost the address that others know, and has no other yet')
-    if (verdict?.type !== 'moved') return
-    logger.info({ before, now: verdict.address }, 'this machine has another address; announcing it to the cluster')
-    await deps.moved(verdict.address)
+    if (decision?.type !== 'moved') return
+    logger.info({ before, now: decision.address }, 'this machine has another address; announcing it to the cluster')
+    await deps.moved(decision.address)
   }
   const cancel = clock.every(checkIntervalMs, () => {
     if (isChecking) return

@@ -20,7 +20,7 @@ const grpcErrors: ReadonlySet<number | undefined> = new Set([2, 4, 12, 13, 14, 1
 const patienceMs = 5_000
 
 /** `abandoned` says nothing about the task. */
-export function verdictOf({ status, isBrokenOff, grpcStatus, durationMs = 0 }: Outcome): 'served' | 'failed' | 'abandoned' {
+export function classifyOutcome({ status, isBrokenOff, grpcStatus, durationMs = 0 }: Outcome): 'served' | 'failed' | 'abandoned' {
   if (status === 499 && durationMs < patienceMs) return 'abandoned'
   return status >= 499 || isBrokenOff || grpcErrors.has(grpcStatus) ? 'failed' : 'served'
 }

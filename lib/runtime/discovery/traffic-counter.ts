@@ -1,5 +1,5 @@
 import { addTraffic, bucketOf, bucketsMax, noTraffic, type Traffic } from '../../model/tasks/usage.js'
-import { type Outcome, verdictOf } from './request-outcome.js'
+import { classifyOutcome, type Outcome } from './request-outcome.js'
 
 interface Counts {
   requests: number
@@ -48,12 +48,12 @@ export class TrafficCounter {
 
   /** Counts the end of an HTTP request. */
   ended(id: string, outcome: Outcome): void {
-    const [counts, verdict] = [this.#of(id), verdictOf(outcome)]
+    const [counts, result] = [this.#of(id), classifyOutcome(outcome)]
     const { status, durationMs = 0 } = outcome
-    if (verdict === 'failed') counts.errors++
-    if (verdict === 'served' && !outcome.isCounted) this.served(id)
-    if (verdict === 'abandoned' && durationMs >= leavers.waitedMs) this.#left(id)
-    if (verdict === 'abandoned' || status === 101) return // the life of a WebSocket is no latency
+    if (result === 'failed') counts.errors++
+    if (result === 'served' && !outcome.isCounted) this.served(id)
+    if (result === 'abandoned' && durationMs >= leavers.waitedMs) this.#left(id)
+    if (result === 'abandoned' || status === 101) return // the life of a WebSocket is no latency
     const bucket = bucketOf(durationMs)
     counts.buckets[bucket] = (counts.buckets[bucket] as number) + 1
     counts.latencySumMs += durationMs

@@ -62,9 +62,9 @@ t.test('the judge lets the least missed tasks go, and keeps the last that works'
   ] as const) {
     const sim = unready(simWith(shape), ...out)
     const candidates = requested.map((slot) => taskIn(sim, slot))
-    const verdict = judgeStops(new Standings(sim.tables, sim.web, sim.nowMs, instantReports), candidates, 'replace')
-    t.same(slotsOf(verdict.going), going, JSON.stringify([shape, out, requested]))
-    t.equal(verdict.reason === undefined, going.length === requested.length)
+    const decision = judgeStops(new Standings(sim.tables, sim.web, sim.nowMs, instantReports), candidates, 'replace')
+    t.same(slotsOf(decision.going), going, JSON.stringify([shape, out, requested]))
+    t.equal(decision.reason === undefined, going.length === requested.length)
   }
 })
 

@@ -1,7 +1,7 @@
 /** A pretended failure detector. It knows the truth, and reports it with SWIM's delays. */
 import type { Clock } from '../../../lib/base/clock.js'
 import type { Membership } from '../../../lib/control/dispatcher/index.js'
-import type { Member } from '../../../lib/control/dispatcher/node-verdicts.js'
+import type { Member } from '../../../lib/control/dispatcher/node-liveness.js'
 import type { Network, Socket } from './network.js'
 import type { Time } from './time.js'
 

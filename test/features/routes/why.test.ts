@@ -3,7 +3,7 @@ import { isAt, judgeName } from '../../../lib/features/routes/name-step.js'
 import { type Attempt, withConnection } from '../../../lib/features/routes/why.js'
 import type { PathStep } from '../../../lib/protocol/contract/routes.js'
 
-async function verdictOf(outcomes: readonly Attempt['outcome'][], name: PathStep['state'] = 'ok', task = 'has 1') {
+async function resultOf(outcomes: readonly Attempt['outcome'][], name: PathStep['state'] = 'ok', task = 'has 1') {
   const steps: PathStep[] = [
     { step: 'name', state: name, text: '' },
     { step: 'listening node', state: 'ok', text: '' },
@@ -16,14 +16,14 @@ async function verdictOf(outcomes: readonly Attempt['outcome'][], name: PathStep
 }
 
 t.test("the caller's connection is good, bad or unknown", async (t) => {
-  t.equal(await verdictOf(['open']), 'ok')
-  t.equal(await verdictOf(['silent']), 'listening node')
-  t.equal(await verdictOf(['refused', 'untried']), 'listening node')
-  t.equal(await verdictOf(['open', 'silent']), 'warning')
-  t.equal(await verdictOf(['open', 'untried']), 'unknown')
-  t.equal(await verdictOf(['own']), 'unknown')
-  t.equal(await verdictOf(['silent'], 'warning'), 'unknown', 'a router may forward only from outside')
-  t.equal(await verdictOf(['open'], 'ok', 'is asleep'), 'unknown')
+  t.equal(await resultOf(['open']), 'ok')
+  t.equal(await resultOf(['silent']), 'listening node')
+  t.equal(await resultOf(['refused', 'untried']), 'listening node')
+  t.equal(await resultOf(['open', 'silent']), 'warning')
+  t.equal(await resultOf(['open', 'untried']), 'unknown')
+  t.equal(await resultOf(['own']), 'unknown')
+  t.equal(await resultOf(['silent'], 'warning'), 'unknown', 'a router may forward only from outside')
+  t.equal(await resultOf(['open'], 'ok', 'is asleep'), 'unknown')
 })
 
 t.test('every address of a name must lead to a node, perhaps through NAT', async (t) => {

@@ -14,7 +14,7 @@ t.test(
   'a second writer is rejected if it is a database server, and otherwise only if it would write database files',
   async (t) => {
     const routed = { routes: [{ host: 'shop.test' }] }
-    for (const [old, next, target, verdict, more = {}] of [
+    for (const [old, next, target, decision, more = {}] of [
       ['redis:7 redis-server', 'redis:7 redis-server --maxmemory 64mb', '/data', 'reject'],
       ['redis:7', 'redis:8 --appendonly yes', '/var/lib/redis', 'reject'],
       ['redis:7', 'valkey/valkey:8', '/data', 'reject'],
@@ -28,7 +28,7 @@ t.test(
       ['redis:7', 'own/backup', '/data', 'warn'],
     ] as const) {
       const found = secondWriters([specOf(next, target, more)], [{ spec: specOf(old, target, more), desired: 1 }])
-      t.match(found, [{ verdict, shared: ['data'] }], `${old}, then ${next}`)
+      t.match(found, [{ decision, shared: ['data'] }], `${old}, then ${next}`)
     }
   },
 )

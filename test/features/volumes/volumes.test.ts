@@ -2,11 +2,11 @@ import t from 'tap'
 import type { Engines } from '../../../lib/control/manager/engines/engines.js'
 import { hasLostItsSlot } from '../../../lib/features/volumes/slots/volume-use.js'
 import { chooseCopies } from '../../../lib/features/volumes/transfers/adopt.js'
+import { type DataQuestion, judgeData } from '../../../lib/features/volumes/transfers/data-decision.js'
 import { ownerNodesHint } from '../../../lib/features/volumes/transfers/data-hints.js'
 import { imageVolumeWarning } from '../../../lib/features/volumes/transfers/foresee.js'
 import { rebindOps } from '../../../lib/features/volumes/transfers/rebind.js'
 import { reserveOps } from '../../../lib/features/volumes/transfers/reserve.js'
-import { type DataQuestion, judgeData } from '../../../lib/features/volumes/transfers/verdict.js'
 import { bindCommand } from '../../../lib/model/data/volume.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
@@ -23,13 +23,13 @@ const present = (more: Partial<DataInspection> = {}): DataInspection => ({
 })
 const path = '/srv/data@db.1'
 
-function verdictOf(
+function resultOf(
   binding: Partial<DataQuestion['binding']>,
   [here = missing, ...others]: readonly DataInspection[],
   more: Partial<DataQuestion> = {},
 ): string {
   const copy = (inspection: DataInspection, index: number) => ({ node: `id${index}`, nodeName: `h${index}`, inspection })
-  const verdict = judgeData({
+  const decision = judgeData({
     binding: { name: 'data', hasData: true, ...binding },
     here: copy(here, 0),
     others: others.map((inspection, index) => copy(inspection, index + 1)),
@@ -37,8 +37,8 @@ function verdictOf(
     mayMove: true,
     ...more,
   })
-  if (verdict.type === 'go') return verdict.mark === undefined ? 'go' : `go, marked ${verdict.mark}`
-  return verdict.type === 'move' ? `move to ${verdict.to.nodeName}` : verdict.why
+  if (decision.type === 'go') return decision.mark === undefined ? 'go' : `go, marked ${decision.mark}`
+  return decision.type === 'move' ? `move to ${decision.to.nodeName}` : decision.why
 }
 
 t.test('data that was used must be the same data', async (t) => {
@@ -60,20 +60,20 @@ t.test('data that was used must be the same data', async (t) => {
     [{ name: path, mark: 'unseen' }, missing, /^go$/],
     [{ name: path, mark: 'inode:1' }, { ...missing, state: 'unknown' }, /^go$/],
   ]
-  for (const [binding, here, expected] of cases) t.match(verdictOf(binding, [here]), expected, JSON.stringify([binding, here]))
+  for (const [binding, here, expected] of cases) t.match(resultOf(binding, [here]), expected, JSON.stringify([binding, here]))
 })
 
 t.test('a first use guesses at nothing', async (t) => {
   const first = { hasData: false }
-  t.equal(verdictOf(first, [missing, missing]), 'go')
-  t.equal(verdictOf(first, [missing, missing, present()]), 'move to h2')
-  t.equal(verdictOf(first, [missing, present({ isOurs: true })]), 'go')
-  t.match(verdictOf(first, [present(), present()]), /exists on h0, h1; .*`skein volume bind data NODE`/)
-  t.match(verdictOf(first, [missing, present()], { mayMove: false }), /is on h1, but the task's other data is on h0/)
-  t.match(verdictOf(first, [present({ writers: ['old-db'] })]), /old-db/)
-  t.equal(verdictOf(first, [present({ writers: ['old-db'] })], { isWritten: false }), 'go')
-  t.equal(verdictOf({ ...first, name: path }, [present(), present()]), 'go')
-  t.equal(verdictOf({ ...first, name: path }, [present({ isEmpty: true }), present()]), 'move to h1')
+  t.equal(resultOf(first, [missing, missing]), 'go')
+  t.equal(resultOf(first, [missing, missing, present()]), 'move to h2')
+  t.equal(resultOf(first, [missing, present({ isOurs: true })]), 'go')
+  t.match(resultOf(first, [present(), present()]), /exists on h0, h1; .*`skein volume bind data NODE`/)
+  t.match(resultOf(first, [missing, present()], { mayMove: false }), /is on h1, but the task's other data is on h0/)
+  t.match(resultOf(first, [present({ writers: ['old-db'] })]), /old-db/)
+  t.equal(resultOf(first, [present({ writers: ['old-db'] })], { isWritten: false }), 'go')
+  t.equal(resultOf({ ...first, name: path }, [present(), present()]), 'go')
+  t.equal(resultOf({ ...first, name: path }, [present({ isEmpty: true }), present()]), 'move to h1')
 })
 
 t.test('a remedy can be pasted into a shell', async (t) => {
@@ -185,8 +185,8 @@ t.test('a VOLUME is named before any task exists, unless it is covered or bound 
 t.test('a service waits while Compose or Swarm runs its twin on the data, until that is accepted', async (t) => {
   const [used, service] = [{ mark: 'id:1' }, 'shop_db']
   const writtenBy = (name: string) => [present({ writers: ['other-1'], writingServices: [name] })]
-  t.match(verdictOf(used, writtenBy('shop_db'), { service }), /container other-1 on h0 may write/)
-  t.equal(verdictOf(used, writtenBy('shop_backup'), { service }), 'go')
-  t.equal(verdictOf(used, writtenBy('shop_db'), { service, isWritten: false }), 'go')
-  t.equal(verdictOf({ ...used, acceptsWriters: true }, writtenBy('shop_db'), { service }), 'go')
+  t.match(resultOf(used, writtenBy('shop_db'), { service }), /container other-1 on h0 may write/)
+  t.equal(resultOf(used, writtenBy('shop_backup'), { service }), 'go')
+  t.equal(resultOf(used, writtenBy('shop_db'), { service, isWritten: false }), 'go')
+  t.equal(resultOf({ ...used, acceptsWriters: true }, writtenBy('shop_db'), { service }), 'go')
 })

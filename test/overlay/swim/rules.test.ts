@@ -150,7 +150,7 @@ t.test('a witnessed death in a bulk sync is accepted unless a dead member has re
   t.ok(isRequested(unproven.receive(8, { type: 'share' }, [dead(8), ...much])), 'one witness: it is asked itself')
   t.equal(unproven.stateOf(20), 'alive')
 
-  // After a partition, the other side's verdicts on our members look the same.
+  // After a partition, the other side's decisions on our members look the same.
   const reunited = new Lonely(40)
   reunited.receive(8, { type: 'gossip' }, [{ ...suspect(30, 'silent', 8, 9), state: 'dead' }])
   reunited.receive(8, { type: 'gossip' }, [refuted(30)])

@@ -57,9 +57,9 @@ t.test('the advertised address is the option, else the bound address, else an ex
 
 t.test('a failed dial is evidence by its system code, wherever in the causes it lies', async (t) => {
   const withCode = (code: string) => new Error('dial', { cause: new AggregateError([Object.assign(new Error(), { code })]) })
-  const verdicts = ['ECONNREFUSED', 'ECONNRESET', 'ETIMEDOUT', 'ENETUNREACH', 'ENOTFOUND', 'WHATEVER'].map((code) =>
+  const results = ['ECONNREFUSED', 'ECONNRESET', 'ETIMEDOUT', 'ENETUNREACH', 'ENOTFOUND', 'WHATEVER'].map((code) =>
     evidenceOf(withCode(code)),
   )
-  t.strictSame(verdicts, ['refused', 'reset', 'silent', 'local', 'local', 'closed'])
+  t.strictSame(results, ['refused', 'reset', 'silent', 'local', 'local', 'closed'])
   t.equal(evidenceOf('no error'), 'closed')
 })

@@ -1,4 +1,4 @@
-/** What is due happens, or is listed as a problem: copies, jobs, a timed canary's verdict, and the count that the load asks for. */
+/** What is due happens, or is listed as a problem: copies, jobs, a timed canary's result, and the count that the load asks for. */
 
 import { nextCronMs } from '../../../lib/model/apps/cron.js'
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'

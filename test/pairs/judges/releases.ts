@@ -1,4 +1,4 @@
-/** A release runs its migrations to their end before it changes what depends on them, and has one verdict. */
+/** A release runs its migrations to their end before it changes what depends on them, and has one result. */
 import { isSkeinError } from '../../../lib/base/errors.js'
 import type { DeployResult, StackEvent } from '../../../lib/protocol/contract/stacks.js'
 import type { Container } from '../../drill/simulated/engine.js'

@@ -23,7 +23,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'progress',
   },
   'a failed deploy pauses instead of rolling back': {
-    file: 'control/orchestrator/rollout/verdict',
+    file: 'control/orchestrator/rollout/decision',
     returns: ['halt', 'pause(context, step, { reason, task })'],
     pair: 'start-first: deploy-crashing',
     promise: 'progress',
@@ -191,8 +191,8 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'releases',
   },
   'the history calls a failed rollback a success': {
-    file: 'features/stacks/release-verdict',
-    returns: ['recordedVerdict', "({ outcome: 'succeeded', reason: '' })"],
+    file: 'features/stacks/release-result',
+    returns: ['recordedResult', "({ outcome: 'succeeded', reason: '' })"],
     pair: 'stop-first: rollback-across-migration',
     promise: 'releases',
   },

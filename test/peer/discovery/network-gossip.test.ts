@@ -306,26 +306,26 @@ t.test('a slow watcher receives only the net change', async (t) => {
 
 t.test('endpoints of a node that is paused or suspected are shown and not eligible', async (t) => {
   const { town: w, a1 } = await town()
-  const verdict = (id: string): boolean | undefined =>
+  const decisionOn = (id: string): boolean | undefined =>
     w
       .process(id)
       .endpoints.list()
       .find(({ task }) => task === a1)?.eligible
   for (const state of ['degraded', 'suspect'] as const) {
     w.member('w1', state)
-    for (const id of ['m1', 'w2']) t.equal(verdict(id), false, `${state}, as ${id} sees it`)
-    t.equal(verdict('w1'), true, 'the node does not suspect itself')
+    for (const id of ['m1', 'w2']) t.equal(decisionOn(id), false, `${state}, as ${id} sees it`)
+    t.equal(decisionOn('w1'), true, 'the node does not suspect itself')
     w.member('w1', 'alive')
-    t.equal(verdict('w2'), true)
+    t.equal(decisionOn('w2'), true)
   }
   await w.submit({ op: 'node.status', id: 'w1', state: 'down', message: 'silent' })
-  t.equal(verdict('m1'), undefined, 'down in the store: hidden on managers')
+  t.equal(decisionOn('m1'), undefined, 'down in the store: hidden on managers')
   await w.crash('m2')
   w.start('m2')
   w.run(2_000)
-  t.equal(verdict('m2'), undefined, 'also on one that starts after')
+  t.equal(decisionOn('m2'), undefined, 'also on one that starts after')
   await w.submit({ op: 'node.status', id: 'w1', state: 'ready', message: 'back' })
-  t.equal(verdict('m1'), true)
+  t.equal(decisionOn('m1'), true)
 })
 
 t.test('a watch reacts only to store writes that affect endpoints, and checks only the task that changed', async (t) => {

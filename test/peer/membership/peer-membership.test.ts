@@ -2,15 +2,15 @@ import { existsSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
-import { judgeNodes } from '../../../lib/control/dispatcher/node-verdicts.js'
+import { judgeNodes } from '../../../lib/control/dispatcher/node-liveness.js'
 import { rotateKeyring } from '../../../lib/model/nodes/keyring.js'
 import { eventually } from '../../cluster/support.js'
 import { firstRing, type Resident, secret, Town } from '../town.js'
 
 const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 30_000 }
 
-/** The verdicts that a leader at `observer` would reach, given how long each session has been silent. */
-function verdicts(town: Town, observer: Resident, silentSinceMs: ReadonlyMap<string, number>): ReadonlyMap<string, string> {
+/** The decisions that a leader at `observer` would reach, given how long each session has been silent. */
+function decisions(town: Town, observer: Resident, silentSinceMs: ReadonlyMap<string, number>): ReadonlyMap<string, string> {
   const nowMs = town.clock.now()
   const { changes } = judgeNodes({
     nodes: town.residents.map(({ node }) => ({ id: node, state: 'ready' as const, message: '' })),
@@ -55,9 +55,9 @@ for (const datagrams of ['on', 'off'] as const) {
       const silent = new Map([[worker.node, town.clock.now()]])
       const seen = new Set<string>()
       const check = (): boolean => {
-        const verdict = verdicts(town, leader, silent).get(worker.node)
-        if (verdict !== undefined) seen.add(verdict)
-        return verdict === 'down'
+        const decision = decisions(town, leader, silent).get(worker.node)
+        if (decision !== undefined) seen.add(decision)
+        return decision === 'down'
       }
       for (let passed = 0; passed < 4_000; passed += 50) {
         await town.pass(50)
@@ -75,9 +75,9 @@ for (const datagrams of ['on', 'off'] as const) {
       town.cutOff(lost)
       silent.delete(worker.node)
       silent.set(lost.node, town.clock.now())
-      const tookMs = await town.until(() => verdicts(town, leader, silent).get(lost.node) === 'down', 20_000)
+      const tookMs = await town.until(() => decisions(town, leader, silent).get(lost.node) === 'down', 20_000)
       t.ok(tookMs < 15_000, `down after ${tookMs} ms, long before its silence alone would say so`)
-      t.notOk(verdicts(town, lost, new Map()).size > 0, 'nodes with a live session get no verdict')
+      t.notOk(decisions(town, lost, new Map()).size > 0, 'nodes with a live session get no verdict')
     },
   )
 }

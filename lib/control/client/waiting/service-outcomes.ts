@@ -49,7 +49,7 @@ export class ServiceOutcomes {
   /**
    * Waits for all services at once, so that one failure does not hide another.
    * @param goalOf Undefined for a service that is not waited for.
-   * @param follow Replaces `cluster.follow` as the source of progress and verdicts.
+   * @param follow Replaces `cluster.follow` as the source of progress and results.
    * @throws {SkeinError} the gravest failure, once all services have ended; ERR_SKEIN_ABORTED
    */
   async wait(

@@ -107,7 +107,7 @@ function sortedRun(view: View, version: RunVersion, all: readonly SlotState[]): 
   const run = { waiting: [] as SlotState[], active: finishing, succeeded: [] as Task[], failed: [] as Task[] }
   for (const slotState of slotStates) {
     const { occupancy } = slotState
-    if (occupancy.state === 'ended') run[occupancy.verdict.kind === 'finished' ? 'succeeded' : 'failed'].push(occupancy.last)
+    if (occupancy.state === 'ended') run[occupancy.decision.kind === 'finished' ? 'succeeded' : 'failed'].push(occupancy.last)
     else run[hasBegun(view, version, slotState) ? 'active' : 'waiting'].push(slotState)
   }
   const overdue = overdueOf(version.service)

@@ -99,9 +99,9 @@ function interruptedTasks(context: RolloutContext, tally: Tally, { isFull }: { r
     .filter((each) => !awaitsTrial(context, tally, each))
     .map(({ task }) => task)
   const paced = inOrderOfGoing(context.standings, due).slice(0, stopsAllowed(policy, tally))
-  const verdict = judgeStops(context.standings, paced, 'replace')
-  const { going: tasks, spared } = verdict
-  tally.recordSpared(verdict)
+  const decision = judgeStops(context.standings, paced, 'replace')
+  const { going: tasks, spared } = decision
+  tally.recordSpared(decision)
   tally.serving -= tasks.length
   // A spared task must not hold up the replacement of the broken tasks for which it stands in.
   tally.doubled -= tasks.length + spared.length

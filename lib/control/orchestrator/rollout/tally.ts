@@ -13,7 +13,7 @@ import { lacksNode, lastPlaced, lostCapacityEarlier, nodeIsLost } from '../../..
 import { drainsOutsideSlot } from '../draining.js'
 import { startsAtMs, stoppedByMs } from '../restart.js'
 import type { Slot } from '../slots.js'
-import type { StopVerdict } from '../stops/judge.js'
+import type { StopDecision } from '../stops/judge.js'
 import { waitText } from '../stops/uncertainty.js'
 import { endedByItself, isMeantToRun, isServing, mayFailForever, mustLeave } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
@@ -117,7 +117,7 @@ export class Tally implements Counts {
     this.#recordDraining(slot)
     const task = occupancy.state === 'filled' ? occupancy.task : undefined
     if (task !== undefined && this.#rollout !== undefined) this.#recordStopping(slot, task)
-    if (occupancy.state === 'ended') this.done += occupancy.verdict.kind === 'finished' ? 1 : 0
+    if (occupancy.state === 'ended') this.done += occupancy.decision.kind === 'finished' ? 1 : 0
     else if (task === undefined || !isServing(task)) this.#addDown(slotState, task)
     else if (successor === undefined) this.#addServing({ slotState, task })
     else this.#addReplacement({ slotState, task }, successor)
@@ -156,7 +156,7 @@ export class Tally implements Counts {
   }
 
   /** Records that a task may not make way for its successor. It may once an unknown task reports, or a rebooting host is back. */
-  recordSpared({ reason, awaited }: StopVerdict): void {
+  recordSpared({ reason, awaited }: StopDecision): void {
     this.stopBlocker = reason
     if (reason === undefined || (awaited !== undefined && this.recordUnknown(awaited)) || this.#rebooting === undefined) return
     this.wakeAtMs = earlier(this.wakeAtMs, this.#context.standings.rebootEndMs(this.#rebooting))

@@ -11,7 +11,7 @@ import { isMeantToRun, isOver, nodeIsGone } from '../task-predicates.js'
 import { type Standings, standing } from './standing.js'
 import { waitText } from './uncertainty.js'
 
-export interface StopVerdict {
+export interface StopDecision {
   /** The tasks that may stop, all at once. Those that are missed least come first. */
   readonly going: readonly Task[]
   readonly spared: readonly Task[]
@@ -27,7 +27,7 @@ export interface StopVerdict {
  * @param candidates Running tasks of the service, at most one for each slot.
  * @param purpose `replace`: the slot gets another task. `remove`: the slot goes, which is never urgent.
  */
-export function judgeStops(standings: Standings, candidates: readonly Task[], purpose: 'replace' | 'remove'): StopVerdict {
+export function judgeStops(standings: Standings, candidates: readonly Task[], purpose: 'replace' | 'remove'): StopDecision {
   const { spec, policy } = standings
   const ranked = inOrderOfGoing(standings, candidates)
   const best = ranked.at(-1)

@@ -25,7 +25,7 @@ import type { SlotRef } from '../../../protocol/store/resources/volume/queries.j
 import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { hasCapacityToReplace } from '../../../scheduler/index.js'
-import { judgeStops, type StopVerdict } from '../stops/judge.js'
+import { judgeStops, type StopDecision } from '../stops/judge.js'
 import { Standings } from '../stops/standing.js'
 import { isMeantToRun, isServing } from '../task-predicates.js'
 
@@ -116,18 +116,18 @@ function staysMessage(view: View, stack: StackNode, to: Node): string {
     : `${stays}; move it with \`${stackMoveCommand(stack, to.name)}\``
 }
 
-/** The verdict of a service that cannot do without its tasks with this data now. `isOverBudget` needs no reports. */
+/** The decision of a service that cannot do without its tasks with this data now. `isOverBudget` needs no reports. */
 export function stopObstacleOf(
   view: View,
   names: readonly string[],
   nowMs: number,
   reports = instantReports,
-): StopVerdict | undefined {
+): StopDecision | undefined {
   const stopping = tasksWithData(view, names).filter(isServing)
   for (const id of new Set(stopping.map(({ service }) => service))) {
     const [service, own] = [view.service(id), stopping.filter((task) => task.service === id)]
-    const verdict = service && judgeStops(new Standings(view, service, nowMs, reports), own, 'replace')
-    if (verdict?.reason !== undefined) return verdict
+    const decision = service && judgeStops(new Standings(view, service, nowMs, reports), own, 'replace')
+    if (decision?.reason !== undefined) return decision
   }
   return undefined
 }

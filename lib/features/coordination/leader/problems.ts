@@ -88,8 +88,8 @@ function endOfDuty({ view, wallMs }: ProblemContext, subject: string): ProblemOu
   const duty = view.leases.duty(key)
   if (duty === undefined) return closed('its record was removed')
   const { kind, runs } = duty
-  const verdicts = kind === 'schedule' ? ['ok', 'failed', 'lost'] : ['ok', 'failed']
-  if (runs.find(({ outcome }) => verdicts.includes(outcome))?.outcome === 'ok') return recovered
+  const outcomes = kind === 'schedule' ? ['ok', 'failed', 'lost'] : ['ok', 'failed']
+  if (runs.find(({ outcome }) => outcomes.includes(outcome))?.outcome === 'ok') return recovered
   if (view.leases.isIdle(key)) return closed('no process offers it any more')
   const lasts = kind !== 'schedule' && runs[0]?.outcome === 'running' && failedRuns(duty, wallMs) <= 1
   return lasts ? recovered : unknown('no run has succeeded, or lasted long enough')

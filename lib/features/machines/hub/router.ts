@@ -165,8 +165,8 @@ export class Router {
   async #decoderOf(params: MachineCalls['decode'][0]): Promise<string | undefined> {
     const { node: self, others, call } = this.#deps
     const nodes = [self, ...others()]
-    const verdicts = await Promise.all(nodes.map((node) => call(node, 'decode', params, this.#head(reportMs)).catch(() => null)))
-    const [able, unable] = [nodes.filter((_, at) => verdicts[at] === 'decodes'), verdicts.filter((each) => each === 'rejects')]
+    const results = await Promise.all(nodes.map((node) => call(node, 'decode', params, this.#head(reportMs)).catch(() => null)))
+    const [able, unable] = [nodes.filter((_, at) => results[at] === 'decodes'), results.filter((each) => each === 'rejects')]
     // The command stops each copy that rejects it, so a single canary must not outvote the other copies.
     return able.length >= unable.length ? able[0] : undefined
   }

@@ -60,7 +60,7 @@ export async function followRelease(
     for (const { kind, action, name } of last.changes) if (kind !== 'service' || !last.run) record.add(kind, action, name)
     // The services say nothing about a release that another has replaced.
     const isLive = last.isNewest && last.run !== undefined && first.outcome !== 'succeeded'
-    if (isLive) await awaitVerdict(flow, follower, { stack, wait }, last)
+    if (isLive) await awaitResult(flow, follower, { stack, wait }, last)
     else if (last.outcome !== 'succeeded') throw errorOfOutcome(stack, last)
     if (wait && last.isNewest) await awaitRoutes(flow, record.outcomes.services)
     for (const service of record.outcomes.services) record.addresses.set(service.name, await addressesOf(flow, service))
@@ -79,8 +79,8 @@ function repeatWarnings(flow: Workflow, { warnings = [] }: ReleaseReading): void
   for (const { about, why } of warnings) if (about !== undefined) flow.warn(about as Remark['about'], why)
 }
 
-/** Watching the services gives the progress and the fuller error. The verdict is the cluster's, so that the history agrees. */
-async function awaitVerdict(
+/** Watching the services gives the progress and the fuller error. The result is the cluster's, so that the history agrees. */
+async function awaitResult(
   flow: Workflow,
   follower: ReleaseFollower,
   { stack, wait }: { readonly stack: string; readonly wait: boolean },

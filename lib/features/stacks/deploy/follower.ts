@@ -20,7 +20,7 @@ import { isProof, type ReportedRun, RunReport } from './run-report.js'
 const patienceMs = 60_000
 const retryMs = 250
 /** The leader enforces the same deadline, and its error says more. This is how long the follower waits for that error. */
-const verdictGraceMs = 500
+const resultGraceMs = 500
 /** An aborted caller waits this long for the cancellation, unless a stopped service must start again. */
 const cancelWithinMs = 800
 
@@ -39,7 +39,7 @@ export class ReleaseFollower {
     this.#record = record
     this.#report = new RunReport(flow, record)
     this.#ref = ref
-    this.#endMs = flow.clock.now() + (flow.remainingMs ?? Infinity) + verdictGraceMs
+    this.#endMs = flow.clock.now() + (flow.remainingMs ?? Infinity) + resultGraceMs
   }
 
   /**

@@ -17,7 +17,7 @@ export interface SecondWriter {
   readonly old: ServiceSpec
   readonly shared: readonly string[]
   /** `if-database`: the two are rejected only if a volume holds a database's files. */
-  readonly verdict: 'reject' | 'if-database' | 'warn'
+  readonly decision: 'reject' | 'if-database' | 'warn'
 }
 
 /**
@@ -34,12 +34,12 @@ export function secondWriters(
     const wanted = writtenBy(spec)
     return writers.flatMap(({ old, written }) => {
       const shared = wanted.filter((each) => written.includes(each))
-      return shared.length === 0 ? [] : { spec, old, shared, verdict: verdictOn(spec, old, shared) }
+      return shared.length === 0 ? [] : { spec, old, shared, decision: decide(spec, old, shared) }
     })
   })
 }
 
-function verdictOn(spec: ServiceSpec, old: ServiceSpec, shared: readonly string[]): SecondWriter['verdict'] {
+function decide(spec: ServiceSpec, old: ServiceSpec, shared: readonly string[]): SecondWriter['decision'] {
   const both = [spec, old]
   if (modeOfService(spec) === 'compose' || isDeepStrictEqual(programOf(spec), programOf(old))) return 'reject'
   if (both.every((each) => servesDatabase(each, shared))) return 'reject'

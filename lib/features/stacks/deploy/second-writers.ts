@@ -12,9 +12,9 @@ export async function admitSecondWriters(
   { shareVolumes = false }: { readonly shareVolumes?: boolean | undefined },
 ): Promise<readonly string[]> {
   const warnings: string[] = []
-  for (const { spec, old, shared, verdict } of writers) {
+  for (const { spec, old, shared, decision } of writers) {
     const message = `${spec.name} and ${old.name}, which the files no longer name, would both write to ${shared.join(', ')}; deploy with --prune to replace ${old.name} (--remove-orphans in skein compose), or keep it in the files to share the data`
-    if (!shareVolumes && (verdict === 'reject' || (verdict === 'if-database' && (await holdsDatabase(flow, shared))))) {
+    if (!shareVolumes && (decision === 'reject' || (decision === 'if-database' && (await holdsDatabase(flow, shared))))) {
       const rejection = `${message}; --share-volumes allows both; nothing was changed`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', rejection, { what: 'volume', reason: 'in-use' })
     }

@@ -30,7 +30,7 @@ import type { releaseRunMethods } from '../../../protocol/contract/release-runs.
 import { measured } from '../../../protocol/store/resources/release/capture.js'
 import { displaced, overtakingOfRemoval, rejectOvertaken } from '../../../protocol/store/resources/release/fence-ops.js'
 import { rejectedImagesOf } from '../rejected-images.js'
-import { verdictOn } from '../release-verdict.js'
+import { evaluateRelease } from '../release-result.js'
 import { submittedIntent } from './submission.js'
 
 /** The longest time for which a read waits for the next step. */
@@ -122,7 +122,7 @@ export function releaseRunHandlers({
         id,
         number,
         isNewest,
-        ...verdictOn(view(), release, store.time.peek()),
+        ...evaluateRelease(view(), release, store.time.peek()),
         warnings: warningsOf(release),
         changes,
         ...(rollbackTo !== undefined && { rollbackTo }),

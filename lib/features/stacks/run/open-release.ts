@@ -6,7 +6,7 @@ import { timeoutCodes } from '../../../control/client/waiting/goals.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { clipped } from '../../../model/event.js'
 import type { Note } from '../../../model/stacks/note.js'
-import { claimMs, type Release, type ReleaseStage, verdictsLevel } from '../../../model/stacks/release.js'
+import { claimMs, type Release, type ReleaseStage, releaseResultsLevel } from '../../../model/stacks/release.js'
 import { storedWarnings } from '../../../model/stacks/release-warnings.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
@@ -144,7 +144,7 @@ export class OpenRelease {
 
   async fail(error: unknown): Promise<void> {
     const isAborted = isSkeinError(error, 'ERR_SKEIN_ABORTED')
-    // The cluster goes on with what was written, so the caller's own timeout is no verdict.
+    // The cluster goes on with what was written, so the caller's own timeout is no result.
     const isOutOfTime = isOneOf(error, timeoutCodes) && (this.#flow.remainingMs ?? Infinity) < lastReportWithinMs
     if ((isAborted || isOutOfTime || isPromotionError(error)) && this.#stage === 'written') return
     const outcome = isAborted ? 'interrupted' : isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') ? 'superseded' : 'failed'
@@ -153,7 +153,7 @@ export class OpenRelease {
     const hasCode =
       !this.#hasEnded &&
       outcome === 'failed' &&
-      (await levelOfCluster(this.#flow, this.#lastCall).catch(() => 0)) >= verdictsLevel
+      (await levelOfCluster(this.#flow, this.#lastCall).catch(() => 0)) >= releaseResultsLevel
     const ofError = hasCode && error instanceof SkeinError && { code: error.code }
     await this.#end({ stage: 'partial', outcome, reason: isAborted ? '' : clipped(firstLine), ...ofError })
   }

@@ -31,9 +31,9 @@ import type { View } from '../../../protocol/store/view.js'
 import { bindingsOfPath } from '../../../scheduler/index.js'
 import { writeHoldReason } from '../disks/holds.js'
 import { admitSlotVolumes } from '../slots/admit.js'
+import { type Copy, judgeData } from './data-decision.js'
 import { leftDataOps } from './left-data.js'
 import { displaceOps, rebindOps } from './rebind.js'
-import { type Copy, judgeData } from './verdict.js'
 
 export interface Decision {
   readonly admission: Admission
@@ -82,7 +82,7 @@ export async function admitTask(
       return there === undefined ? [] : [{ node: other.id, nodeName: other.name, inspection: there }]
     })
     const mayMove = mounted.every((each) => !each.binding.hasData)
-    const verdict = judgeData({
+    const decision = judgeData({
       binding,
       service,
       isWritten,
@@ -90,12 +90,12 @@ export async function admitTask(
       others,
       mayMove,
     })
-    if (verdict.type === 'wait') return waiting(explainOps(view, task, verdict.why, name))
-    if (verdict.type === 'move') {
-      const { node: to, inspection: found } = verdict.to
+    if (decision.type === 'wait') return waiting(explainOps(view, task, decision.why, name))
+    if (decision.type === 'move') {
+      const { node: to, inspection: found } = decision.to
       return waiting(rebindOps(view, { op: 'volume.bind', name, node: to, hasData: true, mark: found.mark, awaits: 'writers' }))
     }
-    if (verdict.mark !== undefined && hasMarks(view)) ops.push({ op: 'volume.mark', name, node: ref, mark: verdict.mark })
+    if (decision.mark !== undefined && hasMarks(view)) ops.push({ op: 'volume.mark', name, node: ref, mark: decision.mark })
   }
   if (imagePaths.length > 0 && hasMarks(view) && (view.service(task.service)?.imageVolumesVersion ?? 0) < task.specVersion)
     ops.push({ op: 'service.imageVolumes', id: task.service, specVersion: task.specVersion })

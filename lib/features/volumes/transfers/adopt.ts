@@ -13,7 +13,7 @@ import { scopedIn } from '../../../protocol/store/resources/namespace/queries.js
 import { placedWithStack } from '../../../protocol/store/resources/stack/queries.js'
 import { hasMarks } from '../../../protocol/store/resources/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { severalCopies } from './verdict.js'
+import { severalCopies } from './data-decision.js'
 
 export interface Planned {
   /** The service's id, or an empty text for a service that does not exist yet. */

@@ -19,12 +19,12 @@ import { copiesDisplacedBy } from '../../../protocol/store/resources/transfer/qu
 import type { View } from '../../../protocol/store/view.js'
 import type { DataPlace, Stillness } from '../../../runtime/drivers/engine-data.js'
 import { faultOfData } from './begin.js'
+import { mayBeSame } from './data-decision.js'
 import { finishLocal, isLocalSnapshot, lackBeforeCopy } from './local-snapshots.js'
 import { bytesLeftIn, originOf, routeOf } from './locations.js'
 import { damageOf, lackWithoutUndo } from './safeguards.js'
 import { fetchWithinMs, sparingUncopied, visibleLocations } from './seen-data.js'
 import { leavingSpace, makeSpace, recordPause } from './snapshot-costs.js'
-import { mayBeSame } from './verdict.js'
 
 export type PassDeps = Pick<ControlDeps, 'callTask' | 'clock' | 'engines' | 'store'>
 

@@ -12,9 +12,9 @@ import { legIdsOf } from '../../../model/data/restore.js'
 import { type DataCopy, isActive, type Transfer } from '../../../model/data/transfer.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
 import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
+import { mayBeSame } from './data-decision.js'
 import { snapshotLocationsOf } from './locations.js'
 import { engineCallTimeoutMs, finish, type PassDeps, PermanentError, prepare, runPass, submitAll } from './passes.js'
-import { mayBeSame } from './verdict.js'
 
 /** Between the passes of a transfer whose tasks may not stop yet. */
 const refreshMs = 15_000

@@ -36,8 +36,8 @@ async function explainUrl(session: Session, url: string, { address }: { readonly
   const unchecked = steps.flatMap(({ step, unknown }) => (unknown ? step : [])).join(', ')
   const unbroken = unchecked === '' ? end : `no step is known to be broken; not checked: ${unchecked}`
   const errors = steps.at(-1)?.step === 'answer' ? ', but recent requests have failed' : ''
-  const verdict = broken === undefined ? unbroken + errors : `first broken step: ${broken.step}`
-  session.output.value(response, [...lines, verdict], broken?.step ?? 'ok')
+  const summary = broken === undefined ? unbroken + errors : `first broken step: ${broken.step}`
+  session.output.value(response, [...lines, summary], broken?.step ?? 'ok')
   return broken === undefined ? exitCodes.done : exitCodes.failed
 }
 

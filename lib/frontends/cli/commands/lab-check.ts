@@ -78,11 +78,11 @@ async function checkChallenge({ deps, output }: Session, link: string, flags: Ch
   const { checkLink } = await import('../../../lab/raft-lab/check-link.js')
   const { readCourse } = await import('../../../lab/raft-lab/course-file.js')
   const course = flags.course === undefined ? undefined : await readCourse(resolve(deps.cwd, flags.course))
-  const verdict = checkLink(link, course, flags.challenge)
-  const { outcome, challenge, reason } = verdict
+  const result = checkLink(link, course, flags.challenge)
+  const { outcome, challenge, reason } = result
   const passed = outcome === 'solved'
   const text = `${outcome}${challenge === undefined ? '' : ` (${challenge.id})`}: ${reason}`
-  output.value({ passed, ...verdict }, { sign: passed ? '✔' : '✖', tone: passed ? 'good' : 'bad', text }, outcome)
+  output.value({ passed, ...result }, { sign: passed ? '✔' : '✖', tone: passed ? 'good' : 'bad', text }, outcome)
   return { solved: exitCodes.done, unsolved: exitCodes.failed, invalid: exitCodes.usage }[outcome]
 }
 

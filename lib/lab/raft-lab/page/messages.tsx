@@ -12,14 +12,14 @@ const flightsShown = 100
 type Kind = readonly [sign: string, name: string, content: (m: Message) => string]
 
 const lastEntry = (m: Message) => `The candidate's log ends at index ${m.index}, in term ${m.logTerm}.`
-const verdict = (m: Message) => (m.reject ? 'Refused.' : 'Granted.')
+const voteText = (m: Message) => (m.reject ? 'Refused.' : 'Granted.')
 const entries = (m: Message) => m.entries.map((entry) => cellOf(entry).text).join(', ') || 'no entry'
 
 const kinds: Partial<Record<MessageType, Kind>> = {
   MsgVote: ['V', 'RequestVote', lastEntry],
-  MsgVoteResp: ['✓', 'Vote reply', verdict],
+  MsgVoteResp: ['✓', 'Vote reply', voteText],
   MsgPreVote: ['?', 'PreVote', lastEntry],
-  MsgPreVoteResp: ['✓', 'PreVote reply', verdict],
+  MsgPreVoteResp: ['✓', 'PreVote reply', voteText],
   MsgApp: [
     'A',
     'AppendEntries',

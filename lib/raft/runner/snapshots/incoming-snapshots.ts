@@ -111,8 +111,8 @@ export class IncomingSnapshots {
   }
 
   async #piece({ digest, offset, bytes, isIntact }: Piece): Promise<PieceResponse> {
-    const verdict = this.#pieces.piece({ digest, offset, sizeBytes: bytes.length, isIntact })
-    if (verdict !== 'write') return verdict
+    const decision = this.#pieces.piece({ digest, offset, sizeBytes: bytes.length, isIntact })
+    if (decision !== 'write') return decision
     await this.#partial?.append(bytes)
     const next = this.#pieces.wrote(bytes.length)
     return next === 'whole' ? await this.#finish() : next

@@ -131,7 +131,7 @@ export interface PieceHead {
   readonly isIntact: boolean
 }
 
-export type ReceiverVerdict = 'write' | PieceResponse
+export type ReceiverDecision = 'write' | PieceResponse
 
 export class PieceReceiver {
   #digest: SnapshotDigest | undefined
@@ -149,7 +149,7 @@ export class PieceReceiver {
     return haveBytes === digest.sizeBytes ? 'whole' : { type: 'want', offset: haveBytes }
   }
 
-  piece({ digest, offset, sizeBytes, isIntact }: PieceHead): ReceiverVerdict {
+  piece({ digest, offset, sizeBytes, isIntact }: PieceHead): ReceiverDecision {
     if (this.#digest === undefined || !isSameDigest(this.#digest, digest)) {
       return { type: 'refused', code: 'ERR_SKEIN_ABORTED', message: 'this snapshot is not being received; offer it first' }
     }
@@ -157,7 +157,7 @@ export class PieceReceiver {
     return isNext && isIntact ? 'write' : { type: 'again', offset: this.#haveBytes }
   }
 
-  /** The piece of the last verdict is in the file. */
+  /** The piece of the last decision is in the file. */
   wrote(sizeBytes: number): 'whole' | PieceResponse {
     assert(this.#digest !== undefined, 'a piece is written only during a transfer')
     this.#haveBytes += sizeBytes

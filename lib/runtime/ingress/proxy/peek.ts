@@ -1,23 +1,23 @@
 import type { Socket } from 'node:net'
 
 /**
- * Reads a paused client's first bytes until `judge` returns a verdict, and puts all of them back. The client stays paused.
- * Resolves with undefined if the time is up, or the client has ended before a verdict.
+ * Reads a paused client's first bytes until `judge` returns a result, and puts all of them back. The client stays paused.
+ * Resolves with undefined if the time is up, or the client has ended before a result.
  * @param judge Gets all bytes so far. It bounds them by deciding.
  */
 export function peek<T>(client: Socket, timeoutMs: number, judge: (bytes: Buffer) => T | undefined): Promise<T | undefined> {
   return new Promise((resolve) => {
     let bytes: Buffer | undefined
-    const settle = (verdict?: T): void => {
+    const settle = (result?: T): void => {
       clearTimeout(timer)
       client.pause().off('data', take).off('end', giveUp).off('close', giveUp)
       if (bytes !== undefined && client.readable) client.unshift(bytes)
-      resolve(verdict)
+      resolve(result)
     }
     const take = (chunk: Buffer): void => {
       bytes = bytes === undefined ? chunk : Buffer.concat([bytes, chunk])
-      const verdict = judge(bytes)
-      if (verdict !== undefined) settle(verdict)
+      const result = judge(bytes)
+      if (result !== undefined) settle(result)
     }
     const giveUp = (): void => settle()
     const timer = setTimeout(giveUp, timeoutMs).unref()

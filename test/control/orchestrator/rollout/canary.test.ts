@@ -55,7 +55,7 @@ function judge(sim: RolloutSimulation, requests: number, errors: number, request
 }
 
 t.test('a canary fails on errors that are unlikely by chance, or on its rate from 50 requests on', async (t) => {
-  for (const [requests, errors, oldErrors, verdict, maxErrorRate = 0.05] of [
+  for (const [requests, errors, oldErrors, decision, maxErrorRate = 0.05] of [
     [0, 0, 0, 'passes'],
     [10, 1, 0, 'passes'],
     [1, 1, 0, 'waits'],
@@ -75,7 +75,7 @@ t.test('a canary fails on errors that are unlikely by chance, or on its rate fro
   ] as const) {
     const counts = { canary: { requests, errors }, old: { requests: 100, errors: oldErrors } }
     const found = trafficFault(counts, maxErrorRate) ? 'fails' : trafficDoubt(counts, maxErrorRate) ? 'waits' : 'passes'
-    t.equal(found, verdict, `${errors} of ${requests}, beside ${oldErrors} of 100`)
+    t.equal(found, decision, `${errors} of ${requests}, beside ${oldErrors} of 100`)
   }
 })
 

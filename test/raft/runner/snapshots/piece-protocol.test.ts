@@ -24,8 +24,8 @@ class Receiving {
       return this.#settle(this.receiver.begin(query.digest, this.file.length))
     }
     const { offset, bytes, isIntact } = query
-    const verdict = this.receiver.piece({ digest: query.digest, offset, sizeBytes: bytes.length, isIntact })
-    if (verdict !== 'write') return verdict
+    const decision = this.receiver.piece({ digest: query.digest, offset, sizeBytes: bytes.length, isIntact })
+    if (decision !== 'write') return decision
     this.file.push(...bytes)
     return this.#settle(this.receiver.wrote(bytes.length))
   }

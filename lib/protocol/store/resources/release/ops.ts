@@ -19,9 +19,9 @@ import {
   lastRestorable,
   type Release,
   releaseOutcomes,
+  releaseResultsLevel,
   releaseStages,
   releasesRetained,
-  verdictsLevel,
 } from '../../../../model/stacks/release.js'
 import { nextStep, submissionLevel } from '../../../../model/stacks/release-run.js'
 import { retainedServicesLevel } from '../../../../model/stacks/retained-service.js'
@@ -47,7 +47,9 @@ const needOfPlace = ({ place }: { readonly place?: number }) =>
   place === undefined ? undefined : { what: "a deploy's place in line", level: fencesLevel }
 
 const needOfVerdict = (input: Read<typeof verdict> | undefined) =>
-  (input?.code ?? input?.isRestorable) === undefined ? undefined : { what: 'the verdict on a release', level: verdictsLevel }
+  (input?.code ?? input?.isRestorable) === undefined
+    ? undefined
+    : { what: 'the verdict on a release', level: releaseResultsLevel }
 
 export const releaseOps = {
   /** Closes the stack's newest release, and opens the next. Services without a history become release 1 first. */

@@ -4,7 +4,7 @@ import { SkeinError } from '../../../../base/errors.js'
 import { anything, array, natural, object, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
 import type { Note } from '../../../../model/stacks/note.js'
-import { type Release, verdictsLevel } from '../../../../model/stacks/release.js'
+import { type Release, releaseResultsLevel } from '../../../../model/stacks/release.js'
 import { nextStep, type ReleaseRun, type Step, withFailure } from '../../../../model/stacks/release-run.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -57,7 +57,7 @@ export const releaseRunOps = {
       const isRetained = (digest: string) => nextStep(run) !== undefined || run.takeovers.some(({ undo }) => undo === digest)
       replaceRelease(draft, { ...release, run, staged: release.staged?.filter(({ digest }) => isRetained(digest)) ?? [] })
     },
-    ({ warning }) => (warning === undefined ? undefined : { what: 'the warnings of a release', level: verdictsLevel }),
+    ({ warning }) => (warning === undefined ? undefined : { what: 'the warnings of a release', level: releaseResultsLevel }),
   ),
   'release.fail': operation(
     {

@@ -5,7 +5,7 @@ import { type SetAsideContainer, setAsideReportedMax } from '../../../../model/n
 import type { Retention, RetentionUpdate } from '../../../../model/stacks/container-reuse.js'
 import type { Assigned } from '../../driver.js'
 import type { ContainerRecord, RetainedNetwork } from './records.js'
-import { keyedTaskOf, serves, verdictOn } from './rules.js'
+import { decideRemoval, keyedTaskOf, serves } from './rules.js'
 
 type TaskRef = Pick<Assigned, 'id' | 'service' | 'isHeld'>
 
@@ -96,9 +96,9 @@ export class ContainerLedger {
     for (const record of this.all.filter(({ isDiscarded }) => !isDiscarded)) {
       const { name, service } = record
       const listing = { retention: this.retentionOf(service), isDropped: drop.includes(service), isFirst: !known.has(service) }
-      const verdict = verdictOn(record, listing, this.#node)
-      if (verdict === 'remove') this.change(name, { isDiscarded: true })
-      if (verdict === 'unknown') this.change(name, { setAside: { reason: 'unknown', atMs: nowMs } })
+      const decision = decideRemoval(record, listing, this.#node)
+      if (decision === 'remove') this.change(name, { isDiscarded: true })
+      if (decision === 'unknown') this.change(name, { setAside: { reason: 'unknown', atMs: nowMs } })
     }
     return before.some((record) => record !== this.get(record.name))
   }

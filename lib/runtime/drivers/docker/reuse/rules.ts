@@ -21,7 +21,7 @@ export interface Listing {
 }
 
 /** A container is removed only on evidence that the leader has removed it. */
-export function verdictOn(record: ContainerRecord, listing: Listing, node: string): 'keep' | 'remove' | 'unknown' {
+export function decideRemoval(record: ContainerRecord, listing: Listing, node: string): 'keep' | 'remove' | 'unknown' {
   const { retention, isDropped, isFirst } = listing
   if (isDropped) return 'remove'
   if (record.setAside !== undefined || record.key === undefined) return 'keep'

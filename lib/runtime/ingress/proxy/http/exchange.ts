@@ -346,7 +346,7 @@ export class Exchange implements Receiver {
     this.#awaitResponse()
   }
 
-  /** A stream may last for days. Neither a canary's verdict nor the end of a problem can wait for that. */
+  /** A stream may last for days. Neither a canary's result nor the end of a problem can wait for that. */
   #countEarly(status: number): void {
     this.#request.isCounted = true
     if (status < 500) this.#deps.dialer.traffic.served(this.#forwarded.to.service)

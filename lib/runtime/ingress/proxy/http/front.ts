@@ -128,12 +128,12 @@ export class Front {
     return { scheme, address: source.host, localPort: destination.port, isTrusted: this.#deps.isTrusted(source.host) }
   }
 
-  /** Drops a client that gives no verdict. */
+  /** Drops a client that gives no result. */
   async #peek<T>(socket: Socket, judge: (bytes: Buffer) => T | undefined): Promise<T | undefined> {
     this.#silent.add(socket)
-    const verdict = await peek(socket, this.#limits.headMs, judge)
+    const result = await peek(socket, this.#limits.headMs, judge)
     this.#silent.delete(socket)
-    if (verdict !== undefined) return verdict
+    if (result !== undefined) return result
     if (socket.readable) this.#reject(socket, 408)
     return void socket.destroy()
   }

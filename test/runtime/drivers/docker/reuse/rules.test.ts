@@ -5,7 +5,7 @@ import type { ServiceSpec } from '../../../../../lib/model/spec/service.js'
 import type { FieldMetadata } from '../../../../../lib/model/spec/spec-field.js'
 import { containerKeyOf, type Retention, reuseLabel } from '../../../../../lib/model/stacks/container-reuse.js'
 import type { ContainerRecord } from '../../../../../lib/runtime/drivers/docker/reuse/records.js'
-import { historyAfter, noRuns, type Run, startOf, verdictOn } from '../../../../../lib/runtime/drivers/docker/reuse/rules.js'
+import { decideRemoval, historyAfter, noRuns, type Run, startOf } from '../../../../../lib/runtime/drivers/docker/reuse/rules.js'
 
 const service = 'aaaaaaaaaaaa'
 const record: ContainerRecord = { name: 'db', service, slot: 1, key: 'k', task: `${service}.1.5`, taskAtMs: 100 }
@@ -45,7 +45,7 @@ t.test('every field of the key replaces tasks, so the key of a running container
 t.test('a container is removed only on evidence', async (t) => {
   const listed: Retention = { service, keys: ['k'], slots: [{ slot: 1, tasks: [] }], changedAtMs: 50 }
   const ran = (node: string, generation: number) => ({ slots: [{ slot: 1, tasks: [], lastRun: { node, generation } }] })
-  for (const [name, change, isFirst, verdict] of [
+  for (const [name, change, isFirst, decision] of [
     ['listed', {}, true, 'keep'],
     ['updated', { keys: ['new'] }, false, 'remove'],
     ['scaled down', { slots: [] }, false, 'remove'],
@@ -58,13 +58,13 @@ t.test('a container is removed only on evidence', async (t) => {
     ['a later start has failed here', ran('here', 6), false, 'keep'],
   ] as const)
     t.equal(
-      verdictOn(record, { retention: change && { ...listed, ...change }, isDropped: false, isFirst }, 'here'),
-      verdict,
+      decideRemoval(record, { retention: change && { ...listed, ...change }, isDropped: false, isFirst }, 'here'),
+      decision,
       name,
     )
   const aside = { ...record, setAside: { reason: 'failing', atMs: 0 } } as const
-  t.equal(verdictOn(aside, { retention: { ...listed, keys: [] }, isDropped: false, isFirst: false }, 'here'), 'keep')
-  t.equal(verdictOn(aside, { retention: undefined, isDropped: true, isFirst: true }, 'here'), 'remove')
+  t.equal(decideRemoval(aside, { retention: { ...listed, keys: [] }, isDropped: false, isFirst: false }, 'here'), 'keep')
+  t.equal(decideRemoval(aside, { retention: undefined, isDropped: true, isFirst: true }, 'here'), 'remove')
 })
 
 t.test('only short runs that end by themselves count as failures', async (t) => {

@@ -17,7 +17,7 @@ import { replaceHeader, valuesOf } from './headers.js'
 
 type Deps = Pick<ProxyContext, 'catalog' | 'dialer'>
 
-interface Verdict {
+interface AuthResponse {
   readonly status: number
   readonly headers: readonly string[]
   readonly body: Buffer
@@ -103,7 +103,7 @@ async function queryService(
   options: RequestOptions,
   requester: CatalogService,
   { catalog, dialer }: Deps,
-): Promise<Verdict> {
+): Promise<AuthResponse> {
   const service = findService(catalog, requester, url.hostname)
   const to = destinationAt(service, portByNumber(service, 'tcp', Number(url.port || 80)))
   const client = {
@@ -113,7 +113,7 @@ async function queryService(
   }
   const { stream } = await dialer.dial({ ...to, carries: 'http' }, client)
   try {
-    return await verdictOf(httpRequest(url, { ...options, createConnection: () => stream as Socket }))
+    return await readAuthResponse(httpRequest(url, { ...options, createConnection: () => stream as Socket }))
   } finally {
     stream.destroy()
   }
@@ -131,14 +131,14 @@ export function findService(catalog: Catalog, requester: CatalogService, name: s
   return found
 }
 
-async function queryExternal(url: URL, options: RequestOptions, { namespace }: CatalogService): Promise<Verdict> {
+async function queryExternal(url: URL, options: RequestOptions, { namespace }: CatalogService): Promise<AuthResponse> {
   if (namespace !== undefined) throw new Error(`${url.host} is not a service of namespace ${namespace}`)
   const [send, trust] = url.protocol === 'https:' ? [(await import('node:https')).request, await extraTrust()] : [httpRequest, {}]
   const first = send(url, { ...options, ...trust })
   // The server may have closed the kept connection just now.
-  return await verdictOf(first).catch((error: unknown) => {
+  return await readAuthResponse(first).catch((error: unknown) => {
     if (!first.reusedSocket) throw error
-    return verdictOf(send(url, { ...options, ...trust, agent: false }))
+    return readAuthResponse(send(url, { ...options, ...trust, agent: false }))
   })
 }
 
@@ -154,7 +154,7 @@ function extraTrust(): Promise<{ readonly secureContext?: SecureContext }> {
   return trusted
 }
 
-async function verdictOf(outgoing: ReturnType<typeof httpRequest>): Promise<Verdict> {
+async function readAuthResponse(outgoing: ReturnType<typeof httpRequest>): Promise<AuthResponse> {
   // After the head, the response reports the errors.
   outgoing.on('error', () => undefined).end()
   outgoing.on('upgrade', (_response, socket) => {

@@ -27,7 +27,7 @@ export interface Traffic extends VersionCounts {
 /** Takes a service id. Undefined until the proxies have been asked. */
 export type TrafficOf = (service: string) => Traffic | undefined
 
-export type CanaryVerdict =
+export type CanaryDecision =
   | { readonly type: 'failed'; readonly failure: Failure }
   | { readonly type: 'watching'; readonly sinceMs: number; readonly reason?: string }
   | { readonly type: 'promoted'; readonly reason: string }
@@ -39,13 +39,13 @@ export type CanaryVerdict =
 
 const noSlot = 'no slot is left for a canary'
 
-export function canaryVerdict(
+export function decideCanary(
   context: RolloutContext,
   canary: OpenCanary,
   canaries: Canaries,
   tally: Tally,
   counted: Traffic | undefined,
-): CanaryVerdict {
+): CanaryDecision {
   const { view, service, spec, policy } = context
   const traffic = counted?.period === periodOf(service) && !countsOutage(context) ? counted : undefined
   const tasks = canaries.slots.flatMap(({ task }) => task ?? [])

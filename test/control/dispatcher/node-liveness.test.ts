@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { judgeNodes, type Member, type Signs, type Verdicts } from '../../../lib/control/dispatcher/node-verdicts.js'
+import { judgeNodes, type Member, type NodeDecisions, type Signs } from '../../../lib/control/dispatcher/node-liveness.js'
 import type { Node, NodeState } from '../../../lib/model/nodes/node.js'
 import { awaitedUntilMs } from '../../../lib/model/tasks/outliving.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
@@ -23,7 +23,7 @@ interface NodeInput {
 }
 
 /** Nodes named a, b, c …, all of them judged at `nowMs`. */
-function judge(nowMs: number, input: readonly NodeInput[], listenUntilMs = 0): Verdicts {
+function judge(nowMs: number, input: readonly NodeInput[], listenUntilMs = 0): NodeDecisions {
   const ids = input.map((_each, at) => `n${String(at).padStart(4, '0')}`)
   return judgeNodes({
     nodes: input.map(({ state = 'ready', message = '' }, at) => ({ id: ids[at] as string, state, message })),
@@ -56,7 +56,7 @@ function judge(nowMs: number, input: readonly NodeInput[], listenUntilMs = 0): V
 /** The recorded status of a node that the brake holds. */
 const heldMessage = judge(4_000, [{ heardMs: 0 }, { heardMs: 0 }, {}]).changes[0]?.message ?? ''
 
-/** The verdict on one node in a cluster whose other nodes are healthy. */
+/** The decision on one node in a cluster whose other nodes are healthy. */
 function one(nowMs: number, input: NodeInput, listenUntilMs = 0): string {
   const well = Array.from({ length: 9 }, (): NodeInput => ({}))
   const { changes } = judge(nowMs, [input, ...well], listenUntilMs)
@@ -234,7 +234,7 @@ t.test('held nodes stay held while others return, until the hold expires', async
   t.equal(held.length, 0, 'none would be down yet')
   t.same(new Set(changes.map(({ message }) => message)), new Set([heldMessage]), 'the hold is already recorded')
   const recorded = silent.map((its): NodeInput => ({ ...its, state: 'degraded', message: heldMessage }))
-  const oneIsBack = (nowMs: number): Verdicts =>
+  const oneIsBack = (nowMs: number): NodeDecisions =>
     judge(nowMs, [...recorded.slice(0, 2), { ...recorded[2], heardMs: nowMs }, ...well])
   for (const nowMs of [31_000, 63_299])
     t.match(oneIsBack(nowMs), { changes: [{ node: 'n0002', state: 'ready' }], held: ['n0000', 'n0001'] })
@@ -272,9 +272,9 @@ t.test("containers are awaited for 5 s in all, also if a new leader's grace peri
   const task = { desired: 'running', observed: 'running' } as Task
   const awaitedMs = (sinceMs: number, nowMs: number) => {
     const member = { state: 'failed', accusers: 2, isRefused: true, sinceMs, heardMs: 8_000 } as const
-    const [verdict] = judge(nowMs, [{ state: 'unknown', session: 'expected', heardMs: 10_000, member }]).changes
+    const [decision] = judge(nowMs, [{ state: 'unknown', session: 'expected', heardMs: 10_000, member }]).changes
     return awaitedUntilMs(task, { image: 'web', selfFenceAfterMs: undefined }, {
-      ...verdict,
+      ...decision,
       stateAtMs: nowMs,
     } as unknown as Node)
   }

@@ -21,34 +21,34 @@ export interface DataQuestion {
   readonly mayMove: boolean
 }
 
-export type DataVerdict =
+export type DataDecision =
   /** `mark`: the data has a new identity. */
   | { readonly type: 'go'; readonly mark?: string }
   | { readonly type: 'wait'; readonly why: string }
   | { readonly type: 'move'; readonly to: Copy }
 
-const go: DataVerdict = { type: 'go' }
+const go: DataDecision = { type: 'go' }
 
-export function judgeData(question: DataQuestion): DataVerdict {
+export function judgeData(question: DataQuestion): DataDecision {
   const { binding, service, isWritten, here } = question
   if (binding.awaits === 'creation') return go
   if (binding.awaits === 'restore')
     return wait(
       `a restore has overwritten a part of the ${describeData(binding.name)}; repeat the restore or the import, or start with what it holds with \`${bindCommand(binding.name, here.nodeName)}\``,
     )
-  const verdict = binding.hasData ? judgeUsed(question) : judgeFirstUse(question)
+  const decision = binding.hasData ? judgeUsed(question) : judgeFirstUse(question)
   const { writers, writingServices = [] } = here.inspection
   const isNew = !binding.hasData || binding.awaits === 'writers'
   // The user has switched back to Compose or Swarm, and has not stopped the service there.
   const hasTwin = service !== undefined && writingServices.includes(service) && !binding.acceptsWriters
-  if (verdict.type !== 'go' || !(isNew || hasTwin) || !isWritten || writers.length === 0) return verdict
+  if (decision.type !== 'go' || !(isNew || hasTwin) || !isWritten || writers.length === 0) return decision
   const hint = `stop that container, or accept two writers with \`${bindCommand(binding.name, here.nodeName)}\``
   return wait(
     `the container ${writers.slice(0, 3).join(', ')} on ${here.nodeName} may write the ${describeData(binding.name)}; ${hint}`,
   )
 }
 
-function judgeUsed({ binding: { name, mark }, here: { nodeName, inspection } }: DataQuestion): DataVerdict {
+function judgeUsed({ binding: { name, mark }, here: { nodeName, inspection } }: DataQuestion): DataDecision {
   const command = bindCommand(name, nodeName)
   if (inspection.state === 'unknown' || (inspection.state === 'missing' && mark === unseenMark)) return go
   if (inspection.state === 'missing')
@@ -71,7 +71,7 @@ export function mayBeSame(mark: string | undefined, found: string): boolean {
   )
 }
 
-function judgeFirstUse({ binding: { name }, here, others, mayMove }: DataQuestion): DataVerdict {
+function judgeFirstUse({ binding: { name }, here, others, mayMove }: DataQuestion): DataDecision {
   // An unbound volume of this cluster was never used, or its data was given up.
   const hasData = ({ inspection }: Copy): boolean => inspection.state === 'present' && !inspection.isEmpty && !inspection.isOurs
   if (here.inspection.state === 'unknown' || (isPath(name) && hasData(here))) return go
@@ -90,6 +90,6 @@ export function severalCopies(name: string, copies: readonly Pick<Copy, 'nodeNam
   return `the ${describeData(name)} exists on ${nodes.slice(0, 5).join(', ')}${more}; choose the copy that has the data with \`${bindCommand(name)}\``
 }
 
-function wait(why: string): DataVerdict {
+function wait(why: string): DataDecision {
   return { type: 'wait', why }
 }

@@ -52,7 +52,7 @@ export interface Signs {
   readonly member: Member | undefined
 }
 
-export interface VerdictView {
+export interface LivenessView {
   readonly nodes: Iterable<Pick<Node, 'id' | 'state' | 'message'>>
   signs(node: string): Signs | undefined
   readonly settings: HeartbeatSettings
@@ -61,15 +61,15 @@ export interface VerdictView {
   readonly listenUntilMs: number
 }
 
-export interface NodeVerdict {
+export interface NodeDecision {
   readonly node: string
   readonly state: NodeState
   readonly message: string
 }
 
-export interface Verdicts {
+export interface NodeDecisions {
   /** Nodes whose record must change, in the order of the view. */
-  readonly changes: readonly NodeVerdict[]
+  readonly changes: readonly NodeDecision[]
   /** When the result would change even without new evidence. */
   readonly wakeAtMs: number | undefined
   /** Nodes that would be down without the brake. */
@@ -87,7 +87,7 @@ const settledMs = 200
 /** A node that membership reports as alive, but that has no working session, is down after this time. */
 export const sessionlessMs = 300_000
 
-/** The verdict on one node before the brake is applied. */
+/** The decision on one node before the brake is applied. */
 interface Assessment {
   readonly state: NodeState | 'same'
   /** Absent if the state stays the same. */
@@ -97,7 +97,7 @@ interface Assessment {
   readonly nextMs: number | undefined
 }
 
-export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: VerdictView): Verdicts {
+export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: LivenessView): NodeDecisions {
   const assessments: { readonly node: Pick<Node, 'id' | 'state' | 'message'>; readonly found: Assessment }[] = []
   let up = 0
   let lastSilentMs = Number.NEGATIVE_INFINITY
@@ -119,7 +119,7 @@ export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: Ver
   const areTogether = silent >= brakeNodesMin && silent * brakeOneIn >= up
   // Held nodes stay held while others return. Otherwise the last few would fall below the threshold and be marked down.
   const holdUntilMs = { all: areTogether ? lastSilentMs + holdMs : Number.NEGATIVE_INFINITY, held: lastHeldMs + holdMs }
-  const changes: NodeVerdict[] = []
+  const changes: NodeDecision[] = []
   const held: string[] = []
   let wakeAtMs: number | undefined
   for (const { node, found } of assessments) {
@@ -232,7 +232,7 @@ function deathReason({ session, heardMs, member }: Signs, nowMs: number): NodeRe
   return session === 'expected' && hasWaited ? 'died-earlier' : 'died'
 }
 
-/** The verdict from silence alone: unchanged within the grace period, then degraded, and down after the pause tolerance. */
+/** The decision from silence alone: unchanged within the grace period, then degraded, and down after the pause tolerance. */
 function silenceOf({ session, silentFromMs, member }: Signs, settings: HeartbeatSettings, nowMs: number): Assessment {
   const degradedAtMs = silentFromMs + graceMs(settings)
   const isAlive = member?.state === 'alive' && nowMs - member.heardMs < settings.pauseToleranceMs

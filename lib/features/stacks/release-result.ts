@@ -1,5 +1,5 @@
 /**
- * The one verdict on a release, which the history, `follow` and the dashboard all show. The newest release is judged by its
+ * The one result of a release, which the history, `follow` and the dashboard all show. The newest release is judged by its
  * services, because its deploy may not have waited for them. Pure.
  */
 
@@ -7,33 +7,39 @@ import type { ErrorCode } from '../../base/errors.js'
 import { presentService } from '../../control/manager/api/present/present.js'
 import { clipped } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
-import { isClaimed, type Release, type ReleasedService, type ReleaseOutcome, verdictsLevel } from '../../model/stacks/release.js'
+import {
+  isClaimed,
+  type Release,
+  type ReleasedService,
+  type ReleaseOutcome,
+  releaseResultsLevel,
+} from '../../model/stacks/release.js'
 import { nextStep } from '../../model/stacks/release-run.js'
 import { isProven, isUnderWay } from '../../model/tasks/rollout.js'
 import { isMigration } from '../../protocol/store/resources/service/migrations.js'
 import { verdictOnReplaced } from '../../protocol/store/resources/service/version-verdict.js'
 import type { View } from '../../protocol/store/view.js'
 
-export type ReleaseVerdict = Pick<Release, 'outcome' | 'reason' | 'code'>
+export type ReleaseResult = Pick<Release, 'outcome' | 'reason' | 'code'>
 
 /** The release's outcome as of now. A failed release that is still the newest succeeds after all if its services recover. */
-export function verdictOn(view: View, release: Release, nowMs: number): ReleaseVerdict {
-  if (view.releasesOf(release).at(-1)?.id !== release.id) return recordedVerdict(release)
+export function evaluateRelease(view: View, release: Release, nowMs: number): ReleaseResult {
+  if (view.releasesOf(release).at(-1)?.id !== release.id) return recordedResult(release)
   return nextStep(release.run) ? { outcome: 'under-way', reason: '' } : judge(view, release, nowMs, 'open')
 }
 
 /** What stays on record when the next release begins. */
-export function lastVerdictOn(view: View, release: Release, nowMs: number): ReleaseVerdict & Pick<Release, 'isRestorable'> {
+export function finalReleaseResult(view: View, release: Release, nowMs: number): ReleaseResult & Pick<Release, 'isRestorable'> {
   const judged = judge(view, release, nowMs, 'closing')
-  const { code, ...verdict } = judged.outcome === 'under-way' ? ({ outcome: 'superseded', reason: '' } as ReleaseVerdict) : judged
+  const { code, ...result } = judged.outcome === 'under-way' ? ({ outcome: 'superseded', reason: '' } as ReleaseResult) : judged
   // Otherwise the next rollback would pass over this release, and return to the one that it has replaced.
-  const isRestorable = verdict.outcome !== 'succeeded' && hasRestoredServices(view, release, nowMs)
-  if (levelOf(view.cluster) < verdictsLevel) return isRestorable ? { outcome: 'succeeded', reason: '' } : verdict
-  return { ...verdict, ...(code !== undefined && { code }), ...(isRestorable && { isRestorable }) }
+  const isRestorable = result.outcome !== 'succeeded' && hasRestoredServices(view, release, nowMs)
+  if (levelOf(view.cluster) < releaseResultsLevel) return isRestorable ? { outcome: 'succeeded', reason: '' } : result
+  return { ...result, ...(code !== undefined && { code }), ...(isRestorable && { isRestorable }) }
 }
 
-/** The verdict on services that have no history, as after an upgrade. */
-export function verdictOnFound(view: View, services: readonly Judged[], nowMs: number): ReleaseVerdict {
+/** The result for services that have no history, as after an upgrade. */
+export function evaluateExistingServices(view: View, services: readonly Judged[], nowMs: number): ReleaseResult {
   const hasFailed = services.some((each) => stateOf(view, each, nowMs, 'closing') === 'failed')
   return { outcome: hasFailed ? 'failed' : 'succeeded', reason: '' }
 }
@@ -46,14 +52,14 @@ export function haveSucceeded(view: View, services: readonly Judged[], nowMs: nu
 type Moment = 'open' | 'closing' | 'after-failure'
 type Judged = Pick<ReleasedService, 'id' | 'specVersion'>
 
-function judge(view: View, release: Release, nowMs: number, moment: Moment): ReleaseVerdict {
+function judge(view: View, release: Release, nowMs: number, moment: Moment): ReleaseResult {
   const { outcome, reason, stage, selection } = release
   const services = release.services.filter(({ name }) => selection?.includes(name) ?? true)
-  if (outcome === 'succeeded' || (stage !== 'written' && outcome !== 'under-way')) return recordedVerdict(release)
+  if (outcome === 'succeeded' || (stage !== 'written' && outcome !== 'under-way')) return recordedResult(release)
   if (stage === 'writing') return { outcome: isClaimed(release, nowMs) ? 'under-way' : 'interrupted', reason }
   const states = services.map((each) => stateOf(view, each, nowMs, outcome === 'failed' ? 'after-failure' : moment))
   if (stage === 'written' && states.every((state) => state === 'succeeded')) return { outcome: 'succeeded', reason: '' }
-  if (outcome === 'failed') return recordedVerdict(release)
+  if (outcome === 'failed') return recordedResult(release)
   const [failed, ...others] = services.filter((_, at) => states[at] === 'failed')
   if (failed !== undefined) {
     const reason = failureReason(view, failed)
@@ -63,7 +69,7 @@ function judge(view: View, release: Release, nowMs: number, moment: Moment): Rel
   return { outcome: states.includes('superseded') ? 'superseded' : 'under-way', reason: '' }
 }
 
-function recordedVerdict({ outcome, reason, code }: Release): ReleaseVerdict {
+function recordedResult({ outcome, reason, code }: Release): ReleaseResult {
   return { outcome, reason, ...(outcome === 'failed' && code !== undefined && { code }) }
 }
 

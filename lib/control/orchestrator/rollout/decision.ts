@@ -17,7 +17,7 @@ import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'
 import { standing } from '../stops/standing.js'
 import { isLeftUnhealthy } from '../task-predicates.js'
-import type { CanaryVerdict } from './canary-verdict.js'
+import type { CanaryDecision } from './canary-decision.js'
 import { awaitsNetwork, type RolloutContext } from './context.js'
 import { type Failure, nameOf } from './failure.js'
 import { hasTooManyFailures } from './policy.js'
@@ -26,23 +26,23 @@ import type { Moves } from './replacement.js'
 import { rollbackOp } from './rollback.js'
 import type { Tally } from './tally.js'
 
-export interface RolloutVerdict extends PlanStep {
+export interface RolloutDecision extends PlanStep {
   /** The rollout has failed, so the rest of this plan is void. */
   readonly isHalted: boolean
 }
 
-export const noVerdict: RolloutVerdict = { ops: [], wakeAtMs: undefined, isHalted: false }
+export const noRolloutDecision: RolloutDecision = { ops: [], wakeAtMs: undefined, isHalted: false }
 
-export function verdictOn(
+export function decideRollout(
   context: RolloutContext,
   tally: Tally,
   moves: Moves,
   silence: Silence,
-  canary?: CanaryVerdict,
-): RolloutVerdict {
+  canary?: CanaryDecision,
+): RolloutDecision {
   const { view, service, spec, policy, gate, port, nowMs } = context
   const { rollout } = service
-  if (rollout === undefined) return noVerdict
+  if (rollout === undefined) return noRolloutDecision
   const { specVersion, phase } = rollout
   const { done, total, deadlineAtMs, failures, failed } = tally
   const step: RolloutStep = { specVersion, phase, done, total, failed: [...failures.keys()], reason: '' }
@@ -98,7 +98,7 @@ function blocked(
   step: RolloutStep,
   tally: Tally,
   unready: Failure | undefined,
-): RolloutVerdict {
+): RolloutDecision {
   if (unready !== undefined) return stuck(context, rollout, step, unready)
   if (tally.unobserved !== undefined && tally.failedAgain.size === 0)
     return record(context, rollout, { ...step, reason: tally.unobserved })
@@ -124,15 +124,15 @@ function followCanary(
   rollout: Rollout,
   step: RolloutStep,
   tally: Tally,
-  verdict: CanaryVerdict,
-): RolloutVerdict {
-  if (verdict.type === 'failed') return halt(context, step, verdict.failure)
-  if (verdict.type === 'waits') return record(context, rollout, { ...step, reason: tally.unobserved ?? verdict.reason })
-  if (verdict.type === 'doubted') return stuck(context, rollout, step, verdict.failure)
-  if (verdict.type === 'stuck') return blocked(context, rollout, step, tally, unreadyIn(context, verdict.task))
-  const { type: stage, ...fields } = verdict
+  decision: CanaryDecision,
+): RolloutDecision {
+  if (decision.type === 'failed') return halt(context, step, decision.failure)
+  if (decision.type === 'waits') return record(context, rollout, { ...step, reason: tally.unobserved ?? decision.reason })
+  if (decision.type === 'doubted') return stuck(context, rollout, step, decision.failure)
+  if (decision.type === 'stuck') return blocked(context, rollout, step, tally, unreadyIn(context, decision.task))
+  const { type: stage, ...fields } = decision
   const advance: Op = { op: 'rollout.canary', id: context.service.id, specVersion: rollout.specVersion, stage, ...fields }
-  return { ...noVerdict, ops: [...record(context, rollout, step).ops, advance] }
+  return { ...noRolloutDecision, ops: [...record(context, rollout, step).ops, advance] }
 }
 
 function unreadyIn(context: RolloutContext, task: Task | undefined): Failure | undefined {
@@ -141,7 +141,7 @@ function unreadyIn(context: RolloutContext, task: Task | undefined): Failure | u
 }
 
 /** Lets the deadline run, and fails the rollout at its end. */
-function stuck(context: RolloutContext, rollout: Rollout, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
+function stuck(context: RolloutContext, rollout: Rollout, step: RolloutStep, { reason, task }: Failure): RolloutDecision {
   const { view, service, policy, nowMs } = context
   // Data may take hours to return from a backup. A rollback would undo the change that lets it return, such as a new constraint.
   const [hold] = (view.cluster?.rebuild ? pendingTasks(view, service.id) : []).flatMap((each) => {
@@ -165,14 +165,14 @@ function isOnlyLooping({ policy }: RolloutContext, { done, down, doubled, failed
 }
 
 /** Writes the step, unless the record says the same already. */
-function record({ service }: RolloutContext, rollout: Rollout, step: RolloutStep): RolloutVerdict {
+function record({ service }: RolloutContext, rollout: Rollout, step: RolloutStep): RolloutDecision {
   const keys = ['phase', 'done', 'total', 'reason', 'deadlineAtMs', 'stuckSinceMs'] as const
   const isKnown = step.failed.length === 0 && keys.every((key) => step[key] === rollout[key])
   return { ops: isKnown ? [] : [{ op: 'rollout.step', id: service.id, step }], wakeAtMs: step.deadlineAtMs, isHalted: false }
 }
 
 /** Rolls back where the policy asks for it and a good version can be restored. Otherwise pauses. */
-function halt(context: RolloutContext, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
+function halt(context: RolloutContext, step: RolloutStep, { reason, task }: Failure): RolloutDecision {
   const { view, service, policy } = context
   // A rollback would kill the task, which may be in the middle of a migration.
   const isSlow =
@@ -199,12 +199,12 @@ function lastUnobserved({ kept = [], unobserved }: RolloutContext['service']): R
   return kept.findLast(({ verdict, specVersion }) => verdict === 'unproven' && specVersion <= (unobserved?.specVersion ?? 0))
 }
 
-function pause({ service }: RolloutContext, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
+function pause({ service }: RolloutContext, step: RolloutStep, { reason, task }: Failure): RolloutDecision {
   const paused: RolloutStep = { ...step, phase: 'paused', reason, ...(task && { failedTask: taskId(task) }) }
   return halted({ op: 'rollout.step', id: service.id, step: paused })
 }
 
-function halted(op: Op): RolloutVerdict {
+function halted(op: Op): RolloutDecision {
   return { ops: [op], wakeAtMs: undefined, isHalted: true }
 }
 
