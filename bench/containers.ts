@@ -8,7 +8,7 @@ import type { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 import { enterLab, eventually, type TestEngine } from '../test/support/engine.js'
-import { labObstacle } from '../test/support/lab.js'
+import { labBlocker } from '../test/support/lab.js'
 import { type Engines, type Former, formSkein, formSwarm, type Side } from './containers/sides.js'
 import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, timesRival } from './report.js'
 
@@ -34,9 +34,9 @@ const chosen = (Object.keys(figures) as Figure[]).filter((name) => values.only?.
 if (chosen.length === 0) throw new Error(`--only takes ${Object.keys(figures).join(', ')}`)
 if (!Number.isInteger(replicas) || replicas < 1) throw new Error('--replicas takes a whole number from 1')
 
-const obstacle = labObstacle()
-if (obstacle !== undefined) {
-  print({ machine: machine(), rows: chosen.map((name) => skipped(figures[name], '–', obstacle)) }, format, [])
+const blocker = labBlocker()
+if (blocker !== undefined) {
+  print({ machine: machine(), rows: chosen.map((name) => skipped(figures[name], '–', blocker)) }, format, [])
   process.exit(0)
 }
 

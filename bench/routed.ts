@@ -5,15 +5,15 @@
 import { execFileSync } from 'node:child_process'
 import { librariesOf } from '../test/drill/images/base.js'
 import { enterLab, eventually } from '../test/support/engine.js'
-import { labObstacle } from '../test/support/lab.js'
+import { labBlocker } from '../test/support/lab.js'
 import { deploy, type Host, missingPrograms, server, startPair } from '../test/system/routed/hosts.js'
 import { machine, median, print, readArguments, timesRival, toTell } from './report.js'
 
 const seconds = 4
 const { format, runs } = readArguments(process.argv.slice(2), 5)
-const obstacle = labObstacle() ?? missingPrograms('iperf3')
-if (obstacle !== undefined) {
-  console.error(`bench:routed: ${obstacle}`)
+const blocker = labBlocker() ?? missingPrograms('iperf3')
+if (blocker !== undefined) {
+  console.error(`bench:routed: ${blocker}`)
   process.exit(2)
 }
 await enterLab({ isMeasuring: true })

@@ -1,5 +1,5 @@
 /** How long `skein server add` takes for three new servers that have Docker and Node. They are containers of this machine. */
-import { bootServers, serversObstacle } from '../test/support/servers.js'
+import { bootServers, serversBlocker } from '../test/support/servers.js'
 import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, toTell } from './report.js'
 
 const { format, runs } = readArguments(process.argv.slice(2), 3)
@@ -32,8 +32,8 @@ async function measure(): Promise<readonly [number, number]> {
 }
 
 async function rows(): Promise<readonly Row[]> {
-  const obstacle = serversObstacle()
-  if (obstacle !== undefined) return [skipped(figure, '≤ 60 s', obstacle)]
+  const blocker = serversBlocker()
+  if (blocker !== undefined) return [skipped(figure, '≤ 60 s', blocker)]
   const times = []
   for (let run = 0; run < runs; run++) times.push(await measure())
   return [

@@ -8,7 +8,7 @@ import { silentLogger } from '../lib/base/logger.js'
 import { createPeer, dockerDriver, processDriver, type ServiceSpec } from '../lib/index.js'
 import type { RuntimeDriver } from '../lib/runtime/drivers/index.js'
 import { enterLab, eventually } from '../test/support/engine.js'
-import { labObstacle } from '../test/support/lab.js'
+import { labBlocker } from '../test/support/lab.js'
 import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, toTell } from './report.js'
 
 const barPercent = 2
@@ -29,8 +29,8 @@ const [tasks, seconds] = [Number(values.tasks), Number(values.seconds)]
 if (!Number.isInteger(tasks) || tasks < 1 || !(seconds > 0)) throw new Error('--tasks and --seconds: expected numbers above 0')
 if (![undefined, 'processes', 'containers'].includes(values.only)) throw new Error('--only: expected processes or containers')
 
-const obstacle = values.only === 'processes' ? 'not asked for' : labObstacle()
-const lab = obstacle === undefined ? await enterLab({ isMeasuring: true }) : undefined
+const blocker = values.only === 'processes' ? 'not asked for' : labBlocker()
+const lab = blocker === undefined ? await enterLab({ isMeasuring: true }) : undefined
 const before = machine()
 let isMeasuring = true
 
@@ -82,6 +82,6 @@ if (lab !== undefined) {
   const { socket } = await lab.sharedEngine()
   const task = { ...idle, image: 'busybox' }
   rows.push(...(await rowsOrFault('containers', () => rowsOf('containers', dockerDriver({ socket }), task))))
-} else if (values.only !== 'processes') rows.push(skipped(`measuring ${tasks} containers`, `≤ ${barPercent} %`, String(obstacle)))
+} else if (values.only !== 'processes') rows.push(skipped(`measuring ${tasks} containers`, `≤ ${barPercent} %`, String(blocker)))
 print({ machine: before, rows }, format, [`Rival: the same peer without measuring. Medians of ${runs} turns of ${seconds} s.`])
 process.exit()

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { postgresVersion } from '../../test/drill/images/postgres.js'
-import { labObstacle } from '../../test/support/lab.js'
+import { labBlocker } from '../../test/support/lab.js'
 import { median, type Row, skipped, timesRival } from '../report.js'
 import type { Settings } from './cluster.js'
 
@@ -11,8 +11,8 @@ const figure = "pgbench -S by name on one host, transactions per second, beside 
 const bar = 0.85
 
 export async function pgbench({ runs }: Settings): Promise<readonly Row[]> {
-  const obstacle = labObstacle() ?? (postgresVersion() === undefined ? 'not installed: postgresql' : undefined)
-  if (obstacle !== undefined) return [skipped(figure, `≥ ${bar}× rival`, obstacle)]
+  const blocker = labBlocker() ?? (postgresVersion() === undefined ? 'not installed: postgresql' : undefined)
+  if (blocker !== undefined) return [skipped(figure, `≥ ${bar}× rival`, blocker)]
   const program = fileURLToPath(new URL('./pgbench-host.js', import.meta.url))
   const { byName, byAddress } = JSON.parse((await promisify(execFile)(process.execPath, [program, String(runs)])).stdout)
   return [timesRival(figure, Math.round(median(byName)), Math.round(median(byAddress)), bar, 'more')]

@@ -19,8 +19,8 @@ const transactionsPerSecond = 100
 
 /** The memory is compared with that at a tenth of the data. */
 export async function databaseRows(lab: Lab, megabytes: number, runs: number): Promise<readonly Row[]> {
-  const obstacle = withoutRclone || withoutPostgres
-  if (obstacle) return [skipped('database backups', '≤ 2× rival', obstacle)]
+  const blocker = withoutRclone || withoutPostgres
+  if (blocker) return [skipped('database backups', '≤ 2× rival', blocker)]
   return await onDisk(lab, async (engine) => {
     await importImage([engine], 'postgres:17', postgresImage())
     const [small, large] = [await measure(lab, engine, megabytes / 10, 1), await measure(lab, engine, megabytes, runs)]

@@ -2,7 +2,7 @@
 import type { ErrorCode, ErrorDetail } from './errors.js'
 import { retryClassOfCode } from './retry.js'
 
-/** `yes` and `same id` are the codes of `retry.ts`. With `later`, the obstacle usually passes, but takes longer than a call. */
+/** `yes` and `same id` are the codes of `retry.ts`. With `later`, the blocker usually passes, but takes longer than a call. */
 export type Advice = 'yes' | 'same id' | 'later' | 'no'
 
 type Overloaded = 'ERR_SKEIN_PRECONDITION' | 'ERR_SKEIN_PORT_IN_USE' | 'ERR_SKEIN_OTHER_CLUSTER' | 'ERR_SKEIN_CONF_CHANGE'

@@ -158,8 +158,8 @@ class RunningPeer extends ClusterMembers implements Peer {
   #endpoints: Endpoints | undefined
   #hasEnded = false
   #left: Promise<void> | undefined
-  /** Set by `leave`. `obstacle` is undefined once the node's record is removed. */
-  #leaving: { obstacle: unknown } | undefined
+  /** Set by `leave`. `blocker` is undefined once the node's record is removed. */
+  #leaving: { blocker: unknown } | undefined
   #undraining: Undraining | undefined
 
   constructor(network: PeerNetwork, inputOptions: ResolvedPeerOptions, remote: RemoteApp | undefined) {
@@ -455,10 +455,10 @@ class RunningPeer extends ClusterMembers implements Peer {
       const message = `leave: this peer has stopped; remove it with skein node rm ${this.name}`
       throw new SkeinError('ERR_SKEIN_STOPPED', message, { what: 'peer' })
     }
-    const leaving: { obstacle: unknown } = { obstacle: 'the stop failed' }
+    const leaving: { blocker: unknown } = { blocker: 'the stop failed' }
     this.#leaving = leaving
     await this.#stopOnce({ drain: options.drain ?? false, timeoutMs: options.timeoutMs, tasks: 'stop' }, 30_000)
-    if (leaving.obstacle !== undefined) throw notRemoved(this.name, leaving.obstacle)
+    if (leaving.blocker !== undefined) throw notRemoved(this.name, leaving.blocker)
   }
 
   async #keepQuorum(): Promise<void> {
@@ -473,7 +473,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     await roles?.stop(this.#next)
     if (this.#leaving === undefined) return
     const [pool, managers] = [this.#state.thePool(), this.#state.managerAddresses()]
-    this.#leaving.obstacle = await removeOwnNode({ node: this.id, clock, random: systemRandom, pool, managers })
+    this.#leaving.blocker = await removeOwnNode({ node: this.id, clock, random: systemRandom, pool, managers })
   }
 
   /** Managers without a vote may be gone for good. A worker does not know who votes. */

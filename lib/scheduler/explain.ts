@@ -68,7 +68,7 @@ export function explain(
     assert(code !== rejectionCode.none, 'a group with tasks left has filled every node that takes them')
     const constraint = code === rejectionCode.constraint ? filters.unmetConstraint(row) : ''
     const occupied = code === rejectionCode.port ? asSeenBy(group, filters.occupiedPort(row)) : undefined
-    const obstacle = code === rejectionCode.runtime ? (filters.runtimeObstacle(row) ?? '') : ''
+    const obstacle = code === rejectionCode.runtime ? (filters.runtimeBlocker(row) ?? '') : ''
     const owner = filters.volumeElsewhere(row)
     const rule = code === rejectionCode.affinity ? filters.brokenRule(row) : undefined
     const scarcity = code === rejectionCode.generic ? filters.scarcest(row) : undefined

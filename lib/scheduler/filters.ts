@@ -1,6 +1,6 @@
 /** Decides how many tasks of a group each node can take, or why a node can take none. */
 
-import { driverObstacle } from '../model/nodes/driver-status.js'
+import { driverBlocker } from '../model/nodes/driver-status.js'
 import { claimsOfTask, type PortClaim } from '../model/traffic/port.js'
 import type { RoutedPlacement } from '../protocol/store/resources/routed/queries.js'
 import type { VolumeOwner } from '../protocol/store/resources/volume/queries.js'
@@ -72,7 +72,7 @@ export class Filters {
       headroom[row] = 0
       if (statuses[row] !== status.open || this.#drivers[row] === 0 || this.#constraints[row] !== 0) continue
       if (this.#releases[row] === 0) continue
-      if (this.runtimeObstacle(row) !== undefined) continue
+      if (this.runtimeBlocker(row) !== undefined) continue
       if (this.volumeElsewhere(row) !== undefined) continue
       if (this.#rules.length > 0 && this.brokenRule(row) !== undefined) continue
       let most = size
@@ -98,7 +98,7 @@ export class Filters {
     if (this.#drivers[row] === 0) return rejectionCode.driver
     if (this.#constraints[row] !== 0) return rejectionCode.constraint
     if (this.#releases[row] === 0) return rejectionCode.release
-    if (this.runtimeObstacle(row) !== undefined) return rejectionCode.runtime
+    if (this.runtimeBlocker(row) !== undefined) return rejectionCode.runtime
     if (this.brokenRule(row) !== undefined) return rejectionCode.affinity
     if (this.#generic.length > 0 && this.scarcest(row).tasks === 0) return rejectionCode.generic
     if (reserve.cpuNanos > table.freeCpuNanos[row]!) return rejectionCode.cpu
@@ -128,9 +128,9 @@ export class Filters {
   }
 
   /** Why the node's driver or routed networks take no task of the group, if there is a reason. */
-  runtimeObstacle(row: number): string | undefined {
+  runtimeBlocker(row: number): string | undefined {
     const node = this.#table.nodes[row]!
-    return driverObstacle(node, this.#group.spec.task) ?? this.#routed?.obstacle(node)
+    return driverBlocker(node, this.#group.spec.task) ?? this.#routed?.blocker(node)
   }
 
   /** A volume of the group that is on another node. */

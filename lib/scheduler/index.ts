@@ -29,7 +29,7 @@ export {
 export { bindingsOfPath, tiedTo } from './neighbours.js'
 export { describeQueuePosition, type QueuePosition } from './queue-position.js'
 export { speaksAgainstNode } from './rank.js'
-export { capacityFor, obstacleFor, placementSteps } from './scheduler.js'
+export { capacityFor, placementBlocker, placementSteps } from './scheduler.js'
 export { awaitsBoot, awaitsNode, isDrawnToNode, isUnresponsive, volumeGiverOf } from './staying.js'
 export { couldRun, hasCapacityFor, hasCapacityToReplace } from './suitable.js'
 export { reportKeyOf, volumeOwnersFor } from './volumes.js'

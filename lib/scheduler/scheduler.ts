@@ -102,7 +102,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
 }
 
 /** Explains why no node can take another task of the service's current spec. Undefined if some node can. */
-export function obstacleFor(view: View, { id, specVersion }: Service, nowMs = 0): PlacementReport | undefined {
+export function placementBlocker(view: View, { id, specVersion }: Service, nowMs = 0): PlacementReport | undefined {
   const spec = view.spec(id, specVersion)
   if (spec === undefined) return undefined
   const table = tableFor(view, id)

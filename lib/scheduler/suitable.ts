@@ -1,6 +1,6 @@
 /** Checks whether nodes can run a service's tasks, without planning a placement. Pure. */
 
-import { driverObstacle } from '../model/nodes/driver-status.js'
+import { driverBlocker } from '../model/nodes/driver-status.js'
 import { scarceKindOf } from '../model/nodes/generic.js'
 import type { Node } from '../model/nodes/node.js'
 import { meetsConstraints } from '../model/spec/constraints.js'
@@ -20,7 +20,7 @@ export function couldRun(view: View, node: Node, { task, placement }: ResolvedSe
   if (!node.description.drivers.includes(task.driver) || !fits(task.reserve, node.description.resources)) return false
   if (task.reserve.generic && scarceKindOf(node.description.generic, [[task.reserve.generic, 1]]) !== undefined) return false
   if (routedNetworksOf(view, task).some((network) => routingBlocker(view, node, network) !== undefined)) return false
-  return driverObstacle(node, task) === undefined && meetsConstraints(node, placement.constraints)
+  return driverBlocker(node, task) === undefined && meetsConstraints(node, placement.constraints)
 }
 
 /** True if the node itself rejected the task, for example because it lacks the program or function. */
@@ -57,7 +57,7 @@ function obeys({ id }: Node, rules: readonly Rule[]): boolean {
 
 function hasCapacity(view: View, node: Node, { id }: Service, spec: ResolvedServiceSpec, stays: Stays, without?: Task): boolean {
   if (!couldRun(view, node, spec) || hasPortTaken(view, node, spec, without)) return false
-  if (RoutedPlacement.of(view, spec.task)?.obstacle(node, without?.addresses) !== undefined) return false
+  if (RoutedPlacement.of(view, spec.task)?.blocker(node, without?.addresses) !== undefined) return false
   const { maxPerNode } = spec.placement
   const { reserve } = spec.task
   if (reserve.generic !== undefined) {

@@ -3,9 +3,9 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { composeObstacle, shellOf } from '../support/compose.js'
+import { composeBlocker, shellOf } from '../support/compose.js'
 import { enterLab } from '../support/engine.js'
-import { labObstacle } from '../support/lab.js'
+import { labBlocker } from '../support/lab.js'
 import { upInLab } from '../support/lab-peer.js'
 import { type Difference, differencesOf } from './compare.js'
 import { type ComposeService, importStandIn } from './stand-in.js'
@@ -15,9 +15,9 @@ const source =
   process.env.SKEIN_TEST_COMPOSE_APPS ?? fileURLToPath(new URL('../../../../shared/data/compose-apps', import.meta.url))
 const named = process.argv.slice(2)
 const missing = ['', ...named].map((app) => join(source, app)).find((path) => !existsSync(path))
-const obstacle = labObstacle() ?? composeObstacle() ?? (missing && `${missing} is missing; see test/compose-apps/README.md`)
-if (obstacle !== undefined) {
-  console.error(obstacle)
+const blocker = labBlocker() ?? composeBlocker() ?? (missing && `${missing} is missing; see test/compose-apps/README.md`)
+if (blocker !== undefined) {
+  console.error(blocker)
   process.exit(2)
 }
 

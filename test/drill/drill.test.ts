@@ -6,12 +6,12 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { lacksRelease } from '../support/earlier-releases.js'
-import { drillObstacle } from './real.js'
+import { drillBlocker } from './real.js'
 import { previousRelease, projectDir } from './site/software.js'
 
 const dockerd = process.env.SKEIN_TEST_DOCKERD
 const skip =
-  drillObstacle() ?? (dockerd === undefined && 'needs an engine with containerd’s store: npm run test:release -- --engine DIR')
+  drillBlocker() ?? (dockerd === undefined && 'needs an engine with containerd’s store: npm run test:release -- --engine DIR')
 // The hosts install the previous release too. Building it must not count against the timeout.
 if (!skip) lacksRelease(previousRelease)
 const timeout = 580_000

@@ -1,7 +1,7 @@
 /** `npm run drill`. Exits 0 if all promises held, 1 if not, and 2 if the drill cannot be played as asked. */
 import { lacksRelease } from '../support/earlier-releases.js'
 import { type DrillArguments, readArguments, usage } from './arguments.js'
-import { drillObstacle, playReal } from './real.js'
+import { drillBlocker, playReal } from './real.js'
 import { previousRelease } from './site/software.js'
 
 const args = readOrExit()
@@ -9,8 +9,8 @@ if (args.isSimulated) {
   const { playSeeds } = await import('./seeds.js')
   process.exit((await playSeeds(args)) ? 0 : 1)
 }
-const obstacle = drillObstacle() ?? upgradeObstacle(args)
-if (obstacle !== undefined) reject(`The drill cannot run here: ${obstacle}. \`--simulated\` needs only Node.`)
+const blocker = drillBlocker() ?? upgradeBlocker(args)
+if (blocker !== undefined) reject(`The drill cannot run here: ${blocker}. \`--simulated\` needs only Node.`)
 // The end of this process ends the lab, and with it every process of the hosts.
 process.exit((await playReal(args)) ? 0 : 1)
 
@@ -27,7 +27,7 @@ function readOrExit(): DrillArguments {
   }
 }
 
-function upgradeObstacle({ steps }: DrillArguments): string | undefined {
+function upgradeBlocker({ steps }: DrillArguments): string | undefined {
   return (steps?.[0]?.action.kind === 'upgrade' && lacksRelease(previousRelease)) || undefined
 }
 

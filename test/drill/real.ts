@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { lacksRelease } from '../support/earlier-releases.js'
 import { usageLines } from '../support/exceptions.js'
-import { isolate, labObstacle } from '../support/lab.js'
+import { isolate, labBlocker } from '../support/lab.js'
 import type { DrillArguments } from './arguments.js'
 import { exceptions } from './exceptions.js'
-import { imagesObstacle } from './images/index.js'
+import { imagesBlocker } from './images/index.js'
 import type { Judge } from './judge/judge.js'
 import { Year } from './play.js'
 import { logDir, Site } from './site/site.js'
@@ -18,8 +18,8 @@ import { BrokenPromise, Story } from './story.js'
 import { drawYear } from './year.js'
 
 /** Why this machine cannot play the drill, or undefined if it can. */
-export function drillObstacle(): string | undefined {
-  return labObstacle() ?? imagesObstacle()
+export function drillBlocker(): string | undefined {
+  return labBlocker() ?? imagesBlocker()
 }
 
 /** Runs the calling program again in a lab. There it resolves with whether all promises held. */

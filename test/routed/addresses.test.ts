@@ -5,7 +5,7 @@ import { type AddressLease, allocate } from '../../lib/model/routed/allocate.js'
 import { checkRoutedEngine, checkRoutedPool } from '../../lib/model/routed/network.js'
 import { subnetOf } from '../../lib/model/traffic/subnet.js'
 import { levelRejection } from '../../lib/protocol/store/level-reached.js'
-import { obstacleFor, summaryOf } from '../../lib/scheduler/index.js'
+import { placementBlocker, summaryOf } from '../../lib/scheduler/index.js'
 import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 import { createRouted, engineNode, onNetwork, report } from './support.js'
 
@@ -25,7 +25,7 @@ function small(count: number) {
     cluster.plan()
     return cluster.meantToRun(id).flatMap((task) => task.addresses?.net ?? [])
   }
-  const why = (id: string): string => summaryOf(obstacleFor(cluster.tables, cluster.tables.service(id)!)!)
+  const why = (id: string): string => summaryOf(placementBlocker(cluster.tables, cluster.tables.service(id)!)!)
   const remove = (id: string): void => {
     cluster.apply({ op: 'service.remove', id })
     for (const task of cluster.tasks(id)) cluster.observe(task, 'shutdown')

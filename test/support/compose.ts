@@ -7,7 +7,7 @@ import { outcomeOf } from './servers.js'
 
 export const composeDir = process.env.SKEIN_TEST_COMPOSE ?? '/usr/local/lib/skein-test-compose'
 
-export function composeObstacle(): string | undefined {
+export function composeBlocker(): string | undefined {
   return existsSync(join(composeDir, 'wordpress.tar')) ? undefined : `run scripts/unpack-compose.sh ${composeDir}`
 }
 

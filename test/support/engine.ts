@@ -16,7 +16,7 @@ import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
-import { isolate, labAddress, labObstacle } from './lab.js'
+import { isolate, labAddress, labBlocker } from './lab.js'
 
 /** An engine runs several short Go programs for each container. These settings save a quarter of their processor time. */
 export const frugalGo = { GOGC: 'off', GOMEMLIMIT: '200MiB', GOMAXPROCS: '1' }
@@ -25,13 +25,13 @@ let entered: Lab | undefined
 
 /** Call this first in a test file. The rest of the file runs in a lab, or is skipped with the reason. */
 export async function enterLab({ isMeasuring = false } = {}): Promise<Lab> {
-  const obstacle = labObstacle()
+  const blocker = labBlocker()
   if (!isMeasuring) Object.assign(process.env, frugalGo)
-  if (obstacle === undefined) {
+  if (blocker === undefined) {
     entered ??= new Lab(isolate())
     return entered
   }
-  console.log(`TAP version 14\nok 1 - tests with a Docker engine # SKIP ${obstacle}\n1..1`)
+  console.log(`TAP version 14\nok 1 - tests with a Docker engine # SKIP ${blocker}\n1..1`)
   process.exit(0)
 }
 

@@ -33,7 +33,7 @@ for try in $(seq 100); do
 done`
 
 /** Why this machine cannot run engines, or undefined if it can. */
-export function labObstacle(): string | undefined {
+export function labBlocker(): string | undefined {
   if (process.env.SKEIN_LAB !== undefined) return undefined
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return 'Docker engines need root on Linux'
   const missing = programs.filter((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0)

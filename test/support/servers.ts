@@ -21,7 +21,7 @@ export interface Outcome {
 }
 
 /** Why the servers cannot boot here, or undefined. */
-export function serversObstacle(): string | undefined {
+export function serversBlocker(): string | undefined {
   if (process.getuid?.() !== 0) return 'needs root'
   if (!existsSync(join(system, 'root'))) return `needs the system that scripts/server-vm.sh builds, in SERVERS or ${system}`
   return spawnSync('systemd-nspawn', ['--version']).error && 'needs systemd-nspawn'

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { parse } from 'yaml'
 import { type Cluster, connect, type ServiceSpec } from '../../lib/index.js'
-import { imagesObstacle, publishImages } from '../drill/images/index.js'
+import { imagesBlocker, publishImages } from '../drill/images/index.js'
 import { projectDir } from '../drill/site/software.js'
 import { enterLab, eventually, type TestEngine } from '../support/engine.js'
 import { publish } from '../support/engine-cli.js'
@@ -15,7 +15,7 @@ import { upInLab } from '../support/lab-peer.js'
 
 const lab = await enterLab()
 t.setTimeout(600_000)
-const needs = { skip: imagesObstacle() ?? false, timeout: 500_000 }
+const needs = { skip: imagesBlocker() ?? false, timeout: 500_000 }
 const login = { username: 'north', password: 'pass' }
 const [open, closed, one, two] = await Promise.all([
   lab.startRegistry(),

@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { page, root } from '../documents.js'
-import { imagesObstacle } from '../drill/images/index.js'
+import { imagesBlocker } from '../drill/images/index.js'
 import { hasPebble } from '../support/pebble.js'
-import { bootServers, laptopAddress, type Servers, serversObstacle } from '../support/servers.js'
+import { bootServers, laptopAddress, type Servers, serversBlocker } from '../support/servers.js'
 import { follow } from '../tutorials/reader.js'
 import { Terminal } from '../tutorials/terminal.js'
 
@@ -29,7 +29,7 @@ const varying = [/\bh[123]\b/g, /^[a-z0-9]{12}\b/g, /(?<= in )\d.*s$/g, /shop_ap
 
 const has = (program: string) => spawnSync(program, ['--version']).error === undefined
 const lacksPrograms = !(hasPebble && has('curl') && has('docker-registry')) && 'needs pebble, curl and docker-registry'
-const skip = serversObstacle() ?? imagesObstacle() ?? lacksPrograms
+const skip = serversBlocker() ?? imagesBlocker() ?? lacksPrograms
 const timeout = 840_000
 t.setTimeout(timeout)
 

@@ -11,7 +11,7 @@ async function checkResultOf(client: Client, names: readonly string[], { force =
   const leavers = items
     .filter((node) => !staying.includes(node))
     .map((node) => ({ target: node.name, node, info: bare(1), failure: undefined, isKnown: true }))
-  const { obstacles, notes } = await checkRemoval(client, {
+  const { blockers, notes } = await checkRemoval(client, {
     leavers,
     staying,
     cluster: 'c',
@@ -20,7 +20,7 @@ async function checkResultOf(client: Client, names: readonly string[], { force =
     purge: false,
     force,
   })
-  return [...obstacles.map((each) => `refused: ${each}`), ...notes].join('\n')
+  return [...blockers.map((each) => `refused: ${each}`), ...notes].join('\n')
 }
 
 const task = { driver: 'inline', command: ['web'] }

@@ -3,7 +3,7 @@
 import type { TaskReason } from '../../model/reasons/task.js'
 import { isTerminal, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
-import { obstacleFor, summaryOf } from '../../scheduler/index.js'
+import { placementBlocker, summaryOf } from '../../scheduler/index.js'
 import { freshnessOf } from './update.js'
 import { ViewCache } from './view-cache.js'
 
@@ -12,22 +12,22 @@ export function blockedUpdateReason(view: View, task: Task): TaskReason | undefi
   if (isTerminal(task.observed) || task.desired !== 'running' || task.node === undefined) return undefined
   const freshness = freshnessOf(view, task.service)
   if (freshness === undefined || freshness.isCurrent(task) || freshness.canReplace(task)) return undefined
-  const obstacle = obstacleOf(view, task.service)
-  if (obstacle === undefined) return undefined
+  const blocker = blockerOf(view, task.service)
+  if (blocker === undefined) return undefined
   const rule = task.specVersion === view.service(task.service)?.specVersion ? freshness.brokenRule(task) : undefined
-  if (rule === undefined) return { code: 'update-blocked', detail: obstacle }
+  if (rule === undefined) return { code: 'update-blocked', detail: blocker }
   return {
     code: 'move-blocked',
-    detail: `cannot ${rule.kind === 'with' ? 'follow' : 'move away from'} ${rule.service}: ${obstacle}`,
+    detail: `cannot ${rule.kind === 'with' ? 'follow' : 'move away from'} ${rule.service}: ${blocker}`,
   }
 }
 
 const cache = new ViewCache<string | undefined>()
 
-function obstacleOf(view: View, id: string): string | undefined {
+function blockerOf(view: View, id: string): string | undefined {
   return cache.get(view, id, () => {
     const service = view.service(id)
-    const report = service && obstacleFor(view, service)
+    const report = service && placementBlocker(view, service)
     return report && summaryOf(report)
   })
 }

@@ -2,7 +2,7 @@
 
 import type { Found, ProblemContext } from '../../control/manager/problem-context.js'
 import { closed, type ProblemOutcome, recovered, serviceOutcome } from '../../control/manager/problem-outcome.js'
-import { obstacleOf } from '../../control/orchestrator/rebalance/obstacles.js'
+import { rebalanceBlocker } from '../../control/orchestrator/rebalance/blockers.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import { Mover } from '../../scheduler/index.js'
 
@@ -17,7 +17,7 @@ export function* findLostSpread({ view, nowMs }: ProblemContext): Generator<Foun
     if (running.size !== 1 || service.spec.placement?.rebalance) continue
     const [[nodeId, count]] = [...running] as [[string, number]]
     const [node, spec] = [view.node(nodeId), view.spec(service.id, service.specVersion)]
-    if (count < 2 || node === undefined || spec === undefined || obstacleOf(view, service, spec) !== undefined) continue
+    if (count < 2 || node === undefined || spec === undefined || rebalanceBlocker(view, service, spec) !== undefined) continue
     // A cluster that has only grown since the service began has lost nothing.
     if (![...view.tasksOfService(service.id)].some((task) => task.node !== undefined && task.node !== nodeId)) continue
     if (mover.movesFor(service, spec, { most: 0 }).count === 0) continue

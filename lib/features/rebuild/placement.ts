@@ -65,7 +65,7 @@ export function planRebuild(view: View, archives: readonly Archive[], machines: 
     [...view.nodes()].sort((a, b) => (a.name < b.name ? -1 : 1)).map((node) => siteOf(view, node, archives, machines))
   const [sites, lost] = [newSites(), groupsOf(view, archives)]
   const stacks = placeStacks(view, lost, newSites())
-  const fitting = (group: Group) => sites.filter((site) => obstacleOf(view, group, site) === undefined)
+  const fitting = (group: Group) => sites.filter((site) => blockerOf(view, group, site) === undefined)
   const [mounted, leftOver] = [mountedData(view), leftOverData(view)]
   // What a removed slot or service has left must not take the path or the space of data that a task waits for.
   const groupRank = (group: Group) => (ownNamesOf(group).length === 0 ? 2 : group.names.some((name) => mounted.has(name)) ? 0 : 1)
@@ -84,7 +84,7 @@ export function planRebuild(view: View, archives: readonly Archive[], machines: 
   const volumes = groups.flatMap(({ group }) => {
     const existing = existingData(view, group, sites)
     const [site] = existing ? [] : fitting(group).sort(byPreference(view, group))
-    const reasons = sites.slice(0, reasonsMax).map((each) => obstacleOf(view, group, each))
+    const reasons = sites.slice(0, reasonsMax).map((each) => blockerOf(view, group, each))
     const shared = group.names.filter((name) => site?.sources.includes(sourceOf(name)))
     if (site !== undefined) reserve(site, group)
     const isLeftOver = existing === undefined && group.names.every((name) => leftOver.has(name))
@@ -114,17 +114,17 @@ function placeStacks(view: View, lost: readonly Group[], sites: readonly Site[])
   const stacks = stacksInRebuild(view).toSorted((a, b) => hasNode(b) - hasNode(a))
   return stacks.map((stack) => {
     const stackGroup = stackGroupOf(view, stack, lost)
-    const obstacleAt = (site: Site): string | undefined =>
+    const blockerAt = (site: Site): string | undefined =>
       (site.node.state === 'ready' ? undefined : `${site.node.name} is ${site.node.state}`) ??
-      (stackGroup.names.length === 0 ? undefined : obstacleOf(view, stackGroup, site)) ??
+      (stackGroup.names.length === 0 ? undefined : blockerOf(view, stackGroup, site)) ??
       unsuitabilityOf(view, [], site.node, stack)
     // A machine that was only renamed may still have the data.
     const hasData = ({ machine }: Site): number =>
       Number(stackGroup.names.some((name) => machine?.found.includes(sourceOf(name))))
-    const fitting = sites.filter((site) => obstacleAt(site) === undefined).sort(byPreference(view, stackGroup))
+    const fitting = sites.filter((site) => blockerAt(site) === undefined).sort(byPreference(view, stackGroup))
     const site = sites.find(({ node }) => node.name === stack.node) ?? fitting.sort((a, b) => hasData(b) - hasData(a))[0]
     if (site !== undefined) reserve(site, stackGroup)
-    const reasons = [...new Set(sites.slice(0, reasonsMax).map(obstacleAt))].join('; ')
+    const reasons = [...new Set(sites.slice(0, reasonsMax).map(blockerAt))].join('; ')
     const why = `no node can take it: ${reasons}; fix that, or choose one with \`${stackMoveCommand(stack)}\``
     const outcome = site === undefined ? { why } : { to: site.node.name }
     return { name: stack.stack, ...inNamespace(stack.namespace), from: stack.node, files: stack.inBackup ?? [], ...outcome }
@@ -215,7 +215,7 @@ function existingData(view: View, { names }: Group, sites: readonly Site[]): str
   return undefined
 }
 
-function obstacleOf(view: View, group: Group, { node, machine, planned, sources }: Site): string | undefined {
+function blockerOf(view: View, group: Group, { node, machine, planned, sources }: Site): string | undefined {
   const { names, tiedNode = node.name } = group
   if (group.nodelessStack !== undefined) return `stack ${group.nodelessStack} has no node`
   if (tiedNode !== node.name) return `the tasks have other data on ${tiedNode}`

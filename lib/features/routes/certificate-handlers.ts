@@ -47,8 +47,8 @@ export function certificateHandlers(
         })
       if (found === undefined) throw rejection('it comes from a secret; name a new secret in the route')
       const controller = acmeController()
-      const obstacle = controller === undefined ? 'the leader has just changed; try again' : controller.renew(host)
-      if (obstacle !== undefined) throw rejection(obstacle)
+      const blocker = controller === undefined ? 'the leader has just changed; try again' : controller.renew(host)
+      if (blocker !== undefined) throw rejection(blocker)
       return { ...found, renewing: true }
     },
   }

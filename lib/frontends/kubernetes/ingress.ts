@@ -15,9 +15,9 @@ export function addIngress(draft: Draft, app: App, apps: readonly App[], payload
   const certificates = new Map<string, Set<string>>()
   for (const [index, route] of routes.entries()) {
     const { host, path, portIndex, tls } = route
-    const obstacle = obstacleOf(route, alike)
-    if (obstacle !== undefined) {
-      draft.note(app, `routes[${index}]`, `${host}${path} is left out, because ${obstacle}`)
+    const blocker = blockerOf(route, alike)
+    if (blocker !== undefined) {
+      draft.note(app, `routes[${index}]`, `${host}${path} is left out, because ${blocker}`)
       continue
     }
     const backend = { service: { name: app.name, port: { number: ports[portIndex]?.target } } }
@@ -46,7 +46,7 @@ export function addIngress(draft: Draft, app: App, apps: readonly App[], payload
   draft.add('Ingress', { name: app.name, of: app.name }, { spec })
 }
 
-function obstacleOf(route: ResolvedRoute, all: readonly ResolvedRoute[]): string | undefined {
+function blockerOf(route: ResolvedRoute, all: readonly ResolvedRoute[]): string | undefined {
   const { host, path, redirectTo } = route
   if (isGuarded(route))
     return 'an Ingress would serve it without its access rule; add it with the annotations of your ingress controller'

@@ -6,7 +6,7 @@ import { type Draft, draftServers, type KnownNode, realNodes, type Situation } f
 import { admittedSources } from './firewall.js'
 import { hostsOf, peerRules, wireGuardRules } from './firewall-plan.js'
 import { archOf, describeNodeSource, nodeWarnings, oldestNode, skeinIn } from './node-source.js'
-import { planRouting, type RoutingWork, routingNeed, routingObstacles, routingSteps } from './routing-plan.js'
+import { planRouting, type RoutingWork, routingBlockers, routingNeed, routingSteps } from './routing-plan.js'
 import { changeFlags, flagValue, inherited, letsEncrypt, webPorts } from './settings.js'
 import { serverError } from './ssh.js'
 import { expand, paths } from './unit.js'
@@ -34,7 +34,7 @@ export function planServers(situation: Situation) {
   const need = routingNeed({ isRequested: situation.routed, isInUse: situation.cluster?.isRouted })
   const members = { servers: drafts, others }
   const rulesOf = (own: Draft) => [...peerRules(own, members), ...(need ? wireGuardRules(own, members) : [])]
-  const unprepared = routingObstacles(situation.servers, need)
+  const unprepared = routingBlockers(situation.servers, need)
   const works = drafts.map(
     (each): Work => ({
       ...each,

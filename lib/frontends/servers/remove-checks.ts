@@ -14,18 +14,18 @@ import { serverError } from './ssh.js'
 import { isVoter } from './upgrade-plan.js'
 
 interface RemovalCheck {
-  readonly obstacles: readonly unknown[]
+  readonly blockers: readonly unknown[]
   readonly notes: readonly string[]
 }
 
 /** Removing all servers ends the cluster, so nothing is checked then. */
 export async function checkRemoval(client: Client | undefined, removal: Removal): Promise<RemovalCheck> {
-  if (client === undefined || removal.staying.length === 0) return { obstacles: [], notes: [] }
+  if (client === undefined || removal.staying.length === 0) return { blockers: [], notes: [] }
   const drains = await Promise.all(removal.leavers.map((leaver) => checkDrain(client, leaver, removal)))
-  const quorum = quorumObstacles(removal, (await client.clusterStatus()).quorum)
+  const quorum = quorumBlockers(removal, (await client.clusterStatus()).quorum)
   const links = quorum.length > 0 ? [] : await Promise.all(removal.leavers.map((leaver) => checkLinks(client, leaver, removal)))
   return {
-    obstacles: [...quorum, ...links.flat(), ...drains.flatMap(({ obstacles }) => obstacles)],
+    blockers: [...quorum, ...links.flat(), ...drains.flatMap(({ blockers }) => blockers)],
     notes: [...drains.flatMap(({ notes }) => notes), ...(await checkIdleServices(client, removal))],
   }
 }
@@ -48,10 +48,10 @@ async function checkIdleServices(client: Client, removal: Removal): Promise<read
 
 /** Judges the cluster's own plan for the node's drain. `services` are the qualified names of those that have tasks there. */
 export async function checkDrain(client: Client, { target, node }: Leaver, { leavers, force }: Removal) {
-  const result = { obstacles: [] as unknown[], notes: [] as string[], services: [] as string[], hasDatabase: false }
+  const result = { blockers: [] as unknown[], notes: [] as string[], services: [] as string[], hasDatabase: false }
   if (node === undefined || node.state === 'down') return result
   const plans = await client.nodes.planDrain(node.id).catch((error: unknown): readonly DrainedService[] => {
-    if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) result.obstacles.push(error)
+    if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) result.blockers.push(error)
     else if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
       result.notes.push(`the leader's release cannot check whether the tasks of ${node.name} fit elsewhere`)
     else throw error
@@ -70,7 +70,7 @@ export async function checkDrain(client: Client, { target, node }: Leaver, { lea
       const message = `no other server can run ${unplaced.count === 1 ? 'a task' : `${unplaced.count} tasks`} of service ${name}: ${unplaced.why}`
       if (force) result.notes.push(`STRAND: ${message}`)
       else
-        result.obstacles.push(
+        result.blockers.push(
           serverError(
             target,
             'stranded',
@@ -87,7 +87,7 @@ export async function checkDrain(client: Client, { target, node }: Leaver, { lea
  * The rule by which the leader refuses a demotion, applied to the end state: a majority of the remaining voters must respond.
  * `doctor` judges a stop instead, after which the manager still counts as a voter.
  */
-function quorumObstacles(removal: Removal, { voters, reachable }: Status['quorum']): unknown[] {
+function quorumBlockers(removal: Removal, { voters, reachable }: Status['quorum']): unknown[] {
   const leaving = removal.leavers.filter(({ node }) => node !== undefined && isVoter(node))
   if (leaving[0] === undefined) return []
   const isUp = (node: Node | undefined) => node?.state === 'ready'

@@ -31,7 +31,7 @@ export interface Removal {
   readonly force: boolean
 }
 
-export function obstaclesOf(removal: Removal): unknown[] {
+export function removalBlockers(removal: Removal): unknown[] {
   return removal.leavers.flatMap((leaver) => {
     const { target, info, failure, node, isKnown } = leaver
     if (info === undefined && node === undefined && !isKnown) return [failure]

@@ -24,7 +24,7 @@ import type { Server, ServerInfo } from './inspect.js'
 import { removeContainers, stop, uninstall } from './install.js'
 import { findRecord, isSameServer, recordsOf, withTargets } from './records.js'
 import { checkDrain, checkRemoval } from './remove-checks.js'
-import { type Leaver, obstaclesOf, type Removal, removalPlan, successorsOf, warningsOf } from './remove-plan.js'
+import { type Leaver, type Removal, removalBlockers, removalPlan, successorsOf, warningsOf } from './remove-plan.js'
 import { serverError } from './ssh.js'
 import { weakened } from './upgrade-plan.js'
 
@@ -88,9 +88,9 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
     ])
   const staying = nodes.filter((node) => !leavers.some((each) => each.node === node))
   const removal = { leavers, staying, cluster: (await client?.clusterStatus())?.cluster, ...(await dataOf(client)), purge, force }
-  throwIfAny(obstaclesOf(removal))
-  const { obstacles, notes } = await checkRemoval(client, removal)
-  throwIfAny(obstacles)
+  throwIfAny(removalBlockers(removal))
+  const { blockers, notes } = await checkRemoval(client, removal)
+  throwIfAny(blockers)
   const plan = removalPlan(removal, notes)
   if (!(await isConfirmed(o, plan, 'removal'))) return { plan, isApplied: false, warnings: [] }
   if (client !== undefined && staying.length > 0) await leaveCluster(client, removal, serverOf, o)
@@ -146,9 +146,9 @@ async function leaveCluster(
   try {
     // No task may move to a server that leaves next. Data may have been bound while the plan was on the screen.
     for (const id of active) await client.nodes.pause(id)
-    throwIfAny(obstaclesOf({ ...removal, ...(await dataOf(client)) }))
+    throwIfAny(removalBlockers({ ...removal, ...(await dataOf(client)) }))
     // Now the cluster's plans count on none of these servers.
-    for (const leaver of removal.leavers) throwIfAny((await checkDrain(client, leaver, removal)).obstacles)
+    for (const leaver of removal.leavers) throwIfAny((await checkDrain(client, leaver, removal)).blockers)
     // All tasks move before any node is removed, so that a failure leaves every server in the cluster.
     for (const leaver of removal.leavers) await moveTasks(client, leaver, removal, o)
     for (const { id, name } of successorsOf(removal)) await changeRole(client, name, id, 'promote', o)
@@ -171,8 +171,8 @@ async function moveTasks(client: Client, leaver: Leaver, removal: Removal, o: Re
   const { target, node } = leaver
   if (node === undefined || node.state === 'down') return
   // The tasks of the server before may have used up the capacity.
-  const { obstacles, services, hasDatabase } = await checkDrain(client, leaver, removal)
-  if (obstacles.length > 0) throw obstacles[0]
+  const { blockers, services, hasDatabase } = await checkDrain(client, leaver, removal)
+  if (blockers.length > 0) throw blockers[0]
   const list = async () => (await client.namespace(allNamespaces).services.list()).items
   const before = await list()
   const { drain } = await client.nodes.drain(node.id, { wait: true, signal: o.signal, ...(hasDatabase && { moveVolumes: true }) })

@@ -41,7 +41,7 @@ export function* routingSteps({ packages, bootFile }: RoutingWork): Generator<st
 }
 
 /** A server that skein cannot prepare stops only a run that has asked for routed networks. */
-export function routingObstacles(servers: readonly ServerInfo[], need: RoutingNeed | undefined) {
+export function routingBlockers(servers: readonly ServerInfo[], need: RoutingNeed | undefined) {
   const errors = servers
     .filter((info) => !info.isDebian && missingPackages(info).length > 0)
     .map((info) => {

@@ -26,10 +26,10 @@ export interface UpgradeCheckInput {
 const restartChecks: readonly Finding['check'][] = ['quorum', 'nodes', 'addresses', 'certificates', 'clocks', 'log', 'disks']
 
 /**
- * Why the node must not restart now. A check that `doctor` could not make on this node or on a manager is an obstacle, unless
+ * Why the node must not restart now. A check that `doctor` could not make on this node or on a manager is a blocker, unless
  * `dials` replace it.
  */
-export function gateObstacles({ next, nodes, status: { quorum, stale }, findings, dials }: UpgradeCheckInput): string[] {
+export function restartBlockers({ next, nodes, status: { quorum, stale }, findings, dials }: UpgradeCheckInput): string[] {
   const isPauseAgreed = quorum.voters < 3 && quorum.reachable === quorum.voters && !stale
   const isBystander = (name: string) => name !== next.name && nodes.some((node) => node.name === name && node.role === 'worker')
   const counts = ({ check, state, unknown, reasons }: Finding): boolean => {

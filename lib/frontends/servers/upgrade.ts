@@ -33,9 +33,9 @@ import {
 } from './node-source.js'
 import { withTargets } from './records.js'
 import { hasRoutedNetwork } from './routing.js'
-import { routingNeed, routingObstacles } from './routing-plan.js'
+import { routingBlockers, routingNeed } from './routing-plan.js'
 import { serverError } from './ssh.js'
-import { gateObstacles, holderOf, isVoter, ownHold, restartedTasks, upgradeRank, weakened } from './upgrade-plan.js'
+import { holderOf, isVoter, ownHold, restartBlockers, restartedTasks, upgradeRank, weakened } from './upgrade-plan.js'
 import { routingJobs, runRoutingJobs, withRoutingSteps } from './upgrade-routing.js'
 import { beginSwitch, endSwitch, nodeVersionIn, type Running, removeOldVersions, runningOn, switchBack } from './upgrade-steps.js'
 
@@ -105,13 +105,13 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
     folder: folderOf(skein, server.info, situation),
     source: nodeSource(server.info, situation),
   }))
-  throwIfAny(jobs.flatMap((job) => obstacleOf(job, level) ?? []))
+  throwIfAny(jobs.flatMap((job) => blockerOf(job, level) ?? []))
   const need = routingNeed({ isRequested: o.routed, isInUse: await hasRoutedNetwork(client) })
-  const obstacles = routingObstacles(
+  const blockers = routingBlockers(
     jobs.map(({ info }) => info),
     need,
   )
-  throwIfAny(obstacles.problems)
+  throwIfAny(blockers.problems)
   const routing = routingJobs(jobs, nodes, { need, firewall: o.firewall ?? true })
   const due = jobs.filter((job) => needsRestart(job) || job.running.previous)
   const skipped = nodes
@@ -123,7 +123,7 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
   const plan = {
     summary,
     servers: withRoutingSteps(described.servers, routing),
-    notes: [...described.notes, ...obstacles.notes, ...oldNodes, ...skipped],
+    notes: [...described.notes, ...blockers.notes, ...oldNodes, ...skipped],
   }
   if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [] }
 
@@ -155,18 +155,18 @@ function needsRestart({ info, running, folder }: Job): boolean {
   return info.current !== folder || running.folder !== folder || info.isRestartDue || outdatedFiles(info, folder).length > 0
 }
 
-function obstacleOf({ info, node, folder }: Job, level: number): Error | undefined {
-  const obstacle = (reason: string, message: string) => serverError(info.target, reason, message)
+function blockerOf({ info, node, folder }: Job, level: number): Error | undefined {
+  const blocker = (reason: string, message: string) => serverError(info.target, reason, message)
   if (level > releaseLevel)
-    return obstacle(
+    return blocker(
       'downgrade',
       `the cluster is at feature level ${level}, which skein ${releaseVersion} cannot run; use a newer skein`,
     )
-  if (node === undefined) return obstacle('other-cluster', 'it is not a node of this cluster; use skein server add or rm')
+  if (node === undefined) return blocker('other-cluster', 'it is not a node of this cluster; use skein server add or rm')
   if (info.current === undefined || info.unit === undefined)
-    return obstacle('not-adopted', 'skein was installed by hand; adopt the server first with skein server add')
+    return blocker('not-adopted', 'skein was installed by hand; adopt the server first with skein server add')
   if (!info.folders.includes(folder) && info.freeBytes.versions < versionBytes)
-    return obstacle('disk', `another version needs ${versionBytes / 2 ** 20} MiB in /opt/skein; free some disk space`)
+    return blocker('disk', `another version needs ${versionBytes / 2 ** 20} MiB in /opt/skein; free some disk space`)
   return undefined
 }
 
@@ -265,7 +265,7 @@ async function checkGate(client: Client, { node }: Job, jobs: readonly Job[]): P
     return others.map(({ id: to, address }) => ({ from, to, address, ...(failed.includes(address) && { fault: 'no response' }) }))
   }
   const dials = (await Promise.all(jobs.filter((job) => job.node !== node).map(dialFrom))).flat()
-  return gateObstacles({ next, nodes, status: await client.clusterStatus(), findings, dials })
+  return restartBlockers({ next, nodes, status: await client.clusterStatus(), findings, dials })
 }
 
 /** Waits until the unit's present process has registered and has its vote, and then for its trial. */
@@ -283,7 +283,7 @@ async function awaitReturn(client: Client, job: Job, o: UpgradeOptions): Promise
     throw serverError(job.info.target, 'return', `its peer has exited after its start; see journalctl -u ${job.info.unit?.name}`)
 }
 
-/** Repeats the check until it finds no obstacle. An error is an obstacle too, because managers come and go meanwhile. */
+/** Repeats the check until it finds no blocker. An error is a blocker too, because managers come and go meanwhile. */
 async function waitFor(
   job: Job,
   reason: string,

@@ -36,15 +36,15 @@ function settle(sim: GraderSimulation, ids: readonly number[], take: (step: Step
   const names = ids.length === sim.ids.length ? 'all servers' : ids.map((id) => `S${id}`).join(', ')
   sim.story?.remark(`From here on, the network between ${names} is healthy, and their clocks run together.`)
   const calm = new Calm(sim, ids, take)
-  let obstacle: string | undefined
+  let blocker: string | undefined
   abridged(sim, 12, () => {
-    obstacle = calm.run()
+    blocker = calm.run()
   })
-  if (obstacle === undefined) return
+  if (blocker === undefined) return
   for (const id of ids) if (sim.story !== undefined && sim.stateOf(id) !== '') sim.story.remark(`S${id}: ${sim.stateOf(id)}`)
   sim.violations.end(
     'liveness',
-    obstacle,
+    blocker,
     calm.isInLockstep ? 'All servers time out at once. Draw each timeout at random' : undefined,
   )
 }
@@ -99,7 +99,7 @@ class Calm {
         return undefined
       } else queue.after(Math.ceil(timeoutMs / 8), 'client')
     }
-    return `after ${Math.round(deadlineMs / 1_000)} s of simulated time, ${this.#obstacle()}`
+    return `after ${Math.round(deadlineMs / 1_000)} s of simulated time, ${this.#blocker()}`
   }
 
   get isInLockstep(): boolean {
@@ -164,7 +164,7 @@ class Calm {
     return this.#ids.filter((id) => judge.of(id).promisedTerm !== this.#leader?.term && judge.of(id).term !== this.#leader?.term)
   }
 
-  #obstacle(): string {
+  #blocker(): string {
     const leader = this.#leader
     if (this.#leaders > 5) return `there have been ${this.#leaders} leaders`
     if (leader === undefined && this.#campaignedMs.size === 0) return 'there is no leader, and no server has sent requestVote'

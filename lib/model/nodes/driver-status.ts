@@ -51,7 +51,7 @@ export function engineDriverOf(node: Described): string | undefined {
 }
 
 /** Why the node's driver takes no new task of this template, or undefined. Tasks that already run there stay. */
-export function driverObstacle({ description }: Described, task: ResolvedServiceSpec['task']): string | undefined {
+export function driverBlocker({ description }: Described, task: ResolvedServiceSpec['task']): string | undefined {
   const { driver, container } = task
   const status = description?.driverStatus?.[driver]
   if (container?.privileged === true && status?.allowsPrivileged === false)

@@ -27,6 +27,7 @@ import {
   serialBytes,
   trustOfToken,
 } from '../../protocol/security/index.js'
+import { expectMismatchMessage, FoundingBlockers } from './blockers.js'
 import {
   type Beginning,
   type MeetRequest,
@@ -39,7 +40,6 @@ import {
   readMeetResponse,
   readMemory,
 } from './founding-messages.js'
-import { expectMismatchMessage, FoundingObstacles } from './obstacles.js'
 import { type Attendee, type Decision, type Effects, FoundingCore, type Question } from './paxos.js'
 import { type ProbeResult, Probes, unreachableMs } from './probes.js'
 
@@ -92,7 +92,7 @@ export class Bootstrap {
   /** The probes in progress, by address. */
   readonly #probing = new Map<string, Promise<void>>()
   #isOver = false
-  readonly #obstacles: FoundingObstacles
+  readonly #blockers: FoundingBlockers
   readonly #end: Deferred<Decision<Uint8Array>> = deferred<Decision<Uint8Array>>()
   #saving: Promise<void> = Promise.resolve()
   #nextRound: Deferred<void> = deferred()
@@ -104,7 +104,7 @@ export class Bootstrap {
     const saved = memory && readMemory(token.root, memory)
     this.#core = new FoundingCore({ id, name, address }, expect, random, saved)
     this.#people.set(id, self)
-    this.#obstacles = new FoundingObstacles(name, expect)
+    this.#blockers = new FoundingBlockers(name, expect)
     const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, () => clock.wallMs())
     this.#pool = clientPool(credentials, { clock, random, transport })
   }
@@ -115,12 +115,12 @@ export class Bootstrap {
     const present = this.#core.present(this.#deps.clock.now()).filter(({ name }) => name !== '')
     const awaited = present.length < this.#deps.expect ? [] : this.#probes.awaited(this.#deps.clock.now())
     const probing = awaited.length === 0 ? '' : `; waiting up to 60 s for a cluster that may exist at ${awaited.join(', ')}`
-    return this.#obstacles.describe(present) + probing
+    return this.#blockers.describe(present) + probing
   }
 
-  /** See `FoundingObstacles.wrongAddresses`. */
+  /** See `FoundingBlockers.wrongAddresses`. */
   get wrongAddresses(): string | undefined {
-    return this.#obstacles.wrongAddresses(this.#core.present(this.#deps.clock.now()))
+    return this.#blockers.wrongAddresses(this.#core.present(this.#deps.clock.now()))
   }
 
   /** See `Probes.skipped`. */
@@ -196,7 +196,7 @@ export class Bootstrap {
   #rejectOtherNumber({ expect: theirs, from }: MeetRequest): void {
     const { expect, clock } = this.#deps
     if (theirs === expect) return
-    this.#obstacles.otherNumber(from.address, theirs, clock.now())
+    this.#blockers.otherNumber(from.address, theirs, clock.now())
     throw new SkeinError('ERR_SKEIN_PRECONDITION', expectMismatchMessage(expect, theirs), {
       what: otherNumber,
       reason: 'misconfigured',
@@ -213,14 +213,14 @@ export class Bootstrap {
   /** Gives up on a conflict that only different options can resolve. */
   #endIfHopeless(): void {
     const nowMs = this.#deps.clock.now()
-    const error = this.#obstacles.hopeless(this.#core.present(nowMs), nowMs)
+    const error = this.#blockers.hopeless(this.#core.present(nowMs), nowMs)
     if (error !== undefined) this.#end.reject(error)
   }
 
   async #everybody(): Promise<readonly string[]> {
     const found = await this.#deps.seeds.list()
-    this.#obstacles.named(found, this.#deps.self.address)
-    this.#obstacles.unresolved(this.#deps.seeds.unknown)
+    this.#blockers.named(found, this.#deps.self.address)
+    this.#blockers.unresolved(this.#deps.seeds.unknown)
     const { seeds, self, clock } = this.#deps
     const names = [...seeds.pending, ...seeds.unknown.map(({ said }) => said)]
     this.#probes.list(
@@ -273,14 +273,14 @@ export class Bootstrap {
         const { role, node } = link.identity
         if (role !== 'manager') {
           // A worker proves that the cluster exists. Do not send it the token's secret, which is for managers only.
-          this.#obstacles.onResponse(address)
+          this.#blockers.onResponse(address)
           this.#saw(address, 'member')
           this.#carryOut(this.#core.heard({ id: node, name: '', address }, { type: 'founded' }, clock.now()))
           return
         }
         const request: MeetRequest = { secret: token.secret, expect, from: self, known: this.#known(), question }
         const { from, known, answer } = readMeetResponse(await link.call('join.meet', request, { deadlineMs: callMs }))
-        this.#obstacles.onResponse(address, from?.id)
+        this.#blockers.onResponse(address, from?.id)
         if (from !== undefined) this.#meet(from, known)
         const { id, name } = from ?? { id: '', name: '' }
         // The address may be an alias of our own.
@@ -298,9 +298,9 @@ export class Bootstrap {
 
   #onRejected(address: string, error: unknown): void {
     const { self, clock } = this.#deps
-    this.#obstacles.onFailure(address, error)
+    this.#blockers.onFailure(address, error)
     if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === otherNumber)
-      this.#obstacles.otherNumber(address, undefined, clock.now())
+      this.#blockers.otherNumber(address, undefined, clock.now())
     // Retrying cannot resolve a name conflict.
     if (isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS') && error.detail.name === self.name) this.#end.reject(error)
     const result = probeResultOf(error)

@@ -43,7 +43,7 @@ export async function levelReached(
 
 /**
  * Returns an error if the operations need a higher level. An older manager would skip them, and its tables would diverge.
- * `isPassing` is true if the only obstacles are managers that have not reported their level yet, as in a new cluster.
+ * `isPassing` is true if the only blockers are managers that have not reported their level yet, as in a new cluster.
  */
 export function levelRejection(
   cluster: Cluster | undefined,

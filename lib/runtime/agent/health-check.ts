@@ -109,10 +109,10 @@ async function probeTask(watch: HealthWatch, timeoutMs: number, signal: AbortSig
 
 async function resultOf(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined | Inconclusive> {
   const probedAtMs = watch.clock.now()
-  let obstacle: string | undefined
-  const fault = await probeWithin({ ...watch, onDelay: (reason) => (obstacle = reason) }, timeoutMs, signal)
+  let blocker: string | undefined
+  const fault = await probeWithin({ ...watch, onDelay: (reason) => (blocker = reason) }, timeoutMs, signal)
   if (fault !== undefined && wasPaused(watch, watch.clock.now() - probedAtMs)) return { reason: 'it is paused' }
-  const unreached = fault === undefined ? undefined : obstacle
+  const unreached = fault === undefined ? undefined : blocker
   if (!signal.aborted) watch.probeTroubles?.set(watch, unreached)
   return unreached === undefined ? fault : { reason: `its probes do not reach it: ${unreached}` }
 }

@@ -40,7 +40,7 @@ export class Router {
   #repairAtMs = 0
   #keepaliveAtMs = 0
   #port: number | undefined
-  #obstacle = ''
+  #blocker = ''
   #survey: { readonly plan: RoutedPlan; readonly atMs: number; readonly host: HostSurvey | undefined } | undefined
   #reporting: Promise<void> | undefined
   #waitingContainers = 0
@@ -65,7 +65,7 @@ export class Router {
     const clashes = clashesOf(this.#plan, host)
     for (const { id, name, routed } of networks) {
       const disowned = routed && !ownsAddress(this.#plan, routed.address) && `${routed.address} no longer belongs to this node`
-      const reason = host.obstacle || this.#obstacle || clashes.find(({ network }) => network === id)?.why || disowned
+      const reason = host.obstacle || this.#blocker || clashes.find(({ network }) => network === id)?.why || disowned
       if (routed && reason) throw new Error(`the routed network ${name} is unavailable: ${reason}`)
     }
     return { connect: (starting) => this.#connect(networks, sinceMs, starting) }
@@ -128,21 +128,21 @@ export class Router {
     const { logger } = this.#deps
     const [plan, isCurrent] = [this.#plan, this.#isCurrent]
     // A device that has just vanished is created again before the node counts as unable.
-    const obstacle = await this.#apply(plan, isCurrent)
+    const blocker = await this.#apply(plan, isCurrent)
       .catch(() => this.#apply(plan, isCurrent, { repairs: true }))
       .then(() => '', messageOf)
-    if (obstacle !== '' && obstacle !== this.#obstacle) logger.warn({ why: obstacle }, 'this node cannot use routed networks')
-    this.#obstacle = obstacle
+    if (blocker !== '' && blocker !== this.#blocker) logger.warn({ why: blocker }, 'this node cannot use routed networks')
+    this.#blocker = blocker
     if (!isCurrent) return
     // A slow engine or a missing leader must not delay the keepalives.
-    this.#reporting ??= this.#report(plan, obstacle)
+    this.#reporting ??= this.#report(plan, blocker)
       .catch((error: unknown) => logger.debug({ why: messageOf(error) }, 'could not report on the routed networks'))
       .finally(() => {
         this.#reporting = undefined
       })
   }
 
-  async #apply(plan: RoutedPlan, isCurrent: boolean, { repairs = this.#obstacle !== '' } = {}): Promise<void> {
+  async #apply(plan: RoutedPlan, isCurrent: boolean, { repairs = this.#blocker !== '' } = {}): Promise<void> {
     const { clock } = this.#deps
     const isRepairDue = repairs || clock.now() >= this.#repairAtMs
     const isKeepaliveDue = isRepairDue || clock.now() >= this.#keepaliveAtMs

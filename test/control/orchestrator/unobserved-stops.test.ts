@@ -2,7 +2,7 @@
 import t from 'tap'
 import { ReportWatermarks } from '../../../lib/control/dispatcher/report-watermarks.js'
 import { Standings } from '../../../lib/control/orchestrator/stops/standing.js'
-import { stopObstacleOf } from '../../../lib/control/orchestrator/volumes/targets.js'
+import { stopBlockerOf } from '../../../lib/control/orchestrator/volumes/targets.js'
 import { waitsFor } from '../../../lib/control/orchestrator/waiting.js'
 import { type Gap, instantReports } from '../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../lib/model/tasks/task.js'
@@ -84,7 +84,7 @@ t.test('a move of data waits while the other task is unobserved', async (t) => {
   cluster.settle()
   const [moving, other] = cluster.running(id) as [Task, Task]
   const reasonWith = (gap: Gap) =>
-    stopObstacleOf(cluster.tables, boundVolumesOfTask(cluster.tables, moving), cluster.nowMs, reportsWith(other, gap))?.reason
+    stopBlockerOf(cluster.tables, boundVolumesOfTask(cluster.tables, moving), cluster.nowMs, reportsWith(other, gap))?.reason
   t.match(
     reasonWith({ sinceMs: 0, why: 'away' }),
     /^db.1 is the only task of db that works; waits until db.2 on n\d can be observed/,

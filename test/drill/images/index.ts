@@ -21,7 +21,7 @@ export interface ShopImages {
 }
 
 /** Names the missing Debian packages, or returns undefined if the images can be made. */
-export function imagesObstacle(): string | undefined {
+export function imagesBlocker(): string | undefined {
   const installed = {
     'busybox-static': existsSync(busybox),
     'util-linux': existsSync(setpriv),

@@ -156,13 +156,13 @@ export class Operator {
     return code === 0 ? (JSON.parse(stdout) as T) : undefined
   }
 
-  /** Waits until `findObstacle` finds none. */
-  async waitUntil(what: string, findObstacle: () => Promise<string | undefined> | string | undefined): Promise<void> {
+  /** Waits until `findBlocker` finds none. */
+  async waitUntil(what: string, findBlocker: () => Promise<string | undefined> | string | undefined): Promise<void> {
     const untilMs = performance.now() + patienceMs
-    for (let obstacle = await findObstacle(); obstacle !== undefined; obstacle = await findObstacle()) {
+    for (let blocker = await findBlocker(); blocker !== undefined; blocker = await findBlocker()) {
       if (performance.now() > untilMs) {
         this.story.tell(`    ${this.desk.name}$ skein doctor\n${(await complaintsOf(this.desk, ['doctor'])).join('\n')}`)
-        throw new BrokenPromise('rest', `waited ${secondsOf(patienceMs)} in vain until ${what}: ${obstacle}`)
+        throw new BrokenPromise('rest', `waited ${secondsOf(patienceMs)} in vain until ${what}: ${blocker}`)
       }
       await sleep(1_000)
     }

@@ -23,8 +23,8 @@ export class Host {
   peer: Peer | undefined
   /** `previous` is 0.4.0, and `last` is 0.7.0. Only their workers are pretended. */
   release: 'previous' | 'last' | 'present' = 'present'
-  /** Faults overlap, so each obstacle is counted. */
-  readonly #obstacles = { peer: 0, engine: 0, disk: 0 }
+  /** Faults overlap, so each blocker is counted. */
+  readonly #blockers = { peer: 0, engine: 0, disk: 0 }
   #stopped: Promise<void> | undefined
   #killed = (): void => undefined
 
@@ -38,12 +38,12 @@ export class Host {
   }
 
   get isFull(): boolean {
-    return this.#obstacles.disk > 0
+    return this.#blockers.disk > 0
   }
 
   /** Starts the peer unless something prevents that. */
   startPeer(): void {
-    if (this.peer !== undefined || this.directory === undefined || this.#obstacles.peer > 0) return
+    if (this.peer !== undefined || this.directory === undefined || this.#blockers.peer > 0) return
     // A start writes the peer's identity file.
     if (this.isFull) return void this.#sim.time.clock.after(restartMs, () => this.startPeer())
     const peer = new Peer(this.#sim, this, this.directory)
@@ -112,9 +112,9 @@ export class Host {
   }
 
   #hold(part: 'peer' | 'engine' | 'disk', freed: () => void): () => void {
-    this.#obstacles[part]++
+    this.#blockers[part]++
     return () => {
-      if (--this.#obstacles[part] === 0) freed()
+      if (--this.#blockers[part] === 0) freed()
     }
   }
 }

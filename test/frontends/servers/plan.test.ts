@@ -6,7 +6,7 @@ import type { ServerInfo } from '../../../lib/frontends/servers/inspect.js'
 import { prepareDirectory } from '../../../lib/frontends/servers/install.js'
 import { planServers } from '../../../lib/frontends/servers/plan.js'
 import { findRecord, guessNode, recordsOf, withTargets } from '../../../lib/frontends/servers/records.js'
-import { obstaclesOf, type Removal, removalPlan, warningsOf } from '../../../lib/frontends/servers/remove-plan.js'
+import { type Removal, removalBlockers, removalPlan, warningsOf } from '../../../lib/frontends/servers/remove-plan.js'
 import { checkSettings, flagValue, letsEncrypt } from '../../../lib/frontends/servers/settings.js'
 import { paths } from '../../../lib/frontends/servers/unit.js'
 import type { Node } from '../../../lib/index.js'
@@ -240,7 +240,7 @@ t.test('a removal refuses while data is bound, and replaces a manager', async (t
     [{ cluster: undefined, purge: true, leavers: [leaver, { ...leaver, info: bare(2) }] }, /^$/],
     [{ cluster: 'c2' }, /use that cluster's context/],
   ]
-  for (const [more, message] of cases) t.match(obstaclesOf({ ...base, ...more }).join(), message)
+  for (const [more, message] of cases) t.match(removalBlockers({ ...base, ...more }).join(), message)
   const displayed = removalPlan({ ...base, copies: [{ nodeName: 'h1', volumes: ['db'] }] })
   t.match(displayed, {
     servers: [{ target: 'h4', steps: ['become a manager'] }, { target: 'admin@h1' }],

@@ -1,8 +1,8 @@
 import t from 'tap'
 import {
-  gateObstacles,
   holderOf,
   ownHold,
+  restartBlockers,
   restartedTasks,
   type UpgradeCheckInput,
   upgradeRank,
@@ -60,7 +60,7 @@ t.test('the gate never takes unknown for good', async (t) => {
     ['one of two managers is away', { ...alone, status: quorum(2, 1) }, /^quorum/],
     ['three managers have no pause', { findings: alone.findings }, /^quorum/],
   ]
-  for (const [name, info, expected] of cases) t.match(gateObstacles({ ...usual, ...info }).join(), expected, name)
+  for (const [name, info, expected] of cases) t.match(restartBlockers({ ...usual, ...info }).join(), expected, name)
 })
 
 t.test('a begun step comes first, and the leader last', async (t) => {

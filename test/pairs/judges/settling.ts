@@ -1,4 +1,4 @@
-/** Every command ends, and everything settles once its obstacles are gone. A listed problem is no excuse. */
+/** Every command ends, and everything settles once its blockers are gone. A listed problem is no excuse. */
 
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
@@ -23,7 +23,7 @@ export interface Settled {
   readonly waitsFor?: 'promotion' | 'deploy'
 }
 
-/** Waits for rest, after the operations have lifted their obstacles. */
+/** Waits for rest, after the operations have lifted their blockers. */
 export async function judgeSettling(sim: PairSimulation): Promise<Settled> {
   const { judge, time, operator } = sim
   for (const endMs = time.nowMs + patienceMs; ; await sim.sleep(500)) {

@@ -29,7 +29,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'progress',
   },
   'a sound command is refused with an explanation': {
-    file: 'control/orchestrator/rebalance/obstacles',
+    file: 'control/orchestrator/rebalance/blockers',
     returns: ['obstacleOf', "({ kind: 'budget', why: 'planted' })"],
     pair: 'start-first: rebalance',
     promise: 'progress',

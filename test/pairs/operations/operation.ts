@@ -13,7 +13,7 @@ export interface Operation {
   /** The only shape to which it can apply. */
   readonly shape?: Shape
   readonly needs?: readonly Need[]
-  /** Calls `meanwhile` once, when it is under way. Then it lifts its own obstacles, and ends. */
+  /** Calls `meanwhile` once, when it is under way. Then it lifts its own blockers, and ends. */
   play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void>
 }
 

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { composeObstacle, shellOf } from '../../support/compose.js'
+import { composeBlocker, shellOf } from '../../support/compose.js'
 import { enterLab, eventually } from '../../support/engine.js'
 import { cliMain, containersOf, runIn } from '../../support/engine-cli.js'
 import { labAddress } from '../../support/lab.js'
@@ -87,7 +87,7 @@ t.test("a terminal is asked for the mode, and the engine's network is joined", {
   )
 })
 
-t.test('docker compose ps lists the stack through the socket', { timeout, skip: composeObstacle() ?? false }, async (t) => {
+t.test('docker compose ps lists the stack through the socket', { timeout, skip: composeBlocker() ?? false }, async (t) => {
   const path = join(lab.dir(), 'docker.sock')
   const server = spawn(process.execPath, [cliMain, '--dir', peerDir, 'docker-socket', path])
   t.teardown(() => void server.kill())

@@ -5,7 +5,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { type Cluster, connect } from '../../../lib/index.js'
-import { imagesObstacle } from '../../drill/images/index.js'
+import { imagesBlocker } from '../../drill/images/index.js'
 import { nginx } from '../../drill/images/nginx.js'
 import { postgres } from '../../drill/images/postgres.js'
 import { redis } from '../../drill/images/redis.js'
@@ -60,7 +60,7 @@ function contentsOf(cluster: Cluster, address: string) {
   return eventually('all services respond', () => read().catch(() => undefined), 120_000)
 }
 
-t.test('every row, key and file returns', { skip: imagesObstacle() ?? false, timeout }, async (t) => {
+t.test('every row, key and file returns', { skip: imagesBlocker() ?? false, timeout }, async (t) => {
   const [old, fresh] = await Promise.all([lab.addMachine().startEngine(), lab.addMachine().startEngine()])
   for (const [name, image] of Object.entries({ 'postgres:17': postgres(), 'redis:7': redis, 'nginx:1': nginx }))
     await importImage([old, fresh], name, image)

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import t from 'tap'
-import { composeDir, composeObstacle, shellOf } from '../../support/compose.js'
+import { composeBlocker, composeDir, shellOf } from '../../support/compose.js'
 import { enterLab, eventually } from '../../support/engine.js'
 import { labAddress } from '../../support/lab.js'
 import { upInLab } from '../../support/lab-peer.js'
@@ -62,7 +62,7 @@ async function get(url: string): Promise<string> {
   return await response.text()
 }
 
-t.test('the posts and uploads of every stage survive', { skip: composeObstacle() ?? false, timeout: 900_000 }, async (t) => {
+t.test('the posts and uploads of every stage survive', { skip: composeBlocker() ?? false, timeout: 900_000 }, async (t) => {
   const [engine, dir] = [await lab.startEngine(), lab.dir()]
   await text(await engine.docker.importImage(join(composeDir, 'wordpress.tar'), { repo: 'wordpress', tag: 'debian' }))
   await engine.docker.getImage('wordpress:debian').tag({ repo: 'mariadb', tag: 'debian' })

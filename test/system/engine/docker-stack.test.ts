@@ -7,7 +7,7 @@ import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { createPeer } from '../../../lib/index.js'
 import { dockerDriver } from '../../../lib/runtime/drivers/index.js'
-import { imagesObstacle, publishImages } from '../../drill/images/index.js'
+import { imagesBlocker, publishImages } from '../../drill/images/index.js'
 import { startApi } from '../../frontends/docker-api/support.js'
 import { enterLab, eventually } from '../../support/engine.js'
 
@@ -16,7 +16,7 @@ const timeout = 400_000
 t.setTimeout(timeout)
 const lacks = (program: string, ...args: string[]) =>
   spawnSync(program, args).status !== 0 && `needs ${program} ${args.join(' ')}`
-const skip = imagesObstacle() ?? lacks('docker', '--version')
+const skip = imagesBlocker() ?? lacks('docker', '--version')
 
 t.test("Docker's own clients deploy, and a second run changes nothing", { skip, timeout }, async (t) => {
   const registry = await lab.startRegistry()

@@ -3,12 +3,12 @@ import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { bootServers, outcomeOf, serversObstacle } from '../../support/servers.js'
+import { bootServers, outcomeOf, serversBlocker } from '../../support/servers.js'
 import { passphrase } from './support.js'
 
 t.setTimeout(850_000)
 
-t.test('a laptop rebuilds a lost server on two, and goes on after a kill', { skip: serversObstacle() ?? false }, async (t) => {
+t.test('a laptop rebuilds a lost server on two, and goes on after a kill', { skip: serversBlocker() ?? false }, async (t) => {
   const servers = await bootServers(2)
   t.teardown(() => servers.stop())
   const env = { SKEIN_PASSPHRASE: passphrase }

@@ -8,7 +8,7 @@ import t from 'tap'
 import { releaseLevel, releaseVersion } from '../../../lib/base/version.js'
 import { eventually } from '../../cluster/support.js'
 import { lacksRelease, releaseArchive, unpack } from '../../support/earlier-releases.js'
-import { bootServers, type Servers, serversObstacle } from '../../support/servers.js'
+import { bootServers, type Servers, serversBlocker } from '../../support/servers.js'
 import { deploy, visitor } from './site.js'
 import { killUpgradeAt, untilSwitched, useBuild } from './support.js'
 
@@ -54,7 +54,7 @@ async function installByManual(servers: Servers): Promise<void> {
   await servers.on(1, deploy)
 }
 
-t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutRelease }, async (t) => {
+t.test('an upgrade from 0.5.0', { skip: serversBlocker() ?? withoutRelease }, async (t) => {
   const servers = await bootServers(3)
   t.teardown(() => servers.stop())
   const skein = async (line: string) => {

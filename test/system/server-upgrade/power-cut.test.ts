@@ -1,11 +1,11 @@
 /** An emulated server loses what it has not synced. It is the only manager, so its cluster pauses. */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
-import { bootServers, serversObstacle } from '../../support/servers.js'
+import { bootServers, serversBlocker } from '../../support/servers.js'
 import { killUpgradeAt, untilSwitched, useBuild } from './support.js'
 
 const lacksQemu = ['qemu-system-x86_64', 'qemu-img'].some((program) => spawnSync(program, ['--version']).error !== undefined)
-const skip = serversObstacle() ?? (lacksQemu && 'needs the Debian packages qemu-system-x86 and qemu-utils')
+const skip = serversBlocker() ?? (lacksQemu && 'needs the Debian packages qemu-system-x86 and qemu-utils')
 
 t.test('a version that was switched to survives a power cut, and the next run finishes', { skip }, async (t) => {
   const servers = await bootServers(1, 'qemu')

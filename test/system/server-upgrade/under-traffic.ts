@@ -9,12 +9,12 @@ import { withoutPostgres } from '../../support/databases.js'
 import { type EarlierRelease, lacksRelease, releaseArchive, unpack } from '../../support/earlier-releases.js'
 import { eventually } from '../../support/engine.js'
 import { install } from '../../support/installation.js'
-import { bootServers, serversObstacle } from '../../support/servers.js'
+import { bootServers, serversBlocker } from '../../support/servers.js'
 import { auditLedger, ledgerDeployOf, startLedger } from './ledger.js'
 import { deploy, deployShop, visitor } from './site.js'
 
 export function testUpgradeUnderTraffic(earlier: EarlierRelease): void {
-  const skip = serversObstacle() ?? (withoutPostgres || lacksRelease(earlier))
+  const skip = serversBlocker() ?? (withoutPostgres || lacksRelease(earlier))
   t.test(`an upgrade from ${earlier} fails no request, and loses no data`, { skip }, (t) => upgrade(t, earlier))
 }
 

@@ -2,9 +2,9 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { bootServers, outcomeOf, serversObstacle } from '../../support/servers.js'
+import { bootServers, outcomeOf, serversBlocker } from '../../support/servers.js'
 
-const [skip, timeout] = [serversObstacle() ?? false, 600_000]
+const [skip, timeout] = [serversBlocker() ?? false, 600_000]
 t.setTimeout(timeout)
 
 const written = 'ls -d /opt/skein /var/lib/skein /etc/skein* /etc/systemd/system/skein* /usr/local/bin/skein 2>/dev/null; true'

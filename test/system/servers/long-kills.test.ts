@@ -3,10 +3,10 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { outcomeOf, serversObstacle } from '../../support/servers.js'
+import { outcomeOf, serversBlocker } from '../../support/servers.js'
 import { open, roles } from './support.js'
 
-const [skip, timeout] = [serversObstacle() ?? false, 840_000]
+const [skip, timeout] = [serversBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
 /** Far more than the command has steps. */
 const killsMax = 100

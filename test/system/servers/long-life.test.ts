@@ -2,10 +2,10 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { serversObstacle } from '../../support/servers.js'
+import { serversBlocker } from '../../support/servers.js'
 import { open, roles } from './support.js'
 
-const [skip, timeout] = [serversObstacle() ?? false, 840_000]
+const [skip, timeout] = [serversBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
 
 t.test('servers come one at a time, and go', { skip, timeout }, async (t) => {

@@ -4,12 +4,12 @@ import t from 'tap'
 import { pinnedNode } from '../../../lib/frontends/servers/node-source.js'
 import { lacksRelease, releaseArchive } from '../../support/earlier-releases.js'
 import { eventually } from '../../support/engine.js'
-import { outcomeOf, serversObstacle } from '../../support/servers.js'
+import { outcomeOf, serversBlocker } from '../../support/servers.js'
 import { open } from './support.js'
 
 const withoutRelease = lacksRelease('0.5.0')
 const modules = fileURLToPath(new URL('../../../../node_modules', import.meta.url))
-const [skip, timeout] = [serversObstacle() ?? false, 840_000]
+const [skip, timeout] = [serversBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
 
 /** Packs Docker and Node again, serves them on loopback, and removes them. Prints the sum of Node's archive. */

@@ -3,10 +3,10 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { serversObstacle } from '../../support/servers.js'
+import { serversBlocker } from '../../support/servers.js'
 import { open } from './support.js'
 
-const [skip, timeout] = [serversObstacle() ?? false, 840_000]
+const [skip, timeout] = [serversBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
 
 t.test('an upgrade rejects a bad Node, and replaces Node and an outdated unit', { skip, timeout }, async (t) => {

@@ -4,12 +4,12 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { Task } from '../../../lib/index.js'
 import { eventually } from '../../cluster/support.js'
-import { imagesObstacle } from '../../drill/images/index.js'
-import { outcomeOf, serversObstacle } from '../../support/servers.js'
+import { imagesBlocker } from '../../drill/images/index.js'
+import { outcomeOf, serversBlocker } from '../../support/servers.js'
 import { all, prepareSite, sql, underLoad } from './patched-site.js'
 import { open, roles } from './support.js'
 
-const [skip, timeout] = [serversObstacle() ?? imagesObstacle() ?? false, 840_000]
+const [skip, timeout] = [serversBlocker() ?? imagesBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
 
 t.test('three servers run a site and a database', { skip, timeout }, async (t) => {

@@ -1,10 +1,10 @@
 /** Firewall repairs and refused removals, on real servers. */
 import { appendFileSync } from 'node:fs'
 import t from 'tap'
-import { serversObstacle } from '../../support/servers.js'
+import { serversBlocker } from '../../support/servers.js'
 import { open, roles } from './support.js'
 
-const [skip, timeout] = [serversObstacle() ?? false, 840_000]
+const [skip, timeout] = [serversBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
 
 t.test('firewalls are repaired, and removals keep services and the quorum', { skip, timeout }, async (t) => {

@@ -3,11 +3,11 @@ import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { type Servers, serversObstacle } from '../../support/servers.js'
+import { type Servers, serversBlocker } from '../../support/servers.js'
 import { open } from './support.js'
 
 // On an emulated CPU, a boot and the peer's start take about eight minutes.
-const [skip, timeout] = [serversObstacle() ?? false, 3_500_000]
+const [skip, timeout] = [serversBlocker() ?? false, 3_500_000]
 const lacksQemu = spawnSync('qemu-system-x86_64', ['--version']).error !== undefined && 'needs qemu-system-x86 and qemu-utils'
 t.setTimeout(timeout)
 

@@ -14,7 +14,7 @@ import type { View } from '../../../protocol/store/view.js'
 import { Mover } from '../../../scheduler/index.js'
 import { nothing, type PlanStep } from '../plan.js'
 import { Standings } from '../stops/standing.js'
-import { obstacleOf, paceOf } from './obstacles.js'
+import { paceOf, rebalanceBlocker } from './blockers.js'
 import { settleMs, unsettledNodes } from './settling.js'
 import { waveOf } from './wave.js'
 
@@ -50,7 +50,7 @@ function byPolicy({ view, nowMs, mover, unsettled }: Pass, service: Service, spe
   const retryAtMs = rebalance?.state === 'stopped' ? rebalance.atMs + retryAfterMs : 0
   const calmAtMs = Math.max(Math.max(updatedAtMs, autoscaled?.atMs ?? 0) + settleMs, retryAtMs)
   if (nowMs < calmAtMs) return { ops: [], wakeAtMs: calmAtMs }
-  if (obstacleOf(view, service, spec) !== undefined) return nothing
+  if (rebalanceBlocker(view, service, spec) !== undefined) return nothing
   const { count } = mover.movesFor(service, spec, { most: 0, closed: new Set(unsettled().keys()) })
   const wakeAtMs = [...unsettled().values()].reduce<number | undefined>(earlier, undefined)
   return { ops: count > 0 ? [{ op: 'rebalance.begin', id, isAutomatic: true }] : [], wakeAtMs }
@@ -75,13 +75,13 @@ function advance(pass: Pass, service: Service, spec: ResolvedServiceSpec, record
   })
   if (wave.failure !== undefined) return end(wave.failure)
   if (record.isAutomatic && !spec.placement.rebalance) return end('placement.rebalance was switched off')
-  const obstacle = obstacleOf(view, service, spec)
-  if (obstacle !== undefined && obstacle.kind !== 'restless') return end(obstacle.reason)
-  if (obstacle !== undefined) {
+  const blocker = rebalanceBlocker(view, service, spec)
+  if (blocker !== undefined && blocker.kind !== 'restless') return end(blocker.reason)
+  if (blocker !== undefined) {
     // The time to come to rest counts from the end of the wave.
     if (record.moves.length > 0) return step([])
     const untilMs = record.atMs + policy.progressDeadlineMs
-    return nowMs < untilMs ? { ops: [], wakeAtMs: untilMs } : end(obstacle.reason)
+    return nowMs < untilMs ? { ops: [], wakeAtMs: untilMs } : end(blocker.reason)
   }
   const closed = new Set(record.isAutomatic ? pass.unsettled().keys() : [])
   const { worthOf } = new Standings(view, service, nowMs, instantReports)
@@ -98,7 +98,7 @@ export function rebalancePlanOf(view: View, service: Service, nowMs: number): Re
     const reason = { code: 'already-rebalancing' } as const
     return { name, count: 0, moves: [], order, why: legacyServiceText(reason), reason }
   }
-  const why = obstacleOf(view, service, spec)?.reason
+  const why = rebalanceBlocker(view, service, spec)?.reason
   if (why !== undefined) return { name, count: 0, moves: [], order, why }
   const { worthOf } = new Standings(view, service, nowMs, instantReports)
   const { count, moves } = new Mover(view, nowMs).movesFor(service, spec, { most: listedMax, worthOf })
@@ -109,9 +109,9 @@ export function rebalancePlanOf(view: View, service: Service, nowMs: number): Re
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the tasks could move, but not now */
 export function rejectBusyRebalance(view: View, service: Service): void {
-  const obstacle = obstacleOf(view, service, view.spec(service.id, service.specVersion) as ResolvedServiceSpec)
-  if (obstacle === undefined || obstacle.kind === 'pinned' || service.rebalance?.state === 'moving') return
-  const hint = obstacle.kind === 'budget' ? 'lower it, or add replicas' : 'try again afterwards'
-  const message = `service ${service.spec.name} cannot be rebalanced: ${obstacle.reason}; ${hint}`
+  const blocker = rebalanceBlocker(view, service, view.spec(service.id, service.specVersion) as ResolvedServiceSpec)
+  if (blocker === undefined || blocker.kind === 'pinned' || service.rebalance?.state === 'moving') return
+  const hint = blocker.kind === 'budget' ? 'lower it, or add replicas' : 'try again afterwards'
+  const message = `service ${service.spec.name} cannot be rebalanced: ${blocker.reason}; ${hint}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rebalance', reason: 'not-applicable' })
 }

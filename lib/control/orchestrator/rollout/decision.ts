@@ -11,7 +11,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { rebuildHold } from '../../../protocol/store/resources/cluster/rebuild.js'
 import { networkProblemOf } from '../../../protocol/store/resources/routed/tunnels.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
-import { obstacleFor, summaryOf } from '../../../scheduler/index.js'
+import { placementBlocker, summaryOf } from '../../../scheduler/index.js'
 import type { Silence } from '../fencing.js'
 import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'
@@ -103,7 +103,7 @@ function blocked(
   if (tally.unobserved !== undefined && tally.failedAgain.size === 0)
     return record(context, rollout, { ...step, reason: tally.unobserved })
   return stuck(context, rollout, step, {
-    reason: `${context.canary ? 'a canary cannot start: ' : ''}${obstacleOf(context, tally)}`,
+    reason: `${context.canary ? 'a canary cannot start: ' : ''}${blockerOf(context, tally)}`,
   })
 }
 
@@ -217,9 +217,9 @@ function leftBehind({ view, service }: RolloutContext, slots: number): Failure {
   }
 }
 
-function obstacleOf({ view, service, policy }: RolloutContext, { serving, open, failed, stopBlocker }: Tally): string {
+function blockerOf({ view, service, policy }: RolloutContext, { serving, open, failed, stopBlocker }: Tally): string {
   if (open === 0 && failed.size > 0) return 'the version has run healthy in no slot'
-  const report = obstacleFor(view, service)
+  const report = placementBlocker(view, service)
   const reasons = report === undefined ? absentOwnerOf(view, service.id) : [summaryOf(report)]
   if (policy.minRunning > 0 && serving <= policy.minRunning)
     reasons.push(`availability.minRunning is ${policy.minRunning}, so none of the ${serving} running tasks may stop`)

@@ -8,7 +8,7 @@ import type { Unplaced } from '../../../model/tasks/service-plan.js'
 import { followedStackOf, stacksMayMove } from '../../../protocol/store/resources/stack/queries.js'
 import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import type { View } from '../../../protocol/store/view.js'
-import { capacityFor, obstacleFor, type PlacementReason, type PlacementReport, summaryOf } from '../../../scheduler/index.js'
+import { capacityFor, type PlacementReason, type PlacementReport, placementBlocker, summaryOf } from '../../../scheduler/index.js'
 import { desiredOf } from '../global.js'
 import { freshnessOf } from '../update.js'
 
@@ -24,10 +24,10 @@ export function unplacedOf(view: View, id: string, last: PlacementReport | undef
   const hasNoTasks = spec.mode.isGlobal
     ? desiredOf(view, spec) === 0
     : spec.mode.schedule !== undefined && taskCounts.cohorts.size === 0
-  const unborn = hasNoTasks && obstacleFor(view, service) !== undefined ? Math.max(1, spec.mode.replicas) : 0
+  const unborn = hasNoTasks && placementBlocker(view, service) !== undefined ? Math.max(1, spec.mode.replicas) : 0
   const count = outdated.reduce((sum, { steady }) => sum + steady.size, taskCounts.pendingCount) || unborn
   if (count === 0) return undefined
-  const report = last ?? obstacleFor(view, service)
+  const report = last ?? placementBlocker(view, service)
   if (report === undefined) return { count, why: stuck?.reason ?? 'no suitable node' }
   const remedy = remedyFor(view, id, spec, report.reasons, count)
   return { count, why: summaryOf(report), ...(remedy !== undefined && { remedy }) }

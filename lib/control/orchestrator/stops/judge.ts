@@ -36,7 +36,7 @@ export function judgeStops(standings: Standings, candidates: readonly Task[], pu
   const isBestNeeded = purpose === 'remove' || isLastThatWorks(standings, best, leaving)
   const isReady = (task: Task): boolean => standings.works(task) === 'yes'
   let ready = policy.minRunning === 0 ? Number.POSITIVE_INFINITY : countSlots(standings, isReady)
-  const obstacleTo = (task: Task): string | undefined => {
+  const blockerFor = (task: Task): string | undefined => {
     const left = ready - Number(isReady(task))
     if (left < policy.minRunning && standings.works(task) !== 'no' && !isInOutage(standings, task))
       return `${spec.name} has availability.minRunning ${policy.minRunning}, but only ${left} would keep running`
@@ -47,9 +47,9 @@ export function judgeStops(standings: Standings, candidates: readonly Task[], pu
   const [going, spared]: [Task[], Task[]] = [[], []]
   let reason: string | undefined
   for (const task of ranked) {
-    const obstacle = obstacleTo(task)
-    reason ??= obstacle
-    if (obstacle !== undefined) spared.push(task)
+    const blocker = blockerFor(task)
+    reason ??= blocker
+    if (blocker !== undefined) spared.push(task)
     else {
       going.push(task)
       if (isReady(task)) ready--

@@ -20,7 +20,7 @@ import type { View } from '../../../protocol/store/view.js'
 import type { PlanStep } from '../plan.js'
 import { isMeantToRun, isServing } from '../task-predicates.js'
 import { planCopyCleanup } from './plan-copy-cleanup.js'
-import { stopObstacleOf, unsuitabilityOf } from './targets.js'
+import { stopBlockerOf, unsuitabilityOf } from './targets.js'
 import { isJobTask, nameOfTask, trialOf } from './trial.js'
 import { absentEndOf, endsOf, hasEarlyPasses, opsToResume, waitsForTurn } from './work.js'
 
@@ -60,8 +60,8 @@ function activeOps(view: View, transfer: Transfer, nowMs: number, reports: Repor
   if (waitsForTurn(view, transfer)) return waits(transfer, { code: 'queued' })
   if (phase !== 'copying' || (hasEarlyPasses(transfer) && !transfer.isCaughtUp)) return waits(transfer, undefined)
   if (kind === 'copy') return [{ op: 'transfer.step', id, from: phase, to: 'syncing' }]
-  const obstacle = obstacleToStop(view, transfer, nowMs, reports)
-  return obstacle === undefined ? [{ op: 'transfer.step', id, from: phase, to: 'stopping' }] : waits(transfer, obstacle)
+  const blocker = stopBlocker(view, transfer, nowMs, reports)
+  return blocker === undefined ? [{ op: 'transfer.step', id, from: phase, to: 'stopping' }] : waits(transfer, blocker)
 }
 
 function failureOf(view: View, transfer: Transfer): string | undefined {
@@ -99,7 +99,7 @@ function warnedUntil({ warnings, safeguards, phase, phaseAtMs }: Transfer, nowMs
   return warnings && safeguards && phase === 'copying' && nowMs < phaseAtMs + warnedMs ? phaseAtMs + warnedMs : undefined
 }
 
-function obstacleToStop(view: View, transfer: Transfer, nowMs: number, reports: Reports): TransferReason | undefined {
+function stopBlocker(view: View, transfer: Transfer, nowMs: number, reports: Reports): TransferReason | undefined {
   const { id, kind, names } = transfer
   if (warnedUntil(transfer, nowMs) !== undefined)
     return {
@@ -115,7 +115,7 @@ function obstacleToStop(view: View, transfer: Transfer, nowMs: number, reports: 
   // A rollout would take the stop for a failure of its version.
   const updated = running.find(({ service }) => isUnderWay(view.service(service)?.rollout))
   if (updated !== undefined) return { code: 'awaiting-rollout', task: nameOfTask(view, updated) }
-  const why = stopObstacleOf(view, names, nowMs, reports)?.reason
+  const why = stopBlockerOf(view, names, nowMs, reports)?.reason
   return why === undefined ? undefined : { code: 'blocked', why }
 }
 

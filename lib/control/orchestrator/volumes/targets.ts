@@ -3,7 +3,7 @@
 import { isActive, type TransferPlan } from '../../../model/data/transfer.js'
 import { describeData, marksLevel } from '../../../model/data/volume.js'
 import { nodeLevelOf } from '../../../model/level.js'
-import { driverObstacle, engineDriverOf } from '../../../model/nodes/driver-status.js'
+import { driverBlocker, engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
 import { addResources, fits, noResources } from '../../../model/spec/resources.js'
@@ -67,8 +67,8 @@ export function unsuitabilityOf(view: View, names: readonly string[], node: Node
     if (spec.task.localImage?.ids[node.name] === '')
       return `${node.name} lacks the image ${spec.task.image} of ${spec.name}; push it, and deploy again`
     if (there.length > 0 || node.state !== 'ready') continue
-    const obstacle = driverObstacle(ready, spec.task) ?? RoutedPlacement.of(view, spec.task)?.obstacle(ready)
-    if (obstacle !== undefined) return `${spec.name} cannot run on ${node.name}: ${obstacle}`
+    const blocker = driverBlocker(ready, spec.task) ?? RoutedPlacement.of(view, spec.task)?.blocker(ready)
+    if (blocker !== undefined) return `${spec.name} cannot run on ${node.name}: ${blocker}`
     const ended = { ...slot, node: node.id, observed: 'shutdown' } as Task
     if (!hasCapacityToReplace(view, service, spec, ended, () => true))
       return `${node.name} has no capacity for ${spec.name}, or lacks its driver`
@@ -117,7 +117,7 @@ function staysMessage(view: View, stack: StackNode, to: Node): string {
 }
 
 /** The decision of a service that cannot do without its tasks with this data now. `isOverBudget` needs no reports. */
-export function stopObstacleOf(
+export function stopBlockerOf(
   view: View,
   names: readonly string[],
   nowMs: number,

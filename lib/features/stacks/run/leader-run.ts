@@ -121,8 +121,8 @@ class LeaderRun {
     const stop = new AbortController()
     const isWait = step.type === 'prove' || step.type === 'wait'
     const check = (): void => {
-      const obstacle = this.#round.signal.aborted ? this.#deps.notLeader() : this.#obstacleTo(step)
-      if (obstacle !== undefined) stop.abort(obstacle)
+      const blocker = this.#round.signal.aborted ? this.#deps.notLeader() : this.#blockerFor(step)
+      if (blocker !== undefined) stop.abort(blocker)
     }
     const leftMs =
       isWait && !outlastsCaller(run, step) && !run.failure && run.deadlineAtMs !== undefined
@@ -184,7 +184,7 @@ class LeaderRun {
   }
 
   /** After a cancellation or the deadline, updates are still written, but nothing is stopped, awaited or pruned. */
-  #obstacleTo(step: Step): SkeinError | undefined {
+  #blockerFor(step: Step): SkeinError | undefined {
     const { type, phase } = step
     const { store, clock } = this.#deps
     const [view, run, { stack }] = [store.view(), this.#read()?.run, this.#ref]

@@ -122,8 +122,8 @@ export async function evacuateStacks(deps: FilesDeps, from: Node, idOf: (name: s
 function rejectUnfit(view: View, stack: StackNode, to: Node): void {
   const needsEngine = slotsOfStack(view, stack).some(({ service }) => view.service(service)?.spec.task.image !== undefined)
   const absence = needsEngine || to.state !== 'ready' ? absenceOf(to) : undefined
-  const obstacle = absence ?? unsuitabilityOf(view, movingWith(view, stack), to, stack)
-  if (obstacle !== undefined) throw transferError(`stack ${stack.stack} cannot go to ${to.name}: ${obstacle}`)
+  const blocker = absence ?? unsuitabilityOf(view, movingWith(view, stack), to, stack)
+  if (blocker !== undefined) throw transferError(`stack ${stack.stack} cannot go to ${to.name}: ${blocker}`)
 }
 
 /** A path that tasks only read matters if the new node lacks it. */

@@ -4,7 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
-import { absenceOf, stopObstacleOf, targetsFor, unsuitabilityOf } from '../../../control/orchestrator/volumes/targets.js'
+import { absenceOf, stopBlockerOf, targetsFor, unsuitabilityOf } from '../../../control/orchestrator/volumes/targets.js'
 import { safeguardsLevel } from '../../../model/data/restore.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import type { DataCopy, TransferPlan } from '../../../model/data/transfer.js'
@@ -84,9 +84,9 @@ export async function movePlan(
   const from = senderOf(view, name)
   rejectBusy(view, names)
   // For any other reason than a budget, the move waits before it stops a task.
-  const stop = stopObstacleOf(view, names, deps.store.time.now())
-  const obstacle = (await faultOfData(deps, names, from.id, true)) ?? (stop?.isOverBudget ? stop.reason : undefined)
-  if (obstacle !== undefined) throw transferError(`the ${describeData(name)} cannot be moved: ${obstacle}`)
+  const stop = stopBlockerOf(view, names, deps.store.time.now())
+  const blocker = (await faultOfData(deps, names, from.id, true)) ?? (stop?.isOverBudget ? stop.reason : undefined)
+  if (blocker !== undefined) throw transferError(`the ${describeData(name)} cannot be moved: ${blocker}`)
   const volumes = await deps.engines.call(from.id, 'listVolumes', {}, 2 * lookUpMs)
   const parts = sourcesWithData(view, names).map((source) => {
     const own = names.find((name) => isSlotVolume(name) && sourceOf(name) === source)
@@ -114,8 +114,8 @@ export function returnPlan(view: View, id: string, name: string): TransferPlan {
   const [to, from] = [view.node(copy?.node ?? ''), volumeOwnerOf(view, name)]
   if (copy === undefined || to === undefined || from === undefined)
     throw transferError(`no move has kept a source of the ${describeData(name)}; move it with --to`)
-  const obstacle = absenceOf(to)
-  if (obstacle !== undefined) throw transferError(`the ${describeData(name)} cannot go back: ${obstacle}`)
+  const blocker = absenceOf(to)
+  if (blocker !== undefined) throw transferError(`the ${describeData(name)} cannot go back: ${blocker}`)
   const parts = copy.sources.map((source) => ({ source }))
   const lacks = `the ${describeData(name)} returns to its state before the move: later writes stay on ${from.nodeName}, and are not copied back`
   const warning = `${lacks}; to use them again, stop its services and run \`${bindCommand(name, from.nodeName)}\``
@@ -151,8 +151,8 @@ export async function checkTarget({ store, engines }: TransferDeps, plan: Transf
   const view = store.view()
   const { names, parts, kind, spare } = plan
   const [name = ''] = names
-  const obstacle = absenceOf(target) ?? unsuitabilityOf(view, names, target, plan.stack)
-  if (obstacle !== undefined) throw transferError(`the ${describeData(name)} cannot go to ${target.name}: ${obstacle}`)
+  const blocker = absenceOf(target) ?? unsuitabilityOf(view, names, target, plan.stack)
+  if (blocker !== undefined) throw transferError(`the ${describeData(name)} cannot go to ${target.name}: ${blocker}`)
   for (const { source } of parts) {
     const occupant = occupantOf(view, target.id, source)
     if (

@@ -192,10 +192,10 @@ export function transferHandlers(
         const scheduled = schedulesOf(view()).find(({ names }) => names.includes(name))?.names
         const together = scheduled ?? (task && copiedWith(view(), task)) ?? [name]
         const names = sameNamespace(view(), name, forExport || isAutomatic ? [name] : together)
-        const obstacle = target === undefined ? `${noOtherNode}; --to ${from.name} stores it on its own node` : absenceOf(target)
+        const blocker = target === undefined ? `${noOtherNode}; --to ${from.name} stores it on its own node` : absenceOf(target)
         const { keep, ...plan } = copyPlan(view(), id, names, from, target ?? from, task)
-        if (obstacle !== undefined || plan.parts.length === 0)
-          throw transferError(`the ${describeData(name)} cannot be copied: ${obstacle ?? 'it has no data yet'}`)
+        if (blocker !== undefined || plan.parts.length === 0)
+          throw transferError(`the ${describeData(name)} cannot be copied: ${blocker ?? 'it has no data yet'}`)
         return forExport || keep === undefined ? plan : { ...plan, keep }
       }
       return await begin(context, planned, pinning(idFrom(context.requestId)))

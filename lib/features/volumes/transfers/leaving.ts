@@ -1,6 +1,6 @@
 /** Lists the data that a drain with `moveVolumes` takes off a node. Pure. */
 
-import { absenceOf, followersOf, stopObstacleOf, targetsFor } from '../../../control/orchestrator/volumes/targets.js'
+import { absenceOf, followersOf, stopBlockerOf, targetsFor } from '../../../control/orchestrator/volumes/targets.js'
 import type { VolumeBinding } from '../../../model/data/volume.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { groupOf } from '../../../protocol/store/resources/transfer/queries.js'
@@ -15,7 +15,7 @@ export function leavingData(view: View, from: Node, nowMs: number): readonly str
     const names = groupOf(view, [name], from.id)
     if (absenceOf(from) !== undefined || followersOf(view, names).length === 0) return false
     const targets = targetsFor(view, names, from.id).filter((node) => recordsSlotVolumes(view, node))
-    return targets.length > 0 && (automatic?.hold === 'database' || !stopObstacleOf(view, names, nowMs)?.isOverBudget)
+    return targets.length > 0 && (automatic?.hold === 'database' || !stopBlockerOf(view, names, nowMs)?.isOverBudget)
   }
   const isWanted = (binding: VolumeBinding): boolean => {
     const service = view.service(binding.automatic?.service ?? '')

@@ -36,7 +36,7 @@ export class TaskAddresses {
   /** By id. Undefined for an owner that got none. */
   readonly #known = new Map<string, string | undefined>()
   #isRenewing = false
-  #obstacle: string | undefined
+  #blocker: string | undefined
 
   constructor(deps: TaskAddressDeps) {
     this.#deps = deps
@@ -92,9 +92,9 @@ export class TaskAddresses {
   }
 
   /** Clients poll, so the same reason is logged only once in a row. */
-  #warn(obstacle: string): void {
-    if (obstacle !== this.#obstacle && !this.#deps.stopping.aborted)
-      this.#deps.logger.warn({}, `running tasks get no address, so Traefik and Prometheus cannot reach them: ${obstacle}`)
-    this.#obstacle = obstacle
+  #warn(blocker: string): void {
+    if (blocker !== this.#blocker && !this.#deps.stopping.aborted)
+      this.#deps.logger.warn({}, `running tasks get no address, so Traefik and Prometheus cannot reach them: ${blocker}`)
+    this.#blocker = blocker
   }
 }

@@ -119,7 +119,7 @@ export class DockerDriver {
       statusChanged: () => host.statusChanged(),
       prepare: (task, signal) => this.prepare(task, signal),
       ready: () => this.#ready(),
-      namesObstacle: () => this.#names.obstacle,
+      namesBlocker: () => this.#names.blocker,
     })
     this.#logBounds = new LogBounds(this.#engine)
     this.data = new TaskData({
@@ -195,12 +195,12 @@ export class DockerDriver {
   }
 
   status(): DriverStatus {
-    const obstacle = this.#names.obstacle ?? this.#hostCheck.obstacle
+    const blocker = this.#names.blocker ?? this.#hostCheck.blocker
     const setAside = this.retained.ledger.setAside()
     return {
       ...this.#watch.status,
       allowsPrivileged: this.#settings.allowPrivileged,
-      ...(obstacle && { namesObstacle: obstacle }),
+      ...(blocker && { namesObstacle: blocker }),
       ...(setAside.length > 0 && { setAside }),
     }
   }
@@ -324,7 +324,7 @@ export class DockerDriver {
     const { Mounts, Binds, Tmpfs } = await this.data.mountsOf(task, imageInfo.Config?.Volumes, signal)
     const sent = await this.#sent.mountsOf(task, image, signal)
     await this.#networks.prepareRoutes(task, signal)
-    const { networks, dnsServers, dnsOptions } = await this.#join(task, info, this.#names.obstacle === undefined)
+    const { networks, dnsServers, dnsOptions } = await this.#join(task, info, this.#names.blocker === undefined)
     if (dnsServers !== undefined && !isProbe(task)) await abortable(this.#hostCheck.watch(), signal, 'prepare')
     made.files ??= await this.#files.write(task)
     const log = { driver: info.LoggingDriver, bytesMax: this.#settings.logBytesMax, filesMax: this.#settings.logFilesMax }

@@ -176,9 +176,9 @@ export class Ingress implements TaskTraffic {
     const numbers = await this.#ports.choose(task)
     const local = localTaskOf({ ...task, ownPorts: numbers }, {})
     if (this.#proxy === undefined && local.ports.every(({ isProxied }) => !isProxied)) return numbers
-    const obstacle = await this.#atMost(checkMs, this.call('findObstacle', task.service), signal)
+    const blocker = await this.#atMost(checkMs, this.call('findObstacle', task.service), signal)
     // A port that moves from host mode to ingress stays with the old task until that task has ended.
-    if (obstacle !== undefined && !this.#ports.isClaimed(obstacle.port)) throw portInUse(obstacle.why, obstacle.port)
+    if (blocker !== undefined && !this.#ports.isClaimed(blocker.port)) throw portInUse(blocker.why, blocker.port)
     return numbers
   }
 

@@ -35,7 +35,7 @@ import { LoopbackPorts } from './loopback-ports.js'
 import { NetworkIsolation } from './names/isolation.js'
 import { VirtualNetworks } from './names/virtual-networks.js'
 import { OpenConnections } from './open-connections.js'
-import { type Obstacle, PublishedPorts } from './published-ports.js'
+import { type PortBlocker, PublishedPorts } from './published-ports.js'
 import { closedPortsOf, notServingReasons } from './serving.js'
 import { Sleepers } from './sleepers.js'
 import { Sockets } from './sockets.js'
@@ -210,7 +210,7 @@ export class NodeProxy {
     return notServingReasons(this.#context.listeners.shared(), this.#http.unservedReason())
   }
 
-  findObstacle(service: string): Promise<Obstacle | undefined> {
+  findObstacle(service: string): Promise<PortBlocker | undefined> {
     return this.#published.findObstacle(service)
   }
 

@@ -9,7 +9,7 @@ import { forwardTcp, forwardWithHeader } from './forward-tcp.js'
 import { forwardUdp } from './forward-udp.js'
 import type { Wanted } from './listeners.js'
 
-export interface Obstacle {
+export interface PortBlocker {
   readonly port: number
   readonly why: string
 }
@@ -39,7 +39,7 @@ export class PublishedPorts implements ProxyPart {
   }
 
   /** The first ingress port of the service that this node cannot open. */
-  async findObstacle(id: string): Promise<Obstacle | undefined> {
+  async findObstacle(id: string): Promise<PortBlocker | undefined> {
     const { catalog, listeners } = this.#context
     const service = catalog.service(id)
     for (const { claim } of service === undefined ? [] : this.#ofService(service)) {

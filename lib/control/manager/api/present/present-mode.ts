@@ -7,7 +7,7 @@ import { taskId } from '../../../../model/tasks/task.js'
 import type { JobStatus, PastRun, Service } from '../../../../protocol/contract/service-state.js'
 import { stopOf } from '../../../../protocol/store/resources/service/stopped.js'
 import type { View } from '../../../../protocol/store/view.js'
-import { obstacleFor, summaryOf } from '../../../../scheduler/index.js'
+import { placementBlocker, summaryOf } from '../../../../scheduler/index.js'
 import { desiredOf, type Gate, gateOf, outcomeOf, runOf, upcomingMs } from '../../../orchestrator/index.js'
 
 export function presentMode(view: View, service: ServiceRecord): Pick<Service, 'desired' | 'gate' | 'job' | 'why'> {
@@ -17,8 +17,8 @@ export function presentMode(view: View, service: ServiceRecord): Pick<Service, '
   if (stopOf(view, service)) return { desired: 0, ...(job && presentStoppedRun(view, service)) }
   const desired = desiredOf(view, spec) + (isGlobal && !job ? runningOnClosed(view, service) : 0)
   const gate = gateOf(view, service, spec)
-  const obstacle = isGlobal && desired === 0 ? obstacleFor(view, service) : undefined
-  const why = gate.state === 'open' ? obstacle && summaryOf(obstacle) : gate.reason
+  const blocker = isGlobal && desired === 0 ? placementBlocker(view, service) : undefined
+  const why = gate.state === 'open' ? blocker && summaryOf(blocker) : gate.reason
   return { desired, ...presentGate(gate), ...(why && { why }), ...(job && presentRun(view, service, gate)) }
 }
 

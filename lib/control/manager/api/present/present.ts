@@ -168,8 +168,8 @@ export function presentTask(view: View, task: TaskRecord, liveState: LiveCluster
 /** What the manager knows beyond the task's last report. It never hides a failing check. */
 function liveReasonOf(view: View, task: TaskRecord, liveState: LiveClusterState): TaskReason | undefined {
   if (task.observed === 'pending') return liveState.pendingReason(task)
-  const obstacle = nodeObstacleOf(view, task)
-  if (obstacle !== undefined) return obstacle
+  const blocker = nodeBlockerOf(view, task)
+  if (blocker !== undefined) return blocker
   const blocked = blockedUpdateReason(view, task)
   if (blocked !== undefined && !isFailing(task)) return blocked
   const detail = delayText(view, task)
@@ -177,7 +177,7 @@ function liveReasonOf(view: View, task: TaskRecord, liveState: LiveClusterState)
 }
 
 /** Why the task's node cannot start or stop it. */
-function nodeObstacleOf(view: View, task: TaskRecord): TaskReason | undefined {
+function nodeBlockerOf(view: View, task: TaskRecord): TaskReason | undefined {
   const node = isTerminal(task.observed) ? undefined : view.node(task.node ?? '')
   if (node?.state !== 'ready') return undefined
   if (rank(task.desired) <= rank('running'))

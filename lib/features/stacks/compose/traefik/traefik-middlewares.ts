@@ -21,7 +21,7 @@ export interface Middleware {
   readonly labels: Labels
   readonly options: RouteOptions
   /** Why no route may be made for a router that uses it. */
-  readonly obstacle?: string
+  readonly blocker?: string
   /** The names of a chain's middlewares. */
   readonly members?: readonly string[]
 }
@@ -104,7 +104,7 @@ export class Middlewares {
     const settings = new Settings(labels, `${kindName}.`)
     const input = kind.read(settings)
     const users = input.basicAuth && this.#usersOf(name, settings)
-    if (users?.obstacle !== undefined) return unusable(users.obstacle)
+    if (users?.blocker !== undefined) return unusable(users.blocker)
     const unknown = [...settings.unread.keys()].find((key) => !kind.harmless.test(key))
     if (unknown !== undefined) return unusable(`${kindName}.${unknown} of the middleware ${name} may restrict access`)
     const options = { ...input, ...(input.basicAuth && { basicAuth: { ...input.basicAuth, ...users } }) }
@@ -120,18 +120,18 @@ export class Middlewares {
   }
 
   /** A spec names a secret, so the users in a label become a secret of the stack. */
-  #usersOf(name: string, settings: Settings): { readonly secret?: string; readonly obstacle?: string } {
+  #usersOf(name: string, settings: Settings): { readonly secret?: string; readonly blocker?: string } {
     const { stack, secrets } = this.#context
     const [label, file] = [settings.label('users'), settings.text('usersfile')]
     if (file !== undefined) {
       const secret = label === undefined ? secrets.get(/^\/run\/secrets\/(.+)$/.exec(file)?.[1] ?? '') : undefined
-      const obstacle = `the users of the middleware ${name} must be either in \`users\`, or in /run/secrets/ and a secret of the stack`
-      return secret === undefined ? { obstacle } : { secret }
+      const blocker = `the users of the middleware ${name} must be either in \`users\`, or in /run/secrets/ and a secret of the stack`
+      return secret === undefined ? { blocker } : { secret }
     }
     const text = itemsOf(label).join('\n')
     const { fault } = readUsers(text)
     if (label === undefined || fault !== undefined)
-      return { obstacle: `in the users of the middleware ${name}, ${fault}, and write each $ of a label as $$` }
+      return { blocker: `in the users of the middleware ${name}, ${fault}, and write each $ of a label as $$` }
     const taken = new Set(secrets.values())
     for (let number = 1; ; number++) {
       const suffix = number === 1 ? '-users' : `-users${number}`
@@ -169,6 +169,6 @@ export function combined<Options extends RouteOptions>(first: Options, second: O
   return { ...first, ...second, ...headers }
 }
 
-function unusable(obstacle: string): Middleware {
-  return { labels: new Map(), options: {}, obstacle }
+function unusable(blocker: string): Middleware {
+  return { labels: new Map(), options: {}, blocker }
 }

@@ -65,7 +65,7 @@ export function traefikRoutes(
   if (/(?:^|\/)traefik(?:[:@]|$)/.test(service.declared.image ?? '')) return undefined
   const names = [...new Set([...written.keys()].flatMap((name) => routerLabel.exec(name)?.[1] ?? []))]
   const labels = withEntryGuards(written, names, middlewares.entrySettings, (label) =>
-    middlewares.listed(label, service).some(({ obstacle, options }) => obstacle !== undefined || isRestricted(options)),
+    middlewares.listed(label, service).some(({ blocker, options }) => blocker !== undefined || isRestricted(options)),
   )
   const used = (router: string) => middlewares.listed(labels.get(`${router}.middlewares`), service)
   const read = (collector: Diagnostics): readonly Router[] => {
@@ -74,10 +74,10 @@ export function traefikRoutes(
   }
   // One unknown guard stops all routes of the service, because another router may cover the same requests.
   for (const name of names) {
-    const [uses, obstacle] = [labels.get(`${name}.middlewares`), used(name).find((each) => each.obstacle)?.obstacle]
-    if (uses === undefined || obstacle === undefined) continue
+    const [uses, blocker] = [labels.get(`${name}.middlewares`), used(name).find((each) => each.blocker)?.blocker]
+    if (uses === undefined || blocker === undefined) continue
     const { all } = merged(read(emptyDiagnostics()))
-    const message = `no routes are made, because ${obstacle}; write \`x-skein-routes\``
+    const message = `no routes are made, because ${blocker}; write \`x-skein-routes\``
     withhold(uses.location, message, { keys: all.map(routeKey), routes: all }, diagnostics)
     return undefined
   }
@@ -128,10 +128,10 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
   const rule = labels.get(`${name}.rule`)
   const matches = rule && parseRule(rule.value, (routes) => count(routes, rule.location))
   const port = portOf(labels, name)
-  const obstacle =
-    matches === undefined ? 'only rules of Host and PathPrefix become routes' : obstacleOf(service, labels, name, port)
-  if (rule !== undefined && obstacle !== undefined) report(rule.location, `${obstacle}; write \`x-skein-routes\``, diagnostics)
-  const routes = (obstacle === undefined ? (matches ?? []) : []).map((match): Route => {
+  const blocker =
+    matches === undefined ? 'only rules of Host and PathPrefix become routes' : blockerOf(service, labels, name, port)
+  if (rule !== undefined && blocker !== undefined) report(rule.location, `${blocker}; write \`x-skein-routes\``, diagnostics)
+  const routes = (blocker === undefined ? (matches ?? []) : []).map((match): Route => {
     const isAcme = labels.has(`${name}.tls.certresolver`) && /^[^*]*[a-z]$/.test(match.host ?? '')
     // Traefik's `PathPrefix` compares text, so its guard for `/admin` also covers `/administrator`.
     const guardPrefix = (hasGuard && /[^/]$/.test(match.path ?? '/')) || undefined
@@ -148,7 +148,7 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
   const why = [
     stripped === undefined && 'a route can remove only its whole path, and this middleware removes something else',
     options === undefined && 'a route has only one access rule of each kind, and one rate limit',
-    hasGuard && obstacle !== undefined && 'this router has access rules, but cannot be converted to a route',
+    hasGuard && blocker !== undefined && 'this router has access rules, but cannot be converted to a route',
   ].find((each) => each !== false)
   const { allow, rateLimit, basicAuth, forwardAuth } = options ?? {}
   const priority = Number(labels.get(`${name}.priority`)?.value) || (rule?.value.length ?? 0)
@@ -327,7 +327,7 @@ function portOf(labels: Labels, router: string): number | undefined {
   return label && Number(label.value)
 }
 
-function obstacleOf(
+function blockerOf(
   { driver, declared }: FileService,
   labels: Labels,
   router: string,

@@ -82,7 +82,7 @@ export class RoutedPlacement {
   }
 
   /** @param released By network id, the addresses of a task on this node that ends first. */
-  obstacle(node: Node, released: Readonly<Record<string, string>> = {}): string | undefined {
+  blocker(node: Node, released: Readonly<Record<string, string>> = {}): string | undefined {
     for (const [network, space] of this.#networks) {
       const reason = routingBlocker(this.#view, node, network)
       if (reason !== undefined) return `the routed network ${network.name} is unavailable: ${reason}`

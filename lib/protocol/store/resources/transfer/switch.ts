@@ -43,9 +43,9 @@ export function keepCopy(draft: Draft, transfer: Transfer): void {
 export function switchBindings(draft: Draft, transfer: Transfer, marks: Readonly<Record<string, string>>): void {
   const { tables } = draft
   const { kind, names, parts, to } = transfer
-  const obstacle = obstacleTo(draft, transfer)
-  if (obstacle !== undefined)
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', obstacle, { what: 'switch', reason: 'transfer-refused' })
+  const blocker = blockerFor(draft, transfer)
+  if (blocker !== undefined)
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', blocker, { what: 'switch', reason: 'transfer-refused' })
   const used = tables.dataCopy(transfer.spare ?? '')
   if (kind === 'return' || used?.isInPlace) draft.write({ kind: 'spare', key: transfer.spare ?? '', record: undefined })
   else if (used?.kind === 'upload') writeDataCopy(draft, { ...used, isDropped: true })
@@ -64,7 +64,7 @@ export function switchBindings(draft: Draft, transfer: Transfer, marks: Readonly
   enterPhase(draft, transfer, 'starting')
 }
 
-function obstacleTo({ tables }: Draft, transfer: Transfer): string | undefined {
+function blockerFor({ tables }: Draft, transfer: Transfer): string | undefined {
   const { kind, names, from, to, spare = '' } = transfer
   if (tables.node(to.node) === undefined) return `${to.nodeName} was removed`
   if (awaitedTasks(tables, transfer).length > 0) return 'a task still uses the data'

@@ -18,7 +18,7 @@ export interface HostDeps extends ProbeDeps, Pick<DriverHost, 'logger' | 'status
   /** Rejects with the engine's trouble. */
   ready(): Promise<EngineInfo>
   /** Why the node could not set up names for its last container. */
-  namesObstacle(): string | undefined
+  namesBlocker(): string | undefined
 }
 
 /** Each check of the firewall runs a program, so containers that start together share one check. */
@@ -28,7 +28,7 @@ const probeMs = 40_000
 
 export class HostCheck {
   /** Names the firewall and the rule to add, while that firewall blocks containers. */
-  obstacle: string | undefined
+  blocker: string | undefined
   readonly #deps: HostDeps
   readonly #serially = limited(1)
   readonly #closing = new AbortController()
@@ -87,10 +87,10 @@ export class HostCheck {
 
   #recordProbe(suspects: Suspects, result: ProbeResult): void {
     const isBlocked = suspects.chains.length > 0 && (result === 'no-answer' || result === 'no-connection')
-    const obstacle = isBlocked ? legacyDriverText({ code: 'firewall-blocks' }, `run: ${inputRemedy(suspects)}`) : undefined
-    if (obstacle === this.obstacle) return
-    this.obstacle = obstacle
-    if (obstacle !== undefined) this.#deps.logger.warn({}, obstacle)
+    const blocker = isBlocked ? legacyDriverText({ code: 'firewall-blocks' }, `run: ${inputRemedy(suspects)}`) : undefined
+    if (blocker === this.blocker) return
+    this.blocker = blocker
+    if (blocker !== undefined) this.#deps.logger.warn({}, blocker)
     this.#deps.statusChanged()
   }
 
@@ -119,9 +119,9 @@ export class HostCheck {
     try {
       const queriesOutside = await canQueryOutside()
       const result = await this.#probe({ queriesOutside })
-      const obstacle = this.#deps.namesObstacle()
-      if (obstacle === undefined) return [...rights, ...(await this.#problemsOf(result))]
-      const { text, remedy } = driverProblemOf(obstacle)
+      const blocker = this.#deps.namesBlocker()
+      if (blocker === undefined) return [...rights, ...(await this.#problemsOf(result))]
+      const { text, remedy } = driverProblemOf(blocker)
       return [...rights, ...onlyLocalNames(text, remedy || 'see the log of the peer')]
     } catch (error) {
       return [...rights, ...unchecked(messageOf(error))]

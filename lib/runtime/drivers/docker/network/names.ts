@@ -16,7 +16,7 @@ export interface Naming {
 
 export class Names {
   /** Why containers find only the containers of this node. */
-  obstacle: string | undefined
+  blocker: string | undefined
   readonly #host: DriverHost
   readonly #joined = new Map<string, { readonly container: NamedContainer; readonly networks: readonly Attachment[] }>()
 
@@ -95,10 +95,10 @@ export class Names {
     })
   }
 
-  #report(obstacle: string | undefined): void {
-    if ((obstacle === undefined) === (this.obstacle === undefined)) return
-    this.obstacle = obstacle
-    if (obstacle !== undefined) this.#host.logger.warn({}, `containers find each other by name only on this node: ${obstacle}`)
+  #report(blocker: string | undefined): void {
+    if ((blocker === undefined) === (this.blocker === undefined)) return
+    this.blocker = blocker
+    if (blocker !== undefined) this.#host.logger.warn({}, `containers find each other by name only on this node: ${blocker}`)
     this.#host.statusChanged()
   }
 }

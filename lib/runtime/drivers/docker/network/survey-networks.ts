@@ -49,7 +49,7 @@ export async function surveyNetworks(
   const isOwn = ({ Id, Labels }: Listed): boolean => Labels?.[label.node] === node || !inUse.has(Id)
   const routed = new Set(listed.filter(({ Options }) => isRoutedBridge(Options?.[bridgeNameOption] ?? '')).map(({ Id }) => Id))
   const own = containers.filter(({ Labels }) => Labels?.[label.node] === node).flatMap(endpointsOf)
-  const obstacle = hiddenBridgesReason(info) ?? firewallObstacle(info)
+  const obstacle = hiddenBridgesReason(info) ?? firewallBlocker(info)
   return {
     ranges: [
       ...(await usedRanges(listed, isOwn)),
@@ -61,7 +61,7 @@ export async function surveyNetworks(
 }
 
 /** That backend drops packets by their interface, in tables where no rule of iptables can accept them first. */
-function firewallObstacle({ FirewallBackend }: EngineInfo): string | undefined {
+function firewallBlocker({ FirewallBackend }: EngineInfo): string | undefined {
   return FirewallBackend?.Driver.startsWith('nftables')
     ? "Docker's nftables backend drops packets from other nodes; start dockerd with --firewall-backend=iptables"
     : undefined

@@ -9,7 +9,7 @@ import { hasSlotData } from '../autoscale/parking.js'
 import { movesAllowed, orderAcrossNodes, type Policy, policyOf } from '../rollout/policy.js'
 import { Freshness } from '../update.js'
 
-export interface Obstacle {
+export interface RebalanceBlocker {
   /** `pinned` lasts while the spec does. `restless` ends by itself, and so does `rollout` unless it is paused. */
   readonly kind: 'pinned' | 'rollout' | 'restless' | 'budget'
   readonly reason: string
@@ -33,7 +33,7 @@ export function paceOf(view: View, service: Service, spec: ResolvedServiceSpec):
   return { policy, width: Math.min(waveMax, movesAllowed(policy, counts)) }
 }
 
-export function obstacleOf(view: View, service: Service, spec: ResolvedServiceSpec): Obstacle | undefined {
+export function rebalanceBlocker(view: View, service: Service, spec: ResolvedServiceSpec): RebalanceBlocker | undefined {
   const pin = service.stopped ? 'it is stopped' : pinOf(service, spec)
   if (pin !== undefined) return { kind: 'pinned', reason: pin }
   const shares = [...sharesOf(view.taskCounts(service.id))].filter(({ node }) => view.node(node)?.state !== 'down')

@@ -11,7 +11,7 @@ const toldMax = 8
 const addressHint =
   'Set advertise to an address or name that the other peers can reach. Containers on several hosts can use a routed network instead (skein deploy --routed)'
 
-export class FoundingObstacles {
+export class FoundingBlockers {
   readonly #name: string
   readonly #expect: number
   /** Address → why the last request failed. */
