@@ -61,7 +61,7 @@ export function explain(
   nowMs: number,
   rows?: ReadonlySet<number>,
 ): PlacementReport {
-  const reasons = new Map<string, Tally>()
+  const reasons = new Map<string, ReasonCount>()
   for (const [row, node] of table.nodes.entries()) {
     if (rows?.has(row) === false) continue
     const code = filters.rejectionOf(row)
@@ -73,16 +73,16 @@ export function explain(
     const rule = code === rejectionCode.affinity ? filters.brokenRule(row) : undefined
     const scarcity = code === rejectionCode.generic ? filters.scarcest(row) : undefined
     const key = `${code} ${obstacle}${owner?.volume ?? occupied?.service ?? scarcity?.kind ?? (rule ? `${rule.kind} ${rule.service}` : constraint)}`
-    let tally = reasons.get(key)
-    if (tally === undefined) {
-      tally = { code, obstacle, owner, constraint, occupied, rule, scarcity, nodes: 0, names: [], mostFree: 0 }
-      reasons.set(key, tally)
+    let entry = reasons.get(key)
+    if (entry === undefined) {
+      entry = { code, obstacle, owner, constraint, occupied, rule, scarcity, nodes: 0, names: [], mostFree: 0 }
+      reasons.set(key, entry)
     }
-    tally.nodes++
-    if (tally.names.length < namesMax) tally.names.push(node.name)
-    if (scarcity !== undefined) tally.mostFree = Math.max(tally.mostFree, scarcity.free)
-    if (code === rejectionCode.cpu) tally.mostFree = Math.max(tally.mostFree, table.freeCpuNanos[row]!)
-    if (code === rejectionCode.memory) tally.mostFree = Math.max(tally.mostFree, table.freeMemoryBytes[row]!)
+    entry.nodes++
+    if (entry.names.length < namesMax) entry.names.push(node.name)
+    if (scarcity !== undefined) entry.mostFree = Math.max(entry.mostFree, scarcity.free)
+    if (code === rejectionCode.cpu) entry.mostFree = Math.max(entry.mostFree, table.freeCpuNanos[row]!)
+    if (code === rejectionCode.memory) entry.mostFree = Math.max(entry.mostFree, table.freeMemoryBytes[row]!)
   }
   const { reserve } = group.spec.task
   return {
@@ -91,13 +91,13 @@ export function explain(
     unplaced: group.tasks.length - placed,
     evaluated: rows?.size ?? table.nodes.length,
     // The most common reason comes first. Ties are ordered by rejection code.
-    reasons: [...reasons.values()].sort((a, b) => b.nodes - a.nodes || a.code - b.code).map((tally) => reasonOf(tally, group)),
+    reasons: [...reasons.values()].sort((a, b) => b.nodes - a.nodes || a.code - b.code).map((entry) => reasonOf(entry, group)),
     need: { cpuNanos: reserve.cpuNanos, memoryBytes: reserve.memoryBytes },
     atMs: nowMs,
   }
 }
 
-interface Tally {
+interface ReasonCount {
   readonly code: number
   readonly obstacle: string
   readonly constraint: string
@@ -117,8 +117,8 @@ function asSeenBy({ spec }: Group, occupied: OccupiedPort | undefined): Occupied
     : { ...occupied, service: 'another namespace' }
 }
 
-function reasonOf(tally: Tally, { spec }: Group): PlacementReason {
-  const { code, obstacle, owner, constraint, occupied, rule, scarcity, nodes, names, mostFree } = tally
+function reasonOf(entry: ReasonCount, { spec }: Group): PlacementReason {
+  const { code, obstacle, owner, constraint, occupied, rule, scarcity, nodes, names, mostFree } = entry
   const some = { nodes, names }
   if (owner !== undefined) return { kind: 'volume', owner, ...some }
   if (rule !== undefined)

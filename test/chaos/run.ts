@@ -92,7 +92,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
       faults: run.counts,
       skipped,
       snapshots: machines.restored,
-      operations: tally(history),
+      operations: countOperations(history),
       history,
     }
   } finally {
@@ -270,7 +270,7 @@ async function found(machines: Machines, print: (message: string) => void): Prom
   return invite
 }
 
-function tally(history: readonly Operation[]): ChaosReport['operations'] {
+function countOperations(history: readonly Operation[]): ChaosReport['operations'] {
   const count = (test: (operation: Operation) => boolean): number => history.filter(test).length
   return {
     acknowledged: count(({ ok }) => ok === true),

@@ -37,7 +37,7 @@ export async function playReal(args: DrillArguments): Promise<boolean> {
     (error: Error) => error,
   )
   year.judge.close()
-  const { requests, failed, orders } = year.judge.tally
+  const { requests, failed, orders } = year.judge.counts
   const summary = `${year.played.length} steps, ${requests} requests of which ${failed} failed under the exceptions above, ${orders} orders kept`
   const result =
     failure instanceof BrokenPromise
@@ -53,9 +53,9 @@ export async function playReal(args: DrillArguments): Promise<boolean> {
   return failure === undefined
 }
 
-function* reportOf({ journal, requests, tally }: Judge): Generator<string> {
+function* reportOf({ journal, requests, counts }: Judge): Generator<string> {
   yield* usageLines(exceptions, (each) => journal.uses.get(each) ?? 0)
-  yield `\nFailed requests: ${tally.failed} of ${tally.requests}`
+  yield `\nFailed requests: ${counts.failed} of ${counts.requests}`
   for (const [name, count] of requests.failures) yield `${String(count).padStart(6)}  ${name}`
 }
 

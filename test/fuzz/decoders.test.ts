@@ -28,7 +28,7 @@ const seed = Number(process.env.SKEIN_FUZZ_SEED ?? 20_250_101)
 /** Total number of inputs tried in this file. */
 let inputs = 0
 
-interface Tally {
+interface OutcomeCounts {
   decoded: number
   rejected: number
 }
@@ -48,7 +48,7 @@ async function fuzz(
     readonly use: (input: Uint8Array, random: Random) => unknown
   },
 ): Promise<void> {
-  const tally: Tally = { decoded: 0, rejected: 0 }
+  const counts: OutcomeCounts = { decoded: 0, rejected: 0 }
   const random = seededRandom(seed)
   for (let at = 0; at < times; at++) {
     const input = spoil(random)
@@ -56,10 +56,10 @@ async function fuzz(
     try {
       const used = use(input, random)
       if (used instanceof Promise) await used
-      tally.decoded++
+      counts.decoded++
     } catch (error) {
       if (error instanceof SkeinError && codes.includes(error.code)) {
-        tally.rejected++
+        counts.rejected++
         continue
       }
       t.fail(`seed ${seed}, input ${at} (${Buffer.from(input).toString('hex').slice(0, 400)}): ${String(error)}`, { error })
@@ -67,8 +67,8 @@ async function fuzz(
     }
   }
   // Mutations that only ever fail at the first byte would test nothing.
-  t.ok(tally.decoded > times / 100, `${tally.decoded} of ${times} decoded`)
-  t.ok(tally.rejected > times / 20, `${tally.rejected} of ${times} refused`)
+  t.ok(counts.decoded > times / 100, `${counts.decoded} of ${times} decoded`)
+  t.ok(counts.rejected > times / 20, `${counts.rejected} of ${times} refused`)
 }
 
 function bytesOf(list: readonly Uint8Array[]): (random: Random) => Uint8Array {

@@ -2,7 +2,7 @@
 export const depthMax = 64
 
 /** The number of values in a message, including nested values. Even a small value takes about 100 bytes once decoded. */
-export interface Tally {
+export interface ValueCounter {
   values: number
 }
 
@@ -13,7 +13,7 @@ export interface Tally {
  * @param valuesMax the most values allowed. A two-byte value takes about 100 bytes once decoded.
  * @see https://github.com/msgpack/msgpack/blob/master/spec.md
  */
-export function scan(bytes: Uint8Array, valuesMax = Number.POSITIVE_INFINITY, tally?: Tally): string | undefined {
+export function scan(bytes: Uint8Array, valuesMax = Number.POSITIVE_INFINITY, counter?: ValueCounter): string | undefined {
   const open: number[] = [] // values still missing in each container around the present one
   let missing = 1
   let at = 0
@@ -54,7 +54,7 @@ export function scan(bytes: Uint8Array, valuesMax = Number.POSITIVE_INFINITY, ta
     open.push(missing)
     missing = children
   }
-  if (tally !== undefined) tally.values = values
+  if (counter !== undefined) counter.values = values
   return at === bytes.length ? undefined : `${bytes.length - at} bytes too many after byte ${at}`
 }
 

@@ -30,7 +30,7 @@ import { planDrains, strandedOps } from './rollout/drain.js'
 import { planProof } from './rollout/proof.js'
 import { type Moves, nextMoves, noMoves } from './rollout/replacement.js'
 import { isResting, skippedPlans } from './rollout/resting-service.js'
-import { Tally } from './rollout/tally.js'
+import { SlotSummary } from './rollout/slot-summary.js'
 import { trialOf, trialOps } from './rollout/trial-slots.js'
 import { unobservedOps } from './rollout/unobserved.js'
 import { reportWaitOf } from './shrink.js'
@@ -156,13 +156,13 @@ function* steer(
   silence: Silence,
   traffic: Traffic | undefined,
 ): Generator<PlanStep, Steering> {
-  const tally = new Tally(context, resting)
-  yield* inSteps(slotStates, (slotState) => tally.add(slotState))
+  const summary = new SlotSummary(context, resting)
+  yield* inSteps(slotStates, (slotState) => summary.add(slotState))
   const { canary } = context
-  if (undecidedUntilMs !== undefined) tally.unobserved ??= reportWaitOf(context.standings)?.reason
-  const canaries = canary && (yield* canariesOf(context, canary, slotStates, tally))
+  if (undecidedUntilMs !== undefined) summary.unobserved ??= reportWaitOf(context.standings)?.reason
+  const canaries = canary && (yield* canariesOf(context, canary, slotStates, summary))
   // Replace nothing while a scale-down is undecided, because the slot might be removed.
-  const usual = tally.waitsUntil(undecidedUntilMs ?? 0) ? noMoves : nextMoves(context, tally, resting)
+  const usual = summary.waitsUntil(undecidedUntilMs ?? 0) ? noMoves : nextMoves(context, summary, resting)
   const moves = canaries
     ? {
         ...usual,
@@ -174,13 +174,13 @@ function* steer(
   const decision = isUnderWay(context.service.rollout)
     ? decideRollout(
         context,
-        tally,
+        summary,
         moves,
         silence,
-        canaries && decideCanary(context, canary, { ...canaries, begun: moves.begun }, tally, traffic),
+        canaries && decideCanary(context, canary, { ...canaries, begun: moves.begun }, summary, traffic),
       )
-    : { ...planProof(context, tally, silence), isHalted: false }
-  return { moves, surplus: canaries?.surplus, decision: { ...decision, wakeAtMs: earlier(decision.wakeAtMs, tally.wakeAtMs) } }
+    : { ...planProof(context, summary, silence), isHalted: false }
+  return { moves, surplus: canaries?.surplus, decision: { ...decision, wakeAtMs: earlier(decision.wakeAtMs, summary.wakeAtMs) } }
 }
 
 /** Below level 3 an older manager may lead next, so an update must proceed as that release would do it. */

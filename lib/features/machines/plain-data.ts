@@ -20,14 +20,14 @@ class NotPlain extends Error {}
 
 /** Makes a deep copy, so that later changes of the original do not reach it. Never throws. */
 export function copyPlain(value: unknown): Copied {
-  const tally = { sizeBytes: valueBytes }
+  const counter = { sizeBytes: valueBytes }
   try {
-    return { ok: true, value: copyOf(value, 0, tally), sizeBytes: tally.sizeBytes }
+    return { ok: true, value: copyOf(value, 0, counter), sizeBytes: counter.sizeBytes }
   } catch (error) {
     return {
       ok: false,
       reason: error instanceof NotPlain ? error.message : 'has a getter that throws',
-      sizeBytes: tally.sizeBytes,
+      sizeBytes: counter.sizeBytes,
     }
   }
 }
@@ -48,20 +48,20 @@ export function ownBytes(bytes: Uint8Array): Buffer {
   return Buffer.from(new Uint8Array(bytes).buffer)
 }
 
-function copyOf(value: unknown, depth: number, tally: { sizeBytes: number }): unknown {
+function copyOf(value: unknown, depth: number, counter: { sizeBytes: number }): unknown {
   const isBytes = types.isUint8Array(value)
-  tally.sizeBytes += valueBytes + (isBytes ? value.length : typeof value === 'string' ? Buffer.byteLength(value) : 0)
-  if (tally.sizeBytes > messageBytesMax) throw new NotPlain(`is larger than ${messageBytesMax} bytes`)
+  counter.sizeBytes += valueBytes + (isBytes ? value.length : typeof value === 'string' ? Buffer.byteLength(value) : 0)
+  if (counter.sizeBytes > messageBytesMax) throw new NotPlain(`is larger than ${messageBytesMax} bytes`)
   if (['function', 'symbol', 'bigint'].includes(typeof value)) throw new NotPlain(`holds a ${typeof value}`)
   if (typeof value !== 'object' || value === null) return value
   if (isBytes) return Buffer.isBuffer(value) ? ownBytes(value) : new Uint8Array(value)
   if (types.isDate(value)) {
     if (Number.isNaN(value.getTime())) throw new NotPlain('holds an invalid date')
-    tally.sizeBytes += valueBytes
+    counter.sizeBytes += valueBytes
     return new Date(value)
   }
   if (depth === depthMax) throw new NotPlain(`has a cycle or more than ${depthMax} levels`)
-  if (Array.isArray(value)) return Array.from(value, (item) => copyOf(item, depth + 1, tally))
+  if (Array.isArray(value)) return Array.from(value, (item) => copyOf(item, depth + 1, counter))
   // Compare the depth of the prototype chain, because `Object.prototype` differs in a `vm` context.
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null)
@@ -69,7 +69,7 @@ function copyOf(value: unknown, depth: number, tally: { sizeBytes: number }): un
   const copy: Record<string, unknown> = {}
   for (const [key, item] of Object.entries(value)) {
     if (key === '__proto__') throw new NotPlain('has the key __proto__')
-    copy[copyOf(key, depth, tally) as string] = copyOf(item, depth + 1, tally)
+    copy[copyOf(key, depth, counter) as string] = copyOf(item, depth + 1, counter)
   }
   return copy
 }

@@ -1,5 +1,5 @@
 import { unreachable } from '../../base/assert.js'
-import { badMessage, channels, decode, encodeLent, natural, string, type Tally } from '../../base/wire/index.js'
+import { badMessage, channels, decode, encodeLent, natural, string, type ValueCounter } from '../../base/wire/index.js'
 
 /** What is asked for: one answer, a stream of items, or one answer to a stream of chunks. */
 export type CallMode = 'call' | 'stream' | 'up'
@@ -58,8 +58,8 @@ export function headOfCall(bytes: Uint8Array): { readonly id: number; readonly m
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function decodeRpc(bytes: Uint8Array, valuesMax?: number, tally?: Tally): RpcMessage {
-  const fields = decode(bytes, channels.rpc.maxBytes, valuesMax, tally)
+export function decodeRpc(bytes: Uint8Array, valuesMax?: number, counter?: ValueCounter): RpcMessage {
+  const fields = decode(bytes, channels.rpc.maxBytes, valuesMax, counter)
   if (!Array.isArray(fields)) throw badMessage('rpc', 'an array', fields)
   const type = types[natural(fields[0], 'rpc[0]')]
   const id = natural(fields[1], 'rpc[1]')

@@ -225,17 +225,17 @@ export class Rpc {
   /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE: the other end violated the protocol, and the link must be closed */
   receive(bytes: Uint8Array, channel: CallChannel): void {
     const { role } = this.#deps.link.identity
-    const tally = { values: 0 }
+    const counter = { values: 0 }
     // A worker's reply to a control call may list every object in the cluster.
     const isList = role === 'worker' && bytes.length > 1_000_000 && isResult(bytes) && this.#requestsLists
     const valuesMax = isList ? listValuesMax : valuesMaxOf(role)
     if (this.#rejectUnread(bytes, valuesMax)) return
-    const message = decodeRpc(bytes, valuesMax, tally)
+    const message = decodeRpc(bytes, valuesMax, counter)
     const { id } = message
     switch (message.type) {
       case 'call':
         // Managers are trusted with what they pass on.
-        this.#serve(message, role === 'manager' ? bytes.length : bytes.length + valueBytes * tally.values, channel)
+        this.#serve(message, role === 'manager' ? bytes.length : bytes.length + valueBytes * counter.values, channel)
         break
       case 'result':
         if (this.#outgoing.get(id)?.inlet !== undefined) throw badMessage('rpc.result', 'items, as asked', message.value)
@@ -256,7 +256,7 @@ export class Rpc {
         // Uploads must come in bounded chunks. Items of a stream that we requested may be larger.
         if (!this.#isOurs(id) && bytes.length > chunkMaxBytes + itemHeadBytes)
           throw badMessage('rpc.item', 'a smaller chunk', undefined)
-        if (tally.values > (this.#outgoing.get(id)?.itemValuesMax ?? tally.values))
+        if (counter.values > (this.#outgoing.get(id)?.itemValuesMax ?? counter.values))
           throw badMessage('rpc.item', 'fewer values', undefined)
         const isAccepted = this.#flowOf(id)?.inlet?.push(message.value, bytes.length) ?? true
         if (!isAccepted) throw badMessage('rpc.item', 'credit for it', message.value)

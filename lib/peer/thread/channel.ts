@@ -4,7 +4,7 @@ import type { MessagePort } from 'node:worker_threads'
 import { whenAborted } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { real } from '../../base/timers.js'
-import { pack, packError, type Tally, unpack } from './values.js'
+import { type ByteCounter, pack, packError, unpack } from './values.js'
 
 /** A method takes one argument, and a signal if its caller gave one. */
 export type Methods<T> = { readonly [M in keyof T]: (argument: never, signal: never) => unknown }
@@ -52,11 +52,11 @@ export class CallChannel<Own, Other extends Methods<Other>> {
     method: M,
     argument?: Argument<Other[M]>,
     signal?: AbortSignal,
-    tally?: Tally,
+    counter?: ByteCounter,
   ): Promise<CallResult<Other[M]>> {
     if (this.#closed !== undefined) throw this.#closed
     const [id, response] = [++this.#lastId, deferred<unknown>()]
-    this.#send(['call', id, pack(argument, tally), method, signal === undefined ? 'none' : signal.aborted ? 'aborted' : 'live'])
+    this.#send(['call', id, pack(argument, counter), method, signal === undefined ? 'none' : signal.aborted ? 'aborted' : 'live'])
     this.#pending.set(id, response)
     const unlisten = whenAborted(signal, () => this.#send(['abort', id, undefined]))
     try {
@@ -68,8 +68,8 @@ export class CallChannel<Own, Other extends Methods<Other>> {
   }
 
   /** A call that fails only when the other side has ended, and then no longer matters. Never rejects. */
-  async tell<M extends keyof Other & string>(method: M, argument?: Argument<Other[M]>, tally?: Tally): Promise<void> {
-    await this.call(method, argument, undefined, tally).catch(() => undefined)
+  async tell<M extends keyof Other & string>(method: M, argument?: Argument<Other[M]>, counter?: ByteCounter): Promise<void> {
+    await this.call(method, argument, undefined, counter).catch(() => undefined)
   }
 
   /** Rejects all present and later calls. */

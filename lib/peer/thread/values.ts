@@ -5,7 +5,7 @@
 import { types } from 'node:util'
 import { type ErrorCode, isError, messageOf, SkeinError } from '../../base/errors.js'
 
-export interface Tally {
+export interface ByteCounter {
   bytes: number
 }
 
@@ -17,19 +17,19 @@ const errorClasses: Readonly<Record<string, ErrorConstructor>> = { TypeError, Ra
 
 /**
  * Copies the value, so the caller may reuse its buffers at once.
- * @param tally Grows by the approximate size.
+ * @param counter Grows by the approximate size.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for a cycle
  */
-export function pack(value: unknown, tally: Tally = { bytes: 0 }, depth = 0): unknown {
-  tally.bytes += typeof value === 'string' ? value.length : 8
+export function pack(value: unknown, counter: ByteCounter = { bytes: 0 }, depth = 0): unknown {
+  counter.bytes += typeof value === 'string' ? value.length : 8
   // These arrive as stand-ins, so that validation refuses them with its usual message.
   if (typeof value === 'function' || typeof value === 'symbol') return [typeof value]
   if (typeof value !== 'object' || value === null) return value
   if (depth > depthMax) throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'a value contains itself', { option: 'value' })
-  const inner = (each: unknown): unknown => pack(each, tally, depth + 1)
+  const inner = (each: unknown): unknown => pack(each, counter, depth + 1)
   if (Array.isArray(value)) return ['array', value.map(inner)]
   if (types.isUint8Array(value)) {
-    tally.bytes += value.length
+    counter.bytes += value.length
     // A string crosses much faster than a buffer of its own.
     const text = Buffer.from(value.buffer, value.byteOffset, value.length).toString('latin1')
     return [Buffer.isBuffer(value) ? 'buffer' : 'bytes', text]

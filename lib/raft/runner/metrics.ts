@@ -17,7 +17,7 @@ import type { RaftEvents } from './role-events.js'
 import type { OutgoingSnapshots } from './snapshots/outgoing-snapshots.js'
 import type { Snapshotter } from './snapshots/snapshotter.js'
 import type { Contacts } from './status.js'
-import { type Summary, Tally } from './summary.js'
+import { type Summary, SummaryCollector } from './summary.js'
 import type { Inbox } from './wire/inbox.js'
 import type { RaftOutbox } from './wire/outbox.js'
 import type { RoundTrips } from './wire/round-trips.js'
@@ -147,12 +147,12 @@ export interface RaftRunnerMetrics {
 
 /** What the runner itself counts. */
 export class RunnerCounts {
-  readonly #readyEntries = new Tally()
-  readonly #readyBytes = new Tally()
+  readonly #readyEntries = new SummaryCollector()
+  readonly #readyBytes = new SummaryCollector()
   #raftState: BasicStatus['raftState'] = 'StateFollower'
   readyBatches = 0
   snapshotsInstalled = 0
-  readonly installSeconds = new Tally()
+  readonly installSeconds = new SummaryCollector()
   proposals = 0
   confChanges = 0
   learnersPromoted = 0

@@ -2,7 +2,7 @@
 export type Summary = Readonly<Record<'count' | 'sum' | 'max', number>>
 
 /** Collects a summary since the runner was opened. */
-export class Tally {
+export class SummaryCollector {
   #count = 0
   #sum = 0
   #max = 0

@@ -49,9 +49,9 @@ t.test(
     }
     t.same(violations(history), [])
     for (const app of apps) await app.call('addNoMoreJobs')
-    const tally = await eventually('the queue runs empty', () => apps[0]!.call('tally'))
-    t.same(jobViolations(cluster.jobHistory, tally), [])
-    t.ok(tally.completed.length > 0)
+    const counts = await eventually('the queue runs empty', () => apps[0]!.call('tally'))
+    t.same(jobViolations(cluster.jobHistory, counts), [])
+    t.ok(counts.completed.length > 0)
   },
 )
 

@@ -56,8 +56,8 @@ export async function play(t: Test, steps: readonly (readonly [keyof typeof faul
     await cluster.leader()
   }
   for (const app of apps) await app.call('addNoMoreJobs')
-  const tally = await eventually('the queue runs empty', () => apps[0]!.call('tally'))
+  const counts = await eventually('the queue runs empty', () => apps[0]!.call('tally'))
   t.same(violations(history), [])
-  t.same(jobViolations(cluster.jobHistory, tally), [])
-  t.ok(tally.completed.length > 0)
+  t.same(jobViolations(cluster.jobHistory, counts), [])
+  t.ok(counts.completed.length > 0)
 }

@@ -57,7 +57,7 @@ export class Judge {
     this.#closing.abort()
   }
 
-  get tally(): { readonly requests: number; readonly failed: number; readonly orders: number } {
+  get counts(): { readonly requests: number; readonly failed: number; readonly orders: number } {
     const successes = this.#clients.reduce((sum, client) => sum + client.successes, 0)
     const failed = [...this.requests.failures.values()].reduce((sum, count) => sum + count, 0)
     return { requests: successes + failed, failed, orders: this.data.ledgers.order.ids.length }

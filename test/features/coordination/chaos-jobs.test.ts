@@ -39,7 +39,7 @@ async function simulate(seed: number, rate?: number) {
     .map(({ id }) => id)
   return {
     history,
-    tally: { counters: Object.fromEntries(counters), completed },
+    counts: { counters: Object.fromEntries(counters), completed },
     open: open(),
     totals: view.queues.record('jobs'),
   }
@@ -50,8 +50,8 @@ t.setTimeout(3_600_000)
 t.test('no job is lost or has two workers, groups keep their order, and the counters are exact', async (t) => {
   let lost = 0
   for (let seed = 1; seed <= Number(process.env.SKEIN_SEEDS ?? 4); seed++) {
-    const { history, tally, open, totals } = await simulate(seed)
-    t.same({ violations: jobViolations(history, tally).slice(0, 5), open }, { violations: [], open: [] }, `seed ${seed}`)
+    const { history, counts, open, totals } = await simulate(seed)
+    t.same({ violations: jobViolations(history, counts).slice(0, 5), open }, { violations: [], open: [] }, `seed ${seed}`)
     lost += totals?.lost ?? 0
   }
   t.ok(lost > 0, 'the faults cost jobs their workers')
@@ -59,12 +59,12 @@ t.test('no job is lost or has two workers, groups keep their order, and the coun
 
 t.test('the judge finds each kind of fault', async (t) => {
   // These workers trust their leases for too long.
-  const { history, tally } = await simulate(1, 0.2)
-  t.match(jobViolations(history, tally).join('\n'), /had two workers|of its group/)
+  const { history, counts } = await simulate(1, 0.2)
+  t.match(jobViolations(history, counts).join('\n'), /had two workers|of its group/)
   const { job } = history.find(({ type }) => type === 'added')!
-  t.match(jobViolations(history, { ...tally, completed: tally.completed.filter((id) => id !== job) }).join('\n'), /is lost/)
+  t.match(jobViolations(history, { ...counts, completed: counts.completed.filter((id) => id !== job) }).join('\n'), /is lost/)
   t.match(
-    jobViolations(history, { ...tally, counters: { ...tally.counters, [`job/${job}`]: 2 } }).join('\n'),
+    jobViolations(history, { ...counts, counters: { ...counts.counters, [`job/${job}`]: 2 } }).join('\n'),
     /committed 2 times/,
   )
   const event = (position: number, atMs: number): JobHistoryEvent => ({
@@ -76,5 +76,5 @@ t.test('the judge finds each kind of fault', async (t) => {
     run: `r${position}`,
     atMs,
   })
-  t.match(jobViolations([event(2, 1), event(1, 2)], tally), ['j1 ran at 2, after j2 of its group'])
+  t.match(jobViolations([event(2, 1), event(1, 2)], counts), ['j1 ran at 2, after j2 of its group'])
 })

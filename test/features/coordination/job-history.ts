@@ -19,7 +19,7 @@ export interface JobHistoryEvent {
 }
 
 /** What the cluster holds once the queue has run empty. */
-export interface Tally {
+export interface FinalJobCounts {
   /** The counters that were committed with adds and completions, by key. */
   readonly counters: Readonly<Record<string, number>>
   readonly completed: readonly string[]
@@ -69,7 +69,7 @@ export async function runJobs(queue: Queue<number>, recorder: JobRecorder): Prom
 }
 
 /** Describes every broken promise. */
-export function jobViolations(history: readonly JobHistoryEvent[], { counters, completed }: Tally): string[] {
+export function jobViolations(history: readonly JobHistoryEvent[], { counters, completed }: FinalJobCounts): string[] {
   const found: string[] = []
   const newest = new Map<string, JobHistoryEvent>()
   const [done, ran] = [new Set(completed), new Set<string>()]

@@ -10,7 +10,7 @@ import { createPeerInThread } from '../../../lib/peer/thread/threaded-peer.js'
 import { block } from '../../support/block.js'
 import { inject, network } from './faulty-network.js'
 import { type HolderEvent, runWorkload } from './history.js'
-import { counterPrefix, type JobHistoryEvent, runJobs, type Tally } from './job-history.js'
+import { counterPrefix, type FinalJobCounts, type JobHistoryEvent, runJobs } from './job-history.js'
 
 process.on('disconnect', () => process.exit())
 let thread: Worker | undefined
@@ -50,7 +50,7 @@ const commands = {
   },
   addNoMoreJobs: () => noMoreJobs.abort(),
   /** Null while a job is unfinished, or was added during the count. */
-  tally: () => tally().catch(() => null),
+  tally: () => finalCounts().catch(() => null),
   /** Records when the work begins. */
   offer({ name, leaseMs }: { readonly name: string; readonly leaseMs: number }) {
     const work = ({ node, fence }: Turn) => record({ type: 'begin', name, node, fence: Number(fence), atMs: systemClock.now() })
@@ -67,7 +67,7 @@ const commands = {
   },
 }
 
-async function tally(): Promise<Tally | null> {
+async function finalCounts(): Promise<FinalJobCounts | null> {
   const { counts, totals } = await peer.queues.get('jobs')
   if (counts.completed + counts.dead < totals.added) return null
   const [counters, completed]: [Record<string, number>, string[]] = [{}, []]

@@ -2,7 +2,7 @@ import t from 'tap'
 import { findQueues } from '../../../lib/features/queues/leader/problems.js'
 import { schedulesMax } from '../../../lib/model/apps/job-schedule.js'
 import { jobsMax } from '../../../lib/model/apps/queue.js'
-import type { Tally } from '../../../lib/protocol/store/collections/tally.js'
+import type { NamespaceCounter } from '../../../lib/protocol/store/collections/namespace-counter.js'
 import { open } from './support.js'
 
 const dayMs = 86_400_000
@@ -119,7 +119,7 @@ t.test('a full store delays the job and raises a problem, and an unknown time zo
   const view = cluster.harness.store.view()
   const problems = () => [...findQueues({ view, workersOf: () => 1, hasBlockedWorker: () => false } as never)]
   const { nextAt } = await cluster.settle(queue.schedule('s', null, { everyMs: 1_000, runsMax: 1 }))
-  const jobs = view.queues.use.jobs as Tally
+  const jobs = view.queues.use.jobs as NamespaceCounter
   jobs.add(undefined, jobsMax - 1)
   await cluster.run(5_000)
   t.hasStrict(await first(), { isDelayed: true, runs: 0, nextAt })
@@ -160,7 +160,7 @@ t.test('bad input is rejected at the call, and stores nothing', async (t) => {
     await t.rejects(cluster.settle(queue.schedule(id, null, o as never)), { code: 'ERR_SKEIN_INVALID_OPTION', message })
   }
   await t.rejects(queue.schedule('s', new Uint8Array(2 ** 20), { everyMs }), { code: 'ERR_SKEIN_TOO_LARGE' })
-  const counts = cluster.harness.store.view().queues.schedules.counts as Tally
+  const counts = cluster.harness.store.view().queues.schedules.counts as NamespaceCounter
   counts.add(undefined, schedulesMax)
   await t.rejects(cluster.settle(queue.schedule('s', null, { everyMs })), { message: /at most 100000 schedules/ })
   t.strictSame(await cluster.settle(queue.schedules()), { items: [] })

@@ -5,8 +5,8 @@ import t from 'tap'
 import { packData, unpackData } from '../../../lib/base/wire/app-data.js'
 import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
 import { jobStates, jobsBytesMax, jobsMax, type NewJob } from '../../../lib/model/apps/queue.js'
+import type { NamespaceCounter } from '../../../lib/protocol/store/collections/namespace-counter.js'
 import { OrderedList } from '../../../lib/protocol/store/collections/ordered-list.js'
-import type { Tally } from '../../../lib/protocol/store/collections/tally.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import {
   applyCommand,
@@ -289,7 +289,7 @@ t.test('a repeated stack is stored once, and none beyond half of the space', asy
   const [lease, { queues }] = [replica.lease(), replica.tables]
   replica.run({ op: 'queue.add', queue, jobs: [['a', Uint8Array.of(), 0, 0, '', [9, 0, 0, 0]]] })
   for (const [at, stack] of [...'-xyyz'].entries()) {
-    if (stack === 'z') (queues.use.bytes as Tally).add(undefined, jobsBytesMax / 2)
+    if (stack === 'z') (queues.use.bytes as NamespaceCounter).add(undefined, jobsBytesMax / 2)
     const ends = [{ id: 'a', turn: `${at - 1}`, outcome: 'failed', stack } as const]
     replica.run({ op: 'queue.exchange', queue, lease, turn: `${at}`, ends, take: 1 })
   }
@@ -308,7 +308,7 @@ t.test('a full cluster drops completed jobs, then refuses new ones, and still en
     const [lease, { queues }] = [replica.lease(), replica.tables]
     const add = (id: string) => replica.run({ op: 'queue.add', queue: 'q', jobs: [newJob(id)] })
     add('a')
-    ;(queues.use[use] as Tally).add('other', limit - queues.use[use].of(undefined))
+    ;(queues.use[use] as NamespaceCounter).add('other', limit - queues.use[use].of(undefined))
     t.hasStrict(add('b').outcome, { code: 'ERR_SKEIN_TOO_LARGE', detail: { what, limit } })
     t.hasStrict(add('a').outcome, { ok: true }, 'a repetition needs no room')
     replica.run({ op: 'queue.exchange', queue: 'q', lease, turn: '1', ends: [], take: 1 })

@@ -5,13 +5,13 @@ export const seedsTotal = Number(process.env.SKEIN_SIM_SEEDS ?? 10_000)
 export const firstSeed = Number(process.env.SKEIN_SIM_FROM ?? 1)
 
 /** Summary of a set of runs. Each failure gives the seed, step and invariant, and how to replay it. */
-export interface Tally {
+export interface SeedResults {
   readonly failures: readonly string[]
   readonly events: number
   readonly counts: RunCounts
 }
 
-export function runAll(runs: Iterable<SimOptions>): Tally {
+export function runAll(runs: Iterable<SimOptions>): SeedResults {
   const failures: string[] = []
   const counts: RunCounts = {
     leaders: 0,

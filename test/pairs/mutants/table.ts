@@ -8,7 +8,7 @@ export interface Mutant extends Mutation {
 
 export const mutants: Readonly<Record<string, Mutant>> = {
   'a deploy never ends': {
-    file: 'control/orchestrator/rollout/tally',
+    file: 'control/orchestrator/rollout/slot-summary',
     returns: [
       'monitors',
       'this.#context.service.spec.routes[0].allow ? (this.isMoving = true) : this.waitsUntil(fromMs + periodMs)',

@@ -4,7 +4,7 @@ import type { Clock } from '../../../lib/base/clock.js'
 import { type MessageFields, makeMessage } from '../../../lib/raft/core/index.js'
 import { Ticker } from '../../../lib/raft/runner/elections/ticker.js'
 import { RunnerCounts } from '../../../lib/raft/runner/metrics.js'
-import { Tally } from '../../../lib/raft/runner/summary.js'
+import { SummaryCollector } from '../../../lib/raft/runner/summary.js'
 import { RoundTrips } from '../../../lib/raft/runner/wire/round-trips.js'
 import { bytes, Cluster, voters } from './cluster.js'
 
@@ -18,10 +18,10 @@ async function clusterFor(t: Test): Promise<Cluster> {
 }
 
 t.test('a summary holds how many, their sum and the largest, and nothing before the first', (t) => {
-  const tally = new Tally()
-  t.same(tally.summary, { count: 0, sum: 0, max: 0 })
-  for (const value of [2, 7, 1]) tally.add(value)
-  t.same(tally.summary, { count: 3, sum: 10, max: 7 })
+  const collector = new SummaryCollector()
+  t.same(collector.summary, { count: 0, sum: 0, max: 0 })
+  for (const value of [2, 7, 1]) collector.add(value)
+  t.same(collector.summary, { count: 3, sum: 10, max: 7 })
   t.end()
 })
 

@@ -66,7 +66,7 @@ async function openAndCheck(files: FaultyDisk): Promise<Outcome> {
 }
 
 /** Counts outcomes. Both must occur `atLeast` times, or the injected fault is not working as intended. */
-class Tally {
+class OutcomeCounter {
   readonly counts: Record<string, number> = {}
   add(what: string): void {
     this.counts[what] = (this.counts[what] ?? 0) + 1
@@ -90,25 +90,25 @@ t.test('any file of the log cut at every byte: the last one loses what the cut t
   const files = await written(9)
   const paths = segments(files)
   t.ok(paths.length >= 3)
-  const tally = new Tally()
+  const outcomes = new OutcomeCounter()
   for (const path of paths) {
     const isLast = path === paths.at(-1)
     const intact = files.bytes(path)
     for (let cut = 0; cut < usedBytes(intact); cut++) {
       const outcome = await withFile(files, path, intact.subarray(0, cut))
-      tally.add(`${isLast ? 'last' : 'earlier'} ${outcome.kind}`)
+      outcomes.add(`${isLast ? 'last' : 'earlier'} ${outcome.kind}`)
       if (!isLast && outcome.kind === 'opened') t.fail(`${path} cut at ${cut} was opened`)
       // The first record of a segment is written before the segment has its name: only a later one can be cut short by a crash.
       if (isLast && outcome.kind === 'refused' && cut >= 150) t.fail(`cut at ${cut}: ${outcome.error.message}`)
     }
   }
-  t.ok(tally.has('last opened', 'last refused', 'earlier refused'), JSON.stringify(tally.counts))
+  t.ok(outcomes.has('last opened', 'last refused', 'earlier refused'), JSON.stringify(outcomes.counts))
 })
 
 t.test('any bit of any file flipped: all is there, or a refusal; nothing acknowledged disappears', async (t) => {
   const count = 7
   const files = await written(count)
-  const tally = new Tally()
+  const outcomes = new OutcomeCounter()
   for (const path of segments(files)) {
     const intact = files.bytes(path)
     const end = usedBytes(intact)
@@ -117,23 +117,23 @@ t.test('any bit of any file flipped: all is there, or a refusal; nothing acknowl
         const bytes = Buffer.from(intact)
         bytes[at] = (bytes[at] as number) ^ (1 << bit)
         const outcome = await withFile(files, path, bytes)
-        tally.add(outcome.kind)
+        outcomes.add(outcome.kind)
         if (outcome.kind === 'opened' && outcome.entries !== count)
           t.fail(`${path}, bit ${bit} of ${at}: ${outcome.entries} entries`)
       }
     }
   }
   // A log opens only if the flipped bit is in the padding between records.
-  t.ok((tally.counts.refused ?? 0) > 10 * (tally.counts.opened ?? 0), JSON.stringify(tally.counts))
+  t.ok((outcomes.counts.refused ?? 0) > 10 * (outcomes.counts.opened ?? 0), JSON.stringify(outcomes.counts))
 })
 
 t.test('sectors lost, doubled or swapped, anywhere: all is there, the last write is taken off, or a refusal', async (t) => {
   const count = 11
   const files = await written(count, 700, 3000)
   t.ok(segments(files).length >= 2, 'several records in each of several segments')
-  const tally = new Tally()
+  const outcomes = new OutcomeCounter()
   const check = (name: string, outcome: Outcome): void => {
-    tally.add(`${name} ${outcome.kind === 'opened' && outcome.entries < count ? 'shortened' : outcome.kind}`)
+    outcomes.add(`${name} ${outcome.kind === 'opened' && outcome.entries < count ? 'shortened' : outcome.kind}`)
     if (outcome.kind === 'refused' || outcome.entries === count) return
     // Only the last record may be treated as torn.
     if (outcome.entries !== count - 1 || !outcome.repaired) t.fail(`${name}: ${outcome.entries} of ${count} entries`)
@@ -157,7 +157,7 @@ t.test('sectors lost, doubled or swapped, anywhere: all is there, the last write
       }
     }
   }
-  t.ok(tally.has('lost shortened', 'lost refused', 'doubled refused', 'swapped refused'), JSON.stringify(tally.counts))
+  t.ok(outcomes.has('lost shortened', 'lost refused', 'doubled refused', 'swapped refused'), JSON.stringify(outcomes.counts))
 })
 
 t.test('sectors of an older write of the same file in place of newer ones are never taken for them', async (t) => {
@@ -188,7 +188,7 @@ t.test(
     await disk.close()
     const path = segments(files).at(-1) as string
     const random = seededRandom(3)
-    const tally = new Tally()
+    const outcomes = new OutcomeCounter()
     for (let times = 0; times < 400; times++) {
       const bytes = files.bytes(path)
       const end = Math.ceil(usedBytes(bytes) / 8) * 8
@@ -198,10 +198,10 @@ t.test(
       // Also what looks like a record: a copy of the first one, which belongs elsewhere in the chain.
       if (times % 3 === 0) bytes.copy(bytes, end, 64, 64 + 88)
       const outcome = await withFile(files, path, bytes)
-      tally.add(outcome.kind)
+      outcomes.add(outcome.kind)
       if (outcome.kind === 'opened' && outcome.entries !== count) t.fail(`${outcome.entries} entries`)
     }
-    t.ok(tally.has('opened', 'refused'), JSON.stringify(tally.counts))
+    t.ok(outcomes.has('opened', 'refused'), JSON.stringify(outcomes.counts))
   },
 )
 

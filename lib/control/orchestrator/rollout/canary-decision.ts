@@ -12,7 +12,7 @@ import { isMeantToRun, isOver, isServing, mayFailForever, nodeIsGone } from '../
 import type { Canaries } from './canary-tasks.js'
 import { hasCanariesBeside, type RolloutContext } from './context.js'
 import { type Failure, nameOf } from './failure.js'
-import type { Tally } from './tally.js'
+import type { SlotSummary } from './slot-summary.js'
 import { countsOutage } from './unobserved.js'
 
 /** The sum of what the proxies have counted. It lives in the leader's memory, and the planner runs again when it changes. */
@@ -43,7 +43,7 @@ export function decideCanary(
   context: RolloutContext,
   canary: OpenCanary,
   canaries: Canaries,
-  tally: Tally,
+  summary: SlotSummary,
   counted: Traffic | undefined,
 ): CanaryDecision {
   const { view, service, spec, policy } = context
@@ -53,13 +53,13 @@ export function decideCanary(
   if (fault !== undefined) {
     // The errors may be the first sign that an engine is away. The canaries' nodes say so within two heartbeats.
     const atMs = isContainer(spec.task) ? traffic?.faultAtMs : undefined
-    const unreported = atMs === undefined ? [] : tasks.filter((task) => isServing(task) && tally.monitors(task, atMs - 1, 1))
+    const unreported = atMs === undefined ? [] : tasks.filter((task) => isServing(task) && summary.monitors(task, atMs - 1, 1))
     if (unreported.length > 0) return { type: 'waits', reason: 'checks whether an outage has caused the errors of the canary' }
     return { type: 'failed', failure: { reason: fault, task: tasks[0] } }
   }
   // A policy that tolerates failures would let a crash loop go on for ever.
-  for (const [slot, { reason, task }] of tally.failures)
-    if (tally.failedAgain.has(slot))
+  for (const [slot, { reason, task }] of summary.failures)
+    if (summary.failedAgain.has(slot))
       return { type: 'failed', failure: { task, reason: `${reason}; the canary has failed twice` } }
   const missing = canaries.slots.filter(({ task }) => task === undefined || !isServing(task) || isFailing(task))
   const [first] = missing
@@ -74,8 +74,8 @@ export function decideCanary(
       }
     // With stop-first, the next canary waits until the last has passed its trial.
     const isMoving =
-      missing.some((each) => isUnderWayIn(context, each, tally)) ||
-      (!hasCanariesBeside(context) && tally.settling > 0) ||
+      missing.some((each) => isUnderWayIn(context, each, summary)) ||
+      (!hasCanariesBeside(context) && summary.settling > 0) ||
       Boolean(canaries.takenOver?.size) ||
       canaries.begun.some(({ specVersion }) => specVersion === service.specVersion)
     return isMoving ? { type: 'waits', reason: startsText(canaries) } : { type: 'stuck', task }
@@ -85,7 +85,7 @@ export function decideCanary(
   const sinceMs = tasks.reduce((latest, { observedAtMs }) => Math.max(latest, observedAtMs), earliestMs)
   // Every canary's node is asked for its report, so the search must not stop at the first.
   const watches = (periodMs: number): boolean =>
-    tasks.filter((task) => tally.monitors(task, sinceMs, periodMs)).length > 0 || tally.waitsUntil(sinceMs + periodMs)
+    tasks.filter((task) => summary.monitors(task, sinceMs, periodMs)).length > 0 || summary.waitsUntil(sinceMs + periodMs)
   const isOnTrial = watches(policy.monitorMs)
   const isAbsent = tasks.length === 0
   if (canary.stage === 'starting') {
@@ -112,14 +112,14 @@ export function decideCanary(
 }
 
 /** True if the slot will get a ready canary or a failure without further help. */
-function isUnderWayIn(context: RolloutContext, { slotState, task }: Canaries['slots'][number], tally: Tally): boolean {
+function isUnderWayIn(context: RolloutContext, { slotState, task }: Canaries['slots'][number], summary: SlotSummary): boolean {
   if (slotState.slot.tasks.some((other) => !isMeantToRun(other) && !isOver(other) && !nodeIsGone(context.view, other)))
     return true
   if (task === undefined) return hasCanariesBeside(context)
-  if (tally.isUnplaced(task)) return false
+  if (summary.isUnplaced(task)) return false
   if (isServing(task)) return !mayFailForever(context.view, task)
   return (
-    task.node === undefined || (task.observed !== task.desired && (hasCanariesBeside(context) || !tally.failed.has(task.slot)))
+    task.node === undefined || (task.observed !== task.desired && (hasCanariesBeside(context) || !summary.failed.has(task.slot)))
   )
 }
 

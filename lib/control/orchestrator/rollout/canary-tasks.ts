@@ -12,7 +12,7 @@ import { hasCanariesBeside, isStopped, type RolloutContext } from './context.js'
 import { retryAtMs } from './failure.js'
 import { attemptEndMs } from './next-version.js'
 import type { Moves } from './replacement.js'
-import type { Tally } from './tally.js'
+import type { SlotSummary } from './slot-summary.js'
 
 export interface Canaries {
   /** The chosen slots, each with its canary if it has one. */
@@ -24,12 +24,12 @@ export interface Canaries {
   readonly surplus: readonly Task[]
 }
 
-/** Adds the canaries' failures to the tally, and takes all other slots out of its `outdated`. @param slotStates All slots. */
+/** Adds the canaries' failures to the summary, and takes all other slots out of its `outdated`. @param slotStates All slots. */
 export function* canariesOf(
   context: RolloutContext,
   canary: OpenCanary,
   slotStates: readonly SlotState[],
-  tally: Tally,
+  summary: SlotSummary,
 ): Generator<PlanStep, Canaries> {
   const { view, service, freshness } = context
   const bySlot = new Map<number, readonly Task[]>()
@@ -42,7 +42,7 @@ export function* canariesOf(
   const canStay = (task: Task): boolean => freshness.isCurrent(task) && !(isBeside && mustLeave(view, task))
   // A container outlives a restart of its peer, and is waited for as an old task is.
   const isAwaited = (task: Task): boolean =>
-    isServing(task) && tally.waitsUntil(awaitedUntilMs(task, context.spec.task, view.node(task.node ?? '')) ?? 0)
+    isServing(task) && summary.waitsUntil(awaitedUntilMs(task, context.spec.task, view.node(task.node ?? '')) ?? 0)
   const canaryIn = (slotState: SlotState): Task | undefined => {
     const able = ableTasks(view, ownOf(slotState)).filter(canStay)
     return able.find(isServing) ?? able.at(-1) ?? ownOf(slotState).find((task) => canStay(task) && isAwaited(task))
@@ -58,21 +58,21 @@ export function* canariesOf(
   const slots = chosen.map((slotState) => ({ slotState, task: canaryIn(slotState) }))
   if (!isBeside) {
     const numbers = new Set(chosen.map(({ slot }) => slot.number))
-    tally.outdated = tally.outdated.filter(({ task }) => numbers.has(task.slot) || task.specVersion >= canary.fromVersion)
+    summary.outdated = summary.outdated.filter(({ task }) => numbers.has(task.slot) || task.specVersion >= canary.fromVersion)
     const broken = isStopped(context) ? [] : chosen.filter((slotState) => isBroken(context, canary, slotState))
     return { slots, begun: [], takenOver: new Set(broken.map(({ slot }) => slot.number)), stopped: [], surplus: [] }
   }
-  for (const [number, tasks] of bySlot) tally.recordCrash({ number, tasks })
-  const retained = new Set(slots.flatMap(({ task }) => (task === undefined || tally.isOverdue(task) ? [] : [task])))
+  for (const [number, tasks] of bySlot) summary.recordCrash({ number, tasks })
+  const retained = new Set(slots.flatMap(({ task }) => (task === undefined || summary.isOverdue(task) ? [] : [task])))
   const present = new Set(slotStates.map(({ slot }) => slot.number))
   const others = [...bySlot.values()].flat().filter((task) => !retained.has(task))
   const isDue = (slotState: SlotState): boolean => {
     const [tasks, last] = [ownOf(slotState), ownOf(slotState).at(-1)]
     const own = last && ({ slot: { ...slotState.slot, tasks }, occupancy: { state: 'filled', task: last } } as const)
-    return own === undefined || !tally.waitsUntil(retryAtMs(context, own, service.specVersion))
+    return own === undefined || !summary.waitsUntil(retryAtMs(context, own, service.specVersion))
   }
   const mustWait =
-    isStopped(context) || (tally.serving === 0 && slotStates.some((slotState) => isWaking(context, slotState, tally)))
+    isStopped(context) || (summary.serving === 0 && slotStates.some((slotState) => isWaking(context, slotState, summary)))
   const empty = mustWait ? [] : slots.filter(({ slotState, task }) => !(task && retained.has(task)) && isDue(slotState))
   return {
     slots,
@@ -97,9 +97,9 @@ function isBroken({ standings, freshness }: RolloutContext, canary: OpenCanary, 
 }
 
 /** True during the first start of a slot's old version. A canary that was ready sooner would get all the waiting clients. */
-function isWaking(context: RolloutContext, { slot }: SlotState, tally: Tally): boolean {
+function isWaking(context: RolloutContext, { slot }: SlotState, summary: SlotSummary): boolean {
   const [first, second] = slot.tasks.filter(({ desired }) => desired !== 'remove')
-  return first === undefined || (second === undefined && !isOver(first) && tally.waitsUntil(attemptEndMs(context, first)))
+  return first === undefined || (second === undefined && !isOver(first) && summary.waitsUntil(attemptEndMs(context, first)))
 }
 
 /** Canaries that replace old tasks leave one of them, unless a lone canary may take the requests. */

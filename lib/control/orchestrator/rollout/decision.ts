@@ -24,7 +24,7 @@ import { hasTooManyFailures } from './policy.js'
 import { confirmAfterMs, proofOf } from './proof.js'
 import type { Moves } from './replacement.js'
 import { rollbackOp } from './rollback.js'
-import type { Tally } from './tally.js'
+import type { SlotSummary } from './slot-summary.js'
 
 export interface RolloutDecision extends PlanStep {
   /** The rollout has failed, so the rest of this plan is void. */
@@ -35,7 +35,7 @@ export const noRolloutDecision: RolloutDecision = { ops: [], wakeAtMs: undefined
 
 export function decideRollout(
   context: RolloutContext,
-  tally: Tally,
+  summary: SlotSummary,
   moves: Moves,
   silence: Silence,
   canary?: CanaryDecision,
@@ -44,7 +44,7 @@ export function decideRollout(
   const { rollout } = service
   if (rollout === undefined) return noRolloutDecision
   const { specVersion, phase } = rollout
-  const { done, total, deadlineAtMs, failures, failed } = tally
+  const { done, total, deadlineAtMs, failures, failed } = summary
   const step: RolloutStep = { specVersion, phase, done, total, failed: [...failures.keys()], reason: '' }
   const [failure] = failures.values()
   if (gate.state === 'failed') return halt(context, step, gate)
@@ -57,14 +57,14 @@ export function decideRollout(
     const task = view.taskById(port.task ?? '')
     return halt(context, { ...step, failed: task === undefined ? step.failed : [task.slot] }, { task, reason: port.why ?? '' })
   }
-  if (gate.state === 'open' && tally.open === 0 && canary === undefined) {
-    const proof = restoresGood(service) ? 'confirmed' : proofOf(context, tally, silence)
+  if (gate.state === 'open' && summary.open === 0 && canary === undefined) {
+    const proof = restoresGood(service) ? 'confirmed' : proofOf(context, summary, silence)
     if (proof === 'confirmed') {
       const reason = failed.size === 0 ? '' : `the version failed in ${failed.size} of ${total} slots, which the policy allows`
       return record(context, rollout, { ...step, phase: phase === 'updating' ? 'completed' : 'rolled-back', reason })
     }
     if (proof === 'unconfirmed') return { ...record(context, rollout, step), wakeAtMs: nowMs + confirmAfterMs }
-    if (failed.size > 0 && tally.failedAgain.size === failed.size)
+    if (failed.size > 0 && summary.failedAgain.size === failed.size)
       return halt(context, step, { task: failure?.task, reason: 'the version failed in every slot that it reached' })
   }
   // Neither wait is the version's fault, so neither has a deadline.
@@ -73,22 +73,22 @@ export function decideRollout(
   if (![...view.nodes()].some(({ state }) => state === 'ready'))
     return record(context, rollout, { ...step, reason: 'no node is ready' })
   if (canary !== undefined && gate.state === 'open')
-    return followCanary(context, rollout, { ...step, ...(deadlineAtMs !== undefined && { deadlineAtMs }) }, tally, canary)
+    return followCanary(context, rollout, { ...step, ...(deadlineAtMs !== undefined && { deadlineAtMs }) }, summary, canary)
   if (gate.state === 'wait' && gate.canaryOf !== undefined && isDownOnSuperseded(context))
     return stuck(context, rollout, step, { reason: `${gate.reason}, and no task works meanwhile` })
   const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
-  if (gate.state === 'wait' ? !gate.isStuck : (tally.isMoving && !isOnlyLooping(context, tally)) || hasMoves) {
-    const { waitingForData: task, unresponsive } = tally
+  if (gate.state === 'wait' ? !gate.isStuck : (summary.isMoving && !isOnlyLooping(context, summary)) || hasMoves) {
+    const { waitingForData: task, unresponsive } = summary
     const unreported = unresponsive && `waits for node ${unresponsive} to report on its new tasks`
     const ownReason =
-      task === undefined ? (tally.unobserved ?? port?.why ?? unreported ?? '') : `${nameOf(context, task)} ${taskText(task)}`
+      task === undefined ? (summary.unobserved ?? port?.why ?? unreported ?? '') : `${nameOf(context, task)} ${taskText(task)}`
     const reason = gate.state === 'wait' ? gate.reason : ownReason
     return record(context, rollout, { ...step, reason, ...(deadlineAtMs !== undefined && { deadlineAtMs }) })
   }
-  if (gate.state === 'open' && policy.order === 'start-first' && tally.open > 0 && tally.open <= tally.failedAgain.size)
-    return pause(context, step, leftBehind(context, tally.open))
+  if (gate.state === 'open' && policy.order === 'start-first' && summary.open > 0 && summary.open <= summary.failedAgain.size)
+    return pause(context, step, leftBehind(context, summary.open))
   if (gate.state === 'wait') return stuck(context, rollout, step, gate)
-  return blocked(context, rollout, step, tally, unreadyIn(context, tally.unready))
+  return blocked(context, rollout, step, summary, unreadyIn(context, summary.unready))
 }
 
 /** No slot can advance. Unless a new task is to blame, no deadline runs while an unknown task may be the cause. */
@@ -96,14 +96,14 @@ function blocked(
   context: RolloutContext,
   rollout: Rollout,
   step: RolloutStep,
-  tally: Tally,
+  summary: SlotSummary,
   unready: Failure | undefined,
 ): RolloutDecision {
   if (unready !== undefined) return stuck(context, rollout, step, unready)
-  if (tally.unobserved !== undefined && tally.failedAgain.size === 0)
-    return record(context, rollout, { ...step, reason: tally.unobserved })
+  if (summary.unobserved !== undefined && summary.failedAgain.size === 0)
+    return record(context, rollout, { ...step, reason: summary.unobserved })
   return stuck(context, rollout, step, {
-    reason: `${context.canary ? 'a canary cannot start: ' : ''}${blockerOf(context, tally)}`,
+    reason: `${context.canary ? 'a canary cannot start: ' : ''}${blockerOf(context, summary)}`,
   })
 }
 
@@ -123,13 +123,13 @@ function followCanary(
   context: RolloutContext,
   rollout: Rollout,
   step: RolloutStep,
-  tally: Tally,
+  summary: SlotSummary,
   decision: CanaryDecision,
 ): RolloutDecision {
   if (decision.type === 'failed') return halt(context, step, decision.failure)
-  if (decision.type === 'waits') return record(context, rollout, { ...step, reason: tally.unobserved ?? decision.reason })
+  if (decision.type === 'waits') return record(context, rollout, { ...step, reason: summary.unobserved ?? decision.reason })
   if (decision.type === 'doubted') return stuck(context, rollout, step, decision.failure)
-  if (decision.type === 'stuck') return blocked(context, rollout, step, tally, unreadyIn(context, decision.task))
+  if (decision.type === 'stuck') return blocked(context, rollout, step, summary, unreadyIn(context, decision.task))
   const { type: stage, ...fields } = decision
   const advance: Op = { op: 'rollout.canary', id: context.service.id, specVersion: rollout.specVersion, stage, ...fields }
   return { ...noRolloutDecision, ops: [...record(context, rollout, step).ops, advance] }
@@ -157,7 +157,7 @@ function stuck(context: RolloutContext, rollout: Rollout, step: RolloutStep, { r
 }
 
 /** Crash loops keep tasks on trial. If the budget lets no further slot begin, that is no progress, and the deadline must run. */
-function isOnlyLooping({ policy }: RolloutContext, { done, down, doubled, failed, failedAgain }: Tally): boolean {
+function isOnlyLooping({ policy }: RolloutContext, { done, down, doubled, failed, failedAgain }: SlotSummary): boolean {
   const allFailTwice = done === 0 && failed.size > 0 && failedAgain.size === failed.size
   // Any other task on trial is done before the deadline.
   const areTrialsShort = Math.max(policy.monitorMs, policy.delayMs) < policy.progressDeadlineMs
@@ -217,7 +217,7 @@ function leftBehind({ view, service }: RolloutContext, slots: number): Failure {
   }
 }
 
-function blockerOf({ view, service, policy }: RolloutContext, { serving, open, failed, stopBlocker }: Tally): string {
+function blockerOf({ view, service, policy }: RolloutContext, { serving, open, failed, stopBlocker }: SlotSummary): string {
   if (open === 0 && failed.size > 0) return 'the version has run healthy in no slot'
   const report = placementBlocker(view, service)
   const reasons = report === undefined ? absentOwnerOf(view, service.id) : [summaryOf(report)]

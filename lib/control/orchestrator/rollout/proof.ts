@@ -4,7 +4,7 @@ import { hasEnded, isProven } from '../../../model/tasks/rollout.js'
 import type { Silence } from '../fencing.js'
 import { nothing, type PlanStep } from '../plan.js'
 import type { RolloutContext } from './context.js'
-import type { Tally } from './tally.js'
+import type { SlotSummary } from './slot-summary.js'
 
 /** `unconfirmed`: a task seems to have run for `monitorMs`, but its node may have died meanwhile. */
 export type Proof = 'none' | 'unconfirmed' | 'confirmed'
@@ -12,7 +12,7 @@ export type Proof = 'none' | 'unconfirmed' | 'confirmed'
 /** A node's first contact with a leader may change no table, so the planner looks again after this time. */
 export const confirmAfterMs = 250
 
-export function proofOf({ view, service, port }: RolloutContext, { done }: Tally, { isUnheard }: Silence): Proof {
+export function proofOf({ view, service, port }: RolloutContext, { done }: SlotSummary, { isUnheard }: Silence): Proof {
   if (done === 0 || port !== undefined) return 'none'
   const witnesses = [...view.runningOfService(service.id).keys()].filter((id) => view.node(id)?.state !== 'down')
   // Without running tasks, the slots are done because their tasks have completed.
@@ -21,12 +21,12 @@ export function proofOf({ view, service, port }: RolloutContext, { done }: Tally
 }
 
 /** Records the proof of a version that no rollout watches, so that it outlives the tasks: a scale to zero, a restart, a restore. */
-export function planProof(context: RolloutContext, tally: Tally, silence: Silence): PlanStep {
+export function planProof(context: RolloutContext, summary: SlotSummary, silence: Silence): PlanStep {
   const { view, service, nowMs } = context
   const { id, specVersion, rollout } = service
   if (levelOf(view.cluster) < 5 || isProven(service) || (rollout !== undefined && !hasEnded(rollout))) return nothing
   if (context.standings.isCutOff) return nothing
-  const proof = proofOf(context, tally, silence)
+  const proof = proofOf(context, summary, silence)
   if (proof === 'confirmed') return { ops: [{ op: 'service.proved', id, specVersion }], wakeAtMs: undefined }
   return proof === 'none' ? nothing : { ops: [], wakeAtMs: nowMs + confirmAfterMs }
 }

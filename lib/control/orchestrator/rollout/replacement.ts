@@ -19,7 +19,7 @@ import { retryAtMs } from './failure.js'
 import { versionForMove } from './next-version.js'
 import { movesAllowed, orderAcrossNodes, overlapMs, stopsAllowed, updatesAllowed } from './policy.js'
 import { type Resting, restingOutdated } from './resting.js'
-import type { Replacement, Tally } from './tally.js'
+import type { Replacement, SlotSummary } from './slot-summary.js'
 
 export interface Moves {
   /** Slots that get a successor. With `startsFirst`, it starts beside the task whatever the policy's order. */
@@ -36,52 +36,56 @@ export interface Moves {
 
 export const noMoves: Moves = { begun: [], stopped: [], stranded: [], replaced: [] }
 
-/** Updates the tally's counts with each choice, so that later choices see what is left of the budget. */
-export function nextMoves(context: RolloutContext, tally: Tally, resting: Resting): Moves {
+/** Updates the summary's counts with each choice, so that later choices see what is left of the budget. */
+export function nextMoves(context: RolloutContext, summary: SlotSummary, resting: Resting): Moves {
   const { view, service, spec, freshness } = context
-  const needsCapacity = tally.leaving.length > 0 || tally.replacements.some(({ isUnplaced }) => isUnplaced)
+  const needsCapacity = summary.leaving.length > 0 || summary.replacements.some(({ isUnplaced }) => isUnplaced)
   const isFull = needsCapacity && !hasCapacityFor(view, service, spec, () => true)
-  const relieved = tally.replacements.filter((replacement) => isRelieved(context, tally, replacement)).map(({ task }) => task)
-  const stranded = strandedTasks(context, tally)
+  const relieved = summary.replacements.filter((replacement) => isRelieved(context, summary, replacement)).map(({ task }) => task)
+  const stranded = strandedTasks(context, summary)
   // The judge reads the tables, which do not have this plan's stops yet.
-  const interrupted = stranded.length > 0 ? [] : interruptedTasks(context, tally, { isFull })
-  const begun = [...beginMoves(context, tally, { isFull }), ...beginUpdates(context, tally, resting)]
-  const replaced = isHeld(context) ? [] : tally.idle.filter((task) => freshness.canReplace(task))
-  return { begun, stopped: [...tally.overdue, ...relieved, ...stranded, ...interrupted], stranded, replaced }
+  const interrupted = stranded.length > 0 ? [] : interruptedTasks(context, summary, { isFull })
+  const begun = [...beginMoves(context, summary, { isFull }), ...beginUpdates(context, summary, resting)]
+  const replaced = isHeld(context) ? [] : summary.idle.filter((task) => freshness.canReplace(task))
+  return { begun, stopped: [...summary.overdue, ...relieved, ...stranded, ...interrupted], stranded, replaced }
 }
 
 /** True if the successor has run for long enough to take over. */
-function isRelieved(context: RolloutContext, tally: Tally, { task, successor }: Replacement): boolean {
+function isRelieved(context: RolloutContext, summary: SlotSummary, { task, successor }: Replacement): boolean {
   const { view, service, policy, port, freshness } = context
   if (!isServing(successor) || isFailing(successor)) return false
   const isSilent = awaitedPortsOf(view, service, task, successor).length > 0
-  if (isSilent && tally.waitsUntil(successor.observedAtMs + policy.progressDeadlineMs)) return false
+  if (isSilent && summary.waitsUntil(successor.observedAtMs + policy.progressDeadlineMs)) return false
   if (mustLeave(view, task) && successor.specVersion === versionForMove(context, task)) return true
   if (port !== undefined && freshness.isCurrent(successor) && !freshness.isCurrent(task)) return false
-  return !tally.monitors(successor, trialFromMs(service, successor.observedAtMs), overlapMs(policy, tally.total))
+  return !summary.monitors(successor, trialFromMs(service, successor.observedAtMs), overlapMs(policy, summary.total))
 }
 
 /** Tasks that no other node can take stop at once, unless the drain holds them or the service needs them. A shutdown holds them. */
-function strandedTasks({ view, policy, standings }: RolloutContext, tally: Tally): readonly Task[] {
+function strandedTasks({ view, policy, standings }: RolloutContext, summary: SlotSummary): readonly Task[] {
   const drainOf = ({ node = '' }: Task) => view.node(node)?.drain
   const isEvicted = (task: Task): boolean => mustLeave(view, task) && !leavesAtShutdown(view, task)
-  const all = tally.replacements.flatMap(({ task, isUnplaced }) => (isUnplaced && isEvicted(task) ? task : []))
-  if (all.length > 0 && tally.waitsUntil(tally.drainedAtMs)) return []
+  const all = summary.replacements.flatMap(({ task, isUnplaced }) => (isUnplaced && isEvicted(task) ? task : []))
+  if (all.length > 0 && summary.waitsUntil(summary.drainedAtMs)) return []
   const due = all.filter((task) => !drainOf(task)?.isHolding)
-  const going = new Set(judgeStops(standings, due, 'replace').going.slice(0, Math.max(0, tally.serving - policy.minRunning)))
-  for (const task of all) if (!going.has(task)) tally.waitsUntil(drainOf(task)?.untilMs ?? 0)
-  tally.serving -= going.size
+  const going = new Set(judgeStops(standings, due, 'replace').going.slice(0, Math.max(0, summary.serving - policy.minRunning)))
+  for (const task of all) if (!going.has(task)) summary.waitsUntil(drainOf(task)?.untilMs ?? 0)
+  summary.serving -= going.size
   return [...going]
 }
 
 /** Tasks that stop before their successor runs, because it is prepared or needs their capacity. */
-function interruptedTasks(context: RolloutContext, tally: Tally, { isFull }: { readonly isFull: boolean }): readonly Task[] {
+function interruptedTasks(
+  context: RolloutContext,
+  summary: SlotSummary,
+  { isFull }: { readonly isFull: boolean },
+): readonly Task[] {
   const { view, service, spec, policy, freshness } = context
-  const cramped = tally.replacements.filter(({ task, isUnplaced }) => isUnplaced && !mustLeave(view, task))
+  const cramped = summary.replacements.filter(({ task, isUnplaced }) => isUnplaced && !mustLeave(view, task))
   // Another replacement or a draining task will free its capacity, so start-first can wait for that instead of interrupting a slot.
   const canWait =
     policy.order === 'start-first' &&
-    (tally.doubled > cramped.length || (cramped.length > 0 && tally.waitsUntil(tally.drainedAtMs)))
+    (summary.doubled > cramped.length || (cramped.length > 0 && summary.waitsUntil(summary.drainedAtMs)))
   const needsItsCapacity = ({ task, successor }: Replacement): boolean => {
     if (view.node(task.node ?? '')?.isStalled) return false
     const owners = [
@@ -92,43 +96,47 @@ function interruptedTasks(context: RolloutContext, tally: Tally, { isFull }: { r
     if (owners.length === 0 && volumeGiverOf(view, successor)?.handle !== task.handle) return false
     return owners.every((node) => node === task.node) && hasCapacityToReplace(view, service, spec, task, () => true)
   }
-  const prepared = tally.replacements.filter(
+  const prepared = summary.replacements.filter(
     ({ successor }) => successor.desired === 'ready' && successor.observed === 'ready' && !waitsForDisk(view, successor),
   )
   const due = [...prepared, ...(canWait ? [] : cramped.filter(needsItsCapacity))]
-    .filter((each) => !awaitsTrial(context, tally, each))
+    .filter((each) => !awaitsTrial(context, summary, each))
     .map(({ task }) => task)
-  const paced = inOrderOfGoing(context.standings, due).slice(0, stopsAllowed(policy, tally))
+  const paced = inOrderOfGoing(context.standings, due).slice(0, stopsAllowed(policy, summary))
   const decision = judgeStops(context.standings, paced, 'replace')
   const { going: tasks, spared } = decision
-  tally.recordSpared(decision)
-  tally.serving -= tasks.length
+  summary.recordSpared(decision)
+  summary.serving -= tasks.length
   // A spared task must not hold up the replacement of the broken tasks for which it stands in.
-  tally.doubled -= tasks.length + spared.length
-  tally.down += tasks.length
+  summary.doubled -= tasks.length + spared.length
+  summary.down += tasks.length
   return tasks
 }
 
 /** A slot that was spared keeps its prepared successor. It must not switch while another slot is still on trial. */
-function awaitsTrial({ service, trial, policy }: RolloutContext, tally: Tally, { task, successor }: Replacement): boolean {
+function awaitsTrial(
+  { service, trial, policy }: RolloutContext,
+  summary: SlotSummary,
+  { task, successor }: Replacement,
+): boolean {
   if (!trial?.isActive || trial.slots.has(task.slot) || policy.parallelism !== undefined) return false
-  return successor.specVersion === service.specVersion && tally.done === 0 && tally.down + tally.settling > 0
+  return successor.specVersion === service.specVersion && summary.done === 0 && summary.down + summary.settling > 0
 }
 
-function beginMoves(context: RolloutContext, tally: Tally, { isFull }: { readonly isFull: boolean }): Moves['begun'] {
+function beginMoves(context: RolloutContext, summary: SlotSummary, { isFull }: { readonly isFull: boolean }): Moves['begun'] {
   const { worthOf } = context.standings
   const mayOverlap = orderAcrossNodes(context.service, context.spec) === 'start-first'
-  const allowed = movesAllowed(context.policy, tally)
-  const begun = tally.leaving
+  const allowed = movesAllowed(context.policy, summary)
+  const begun = summary.leaving
     .toSorted((a, b) => worthOf(a.task) - worthOf(b.task))
     .map(({ slotState, task }) => {
       const specVersion = versionForMove(context, task)
       return { slotState, specVersion, startsFirst: mayOverlap && leavesAtShutdown(context.view, task) }
     })
-    .filter(({ slotState, specVersion }) => !tally.waitsUntil(retryAtMs(context, slotState, specVersion)))
+    .filter(({ slotState, specVersion }) => !summary.waitsUntil(retryAtMs(context, slotState, specVersion)))
     // Without capacity no successor starts, so there is nothing to pace. A shutdown has no time for pacing.
     .filter(({ startsFirst }, index) => isFull || startsFirst || index < allowed)
-  tally.doubled += begun.length
+  summary.doubled += begun.length
   return begun
 }
 
@@ -136,8 +144,8 @@ function beginMoves(context: RolloutContext, tally: Tally, { isFull }: { readonl
  * Takes the tasks that are missed least first, and of these the lowest slots. A slot whose successor has failed gets one more
  * attempt, after all other slots.
  */
-function beginUpdates(context: RolloutContext, tally: Tally, resting: Resting): Moves['begun'] {
-  const count = isHeld(context) || awaitsNetwork(context) ? 0 : updatesAllowed(context.policy, tally)
+function beginUpdates(context: RolloutContext, summary: SlotSummary, resting: Resting): Moves['begun'] {
+  const count = isHeld(context) || awaitsNetwork(context) ? 0 : updatesAllowed(context.policy, summary)
   if (count === 0) return []
   const { specVersion } = context.service
   const { worthOf, busyCount } = context.standings
@@ -147,17 +155,17 @@ function beginUpdates(context: RolloutContext, tally: Tally, resting: Resting): 
       !excluded.has(slotState.slot.number) &&
       slotState.occupancy.state === 'filled' &&
       context.freshness.canReplace(slotState.occupancy.task) &&
-      !tally.waitsUntil(retryAtMs(context, slotState, specVersion))
+      !summary.waitsUntil(retryAtMs(context, slotState, specVersion))
     const slotStates = [
-      ...tally.outdated.map(({ slotState }) => slotState).filter(accepts),
+      ...summary.outdated.map(({ slotState }) => slotState).filter(accepts),
       ...restingOutdated(context, resting, count + busyCount, accepts),
     ]
     // A slot is in both lists if it came to rest between two steps of this plan.
     const bySlot = new Map(slotStates.map((slotState) => [slotState.slot.number, slotState]))
     return [...bySlot.values()].sort((a, b) => worthIn(a) - worthIn(b) || a.slot.number - b.slot.number).slice(0, count)
   }
-  const untried = lowest(tally.failed)
-  const hasCapacity = untried.length < count && tally.failed.size > 0
-  const retried = hasCapacity ? lowest(new Set([...tally.failedAgain, ...untried.map(({ slot }) => slot.number)])) : []
+  const untried = lowest(summary.failed)
+  const hasCapacity = untried.length < count && summary.failed.size > 0
+  const retried = hasCapacity ? lowest(new Set([...summary.failedAgain, ...untried.map(({ slot }) => slot.number)])) : []
   return [...untried, ...retried].slice(0, count).map((slotState) => ({ slotState, specVersion }))
 }

@@ -3,7 +3,7 @@ import { activityBytesMax, LogTail } from '../../../model/apps/job-activity.js'
 import { namespaceOfKey } from '../../../model/apps/lease.js'
 import { asText, type JobRecord, jobKey } from '../../../model/apps/queue.js'
 import type { ActivityUpdate } from '../../../protocol/contract/apps/queues.js'
-import { Tally } from '../../../protocol/store/collections/tally.js'
+import { NamespaceCounter } from '../../../protocol/store/collections/namespace-counter.js'
 
 interface Entry {
   readonly logs: LogTail
@@ -22,7 +22,7 @@ const entryBytes = 300
 export class ActivityStore {
   /** By namespace, then by `jobKey`. The entry that was written longest ago comes first. */
   readonly #entries = new Map<string | undefined, Map<string, Entry>>()
-  readonly #bytes = new Tally()
+  readonly #bytes = new NamespaceCounter()
 
   get isEmpty(): boolean {
     return this.#entries.size === 0

@@ -3,7 +3,7 @@ import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import type { HardState, MemoryStorage, Message, Snapshot } from '../../core/index.js'
 import type { RaftDisk, SnapshotMeta, WalBatch } from '../../wal/index.js'
-import { type Summary, Tally } from '../summary.js'
+import { type Summary, SummaryCollector } from '../summary.js'
 import { latestAcknowledgements } from '../wire/coalesce.js'
 
 export interface AppenderHooks {
@@ -40,7 +40,7 @@ export class Appender {
   readonly #storage: MemoryStorage
   readonly #clock: Clock
   readonly #hooks: AppenderHooks
-  readonly #fsyncSeconds = new Tally()
+  readonly #fsyncSeconds = new SummaryCollector()
   #queue: Job[] = []
   /** Resolves with the next push, if anything waits for one. */
   #pushed: Deferred<void> | undefined

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.js'
 import { real } from '../../../base/timers.js'
-import { type Summary, Tally } from '../summary.js'
+import { type Summary, SummaryCollector } from '../summary.js'
 
 /**
  * Drives the core's logical clock. After a stall only one tick fires, and only after pending input has been read. Otherwise a
@@ -21,7 +21,7 @@ export class Ticker {
   #immediate: NodeJS.Immediate | undefined
   /** Number of ticks skipped because the process was busy or suspended. */
   missed = 0
-  readonly #lagSeconds = new Tally()
+  readonly #lagSeconds = new SummaryCollector()
 
   constructor(clock: Clock, tickMs: number, tick: (ticks: number) => void) {
     this.#clock = clock

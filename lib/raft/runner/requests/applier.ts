@@ -4,7 +4,7 @@ import type { AnySnapshot } from '../../../base/machines/snapshot-chunks.js'
 import { notify } from '../../../base/user-code.js'
 import { type ConfState, type Entry, entrySizeBytes, isConfChange, type Message } from '../../core/index.js'
 import { applyTo, type StateMachine } from '../state-machine.js'
-import { type Summary, Tally } from '../summary.js'
+import { type Summary, SummaryCollector } from '../summary.js'
 
 export interface ApplierHooks {
   /** A command was applied, and the machine responded. */
@@ -38,7 +38,7 @@ export class Applier {
   /** Bytes of all entries applied since the runner was opened. */
   appliedBytes = 0
   appliedEntries = 0
-  readonly #applySeconds = new Tally()
+  readonly #applySeconds = new SummaryCollector()
 
   constructor(
     machine: StateMachine<AnySnapshot>,

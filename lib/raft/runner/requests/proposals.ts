@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.js'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
-import { type Summary, Tally } from '../summary.js'
+import { type Summary, SummaryCollector } from '../summary.js'
 
 /** Ends the wait for a request by a deadline or a signal. */
 export interface WaitOptions {
@@ -88,7 +88,7 @@ interface Waiter {
 export class Proposals {
   readonly #clock: Clock
   readonly #waiting = new Map<number, Waiter>()
-  readonly #commitSeconds = new Tally()
+  readonly #commitSeconds = new SummaryCollector()
   #size = 0
   committed = 0
   /** Proposals that definitely did not take effect. Proposer and the runner also increment this count. */

@@ -9,7 +9,7 @@ import { entrySizeBytes, type MemoryStorage } from '../../core/index.js'
 import type { RaftDisk, SnapshotMeta } from '../../wal/index.js'
 import type { Applier } from '../requests/applier.js'
 import type { StateMachine } from '../state-machine.js'
-import { Tally } from '../summary.js'
+import { SummaryCollector } from '../summary.js'
 import { capture } from './capture.js'
 
 const debug = createDebug('skein:raft')
@@ -81,7 +81,7 @@ export class Snapshotter {
   /** Why the last snapshot failed, until one succeeds. */
   failure: string | undefined
   /** Time from capturing the state until the file is durable. */
-  readonly seconds = new Tally()
+  readonly seconds = new SummaryCollector()
 
   constructor(parts: SnapshotterParts) {
     this.#parts = parts

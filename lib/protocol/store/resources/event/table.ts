@@ -2,7 +2,7 @@
 import { fairCap } from '../../../../base/fair-cap.js'
 import { type EventGroup, eventsRetained, groupOf, type StoredEvent, tenantsEventLinesMax } from '../../../../model/event.js'
 import { defaultNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
-import { Tally } from '../../collections/tally.js'
+import { NamespaceCounter } from '../../collections/namespace-counter.js'
 import type { RowOf } from '../../resource.js'
 
 /** A trim frees this part of the limit, so that trims are rare. */
@@ -15,7 +15,7 @@ export class EventTable {
   readonly #byKey = new Map<string, StoredEvent>()
   /** By namespace. No window and no group is empty. */
   readonly #windows = new Map<string, Map<EventGroup, Group>>()
-  readonly #lines = new Tally()
+  readonly #lines = new NamespaceCounter()
   #newest = 0
 
   /** The id of the newest event, or 0. */

@@ -4,8 +4,8 @@ import { badMessage, bytes, natural, string } from '../../../../base/wire/decode
 import type { KeyValue } from '../../../../model/apps/kv.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
 import { type BackupRule, withRaisedVersion } from '../../backup-rule.js'
+import { NamespaceCounter, type NamespaceCounts } from '../../collections/namespace-counter.js'
 import { SortedTable } from '../../collections/sorted-table.js'
-import { Tally, type TallyView } from '../../collections/tally.js'
 import type { Form } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
 import { KeyLifetimes } from './lifetimes.js'
@@ -54,7 +54,7 @@ export const keys = defineResource({
   open() {
     const [own, tenants] = [new SortedTable<KeyValue>(), new SortedTable<KeyValue>()]
     const lifetimes = new KeyLifetimes()
-    const [counts, sizes] = [new Tally(), new Tally()]
+    const [counts, sizes] = [new NamespaceCounter(), new NamespaceCounter()]
     const tableOver = <Kind>(table: SortedTable<KeyValue>) => ({
       get: (key: string) => table.get(key),
       put(key: string, record: KeyValue | undefined) {
@@ -80,7 +80,7 @@ export const keys = defineResource({
         get keysBytes() {
           return sizes.of(defaultNamespace)
         },
-        keyUse: { keys: counts as TallyView, keyBytes: sizes as TallyView },
+        keyUse: { keys: counts as NamespaceCounts, keyBytes: sizes as NamespaceCounts },
         keyLifetimes: lifetimes as Omit<KeyLifetimes, 'replace'>,
       },
     }

@@ -2,8 +2,8 @@
 
 import { type Claim, type DutyRecord, keyIn, type Lease, nameKey, ticketKey } from '../../../../model/apps/lease.js'
 import { defaultNamespace, type InNamespace } from '../../../../model/tenants/namespace.js'
+import { NamespaceCounter, type NamespaceCounts } from '../../collections/namespace-counter.js'
 import { SortedTable } from '../../collections/sorted-table.js'
-import { Tally, type TallyView } from '../../collections/tally.js'
 import type { Table } from '../../resource.js'
 import { addTo } from '../task/task-counts.js'
 
@@ -23,7 +23,7 @@ export class LeaseTables {
   readonly #leasesByTask = new SortedTable<Lease>()
   /** The number of leases, by node and epoch. */
   readonly #epochs = new Map<string, Map<number, number>>()
-  readonly #counts = { lease: new Tally(), claim: new Tally(), duty: new Tally() }
+  readonly #counts = { lease: new NamespaceCounter(), claim: new NamespaceCounter(), duty: new NamespaceCounter() }
   readonly #claims = new Map<string, Claim>()
   readonly #queues = new SortedTable<Claim>()
   readonly #claimsByLease = new SortedTable<Claim>()
@@ -41,7 +41,7 @@ export class LeaseTables {
   count(kind: LeaseRow['kind']): number {
     return this.#counts[kind].of(defaultNamespace)
   }
-  counts(kind: LeaseRow['kind']): TallyView {
+  counts(kind: LeaseRow['kind']): NamespaceCounts {
     return this.#counts[kind]
   }
   lease(id: string): Lease | undefined {

@@ -1,7 +1,7 @@
 /** The tables of an app's state machines: records, pieces of checkpoints and pages of commands. Pure. */
 import { type Checkpoint, type Machine, type MachineCommand, storedBytes } from '../../../../model/apps/machine.js'
 import { NamedTable } from '../../collections/named-table.js'
-import { Tally, type TallyView } from '../../collections/tally.js'
+import { NamespaceCounter, type NamespaceCounts } from '../../collections/namespace-counter.js'
 import type { Table } from '../../resource.js'
 
 /** Consecutive commands, never none. A checkpoint drops a long tail in few writes, because commands share rows. */
@@ -27,8 +27,8 @@ export function pageKey(name: string, number: number): string {
 
 export class MachineTables {
   readonly #machines = new NamedTable<Machine>(({ name }) => name)
-  readonly #counts = new Tally()
-  readonly #sizes = new Tally()
+  readonly #counts = new NamespaceCounter()
+  readonly #sizes = new NamespaceCounter()
   readonly #observers = new Set<(name: string) => void>()
   readonly #pieces = new Map<string, Uint8Array>()
   readonly #pages = new Map<string, Page>()
@@ -56,11 +56,11 @@ export class MachineTables {
   allIn(namespace: string): Iterable<Machine> {
     return this.#machines.valuesIn(namespace)
   }
-  get counts(): TallyView {
+  get counts(): NamespaceCounts {
     return this.#counts
   }
   /** See `storedBytes`. */
-  get sizes(): TallyView {
+  get sizes(): NamespaceCounts {
     return this.#sizes
   }
   /** Reports each write of a record while its command is still being applied. Returns a function that ends the reports. */

@@ -2,7 +2,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { tenantsMachinesMax } from '../../../../model/apps/machine.js'
 import { jobsBytesMax, jobsMax } from '../../../../model/apps/queue.js'
-import type { TallyView } from '../../collections/tally.js'
+import type { NamespaceCounts } from '../../collections/namespace-counter.js'
 import type { View } from '../../view.js'
 import { amountText, type Growth, rejectOverQuota } from './quotas.js'
 
@@ -26,12 +26,12 @@ export function checkTenantCapacity(
   view: View,
   namespace: string,
   name: keyof typeof tenantsMax,
-  tally: TallyView,
+  counts: NamespaceCounts,
   growth: Growth,
 ): void {
   rejectOverQuota(view, namespace, name, growth)
   const limit = tenantsMax[name]
-  if (growth.more <= 0 || tally.ofTenants + growth.more <= limit) return
+  if (growth.more <= 0 || counts.ofTenants + growth.more <= limit) return
   const message = `${growth.subject}: all namespaces together have reached the limit of ${amountText(name, limit)} on ${name}; use less, or ask the cluster's admin to make room`
   // The real size would tell of other namespaces.
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: `${name} of all namespaces`, size: limit + 1, limit })

@@ -2,7 +2,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { nameKey } from '../../../../model/apps/lease.js'
 import { jobsBytesMax, jobsMax, type QueueRecord, queuesMax } from '../../../../model/apps/queue.js'
-import type { TallyView } from '../../collections/tally.js'
+import type { NamespaceCounts } from '../../collections/namespace-counter.js'
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
 import { checkTenantCapacity, tenantsMax } from '../namespace/capacity.js'
@@ -17,15 +17,15 @@ export interface Amount {
 
 const quotaOfUnit = { jobs: 'queueJobs', bytes: 'queueBytes' } as const
 
-const inAll = (tally: TallyView): number => tally.of(undefined) + tally.ofTenants
+const inAll = (counts: NamespaceCounts): number => counts.of(undefined) + counts.ofTenants
 
 /** What a namespace may still add. Negative if it holds too much. */
 function remainingCapacity(view: View, namespace: string | undefined, quota: 'queueJobs' | 'queueBytes'): number {
-  const [tally, clusterMax] = quota === 'queueJobs' ? [view.queues.use.jobs, jobsMax] : [view.queues.use.bytes, jobsBytesMax]
-  const inCluster = clusterMax - inAll(tally)
+  const [counts, clusterMax] = quota === 'queueJobs' ? [view.queues.use.jobs, jobsMax] : [view.queues.use.bytes, jobsBytesMax]
+  const inCluster = clusterMax - inAll(counts)
   if (namespace === undefined) return inCluster
-  const inQuota = (quotaOf(view, namespace, quota) ?? clusterMax) - tally.of(namespace)
-  return Math.min(inCluster, inQuota, tenantsMax[quota] - tally.ofTenants)
+  const inQuota = (quotaOf(view, namespace, quota) ?? clusterMax) - counts.of(namespace)
+  return Math.min(inCluster, inQuota, tenantsMax[quota] - counts.ofTenants)
 }
 
 export function hasQueueCapacity(view: View, namespace: string | undefined, more: Amount): boolean {

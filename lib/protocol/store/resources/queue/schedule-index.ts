@@ -2,9 +2,9 @@
 import { type JobScheduleRecord, wakeMsOf } from '../../../../model/apps/job-schedule.js'
 import { keyIn, namespaceOfKey } from '../../../../model/apps/lease.js'
 import { jobKey } from '../../../../model/apps/queue.js'
+import { NamespaceCounter, type NamespaceCounts } from '../../collections/namespace-counter.js'
 import { OrderedList } from '../../collections/ordered-list.js'
 import { SortedTable } from '../../collections/sorted-table.js'
-import { Tally, type TallyView } from '../../collections/tally.js'
 
 export type ScheduleIndexView = Omit<ScheduleIndex, 'put'>
 type Order = (a: JobScheduleRecord, b: JobScheduleRecord) => number
@@ -20,11 +20,11 @@ export class ScheduleIndex {
   readonly #records = new SortedTable<JobScheduleRecord>()
   readonly #byWake = new OrderedList(byWake)
   readonly #byLatestPlan = new OrderedList(byLatestPlan)
-  readonly #ofNamespaces = new Tally()
+  readonly #ofNamespaces = new NamespaceCounter()
   /** By the queue's key. */
   readonly #ofQueues = new Map<string, { count: number } & Record<'delayed' | 'skipping', Set<JobScheduleRecord>>>()
 
-  get counts(): TallyView {
+  get counts(): NamespaceCounts {
     return this.#ofNamespaces
   }
   /** @param key `jobKey(queue, id)` */

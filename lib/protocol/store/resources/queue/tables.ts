@@ -3,8 +3,8 @@ import type { JobScheduleRecord } from '../../../../model/apps/job-schedule.js'
 import { keyIn, namespaceOfKey } from '../../../../model/apps/lease.js'
 import { type JobRecord, jobKey, jobStates, type QueueRecord, type Reservation } from '../../../../model/apps/queue.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
+import { NamespaceCounter, type NamespaceCounts } from '../../collections/namespace-counter.js'
 import { SortedTable } from '../../collections/sorted-table.js'
-import { Tally, type TallyView } from '../../collections/tally.js'
 import type { RowOf } from '../../resource.js'
 import { DroppedJobs } from './dropped-jobs.js'
 import { JobIndex, type JobIndexView } from './job-index.js'
@@ -25,8 +25,8 @@ export class QueueTables {
   readonly #held = new Map<string, { count: number; readonly turns: Map<string, Set<JobRecord>> }>()
   /** By the lease that has expired. */
   readonly #reserved = new Map<string, Set<JobRecord>>()
-  readonly #use = { queues: new Tally(), jobs: new Tally(), bytes: new Tally() }
-  readonly #spent = { jobs: new Tally(), bytes: new Tally() }
+  readonly #use = { queues: new NamespaceCounter(), jobs: new NamespaceCounter(), bytes: new NamespaceCounter() }
+  readonly #spent = { jobs: new NamespaceCounter(), bytes: new NamespaceCounter() }
   readonly #observers = new Set<QueueObserver>()
 
   readonly tables = {
@@ -61,11 +61,11 @@ export class QueueTables {
     return this.#schedules
   }
   /** Running sums for each namespace. A schedule counts as a job. */
-  get use(): Readonly<Record<'queues' | 'jobs' | 'bytes', TallyView>> {
+  get use(): Readonly<Record<'queues' | 'jobs' | 'bytes', NamespaceCounts>> {
     return this.#use
   }
   /** The part of `use` that can give way. */
-  get spent(): Readonly<Record<'jobs' | 'bytes', TallyView>> {
+  get spent(): Readonly<Record<'jobs' | 'bytes', NamespaceCounts>> {
     return this.#spent
   }
   /** @param key `keyIn(namespace, name)` */

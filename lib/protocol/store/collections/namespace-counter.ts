@@ -1,9 +1,9 @@
 import { defaultNamespace } from '../../../model/tenants/namespace.js'
 
-export type TallyView = Omit<Tally, 'add'>
+export type NamespaceCounts = Omit<NamespaceCounter, 'add'>
 
 /** An amount for each namespace, such as its number of keys. Undefined stands for `default`. Pure. */
-export class Tally {
+export class NamespaceCounter {
   readonly #amounts = new Map<string, number>()
   #ofDefault = 0
   #ofTenants = 0

@@ -39,7 +39,7 @@ export interface Replacement extends Serving {
   readonly isUnplaced: boolean
 }
 
-export class Tally implements Counts {
+export class SlotSummary implements Counts {
   total = 0
   serving = 0
   down = 0
