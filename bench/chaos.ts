@@ -1,6 +1,6 @@
 /**
  * Five managers as processes under all kinds of faults at once, while clients put, get and compare-and-set; then the recorded history is
- * judged and the managers' tables are compared. What each kind of fault is: test/chaos/README.md.
+ * checked and the managers' tables are compared. What each kind of fault is: test/chaos/README.md.
  */
 import { messageOf } from '../lib/base/errors.js'
 import { readChaosArguments, usage } from '../test/chaos/arguments.js'

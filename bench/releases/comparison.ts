@@ -1,4 +1,4 @@
-/** Takes samples of two builds in turn, and judges this build beside the released one. */
+/** Takes samples of two builds in turn, and checks this build beside the released one. */
 import { median, percentile, type Row } from '../report.js'
 
 export interface Pair<T> {

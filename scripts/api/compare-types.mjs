@@ -91,7 +91,7 @@ class Comparison {
   #types(was, now, flow, path) {
     const receiver = flow === 'in' ? now : was
     if (was === now || receiver.flags & (TypeFlags.Any | TypeFlags.Unknown | TypeFlags.Void)) return []
-    // A new type parameter is judged by its constraint. A recorded one must stay, or users would lose their own types.
+    // A new type parameter is checked by its constraint. A recorded one must stay, or users would lose their own types.
     const wasGeneric = variantsOf(was).some(({ flags }) => flags & TypeFlags.TypeVariable)
     const replaced = TypeFlags.Conditional | TypeFlags.Index | (wasGeneric ? 0 : TypeFlags.TypeVariable)
     const [before, after] = [this.#variants(was, replaced), this.#variants(now, replaced)]

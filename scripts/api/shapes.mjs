@@ -83,7 +83,7 @@ export function arityOf({ parameters }) {
   }
 }
 
-/** Only types of one sort are compared part by part. The compiler judges the others, and all `plain` ones. */
+/** Only types of one sort are compared part by part. The compiler checks the others, and all `plain` ones. */
 export function sortOf(type) {
   if (isOwnObject(type)) return 'own'
   if (type.isTypeParameter()) return 'parameter'

@@ -206,7 +206,7 @@ const simulations = [
   'overlay/swim/swim-runner',
   'overlay/swim/sync-budget',
   'overlay/swim/targets',
-  'pairs/judges',
+  'pairs/checkers',
   'pairs/played',
   'routed/simulation',
   'task-data/sample',
@@ -290,7 +290,7 @@ const onEachEngine = [
 /** These files run on other versions of Node too, as the pure ones do. They depend on Node's handles, HTTP/2 or stack traces. */
 export const onEachNode = ['virtual/callbacks/cases', 'cluster/traffic/http2', 'cluster/traffic/persistent-proxy']
 
-/** These files judge times on a whole cluster, or need both processors, so nothing runs beside them. They run last. */
+/** These files check times on a whole cluster, or need both processors, so nothing runs beside them. They run last. */
 export const solitary = [
   'cluster/app-deploys/processes',
   'drill/drill',

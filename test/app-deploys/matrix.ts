@@ -10,13 +10,13 @@ export function* failures(seeds: number, from = 0): Generator<string> {
   for (let seed = from; seed < from + seeds; seed++)
     for (const pattern of patterns)
       for (const setup of setups) {
-        const failure = judge(pattern, setup, seed)
+        const failure = check(pattern, setup, seed)
         if (failure !== undefined)
           yield `${pattern.name} | ${setup} | seed ${seed}: ${failure} (npm run app-deploys -- --from ${seed} --seeds 1)`
       }
 }
 
-function judge(pattern: Pattern, setup: Setup, seed: number): string | undefined {
+function check(pattern: Pattern, setup: Setup, seed: number): string | undefined {
   try {
     const [outcome, expected] = [new Deploy(pattern, setup, seed).play(), expectedOutcome(pattern, setup, seed)]
     // A pause or partition can turn a manager's clean stop into a kill. Safety and recovery are still asserted.

@@ -1,4 +1,4 @@
-/** Measures and judges how the cluster recovers once every fault is healed. Pure. */
+/** Measures and checks how the cluster recovers once every fault is healed. Pure. */
 import type { Operation } from '../../lib/lab/sim/linearizability/index.js'
 
 /**

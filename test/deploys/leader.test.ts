@@ -2,7 +2,7 @@ import { deepStrictEqual, ok, rejects } from 'node:assert'
 import t from 'tap'
 import { nextStep } from '../../lib/model/stacks/release-run.js'
 import type { StackEvent } from '../../lib/protocol/contract/stacks.js'
-import { clusterUnrest } from '../drill/simulated/judge-rest.js'
+import { clusterUnrest } from '../drill/simulated/check-rest.js'
 import { fakeDeps, run as runCli } from '../frontends/cli/fake-deps.js'
 import { type DeploySite, fileOf, forever, onSite } from './site.js'
 

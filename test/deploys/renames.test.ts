@@ -124,7 +124,7 @@ t.test('a service stops before the service that it now depends on gets its volum
         db: routed({ image: `registry.test/db:${tag}`, volumes, 'x-skein-routes': undefined }),
       })
     const seen = new Set<string>()
-    site.judge.check = () => void seen.add(site.running().join())
+    site.checker.check = () => void seen.add(site.running().join())
     await stacks.deploy(fileOf({ web: routed({ volumes }) }))
     await t.rejects(stacks.deploy(split('bad')))
     await site.until(() => site.running().join() === 'shop_web:v1')

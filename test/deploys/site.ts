@@ -8,9 +8,9 @@ import { seededRandom } from '../../lib/base/random.js'
 import { callerIn } from '../../lib/control/client/namespaces.js'
 import type { ControlCaller, UnaryMethod } from '../../lib/protocol/contract/control.js'
 import type { Assigned } from '../../lib/runtime/drivers/driver.js'
+import { clusterUnrest } from '../drill/simulated/check-rest.js'
 import { isRunning } from '../drill/simulated/engine.js'
 import { clusterKeys, found } from '../drill/simulated/founding.js'
-import { clusterUnrest } from '../drill/simulated/judge-rest.js'
 import { type Behaviour, type Program, tagOf } from '../drill/simulated/programs.js'
 import { withCollectableSignals } from '../drill/simulated/signals.js'
 import { Site, type SiteProxy, type Witness } from '../drill/simulated/site.js'
@@ -25,7 +25,7 @@ export class DeploySite extends Site {
   /** What the next pretended build pushes. */
   builtDigest = `sha256:${createHash('sha256').digest('hex')}`
   readonly escaped = deferred<unknown>()
-  readonly judge: Witness = { mounted: () => undefined, check: () => undefined, escaped: this.escaped.resolve }
+  readonly checker: Witness = { mounted: () => undefined, check: () => undefined, escaped: this.escaped.resolve }
 
   programOf({ serviceName = '', spec }: Assigned): Program {
     return { name: serviceName, role: 'app', version: tagOf(spec.image), settings: '' }

@@ -1,7 +1,7 @@
 import t from 'tap'
+import type { Anomalies, Disturbance } from './checkers/anomalies.js'
+import { Journal } from './checkers/journal.js'
 import { exceptions } from './exceptions.js'
-import type { Anomalies, Disturbance } from './judge/anomalies.js'
-import { Journal } from './judge/journal.js'
 import type { Fault, HostName } from './steps.js'
 
 /** From second 100 to second 120, unless `more` says otherwise. */

@@ -1,6 +1,6 @@
 /** Every anomaly that does not fail the real or the simulated drill. The first entry that covers an anomaly counts it. Pure. */
 import type { Exception } from '../support/exceptions.js'
-import type { Anomalies, Circumstances, Damage, Disturbance, Outage } from './judge/anomalies.js'
+import type { Anomalies, Circumstances, Damage, Disturbance, Outage } from './checkers/anomalies.js'
 import type { Action } from './steps.js'
 
 export type DrillException = Exception & {

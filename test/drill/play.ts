@@ -1,9 +1,9 @@
-/** Plays a year: opens the shop, plays step after step under the judge's eyes, and closes the shop. */
+/** Plays a year: opens the shop, plays step after step while the checker watches, and closes the shop. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Judge } from './judge/judge.js'
-import { findLeftovers } from './judge/leftovers.js'
-import { findFalseAlarm, type Moment } from './judge/problems.js'
-import { findDifference } from './judge/truth.js'
+import { DrillChecker } from './checkers/checker.js'
+import { findLeftovers } from './checkers/leftovers.js'
+import { findFalseAlarm, type Moment } from './checkers/problems.js'
+import { findDifference } from './checkers/truth.js'
 import { saveCluster, saveDatabase } from './operator/backups.js'
 import { deployGood, type FollowUp, playChange, type Scene } from './operator/changes.js'
 import { playFault } from './operator/faults.js'
@@ -18,7 +18,7 @@ import { BrokenPromise, type Story } from './story.js'
 export class Year {
   /** The steps that have begun. */
   readonly played: Step[] = []
-  readonly judge: Judge
+  readonly checker: DrillChecker
   readonly #site: Site
   readonly #story: Story
   /** The number of reports when the shop was first calm after the last fault. */
@@ -31,7 +31,7 @@ export class Year {
     this.#builds = builds
     this.#site = site
     this.#story = story
-    this.judge = new Judge(site.hosts, story)
+    this.checker = new DrillChecker(site.hosts, story)
   }
 
   /** No step begins after `forMs`. Rejects with the first promise that breaks. */
@@ -45,9 +45,9 @@ export class Year {
         await this.#playStep(operator, next.value)
       await this.#awaitSchedule(operator)
       await this.#awaitEmptyList(operator, 'at the end')
-      this.judge.close()
+      this.checker.close()
     }
-    await Promise.all([this.judge.watch(), playAll()])
+    await Promise.all([this.checker.watch(), playAll()])
     await this.#close(operator)
   }
 
@@ -57,7 +57,7 @@ export class Year {
     story.tell('the shop opens')
     const images = await site.open()
     const pushed = this.#builds && !isOnPreviousRelease ? undefined : await images.release('v0', 'good')
-    const operator = new Operator({ site, story, images, judge: this.judge }, pushed)
+    const operator = new Operator({ site, story, images, checker: this.checker }, pushed)
     for (const host of site.hosts) host.release = isOnPreviousRelease ? 'previous' : 'current'
     for (const host of site.hosts) host.keepsTasks = host.name === 'h2' || first === 'upgrade-build'
     await found(operator)
@@ -74,9 +74,9 @@ export class Year {
     const { action, meanwhile } = step
     const actions = meanwhile === undefined ? [action] : [action, meanwhile.action]
     const scene = await this.#setScene(operator, actions)
-    this.judge.journal.action = action.kind
+    this.checker.journal.action = action.kind
     const findLine = await recordLine(operator)
-    this.judge.holdsSocketsSinceMs = holdsSockets(action) ? performance.now() : undefined
+    this.checker.holdsSocketsSinceMs = holdsSockets(action) ? performance.now() : undefined
     operator.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
     operator.needsRegistry = meanwhile?.action.kind === 'registry-away'
     const second = meanwhile && sleep(meanwhile.afterSeconds * 1_000).then(() => playFault(operator, meanwhile.action, scene))
@@ -94,7 +94,7 @@ export class Year {
   /** Looks up the roles, and moves the operator to a host that the step leaves alone. */
   async #setScene(operator: Operator, actions: readonly Action[]): Promise<Scene> {
     const { hosts } = this.#site
-    const { order, cart } = this.judge.data.owners
+    const { order, cart } = this.checker.data.owners
     const status = await operator.read<{ leaderName?: HostName }>('status')
     const receiver = hostAfter(actions.some((each) => each.kind === 'move' && each.service === 'cache') ? cart : order)
     const roles: Record<string, HostName | undefined> = { db: order, cache: cart, leader: status?.leaderName, receiver }
@@ -109,36 +109,36 @@ export class Year {
 
   /** Waits until exactly the wanted containers run and every client is served, and then audits the data. */
   async #settle(operator: Operator): Promise<void> {
-    const { judge } = this
+    const { checker } = this
     await operator.waitUntil(
       'the shop is calm',
-      async () => judge.findUnserved() ?? (await findDifference(operator.shop, this.#site.hosts)) ?? judge.findUnserved(),
+      async () => checker.findUnserved() ?? (await findDifference(operator.shop, this.#site.hosts)) ?? checker.findUnserved(),
     )
-    judge.journal.declareCalm()
+    checker.journal.declareCalm()
     await this.#awaitEmptyList(operator, 'after a step')
-    await judge.data.audit()
-    this.#reportsAfterFaults ??= await judge.data.countReports()
+    await checker.data.audit()
+    this.#reportsAfterFaults ??= await checker.data.countReports()
   }
 
   async #awaitEmptyList(operator: Operator, when: Moment): Promise<void> {
     await operator.waitUntil('the list of problems is empty', async () => {
-      const alerts = await this.judge.alerts.read(operator.desk)
+      const alerts = await this.checker.alerts.read(operator.desk)
       return alerts === 'no response'
         ? 'status fails'
-        : findFalseAlarm(alerts === 'no list' ? [] : alerts, when, this.judge.journal)
+        : findFalseAlarm(alerts === 'no list' ? [] : alerts, when, this.checker.journal)
     })
   }
 
   async #awaitSchedule(operator: Operator): Promise<void> {
     await operator.waitUntil('the scheduled job has run after the last fault', async () =>
-      (await this.judge.data.countReports()) === this.#reportsAfterFaults ? 'there is no new report' : undefined,
+      (await this.checker.data.countReports()) === this.#reportsAfterFaults ? 'there is no new report' : undefined,
     )
   }
 
   async #close(operator: Operator): Promise<void> {
     const { hosts } = this.#site
     this.#story.tell('the shop closes')
-    await this.judge.data.audit()
+    await this.checker.data.audit()
     const { code } = await operator.probe(['stack', 'rm', 'shop'])
     if (code !== 0) throw new BrokenPromise('rest', `stack rm exited ${code}`)
     await Promise.all(hosts.map((host) => host.peer.stop()))

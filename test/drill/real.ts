@@ -7,9 +7,9 @@ import { lacksRelease } from '../support/earlier-releases.js'
 import { usageLines } from '../support/exceptions.js'
 import { isolate, labBlocker } from '../support/lab.js'
 import type { DrillArguments } from './arguments.js'
+import type { DrillChecker } from './checkers/checker.js'
 import { exceptions } from './exceptions.js'
 import { imagesBlocker } from './images/index.js'
-import type { Judge } from './judge/judge.js'
 import { Year } from './play.js'
 import { logDir, Site } from './site/site.js'
 import { previousRelease, projectDir } from './site/software.js'
@@ -36,14 +36,14 @@ export async function playReal(args: DrillArguments): Promise<boolean> {
     () => undefined,
     (error: Error) => error,
   )
-  year.judge.close()
-  const { requests, failed, orders } = year.judge.counts
+  year.checker.close()
+  const { requests, failed, orders } = year.checker.counts
   const summary = `${year.played.length} steps, ${requests} requests of which ${failed} failed under the exceptions above, ${orders} orders kept`
   const result =
     failure instanceof BrokenPromise
       ? `BROKEN PROMISE, ${failure.promise}: ${failure.message}`
       : failure && `THE DRILL FAILED: ${failure.stack}`
-  story.tell([...reportOf(year.judge)].join('\n'))
+  story.tell([...reportOf(year.checker)].join('\n'))
   story.tell(result ?? `all promises held: ${summary}`)
   const replay = `npm run drill -- ${flagsOf(args)}--steps '${year.played.map(formatStep).join('; ')}'`
   if (failure !== undefined) story.tell(`replay: ${replay}`)
@@ -53,7 +53,7 @@ export async function playReal(args: DrillArguments): Promise<boolean> {
   return failure === undefined
 }
 
-function* reportOf({ journal, requests, counts }: Judge): Generator<string> {
+function* reportOf({ journal, requests, counts }: DrillChecker): Generator<string> {
   yield* usageLines(exceptions, (each) => journal.uses.get(each) ?? 0)
   yield `\nFailed requests: ${counts.failed} of ${counts.requests}`
   for (const [name, count] of requests.failures) yield `${String(count).padStart(6)}  ${name}`

@@ -24,16 +24,16 @@ export function recordPassed(s: State): void {
       s.set({ passed: [...s.environment.passed, s.programOf(task)] })
 }
 
-export function judgeDecision(s: State, before: Before): void {
+export function checkDecision(s: State, before: Before): void {
   if (s.service.stopped) return
-  judgeFailure(s, before)
+  checkFailure(s, before)
   if (s.replicas === 0) return
-  judgeStops(s, before)
-  judgeRisk(s, before)
+  checkStops(s, before)
+  checkRisk(s, before)
 }
 
 /** No plan stops the last task that is known to work, or breaks `minRunning`, unless it was ordered to. */
-function judgeStops(s: State, before: Before): void {
+function checkStops(s: State, before: Before): void {
   const stopped = before.tasks.filter((task) => isSeen(s, task) && s.tables.task(task.handle)?.desired !== 'running')
   if (stopped.length === 0) return
   const isCurrent = (task: Task): boolean => s.programOf(task) === s.programOf(s.service)
@@ -55,7 +55,7 @@ function judgeStops(s: State, before: Before): void {
     const isMoved = !isRemoved && s.nodeOf(task)?.availability === 'drain'
     const counts = (other: Task): boolean =>
       isCanary && !isMoved ? isGood(s, other) : hasPassed(s, other) || (isRemoved && s.service.spec.task.mounts !== undefined)
-    // The same plan may go on to replace the task that it has kept. That stop is judged by itself.
+    // The same plan may go on to replace the task that it has kept. That stop is checked by itself.
     const replaced = isRemoved ? stopped.filter(({ handle }) => s.tables.task(handle)?.desired === 'shutdown') : []
     if ([...left, ...replaced].some((other) => counts(other) && !isDead(other))) continue
     if (isRemoved) throw new Violation('removes the last task that works')
@@ -73,7 +73,7 @@ function canWait(s: State, { slot }: Task): boolean {
 }
 
 /** No plan lets more slots than allowed depend on a version that has passed nowhere. */
-function judgeRisk(s: State, before: Before): void {
+function checkRisk(s: State, before: Before): void {
   const { rollout, spec } = s.service
   if (rollout === undefined || rollout.rollback !== undefined || hasPassed(s, s.service)) return
   const riskedIn = (tasks: readonly Task[]): readonly number[] => {
@@ -123,7 +123,7 @@ function wasInterrupted(s: State, task: Task | undefined): boolean {
 }
 
 /** No good version fails without a cause. */
-function judgeFailure(s: State, { service: was }: Before): void {
+function checkFailure(s: State, { service: was }: Before): void {
   const { rollout, specVersion } = s.service
   const hasFailed = specVersion > was.specVersion || (rollout?.phase === 'paused' && was.rollout?.phase !== 'paused')
   if (!hasFailed) return
@@ -136,7 +136,7 @@ function judgeFailure(s: State, { service: was }: Before): void {
   throw new Violation(`fails a good version: ${reason?.replace(/\d+/g, 'N')}`)
 }
 
-export function judgeState(s: State): void {
+export function checkState(s: State): void {
   const { kept = [], rollout, spec } = s.service
   const good = [...kept.filter(({ verdict }) => verdict === 'good'), ...(rollout?.phase === 'completed' ? [s.service] : [])]
   for (const program of good.map((version) => s.programOf(version))) {
@@ -144,11 +144,11 @@ export function judgeState(s: State): void {
     if (!s.environment.good.includes(program)) s.set({ good: [...s.environment.good, program] })
   }
   if (rollout?.done && !s.programOf(s.service).startsWith('good')) throw new Violation('counts a broken task as done')
-  if (s.scope.hasMigration) judgeMigrations(s)
-  if ((spec.task.mounts ?? spec.task.selfFenceAfterMs) !== undefined) judgeExclusion(s)
+  if (s.scope.hasMigration) checkMigrations(s)
+  if ((spec.task.mounts ?? spec.task.selfFenceAfterMs) !== undefined) checkExclusion(s)
 }
 
-function judgeMigrations(s: State): void {
+function checkMigrations(s: State): void {
   for (const task of s.allLive.filter(isMeantToRun)) {
     const end = s.environment.migrations[s.programOf(task)]
     if (task.service === migrationId && end === 'cancelled') throw new Violation('repeats a cancelled migration')
@@ -157,7 +157,7 @@ function judgeMigrations(s: State): void {
 }
 
 /** A slot stays with its volume, and a self-fencing task is replaced only once it has certainly stopped. */
-function judgeExclusion(s: State): void {
+function checkExclusion(s: State): void {
   const { mounts, selfFenceAfterMs } = s.service.spec.task
   for (const task of s.live.filter(({ desired, node }) => desired === 'running' && node !== undefined))
     for (const other of s.live.filter((each) => each.slot === task.slot && each.handle < task.handle && hasStarted(each))) {
@@ -168,12 +168,12 @@ function judgeExclusion(s: State): void {
 }
 
 /** A rollout that a fault holds up says what it waits for. */
-export function judgeWait({ service: { rollout } }: State): void {
+export function checkWait({ service: { rollout } }: State): void {
   if (isUnderWay(rollout) && rollout?.reason === '') throw new Violation('waits without naming a task')
 }
 
-/** The service settles once the faults are over. `judgeFailure` has already accepted the cause of a pause. */
-export function judgeRest(s: State): void {
+/** The service settles once the faults are over. `checkFailure` has already accepted the cause of a pause. */
+export function checkRest(s: State): void {
   const { rollout } = s.service
   if (rollout?.phase === 'paused') return
   if (rollout !== undefined && !hasEnded(rollout)) throw new Violation(`rests while the rollout is ${rollout.phase}`)

@@ -1,6 +1,6 @@
 /** Plays one history, and then lets it come to rest. */
 import { disturbancesIn } from './disturbances.js'
-import { judgeRest } from './properties.js'
+import { checkRest } from './properties.js'
 import { stepsMax } from './search.js'
 import { type State, Violation } from './state.js'
 import type { Stepper } from './steps.js'
@@ -28,7 +28,7 @@ export function replay(stepper: Stepper, history: string, print: (line: string) 
       else if (!take(step)) print('the command was refused')
     for (let steps = 0; take(''); steps++)
       if (steps > stepsMax) return s.service.rollout?.phase === 'paused' ? undefined : 'never rests'
-    judgeRest(s)
+    checkRest(s)
     return undefined
   } catch (error) {
     if (error instanceof Violation) return error.message

@@ -1,7 +1,7 @@
 import { hasEnded } from '../../lib/model/tasks/rollout.js'
 import type { Task } from '../../lib/model/tasks/task.js'
 import { disturbancesIn } from './disturbances.js'
-import { judgeRest } from './properties.js'
+import { checkRest } from './properties.js'
 import { type Snapshot, type State, Violation } from './state.js'
 import type { Stepper } from './steps.js'
 
@@ -43,7 +43,7 @@ export function search(
       own.add(hash)
       found?.push(s.save())
     } while (stepper.progress())
-    judgeRest(s)
+    checkRest(s)
   }
   let frontier = [s.save()]
   for (let depth = 1; depth <= o.depth; depth++) {

@@ -8,7 +8,7 @@ import { taskId } from '../../lib/model/tasks/task.js'
 import { placementSteps } from '../../lib/scheduler/index.js'
 import { checkSkippedPlans } from '../control/orchestrator/rollout/skipped-plans.js'
 import { disturbances } from './disturbances.js'
-import { judgeDecision, judgeState, judgeWait, recordPassed } from './properties.js'
+import { checkDecision, checkState, checkWait, recordPassed } from './properties.js'
 import type { Scope } from './scopes.js'
 import { RejectionViolation, State, Violation, webId } from './state.js'
 import { ms, nextReport, report, silenceOf } from './workers.js'
@@ -81,7 +81,7 @@ export class Stepper {
       s.set({ wakeAtMs })
       isDue = inputsOf(s) !== before
     }
-    judgeState(s)
+    checkState(s)
   }
 }
 
@@ -129,7 +129,7 @@ function endWait(s: State): boolean {
   if (stopped) disturbances.start(s)
   else if (s.replicas === 0) disturbances.wake(s)
   else if (faulty) {
-    judgeWait(s)
+    checkWait(s)
     disturbances.back(s, faulty.id)
   } else if (rollout?.isPausedByRequest) s.apply({ op: 'rollout.steer', id: webId, action: 'resume' }, ...newTry(s.tables, webId))
   else if (openCanaryOf(s.service)?.stage === 'watching') disturbances.promote(s)
@@ -154,7 +154,7 @@ function carryOut(s: State, steps: Iterable<Pick<PlanStep, 'ops'> & Partial<Plan
     if (ops.length === 0) continue
     const before = { service: s.service, tasks: s.tasks }
     s.apply(...ops)
-    judgeDecision(s, before)
+    checkDecision(s, before)
   }
   return earliestMs
 }

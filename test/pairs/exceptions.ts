@@ -1,8 +1,8 @@
 /** All anomalies that do not fail a case. No rule names an operation or a pair. Each is limited to a service, slot or host, and to a time. */
 
 import type { Exception } from '../support/exceptions.js'
-import type { Anomaly } from './judges/anomaly.js'
-import type { Rollout } from './judges/progress.js'
+import type { Anomaly } from './checkers/anomaly.js'
+import type { Rollout } from './checkers/progress.js'
 import { isUnplanned, noticeMs, type Outage, since } from './simulation/outages.js'
 import { names, progressDeadlineMs } from './simulation/shapes.js'
 import type { PairSimulation } from './simulation/simulation.js'
@@ -34,7 +34,7 @@ export const exceptions: readonly Rule[] = [
     kinds: ['no-answer'],
     covers(anomaly, sim) {
       const { brokenStartMs, pausedUntilMs } = sim.ledger
-      const requestedAtMs = sim.judge.progress.newest?.sinceMs ?? 0
+      const requestedAtMs = sim.checker.progress.newest?.sinceMs ?? 0
       const endMs = Math.max(brokenStartMs, pausedUntilMs, requestedAtMs) + progressDeadlineMs + startMs
       // A scale to one may keep the slot in which that version has started earlier.
       const isCause = Math.max(brokenStartMs, sim.outages.brokenAtMs) >= gapSinceMs(sim)
@@ -169,10 +169,10 @@ export const exceptions: readonly Rule[] = [
     name: 'a later command changes the result',
     why: 'The later command must win.',
     kinds: ['outdated', 'too-few', 'late-rollout'],
-    covers: ({ sinceMs, version }, { ledger, judge }) =>
+    covers: ({ sinceMs, version }, { ledger, checker }) =>
       version === undefined
         ? ledger.changedTasksAtMs > sinceMs
-        : judge.progress.requestedAfter(sinceMs).some((later) => later.version === version),
+        : checker.progress.requestedAfter(sinceMs).some((later) => later.version === version),
   },
   {
     name: 'an old task remains on a failed host',
@@ -191,8 +191,8 @@ export const exceptions: readonly Rule[] = [
     name: 'a scale skips a slot that waits for its data',
     why: 'No host can run that slot, with or without the scale. The result has the true count.',
     kinds: ['too-few'],
-    covers: ({ missing = 0 }, { outages, judge, time }) =>
-      missing <= judge.data.hosts().filter((host) => outages.of([host], time.nowMs - noticeMs).length > 0).length,
+    covers: ({ missing = 0 }, { outages, checker, time }) =>
+      missing <= checker.data.hosts().filter((host) => outages.of([host], time.nowMs - noticeMs).length > 0).length,
   },
   {
     name: 'a transfer or backup loses one of its hosts',
@@ -235,15 +235,15 @@ export const exceptions: readonly Rule[] = [
     name: 'a good version waits for its data beyond its deadline',
     why: 'The data is on an unavailable host, and the operator has set the deadline. Repeating the deploy must succeed.',
     kinds: ['failure'],
-    covers({ reason = '', about, version, sinceMs }, { outages, judge, time, ledger }) {
+    covers({ reason = '', about, version, sinceMs }, { outages, checker, time, ledger }) {
       // A command may follow a rollout whose deadline has been running since an earlier deploy or rollback to that version.
       const begins = (each: Rollout) => each.version === version && (each.repeat !== undefined || /rollback/.test(each.label))
-      const begun = about === undefined ? judge.progress.rollouts.findLast(begins) : undefined
+      const begun = about === undefined ? checker.progress.rollouts.findLast(begins) : undefined
       const fromMs = Math.min(sinceMs, begun?.sinceMs ?? sinceMs)
       return (
         pastDeadline.includes(reason) &&
         outages
-          .of(about === undefined ? judge.data.hosts() : [ledger.stackHosts.get(about) ?? ''], sinceMs)
+          .of(about === undefined ? checker.data.hosts() : [ledger.stackHosts.get(about) ?? ''], sinceMs)
           .some((outage) => Math.min(outage.untilMs, time.nowMs) - Math.max(outage.sinceMs, fromMs) >= progressDeadlineMs)
       )
     },
@@ -322,8 +322,8 @@ function wasAvoidable({ sinceMs, untilMs, host, cause }: Outage, sim: PairSimula
   )
 }
 
-function lacksAllData({ sinceMs }: Located, { judge, outages }: PairSimulation): boolean {
-  const hosts = judge.data.hosts()
+function lacksAllData({ sinceMs }: Located, { checker, outages }: PairSimulation): boolean {
+  const hosts = checker.data.hosts()
   return hosts.length > 0 && hosts.every((host) => outages.of([host], sinceMs - startMs).length > 0)
 }
 

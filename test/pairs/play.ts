@@ -4,10 +4,10 @@ import { checkSkippedPlans } from '../control/orchestrator/rollout/skipped-plans
 import { clusterKeys, found } from '../drill/simulated/founding.js'
 import { withCollectableSignals } from '../drill/simulated/signals.js'
 import { type Case, seedOf } from './case.js'
+import type { Anomaly } from './checkers/anomaly.js'
+import { checkPrivacy } from './checkers/privacy.js'
+import { checkEnding, checkSettling, type Settled } from './checkers/settling.js'
 import type { Rule } from './exceptions.js'
-import type { Anomaly } from './judges/anomaly.js'
-import { judgePrivacy } from './judges/privacy.js'
-import { judgeEnding, judgeSettling, type Settled } from './judges/settling.js'
 import { faultNames, type StepName, steps } from './operations/index.js'
 import { decide, deploy } from './operations/rollouts.js'
 import type { ExpectedRejection } from './rejections.js'
@@ -35,58 +35,58 @@ export async function play(testCase: Case): Promise<Played> {
   // Without a fault there is only one election, so Raft's heartbeats can be rare.
   const tickMs = names.some((name) => faultNames.includes(name)) ? 333 : 1_500
   const sim = new PairSimulation(seedOf(testCase), { shape: testCase.shape, needs }, tickMs)
-  const { judge, time, story } = sim
+  const { checker, time, story } = sim
   for (const keys of await clusterKeys(1)) found(sim, keys, seededRandom(1))
-  const escaped = (error: unknown): void => judge.escaped(error)
-  using _check = checkSkippedPlans((text) => judge.finds({ promise: 'settling', text }))
+  const escaped = (error: unknown): void => checker.escaped(error)
+  using _check = checkSkippedPlans((text) => checker.finds({ promise: 'settling', text }))
   process.on('unhandledRejection', escaped)
   try {
     const broken = await withCollectableSignals(() =>
-      time.run(Promise.race([judge.broken.promise, playGroups(sim, testCase)])),
+      time.run(Promise.race([checker.broken.promise, playGroups(sim, testCase)])),
     ).catch((error: unknown) => {
       escaped(error)
-      return judge.broken.promise
+      return checker.broken.promise
     })
-    return { story, broken, met: [...judge.met], rejections: judge.progress.rejections }
+    return { story, broken, met: [...checker.met], rejections: checker.progress.rejections }
   } finally {
     process.off('unhandledRejection', escaped)
   }
 }
 
 async function playGroups(sim: PairSimulation, { groups, seed }: Case): Promise<undefined> {
-  const { judge, ledger, visitors } = sim
-  await judgeEnding(sim, () => setUp(sim))
+  const { checker, ledger, visitors } = sim
+  await checkEnding(sim, () => setUp(sim))
   visitors.start()
-  void judge.watch()
+  void checker.watch()
   for (const group of groups) {
     ledger.hasOverlap ||= group.length > 1
     const settled = await playToRest(sim, () => playWithin(sim, group, seed === undefined ? 0 : seededLagMs))
     if (group === groups.at(-1)) await finish(sim, settled)
   }
-  await judgePrivacy(sim)
+  await checkPrivacy(sim)
 }
 
 async function playToRest(sim: PairSimulation, work: () => Promise<unknown>): Promise<Settled> {
-  const { judge, ledger, visitors } = sim
-  await judgeEnding(sim, work)
-  const settled = await judgeSettling(sim)
+  const { checker, ledger, visitors } = sim
+  await checkEnding(sim, work)
+  const settled = await checkSettling(sim)
   sim.tell(settled.waitsFor === undefined ? 'REST' : `WAITS for a ${settled.waitsFor}`)
   if (settled.waitsFor === undefined) {
-    judge.progress.rests(settled.service)
+    checker.progress.rests(settled.service)
     ledger.rests()
   }
   await visitors.sendGroup()
-  await judge.read()
-  await judge.evidence.readHistory()
+  await checker.read()
+  await checker.evidence.readHistory()
   return settled
 }
 
 /** Does what is left to the operator: promotes a canary, repeats a deploy that has failed, or replaces a broken version. */
 async function finish(sim: PairSimulation, { service, waitsFor }: Settled): Promise<void> {
-  const { judge, operator } = sim
+  const { checker, operator } = sim
   if (waitsFor === 'promotion') return await finish(sim, await playToRest(sim, () => decide(sim, 'promote', versionOf(service))))
-  if (waitsFor === undefined) await judge.candour.expectCleared(service)
-  const { version = '', outcome, repeat } = judge.progress.newest ?? {}
+  if (waitsFor === undefined) await checker.candour.expectCleared(service)
+  const { version = '', outcome, repeat } = checker.progress.newest ?? {}
   if (outcome !== 'failed' && !service.rollout?.rollback?.isAutomatic) return
   const again = repeat !== undefined && isGood(version) ? repeat : () => deploy(sim, operator.newVersion('good'))
   // The faults are over, so no exception covers another failure.

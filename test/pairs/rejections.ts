@@ -42,7 +42,7 @@ export const expectedRejections: readonly ExpectedRejection[] = [
     reason: 'ROLLED_BACK',
     commands: followers,
     when: 'the operator has aborted the rollout meanwhile',
-    applies: ({ sinceMs }, { judge }) => judge.progress.requestedAfter(sinceMs).some(({ label }) => label === 'abort'),
+    applies: ({ sinceMs }, { checker }) => checker.progress.requestedAfter(sinceMs).some(({ label }) => label === 'abort'),
   },
   {
     reason: 'VERSION_CONFLICT',
@@ -57,7 +57,7 @@ export const expectedRejections: readonly ExpectedRejection[] = [
     reason: 'VERSION_CONFLICT/superseded',
     commands: followers,
     when: 'a later command has asked for another version',
-    applies: ({ sinceMs }, { judge }) => judge.progress.requestedAfter(sinceMs).length > 0,
+    applies: ({ sinceMs }, { checker }) => checker.progress.requestedAfter(sinceMs).length > 0,
   },
   {
     reason: 'UPDATE_PAUSED/canary',

@@ -7,10 +7,10 @@ type Direction = 'given' | 'returned'
  * Walks from every exported value through results and members to the parameters of all calls.
  * @param entries declaration files
  * @param records names of types that the walk does not enter
- * @param files files whose members are not judged
+ * @param files files whose members are not checked
  */
 export function exactMembers(entries: readonly string[], records: RegExp, files: RegExp): readonly ts.Declaration[] {
-  // Without Node's types the program loads four times as fast. Members are judged by their text, so none is missed.
+  // Without Node's types the program loads four times as fast. Members are checked by their text, so none is missed.
   const options = { strict: true, module: ts.ModuleKind.NodeNext, lib: ['lib.es2018.d.ts'], types: [] }
   const program = ts.createProgram(entries, options)
   const checker = program.getTypeChecker()

@@ -28,7 +28,7 @@ async function drain({ site, host }: Scene, moveVolumes: boolean) {
   return () => nodes.activate(host.name)
 }
 
-/** A snapshot and a backup change no task, so `play` judges them by what they hold. */
+/** A snapshot and a backup change no task, so `play` checks them by what they hold. */
 export const operations: Readonly<Record<DataOperation, Play>> = {
   restart: async ({ host, container }) => host.engine.crash(container),
   update: (scene) => update(scene, withEnv),

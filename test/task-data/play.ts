@@ -20,9 +20,9 @@ import { isSaved, savedBindings } from '../../lib/features/backup/leader/plan.js
 import { type DataOperation, dataOperations, type Fate, fateOf, placeKinds } from '../../lib/model/data/fates.js'
 import type { PlaceKind } from '../../lib/model/data/storage-locations.js'
 import { sourceOf } from '../../lib/model/data/volume.js'
+import { clusterUnrest } from '../drill/simulated/check-rest.js'
 import { clusterKeys, found } from '../drill/simulated/founding.js'
 import type { Host } from '../drill/simulated/host.js'
-import { clusterUnrest } from '../drill/simulated/judge-rest.js'
 import { withCollectableSignals } from '../drill/simulated/signals.js'
 import { examples, specOf } from './kinds.js'
 import { operations, type Scene } from './operations.js'
@@ -54,7 +54,7 @@ const failoverMs = 20_000
 
 /** Rejects with the story if an invariant breaks. Only one case may be under way in a process. */
 export async function check(testCase: Case): Promise<void> {
-  const isRetained = await play(testCase, (scene) => judge(testCase, scene))
+  const isRetained = await play(testCase, (scene) => runCheck(testCase, scene))
   if (isRetained || testCase.variant !== 'plain') return
   const wasRetained = await play({ ...testCase, variant: 'old-cluster' }, async (scene) => {
     await operations[testCase.operation](scene)
@@ -112,13 +112,13 @@ async function setUp(site: DataSite, { kind, operation, variant }: Case): Promis
   return { site, cluster: cluster as Scene['cluster'], host, container }
 }
 
-async function judge(testCase: Case, scene: Scene): Promise<void> {
+async function runCheck(testCase: Case, scene: Scene): Promise<void> {
   const { kind, operation, variant } = testCase
   const { site, cluster, host, container } = scene
   const plan = await cluster.volumes.plan(operation, { services: ['db'] })
   const planned = plan.find(({ slot }) => slot === container.slot)?.fate ?? 'kept'
   if (variant !== 'old-worker') assert.equal(planned, fateOf({ kind }, operation), 'invariant 3: the plan follows the table')
-  if (operation === 'snapshot' || operation === 'backup') return await judgeCopy(scene, operation, planned)
+  if (operation === 'snapshot' || operation === 'backup') return await checkCopy(scene, operation, planned)
   const startMs = site.time.nowMs
   const result = await operations[operation](scene).catch((error: unknown) => {
     if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.reason === 'data-would-be-hidden') return error
@@ -197,7 +197,7 @@ async function recover({ site, cluster, host }: Scene, { kind, variant }: Case):
   assert(isDone && (await site.within(30_000, () => site.seenOn())), `invariant 2: ${command} does not bring the token back`)
 }
 
-async function judgeCopy({ site, cluster, host, container }: Scene, operation: DataOperation, planned: Fate): Promise<void> {
+async function checkCopy({ site, cluster, host, container }: Scene, operation: DataOperation, planned: Fate): Promise<void> {
   const view = site.leader?.peer?.manager.store.view() ?? assert.fail('no leader')
   const binding = savedBindings(view).find((name) => sourceOf(name) === container.source)
   const isNamed = omissionsOf(view).some(({ mount }) => mount === '/data')

@@ -12,7 +12,7 @@ export const token = 'order-4711'
 export class DataSite extends Site {
   readonly terminal: Terminal = new Terminal(this)
   readonly errors: unknown[] = []
-  readonly judge = {
+  readonly checker = {
     mounted: ({ containers }: Host['engine'], { source }: Container) => {
       const isOfSlot = source?.includes('skein-') === true
       if (isOfSlot && [...containers].some((other) => other.source === source && isRunning(other)))

@@ -97,7 +97,7 @@ interface Assessment {
   readonly nextMs: number | undefined
 }
 
-export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: LivenessView): NodeDecisions {
+export function evaluateNodes({ nodes, signs, settings, nowMs, listenUntilMs }: LivenessView): NodeDecisions {
   const assessments: { readonly node: Pick<Node, 'id' | 'state' | 'message'>; readonly found: Assessment }[] = []
   let up = 0
   let lastSilentMs = Number.NEGATIVE_INFINITY

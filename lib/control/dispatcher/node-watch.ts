@@ -1,4 +1,4 @@
-/** Runs `judgeNodes` during a term: schedules the checks, records the decisions and retries failed writes. */
+/** Runs `evaluateNodes` during a term: schedules the checks, records the decisions and retries failed writes. */
 import type { Clock } from '../../base/clock.js'
 import type { NodeState } from '../../model/nodes/node.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
@@ -6,7 +6,7 @@ import type { View } from '../../protocol/store/view.js'
 import type { AwakeTime } from './awake-time.js'
 import { Confirmations, type DialResult } from './confirmations.js'
 import { type HeartbeatSettings, provenDeadMs } from './heartbeat.js'
-import { judgeNodes, type Member } from './node-liveness.js'
+import { evaluateNodes, type Member } from './node-liveness.js'
 import type { Sessions } from './sessions.js'
 
 /** The leader's view of which nodes are alive. Implemented over SWIM. */
@@ -45,7 +45,7 @@ export class NodeWatch {
   readonly #confirmations: Confirmations | undefined
   /** Decisions whose proposals are in flight. */
   readonly #recording = new Map<string, NodeState>()
-  /** Nodes judged down whose records do not show it yet, each with its message. */
+  /** Nodes declared down whose records do not show it yet, each with its message. */
   readonly #lost = new Map<string, string>()
   #timer: { readonly atMs: number; readonly cancel: () => void } | undefined
   #listenUntilMs = Number.NEGATIVE_INFINITY
@@ -131,10 +131,10 @@ export class NodeWatch {
     const { lostMs } = awake
     if (lostMs > this.#lostMs) sessions.postpone(lostMs - this.#lostMs, nowMs)
     this.#lostMs = lostMs
-    // After a stall Node.js runs timers before it reads sockets. Wait for queued heartbeats before judging any node.
+    // After a stall Node.js runs timers before it reads sockets. Wait for queued heartbeats before evaluating any node.
     if (nowMs - plannedMs > settings().heartbeatMs / 2) this.#listenUntilMs = nowMs + settings().heartbeatMs
     let nodes = 0
-    const { changes, wakeAtMs } = judgeNodes({
+    const { changes, wakeAtMs } = evaluateNodes({
       nodes: view().nodes(),
       signs: (node) => {
         nodes++

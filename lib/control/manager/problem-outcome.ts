@@ -11,7 +11,7 @@ export type End = { readonly is: 'recovered' } | { readonly is: 'closed'; readon
 export type ProblemOutcome = End | { readonly is: 'unknown'; readonly why: string; readonly cause?: string | undefined }
 
 /**
- * Judges a problem that was listed, and is not found now. A new leader has only the webhook's notice, so an ending gets no more.
+ * Evaluates a problem that was listed, and is not found now. A new leader has only the webhook's notice, so an ending gets no more.
  * @param subject The problem's id after its topic.
  */
 export type Ending = (context: ProblemContext, subject: string, sinceMs: number) => ProblemOutcome
@@ -39,30 +39,30 @@ export function isRetired(node: Node): boolean {
   return node.state === 'down' && node.role !== 'manager' && (node.availability === 'drain' || isEphemeralWorker(node))
 }
 
-/** Calls `judge` only for a node that responds. */
+/** Calls `evaluate` only for a node that responds. */
 export function nodeOutcome(
   { view, isSilent }: ProblemContext,
   id: string,
-  judge: (node: Node) => ProblemOutcome,
+  evaluate: (node: Node) => ProblemOutcome,
 ): ProblemOutcome {
   const node = view.node(id)
   if (node === undefined) return closed('the node was removed')
   if (isRetired(node))
     return closed(`${node.name} is down, and ${node.availability === 'drain' ? 'drained' : 'not expected back'}`)
-  return node.state === 'ready' && !isSilent(node) ? judge(node) : unknown(`${node.name} does not respond`, nodeProblemId(id))
+  return node.state === 'ready' && !isSilent(node) ? evaluate(node) : unknown(`${node.name} does not respond`, nodeProblemId(id))
 }
 
-/** Calls `judge` only for a service that exists and is not switched off. A sleeping service still has to serve. */
+/** Calls `evaluate` only for a service that exists and is not switched off. A sleeping service still has to serve. */
 export function serviceOutcome(
   { view }: ProblemContext,
   id: string,
-  judge: (presented: PublicService, service: Service) => ProblemOutcome,
+  evaluate: (presented: PublicService, service: Service) => ProblemOutcome,
 ): ProblemOutcome {
   const service = view.service(id)
   if (service === undefined) return closed('the service was removed')
   if (service.stopped !== undefined) return closed('the service was stopped')
   const presented = presentService(view, service)
-  return isSwitchedOff(presented) ? closed('the service was scaled to 0') : judge(presented, service)
+  return isSwitchedOff(presented) ? closed('the service was scaled to 0') : evaluate(presented, service)
 }
 
 export function isSwitchedOff({ desired, asleep, job }: PublicService): boolean {

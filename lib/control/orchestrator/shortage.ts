@@ -45,7 +45,7 @@ export function planShortages(view: View, nowMs: number, hasNoNode: (task: Task)
   return { ops, isOpen }
 }
 
-/** Judges by the task that has waited longest, which the scheduler tries first. */
+/** Evaluates by the task that has waited longest, which the scheduler tries first. */
 function isTried(view: View, service: string, hasNoNode: (task: Task) => boolean): boolean {
   const { pending, pendingCount } = view.taskCounts(service)
   const [slot = 0] = pending.unordered

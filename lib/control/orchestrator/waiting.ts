@@ -12,7 +12,7 @@ import { fencedInMs, type Silence } from './fencing.js'
 import { deathsText, isQuarantined } from './node-death.js'
 import { startsAtMs } from './restart.js'
 import { reportWaitOf } from './shrink.js'
-import { judgeStops } from './stops/judge.js'
+import { evaluateStops } from './stops/evaluate-stops.js'
 import { Standings } from './stops/standing.js'
 import { isServing, nodeIsGone } from './task-predicates.js'
 
@@ -32,7 +32,7 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   const incumbent = before.find((each) => isServing(each) && !nodeIsGone(view, each))
   const standings = standingsOf(view, task, silence, nowMs)
   if (incumbent !== undefined) {
-    const decision = standings && judgeStops(standings, [incumbent], 'replace')
+    const decision = standings && evaluateStops(standings, [incumbent], 'replace')
     return decision?.awaited === undefined ? 'waits for its turn to replace the task before it' : decision.reason
   }
   const [unfenced] = before

@@ -17,7 +17,7 @@ import { OpenProblems } from './open-problems.js'
 
 export interface CollectorDeps extends FeatureDeps, Pick<ProblemContext, 'workersOf' | 'hasBlockedWorker'> {
   readonly usage: Pick<UsageWatch, 'lately' | 'lastRequests' | 'unreported'>
-  judgeCertificates(): ProblemContext['certificates']
+  evaluateCertificates(): ProblemContext['certificates']
 }
 
 const itemsMax = 500
@@ -42,7 +42,7 @@ export class ProblemCollector {
   constructor(deps: CollectorDeps) {
     this.#deps = deps
     this.listeners = new ListenerWatch(deps)
-    this.#certificates = rationed(deps.clock, 100, () => deps.judgeCertificates())
+    this.#certificates = rationed(deps.clock, 100, () => deps.evaluateCertificates())
     this.#findThrottled = rationed(deps.clock, 20, () => this.#find())
     this.#leaderlessSinceMs = deps.clock.wallMs()
   }
@@ -110,7 +110,7 @@ export class ProblemCollector {
     }
   }
 
-  /** A leader judges workers by their sessions. Without one, the failure detector is all that is left. */
+  /** A leader evaluates workers by their sessions. Without one, the failure detector is all that is left. */
   #silence(): (node: Node) => boolean {
     const { node: self, membership, voters } = this.#deps
     const [{ all, responsive }, { isLed }] = [voters(), this]

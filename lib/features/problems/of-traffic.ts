@@ -68,7 +68,7 @@ function recentErrors({ requestsOf }: ProblemContext, id: string) {
     : undefined
 }
 
-/** A quiet service is judged by its last requests. A site whose last requests all failed stays listed through its silence. */
+/** A quiet service is evaluated by its last requests. A site whose last requests all failed stays listed through its silence. */
 function lastErrors({ lastRequestsOf, wallMs }: ProblemContext, presented: PublicService) {
   const last = lastRequestsOf(presented.id)
   if (last === undefined || Math.round(last.failed) < errorsMin || Math.round(last.servedSince) > 0) return undefined

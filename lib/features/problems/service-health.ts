@@ -1,4 +1,4 @@
-/** The problem list judges a service's health. `doctor` and `skein service ps` read that judgement here. */
+/** The problem list evaluates a service's health. `doctor` and `skein service ps` read that result here. */
 
 import { SkeinError } from '../../base/errors.js'
 import type { Problem, ProblemList } from '../../protocol/contract/insight/problems.js'

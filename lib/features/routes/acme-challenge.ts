@@ -12,7 +12,7 @@ interface ChallengeResponse {
  * Whether the authority may be asked to fetch a challenge. Just after its restart, a leader's own node still counts as down,
  * although its proxy serves. That proxy would redirect the challenge, so silence never counts as confirmation. Pure.
  */
-export function judgeChallenge(
+export function evaluateChallenge(
   responses: readonly ChallengeResponse[],
   leader: string,
   round: number,

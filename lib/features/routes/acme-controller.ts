@@ -17,7 +17,7 @@ import { isRehearsal } from '../../protocol/store/resources/cluster/rebuild.js'
 import { quotaOf } from '../../protocol/store/resources/namespace/quotas.js'
 import { allRoutes } from '../../protocol/store/resources/service/http-routes.js'
 import { type ServedRoute, servedRoutes } from '../../protocol/store/resources/service/served-routes.js'
-import { judgeChallenge } from './acme-challenge.js'
+import { evaluateChallenge } from './acme-challenge.js'
 import { newKey, type OrderDeps, orderCertificate } from './acme-order.js'
 import { pauseAfter, retryAfterMs } from './acme-retry.js'
 import { readValidity, renewalMs } from './certificates.js'
@@ -240,7 +240,7 @@ export class AcmeController {
       if (isWildcard(host)) return await this.#addRecord(challengeRecord(host, answer), signal)
       for (let round = 1; ; round++, await wait()) {
         const responses = await proxies.callAll({ type: 'challenge', host, token, answer })
-        const decision = judgeChallenge(responses, this.#deps.node, round)
+        const decision = evaluateChallenge(responses, this.#deps.node, round)
         if (decision === 'published') return
         if (decision === 'failed') throw new Error(`no node can answer the challenge: ${listProblems(responses)}`)
       }

@@ -37,7 +37,7 @@ interface Counted {
 /** A longer pause lets a bad canary fail more requests. Each round costs a call to every node. */
 const roundMs = 1_000
 
-/** Collects the proxies' counts of requests while any service has a canary. The planner judges them. */
+/** Collects the proxies' counts of requests while any service has a canary. The planner evaluates them. */
 export class CanaryWatch {
   readonly loop: ControllerLoop
   readonly #deps: CanaryWatchDeps

@@ -9,7 +9,7 @@ import { plainHost } from '../../model/traffic/http-route.js'
 import type { Certificate, certificateMethods } from '../../protocol/contract/routes.js'
 import type { AcmeController } from './acme-controller.js'
 import { certificateDeps, renewalMs } from './certificates.js'
-import { judgeRouteCertificates } from './route-certificates.js'
+import { evaluateRouteCertificates } from './route-certificates.js'
 
 export function certificateHandlers(
   deps: ControlDeps,
@@ -17,7 +17,7 @@ export function certificateHandlers(
 ): Handlers<keyof typeof certificateMethods> {
   const list = (context: CallContext): readonly Certificate[] => {
     const controller = acmeController()
-    return judgeRouteCertificates(certificateDeps(deps), (host) => controller?.failureOf(host))
+    return evaluateRouteCertificates(certificateDeps(deps), (host) => controller?.failureOf(host))
       .filter((each) => sees(context, each))
       .map(({ changesAtMs: _, pem, ...each }) => ({
         ...each,

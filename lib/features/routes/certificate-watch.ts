@@ -1,7 +1,7 @@
 import { type ControllerDeps, type ControllerLoop, controllerLoop } from '../../control/manager/controllers/controller.js'
 import { clipped, type EventFacts } from '../../model/event.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
-import type { Judged } from './route-certificates.js'
+import type { EvaluatedCertificate } from './route-certificates.js'
 
 /** Timers do not follow a wall clock that is set, so no wait is longer than this. */
 const checkIntervalMs = 3_600_000
@@ -11,7 +11,7 @@ const settleMs = 500
 const eventsMax = 100
 
 /** Records an event when a route's certificate gets a problem, or a worse one. A new leader records lasting problems again. */
-export function certificateWatch(deps: ControllerDeps, judge: () => readonly Judged[]): ControllerLoop {
+export function certificateWatch(deps: ControllerDeps, evaluate: () => readonly EvaluatedCertificate[]): ControllerLoop {
   /** The problems that have their event. */
   let recorded = new Set<string>()
   return controllerLoop(deps, {
@@ -20,7 +20,7 @@ export function certificateWatch(deps: ControllerDeps, judge: () => readonly Jud
     gatherMs: settleMs,
     retryMs: 5_000,
     async round({ submit }) {
-      const all = judge()
+      const all = evaluate()
       const troubled = all.filter(({ problem }) => problem !== undefined)
       recorded = new Set(troubled.map(keyOf).filter((key) => recorded.has(key)))
       const fresh = troubled.filter((each) => !recorded.has(keyOf(each))).slice(0, eventsMax)
@@ -34,11 +34,11 @@ export function certificateWatch(deps: ControllerDeps, judge: () => readonly Jud
   })
 }
 
-function keyOf({ host, source, state, notAfter }: Judged): string {
+function keyOf({ host, source, state, notAfter }: EvaluatedCertificate): string {
   return `${host} ${source} ${state} ${notAfter?.getTime()}`
 }
 
 /** The kind is `service`, because managers of earlier releases refuse an unknown kind. */
-function eventOf({ service, namespace, state, problem = '' }: Judged): EventFacts {
+function eventOf({ service, namespace, state, problem = '' }: EvaluatedCertificate): EventFacts {
   return { kind: 'service', action: `certificate-${state}`, name: service, detail: clipped(problem), ...inNamespace(namespace) }
 }

@@ -1,4 +1,4 @@
-/** Judges the certificates of routes. */
+/** Evaluates the certificates of routes. */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { createSecureContext } from 'node:tls'

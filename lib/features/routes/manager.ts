@@ -8,7 +8,7 @@ import { certificateWatch } from './certificate-watch.js'
 import { certificateDeps, rejectBadCertificates } from './certificates.js'
 import { routeHandlers } from './handlers.js'
 import { routeProblems } from './problems.js'
-import { judgeRouteCertificates } from './route-certificates.js'
+import { evaluateRouteCertificates } from './route-certificates.js'
 import { rejectBadUsers } from './users.js'
 
 /** HTTP routes: their certificates, their users, and the requests of canaries. */
@@ -17,19 +17,19 @@ export function routesManager(deps: FeatureDeps & Pick<AcmeDeps, 'acme'>) {
   const watch = termSlot<ControllerLoop>(deps)
   const acme = termSlot<AcmeController>(deps)
   const failureOf = (host: string) => acme.peek()?.failureOf(host)
-  const judgeCertificates = () => judgeRouteCertificates({ ...certificateDeps(deps), open: deps.readSecret }, failureOf)
+  const evaluateCertificates = () => evaluateRouteCertificates({ ...certificateDeps(deps), open: deps.readSecret }, failureOf)
   const secrets = { seal: deps.sealSecret, open: deps.readSecret }
   return managerFeature({
     handlers: { ...routeHandlers(deps, failureOf), ...certificateHandlers(deps, acme.peek) },
     controllers: [
       ({ replan }) => canaries.hold(new CanaryWatch({ ...deps, replan })).loop,
-      () => watch.hold(certificateWatch(deps, judgeCertificates)),
+      () => watch.hold(certificateWatch(deps, evaluateCertificates)),
       () => acme.hold(new AcmeController({ ...deps, ...secrets, failed: () => watch.peek()?.wake() })).loop,
     ],
     problems: routeProblems,
     offers: {
-      judgeCertificates,
-      routeCertificates: () => judgeCertificates().map(({ changesAtMs: _, pem: _pem, ...certificate }) => certificate),
+      evaluateCertificates,
+      routeCertificates: () => evaluateCertificates().map(({ changesAtMs: _, pem: _pem, ...certificate }) => certificate),
       trafficOf: (service: string) => canaries.peek()?.trafficOf(service),
     },
     checkSpec({ service, spec, context }) {

@@ -16,7 +16,7 @@ export function isAt({ node, addresses = [] }: Listener, address: string): boole
 }
 
 /** @param reached The nodes at any of the addresses. */
-export function judgeName(host: string, addresses: readonly string[], reached: readonly Listener[]): PathStep {
+export function evaluateName(host: string, addresses: readonly string[], reached: readonly Listener[]): PathStep {
   const step = 'name'
   if (addresses.length === 0)
     return { step, state: 'broken', text: `${host} does not resolve; add a DNS record that points to a node` }

@@ -22,13 +22,13 @@ export function optionSteps(
     allow && step(`only clients from ${listed(allow)} are served; others get 403`),
     deny?.length ? step(`clients from ${listed(deny)} get 403`) : undefined,
     redirectTo === undefined ? undefined : step(`requests are redirected to ${redirectTo}`),
-    rateLimit && judgeRateLimit(view, rateLimit),
+    rateLimit && evaluateRateLimit(view, rateLimit),
     basicAuth && step(`only the users in secret ${basicAuth.secret} are served; others get 401`),
-    forwardAuth && judgeForwardAuth(view, service, new URL(forwardAuth.url)),
+    forwardAuth && evaluateForwardAuth(view, service, new URL(forwardAuth.url)),
   ].filter((each) => each !== undefined)
 }
 
-function judgeRateLimit(view: View, limit: RateLimit): PathStep {
+function evaluateRateLimit(view: View, limit: RateLimit): PathStep {
   const { requests, periodMs, burst } = resolveRateLimit(limit)
   const message = `each node has a rate limit for each client: ${requests} in ${periodMs / 1000} s, and ${burst} at once; further requests get 429`
   const { level } = routeOptionFields.rateLimit
@@ -40,7 +40,7 @@ function judgeRateLimit(view: View, limit: RateLimit): PathStep {
   )
 }
 
-function judgeForwardAuth(view: View, requester: Service, url: URL): PathStep {
+function evaluateForwardAuth(view: View, requester: Service, url: URL): PathStep {
   if (isOutside(url)) return step(`forward auth asks ${url.origin} about each request; that server is not checked here`)
   const service = findService(view, requester, url.hostname)
   if (service === undefined)

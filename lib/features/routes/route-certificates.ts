@@ -8,7 +8,7 @@ import { type CertificateDeps, readValidity, type Validity } from './certificate
 /** Somebody has to renew a certificate from a secret, which may take days. */
 const secretWarningMs = 14 * 86_400_000
 
-export interface Judged extends RouteCertificate {
+export interface EvaluatedCertificate extends RouteCertificate {
   /** When the state next changes by time alone. */
   readonly changesAtMs: number
   /** With the private key, so no response may hold it. */
@@ -16,30 +16,30 @@ export interface Judged extends RouteCertificate {
 }
 
 /** One for each host and source. @param failureOf Why the last ACME order for a host failed. */
-export function judgeRouteCertificates(
+export function evaluateRouteCertificates(
   { view, open, wallMs }: CertificateDeps,
   failureOf: (host: string) => string | undefined,
-): readonly Judged[] {
-  const judged = new Map<string, Judged>()
+): readonly EvaluatedCertificate[] {
+  const evaluated = new Map<string, EvaluatedCertificate>()
   for (const route of allRoutes(view)) {
     const { host, tls, service } = route
     const key = JSON.stringify([host, tls])
-    if (tls === undefined || judged.has(key)) continue
+    if (tls === undefined || evaluated.has(key)) continue
     const source = tls === 'acme' ? 'acme' : 'secret'
     const failure = source === 'acme' ? failureOf(host) : 'its secret cannot be read'
     const pem = pemOf(view, route, route.service.namespace, open)
     const validity = readValidity(pem)
     const info = { source, validity, failure: source === 'acme' || validity === undefined ? failure : undefined } as const
-    judged.set(key, {
+    evaluated.set(key, {
       host,
       service: service.spec.name,
       ...inNamespace(service.namespace),
       source,
       pem,
-      ...judgeCertificate(host, info, wallMs),
+      ...evaluateCertificate(host, info, wallMs),
     })
   }
-  return [...judged.values()]
+  return [...evaluated.values()]
 }
 
 interface CertificateInfo {
@@ -48,11 +48,11 @@ interface CertificateInfo {
   readonly failure: string | undefined
 }
 
-export function judgeCertificate(
+export function evaluateCertificate(
   host: string,
   { source, validity, failure }: CertificateInfo,
   wallMs: number,
-): Omit<Judged, 'host' | 'service' | 'source'> {
+): Omit<EvaluatedCertificate, 'host' | 'service' | 'source'> {
   const never = Number.POSITIVE_INFINITY
   if (validity === undefined) {
     if (failure === undefined) return { state: 'ordered', changesAtMs: never }

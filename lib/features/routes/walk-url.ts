@@ -1,4 +1,4 @@
-/** `skein why URL`: checks each step of a request's path. It goes on past a broken step where the next one can be judged. */
+/** `skein why URL`: checks each step of a request's path. It goes on past a broken step where the next one can be evaluated. */
 
 import { presentMode } from '../../control/manager/api/present/present-mode.js'
 import { listProblems, type NodeProxyResponse, type Proxies } from '../../control/manager/proxies.js'
@@ -26,7 +26,7 @@ import {
 import type { View } from '../../protocol/store/view.js'
 import { type NamespaceView, within } from '../../protocol/store/within.js'
 import { type CertificateDeps, certificateFault, validityOf } from './certificates.js'
-import { isAt, judgeName } from './name-step.js'
+import { evaluateName, isAt } from './name-step.js'
 import { optionSteps } from './option-steps.js'
 import { type TunnelDeps, tunnelSteps } from './tunnel-step.js'
 
@@ -83,7 +83,7 @@ export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: read
   const reached = responses.filter((response) => addresses.some((address) => isAt(response, address)))
   const doors = reached.length > 0 ? reached : responses
   const entries = doors.flatMap(({ node, problem }) => (problem === undefined ? node : []))
-  const steps = [judgeName(host, addresses, reached), markUnknown(judgeListeners(port, doors), doors)]
+  const steps = [evaluateName(host, addresses, reached), markUnknown(evaluateListeners(port, doors), doors)]
   if (published !== undefined) {
     steps.push(found('route', 'ok', { code: 'published-port', port, service: published.service.spec.name }))
     return [...steps, ...(await walkTasks(deps, published, published.port.mode === 'host' ? [] : entries))]
@@ -113,7 +113,7 @@ export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: read
       `${route.host}${route.path} goes to service ${service.spec.name}${isRedirected ? ', after a redirect to HTTPS' : ''}${pending ? `; ${pending}` : ''}`,
     ),
   )
-  if (scheme === 'https' || isRedirected) steps.push(judgeCertificate(deps, host, fullIndex.ofHost(host)))
+  if (scheme === 'https' || isRedirected) steps.push(evaluateCertificate(deps, host, fullIndex.ofHost(host)))
   steps.push(...optionSteps(view, route))
   if (route.redirectTo !== undefined && route.redirectTo !== host) return steps
   return [...steps, ...(await walkTasks(deps, { service, port: portsOf(view, service)[portIndex] as TaskPort }, entries))]
@@ -153,7 +153,7 @@ function withoutHolder(response: NodeProxyResponse): NodeProxyResponse {
   return { ...response, problem: response.problem && withoutPublisher(response.problem) }
 }
 
-function judgeListeners(port: number, responses: readonly NodeProxyResponse[]): PathStep {
+function evaluateListeners(port: number, responses: readonly NodeProxyResponse[]): PathStep {
   const count = responses.filter(({ problem }) => problem === undefined).length
   if (count === 0) return found('listening node', 'broken', `no node listens on port ${port}: ${listProblems(responses)}`)
   const message = `port ${port} is open on ${count} of ${responses.length} nodes`
@@ -168,7 +168,7 @@ function missingRoute({ host, path, port }: UrlTarget, others: readonly OwnedRou
   return found('route', 'broken', known.length === 0 ? message : `${message}; there are routes for ${known.join(', ')}`)
 }
 
-function judgeCertificate(
+function evaluateCertificate(
   { view, open, wallMs, acmeFailure, visibility }: WalkDeps,
   host: string,
   routes: readonly ServedRoute[],
@@ -233,13 +233,13 @@ async function walkTasks(deps: WalkDeps, { service, port }: Backend, entries: re
     unready === undefined
       ? found('healthy task', 'ok', has)
       : found('healthy task', 'warning', `${has}, and ${alsoUnready.length + 1} not ready: ${await explain(unready)}`),
-    markUnknown(judgeProbes(responses), responses),
+    markUnknown(evaluateProbes(responses), responses),
     ...(await tunnelSteps(deps, targets, accepting, port)),
     ...(errors === undefined ? [] : [found('answer', 'warning', `${errors}; see skein status`)]),
   ]
 }
 
-function judgeProbes(responses: readonly NodeProxyResponse[]): PathStep {
+function evaluateProbes(responses: readonly NodeProxyResponse[]): PathStep {
   const count = responses.filter(({ problem }) => problem === undefined).length
   if (count === 0) return found('port', 'broken', listProblems(responses.slice(0, 1)))
   const message = `${count} of ${responses.length} tasks accept a connection`

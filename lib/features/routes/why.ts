@@ -37,7 +37,7 @@ export async function withConnection(
   const owner = name?.state === 'ok' || codeOf(name) === 'foreign-addresses' ? 'node' : 'other'
   const found = wouldWake
     ? unknown('no connection was tried, because it would wake the service')
-    : judge(await Promise.all(addresses.slice(0, addressesMax).map(attempt)), port, owner)
+    : evaluate(await Promise.all(addresses.slice(0, addressesMax).map(attempt)), port, owner)
   const worse = listener.state === 'ok' || found.state === 'broken' ? found : listener
   const steps = result.steps.with(1, { step: listener.step, ...worse, text: `${listener.text}; ${found.text}` })
   const broken = steps.find(({ state }) => state === 'broken')
@@ -67,7 +67,7 @@ function codeOf(step: PathStep | undefined): PathStepReason['code'] | undefined 
   return step && (step.reason ?? pathStepReasonOf(step.text))?.code
 }
 
-function judge(attempts: readonly Attempt[], port: number, owner: 'node' | 'other'): Omit<PathStep, 'step'> {
+function evaluate(attempts: readonly Attempt[], port: number, owner: 'node' | 'other'): Omit<PathStep, 'step'> {
   const at = (...outcomes: readonly Attempt['outcome'][]): string =>
     attempts.flatMap(({ address, outcome }) => (outcomes.includes(outcome) ? address : [])).join(', ')
   const closed = at('refused', 'silent')

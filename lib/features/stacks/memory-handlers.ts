@@ -33,7 +33,7 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps)
       once(context, () => {
         const of = stackIn(stack, context)
         const newest = view().releasesOf(of).at(-1)
-        // Once its services are gone, the release can no longer be judged.
+        // Once its services are gone, the release can no longer be evaluated.
         const closed = newest && { closed: { id: newest.id, verdict: finalReleaseResult(view(), newest, store.time.peek()) } }
         return submit([{ op: 'release.down', ...of, by: callerName(view(), context), keepsHistory, ...closed }], context)
       }),

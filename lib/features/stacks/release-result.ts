@@ -1,5 +1,5 @@
 /**
- * The one result of a release, which the history, `follow` and the dashboard all show. The newest release is judged by its
+ * The one result of a release, which the history, `follow` and the dashboard all show. The newest release is evaluated by its
  * services, because its deploy may not have waited for them. Pure.
  */
 
@@ -25,13 +25,14 @@ export type ReleaseResult = Pick<Release, 'outcome' | 'reason' | 'code'>
 /** The release's outcome as of now. A failed release that is still the newest succeeds after all if its services recover. */
 export function evaluateRelease(view: View, release: Release, nowMs: number): ReleaseResult {
   if (view.releasesOf(release).at(-1)?.id !== release.id) return recordedResult(release)
-  return nextStep(release.run) ? { outcome: 'under-way', reason: '' } : judge(view, release, nowMs, 'open')
+  return nextStep(release.run) ? { outcome: 'under-way', reason: '' } : evaluate(view, release, nowMs, 'open')
 }
 
 /** What stays on record when the next release begins. */
 export function finalReleaseResult(view: View, release: Release, nowMs: number): ReleaseResult & Pick<Release, 'isRestorable'> {
-  const judged = judge(view, release, nowMs, 'closing')
-  const { code, ...result } = judged.outcome === 'under-way' ? ({ outcome: 'superseded', reason: '' } as ReleaseResult) : judged
+  const evaluated = evaluate(view, release, nowMs, 'closing')
+  const { code, ...result } =
+    evaluated.outcome === 'under-way' ? ({ outcome: 'superseded', reason: '' } as ReleaseResult) : evaluated
   // Otherwise the next rollback would pass over this release, and return to the one that it has replaced.
   const isRestorable = result.outcome !== 'succeeded' && hasRestoredServices(view, release, nowMs)
   if (levelOf(view.cluster) < releaseResultsLevel) return isRestorable ? { outcome: 'succeeded', reason: '' } : result
@@ -39,20 +40,20 @@ export function finalReleaseResult(view: View, release: Release, nowMs: number):
 }
 
 /** The result for services that have no history, as after an upgrade. */
-export function evaluateExistingServices(view: View, services: readonly Judged[], nowMs: number): ReleaseResult {
+export function evaluateExistingServices(view: View, services: readonly VersionRef[], nowMs: number): ReleaseResult {
   const hasFailed = services.some((each) => stateOf(view, each, nowMs, 'closing') === 'failed')
   return { outcome: hasFailed ? 'failed' : 'succeeded', reason: '' }
 }
 
-export function haveSucceeded(view: View, services: readonly Judged[], nowMs: number): boolean {
+export function haveSucceeded(view: View, services: readonly VersionRef[], nowMs: number): boolean {
   return services.every((each) => stateOf(view, each, nowMs, 'closing') === 'succeeded')
 }
 
 /** `closing` counts a healthy service as good before its trial is over, as the rollback of a service does. */
 type Moment = 'open' | 'closing' | 'after-failure'
-type Judged = Pick<ReleasedService, 'id' | 'specVersion'>
+type VersionRef = Pick<ReleasedService, 'id' | 'specVersion'>
 
-function judge(view: View, release: Release, nowMs: number, moment: Moment): ReleaseResult {
+function evaluate(view: View, release: Release, nowMs: number, moment: Moment): ReleaseResult {
   const { outcome, reason, stage, selection } = release
   const services = release.services.filter(({ name }) => selection?.includes(name) ?? true)
   if (outcome === 'succeeded' || (stage !== 'written' && outcome !== 'under-way')) return recordedResult(release)
@@ -75,7 +76,7 @@ function recordedResult({ outcome, reason, code }: Release): ReleaseResult {
 
 /** True for a rollback that has brought back all services except for jobs and migrations, whose reruns often fail. */
 function hasRestoredServices(view: View, { rollbackTo, stage, services }: Release, nowMs: number): boolean {
-  const isRestored = (each: Judged): boolean => {
+  const isRestored = (each: VersionRef): boolean => {
     const service = view.service(each.id)
     const isRerun = service !== undefined && (service.spec.mode?.job !== undefined || isMigration(view, service))
     return isRerun || stateOf(view, each, nowMs, 'closing') === 'succeeded'
@@ -84,14 +85,14 @@ function hasRestoredServices(view: View, { rollbackTo, stage, services }: Releas
 }
 
 /** The code with which a wait for the service rejects. */
-function codeOfFailure(view: View, { id, specVersion }: Judged): ErrorCode {
+function codeOfFailure(view: View, { id, specVersion }: VersionRef): ErrorCode {
   const { rollout } = view.service(id) ?? {}
   if (rollout !== undefined && rollout.specVersion > specVersion) return 'ERR_SKEIN_ROLLED_BACK'
   return rollout?.phase === 'paused' ? 'ERR_SKEIN_UPDATE_PAUSED' : 'ERR_SKEIN_TASKS_EXHAUSTED'
 }
 
 /** Undefined once a later rollout has replaced the record of the failure. */
-function failureReason(view: View, { id, specVersion }: Judged): string | undefined {
+function failureReason(view: View, { id, specVersion }: VersionRef): string | undefined {
   const service = view.service(id)
   if (service === undefined) return undefined
   const { rollout, why } = presentService(view, service)
@@ -99,7 +100,7 @@ function failureReason(view: View, { id, specVersion }: Judged): string | undefi
   return rollout.rollback?.from === specVersion ? rollout.reason : undefined
 }
 
-function stateOf(view: View, { id, specVersion }: Judged, nowMs: number, moment: Moment): ReleaseOutcome {
+function stateOf(view: View, { id, specVersion }: VersionRef, nowMs: number, moment: Moment): ReleaseOutcome {
   const service = view.service(id)
   if (service === undefined) return 'superseded'
   if ((service.rollout?.specVersion ?? 0) > specVersion) {

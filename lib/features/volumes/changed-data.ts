@@ -9,7 +9,7 @@ import { isTerminal } from '../../model/tasks/task.js'
 import { activeTransferOf } from '../../protocol/store/resources/transfer/queries.js'
 import { boundVolumesOfTask, volumeOwnerOf } from '../../protocol/store/resources/volume/queries.js'
 import { plannedIn } from './transfers/adopt.js'
-import { judgeData } from './transfers/data-decision.js'
+import { evaluateData } from './transfers/data-decision.js'
 
 /** The names of the bindings for whose data the first tasks of these specs would wait. A silent node's data counts as unchanged. */
 export async function changedData(
@@ -33,7 +33,7 @@ export async function changedData(
       (await engines.callAll(targets, 'inspectData', { sources: [sourceOf(name)] }, 2 * lookUpMs))[0]?.response ?? []
     return (
       inspection !== undefined &&
-      judgeData({ binding, isWritten: false, here: { ...owner, inspection }, others: [], mayMove: false }).type === 'wait'
+      evaluateData({ binding, isWritten: false, here: { ...owner, inspection }, others: [], mayMove: false }).type === 'wait'
     )
   }
   const unique = [...new Set(names)]

@@ -331,7 +331,7 @@ async function listVolumes({ store, engines, clock }: VolumeDeps): Promise<reado
       const owner = volumeOwnerOf(view, name)
       const isAdopted = owner === undefined ? view.volume(name) !== undefined && !isOnNodeDisk : owner.node === node.id
       const isInherited = view.volume(name) === undefined && view.cluster?.restoredFrom?.includes(labels[clusterLabel] ?? '')
-      // A copy without a record and metadata may be incomplete, so only an operator can judge it.
+      // A copy without a record and metadata may be incomplete, so only an operator can evaluate it.
       if ((!isOurs && !isAdopted && !isInherited) || (holdsCopy(name) && isDescribed(known, name, response))) continue
       if (!copies.has(name)) copies.set(name, [])
       copies.get(name)?.push({ node: node.id, nodeName: node.name, driver, mountpoint, labels })

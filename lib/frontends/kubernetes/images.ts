@@ -79,7 +79,7 @@ function buildCommand(draft: Draft, build: ImageBuild, image: string): string {
   return `docker build ${commandText(argv)}`
 }
 
-/** Judges a variable by its name. */
+/** Evaluates a variable by its name. */
 export function looksSecret(name: string): boolean {
   return /(?:PASSWORD|PASSWD|_PASS|SECRET|TOKEN|_KEY)$/i.test(name)
 }

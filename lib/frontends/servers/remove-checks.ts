@@ -46,7 +46,7 @@ async function checkIdleServices(client: Client, removal: Removal): Promise<read
   })
 }
 
-/** Judges the cluster's own plan for the node's drain. `services` are the qualified names of those that have tasks there. */
+/** Evaluates the cluster's own plan for the node's drain. `services` are the qualified names of those that have tasks there. */
 export async function checkDrain(client: Client, { target, node }: Leaver, { leavers, force }: Removal) {
   const result = { blockers: [] as unknown[], notes: [] as string[], services: [] as string[], hasDatabase: false }
   if (node === undefined || node.state === 'down') return result
@@ -85,7 +85,7 @@ export async function checkDrain(client: Client, { target, node }: Leaver, { lea
 
 /**
  * The rule by which the leader refuses a demotion, applied to the end state: a majority of the remaining voters must respond.
- * `doctor` judges a stop instead, after which the manager still counts as a voter.
+ * `doctor` evaluates a stop instead, after which the manager still counts as a voter.
  */
 function quorumBlockers(removal: Removal, { voters, reachable }: Status['quorum']): unknown[] {
   const leaving = removal.leavers.filter(({ node }) => node !== undefined && isVoter(node))

@@ -1,6 +1,6 @@
 /** The decisions of `server upgrade`: its order, its gate, its hold, and the tasks that it restarts. Pure. */
 import { holdLabel } from '../../model/level.js'
-import { type Dial, failureTolerance, judgePairs } from '../../model/nodes/dials.js'
+import { type Dial, evaluatePairs, failureTolerance } from '../../model/nodes/dials.js'
 import { type Load, overloadRemedy } from '../../model/nodes/overload.js'
 import { isStalled } from '../../model/nodes/stalled-disk.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
@@ -45,7 +45,7 @@ export function restartBlockers({ next, nodes, status: { quorum, stale }, findin
   const staying = nodes
     .filter((node) => node.id !== next.id && isVoter(node) && node.state === 'ready' && !isStalled(node.load))
     .map(({ id }) => id)
-  const pairs = Object.values(judgePairs(staying, dials)).flat()
+  const pairs = Object.values(evaluatePairs(staying, dials)).flat()
   const cut = pairs.map((pair) => pair.map(nameOf).join(' and ')).join(', ')
   const hint = overloadRemedy(nodes.filter(({ id }) => pairs.flat().includes(id))) ?? "open the peers' port there"
   if (failureTolerance(quorum.voters, staying, pairs) < 0)

@@ -1,14 +1,14 @@
-import type { Judge } from './judge.js'
 import type { Leadership } from './leaders.js'
+import type { ProtocolChecker } from './protocol-checker.js'
 import { commandOf, isFromLeader, numberOf, type Rpc, snapshotOf } from './rpc.js'
 import { show } from './show.js'
 import type { RunViolations } from './violations.js'
 
-/** The servers' state machines. Judges what they are given, and what leaders declare committed. */
+/** The servers' state machines. Checks what they are given, and what leaders declare committed. */
 export class Commits {
   /** The latest command that any server has applied. Commands stand in every log in the order of their numbers. */
   latest = { number: 0, index: 0 }
-  readonly #judge: Judge
+  readonly #checker: ProtocolChecker
   readonly #violations: RunViolations
   readonly #lastApplied = new Map<number, number>()
   readonly #applied = new Map<number, { readonly number: number; readonly by: number }>()
@@ -19,8 +19,8 @@ export class Commits {
   /** The requests that each server has received and not refused. */
   readonly #taken = new Map<number, Set<Rpc>>()
 
-  constructor(judge: Judge, violations: RunViolations) {
-    this.#judge = judge
+  constructor(checker: ProtocolChecker, violations: RunViolations) {
+    this.#checker = checker
     this.#violations = violations
   }
 
@@ -55,8 +55,8 @@ export class Commits {
   requested(id: number, to: number, { term, leaderCommit, lastIndex }: Rpc): void {
     const least = this.#leastCommitted.get(id) ?? 0
     // A leader may tell a follower no more than the follower has, or gets with this request.
-    const mayBeCapped = leaderCommit >= lastIndex || leaderCommit <= (this.#judge.leaders.of(term)?.acknowledged.get(to) ?? 0)
-    if (leaderCommit < least && !mayBeCapped && term === this.#judge.of(id).leaderTerm) {
+    const mayBeCapped = leaderCommit >= lastIndex || leaderCommit <= (this.#checker.leaders.of(term)?.acknowledged.get(to) ?? 0)
+    if (leaderCommit < least && !mayBeCapped && term === this.#checker.of(id).leaderTerm) {
       const message = `S${id} sends the leaderCommit ${leaderCommit}, although it has applied index ${least}`
       this.#violations.brokeRule('commit-index', message, 'Take leaderCommit only if it is above commitIndex')
     }
@@ -65,18 +65,18 @@ export class Commits {
 
   /** Server `id` treats `index` as committed in the log of the leader of `term`. */
   #declared(id: number, term: number, index: number): void {
-    const judge = this.#judge
-    const leadership = judge.leaders.of(term)
+    const checker = this.#checker
+    const leadership = checker.leaders.of(term)
     const own = leadership?.id === id ? leadership : undefined
-    if (index > judge.committed) this.#checkRule(id, own, index)
+    if (index > checker.committed) this.#checkRule(id, own, index)
     if (own === undefined || index <= own.committed) return
     own.committed = index
-    for (const later of judge.leaders.all()) judge.checkCompleteness(own, later)
+    for (const later of checker.leaders.all()) checker.checkCompleteness(own, later)
   }
 
   applied(id: number, index: number, command: unknown): void {
-    const { leaders } = this.#judge
-    const { leaderTerm, restarts } = this.#judge.of(id)
+    const { leaders } = this.#checker
+    const { leaderTerm, restarts } = this.#checker.of(id)
     const last = this.lastApplied(id)
     const number = numberOf(command)
     const fail = (message: string, advice?: string): never =>
@@ -116,39 +116,39 @@ export class Commits {
 
   /** The advice for a follower that has applied `index` because of leaderCommit, although no request has reached that far. */
   #unverified(id: number, index: number): string | undefined {
-    const requests = [...(this.#taken.get(id) ?? [])].filter(({ term }) => term === this.#judge.of(id).leaderTerm)
+    const requests = [...(this.#taken.get(id) ?? [])].filter(({ term }) => term === this.#checker.of(id).leaderTerm)
     const verified = Math.max(...requests.map(({ lastIndex }) => lastIndex))
     if (index <= verified || !requests.some(({ leaderCommit }) => leaderCommit >= index)) return undefined
     return `Its leader's requests have verified its log only up to index ${verified}. Commit no further than prevLogIndex + entries.length of a request that you accept`
   }
 
   #checkRule(id: number, own: Leadership | undefined, index: number): void {
-    const judge = this.#judge
+    const checker = this.#checker
     // The server may have learned of the commit under an earlier leader, and show it only now.
-    if (!judge.leaders.all().some((leadership) => this.#mayCommit(leadership, index))) {
+    if (!checker.leaders.all().some((leadership) => this.#mayCommit(leadership, index))) {
       const message =
         own === undefined ? `S${id} applies index ${index}, which no leader has committed` : this.#explain(own, index)
-      const stale = own !== undefined && holders(own, index) < judge.majority ? own.staleReply : undefined
+      const stale = own !== undefined && holders(own, index) < checker.majority ? own.staleReply : undefined
       const advice = `It has received a reply to a request of term ${stale?.term}. Ignore replies to requests of earlier terms`
       this.#violations.brokeRule('commit-rule', message, stale !== undefined && stale.lastIndex >= index ? advice : undefined)
       return
     }
-    judge.committed = index
+    checker.committed = index
     // A leader may send entries before it stores them (thesis §10.2.1). It vouches for them when the majority needs its copy.
-    if (own !== undefined && this.#mayCommit(own, index) && holders(own, index) === judge.majority)
-      judge.promises(judge.of(id), own.term, index)
+    if (own !== undefined && this.#mayCommit(own, index) && holders(own, index) === checker.majority)
+      checker.promises(checker.of(id), own.term, index)
   }
 
   /** An entry of an earlier term is also safe when every server has it (§5.4.2). */
   #mayCommit(leadership: Leadership, index: number): boolean {
-    const { majority, conducts } = this.#judge
+    const { majority, conducts } = this.#checker
     const ownTermIndex = Math.max(index, leadership.base.index + 1)
     return holders(leadership, ownTermIndex) >= majority || holders(leadership, index) === conducts.length
   }
 
   #explain(leadership: Leadership, index: number): string {
     const { id, term, acknowledged } = leadership
-    const { leaders, majority, conducts } = this.#judge
+    const { leaders, majority, conducts } = this.#checker
     const commits = `S${id} commits index ${index} in term ${term}`
     const count = holders(leadership, index)
     if (count >= majority) {

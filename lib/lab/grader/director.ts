@@ -18,7 +18,7 @@ const redeliveriesMax = 4
 
 /**
  * The moves from which scenarios are written. A move reacts to what the Raft has sent, so it fits any style of Raft, and it gives
- * up quietly where a correct Raft refuses. Only the judge fails a run.
+ * up quietly where a correct Raft refuses. Only the checker fails a run.
  */
 export class Director {
   readonly sim: GraderSimulation
@@ -61,7 +61,7 @@ export class Director {
 
   /** Other servers that make a majority with `id`. */
   majorityWith(id: number): number[] {
-    return shuffle(this.random, this.allBut(id)).slice(0, this.sim.judge.majority - 1)
+    return shuffle(this.random, this.allBut(id)).slice(0, this.sim.checker.majority - 1)
   }
 
   /** Returns the messages that the action has caused. */
@@ -139,7 +139,7 @@ export class Director {
   /** Restarts a server, and makes it show the term, the vote and the log that it has kept. */
   examine(id: number): void {
     this.restart(id)
-    const { term, votes } = this.sim.judge.of(id)
+    const { term, votes } = this.sim.checker.of(id)
     this.redeliver(id, ({ rpc }) => rpc.term < term)
     this.redeliver(id, ({ rpc, from }) => rpc.kind === 'requestVote' && rpc.term === term && from !== votes.get(term)?.candidate)
     this.campaign(id)
@@ -172,15 +172,15 @@ export class Director {
   }
 
   leads(id: number, others: readonly number[] = []): boolean {
-    return this.sim.judge.leaderAmong([id, ...others])?.id === id
+    return this.sim.checker.leaderAmong([id, ...others])?.id === id
   }
 
   /** Lets `id` campaign among `voters`, several times if needed. No entry of the new leader is delivered. */
   elect(id: number, voters: readonly number[]): boolean {
-    const { judge, options } = this.sim
+    const { checker, options } = this.sim
     const only = ({ from, to, rpc, replyTo }: Message): boolean =>
       replyTo !== undefined ||
-      (from === id && (rpc.kind === 'requestVote' || rpc.kind === 'other' || rpc.term < judge.of(to).term))
+      (from === id && (rpc.kind === 'requestVote' || rpc.kind === 'other' || rpc.term < checker.of(to).term))
     this.loseAll()
     for (let attempt = 0; attempt < 6 && !this.leads(id, voters); attempt++) {
       // Some Rafts refuse to vote while they believe in a leader (§6).
@@ -199,11 +199,11 @@ export class Director {
 
   /** Whether the follower has acknowledged this command to the leader. */
   has(follower: number, leader: number, command: number): boolean {
-    const { judge } = this.sim
-    const term = judge.of(leader).ledTerm
-    const acknowledged = judge.leaders.of(term)?.acknowledged.get(follower) ?? 0
+    const { checker } = this.sim
+    const term = checker.of(leader).ledTerm
+    const acknowledged = checker.leaders.of(term)?.acknowledged.get(follower) ?? 0
     for (let index = acknowledged; index > 0; index--) {
-      const number = judge.leaders.commandAt(term, index) ?? 0
+      const number = checker.leaders.commandAt(term, index) ?? 0
       if (number > 0) return number >= command
     }
     return false
@@ -250,10 +250,10 @@ export class Director {
   campaign(id: number): Message[] {
     const isBallot = ({ from, rpc, replyTo }: Message): boolean =>
       from === id && rpc.kind === 'requestVote' && replyTo === undefined
-    const { judge } = this.sim
+    const { checker } = this.sim
     // A reply with a later term would end the pre-vote, and two candidates would never share a term.
-    const notAhead = this.allBut(id).filter((other) => judge.of(other).term <= judge.of(id).term)
-    const targets = notAhead.length + 1 >= judge.majority ? notAhead : this.allBut(id)
+    const notAhead = this.allBut(id).filter((other) => checker.of(other).term <= checker.of(id).term)
+    const targets = notAhead.length + 1 >= checker.majority ? notAhead : this.allBut(id)
     this.loseAll()
     this.wake(id)
     this.flow(id, targets, { only: ({ rpc }) => rpc.kind === 'other', until: () => this.pending(isBallot).length > 0 })

@@ -34,7 +34,7 @@ export function momentMs({ timeoutMs }: Habits): number {
 const sendWaitMs = 5
 const followAdvice = 'Take the newer term of every request and reply, also of one that you refuse, and become a follower'
 
-/** Judges how one server, from a start to a crash, reacts to what it receives: it takes newer terms, and resets its timer. */
+/** Checks how one server, from a start to a crash, reacts to what it receives: it takes newer terms, and resets its timer. */
 export class Reactions {
   readonly #id: number
   readonly #habits: Habits
@@ -86,7 +86,7 @@ export class Reactions {
     }
   }
 
-  /** Returns the judge of the reply, which may be sent later. */
+  /** Returns the checker of the reply, which may be sent later. */
   receivedRequest(message: Message): (term: number, isAccepting: boolean) => void {
     const { rpc } = message
     const receipt = { message, term: rpc.term, atMs: this.#clock.nowMs }

@@ -1,4 +1,4 @@
-/** Reads the paper's fields from a student's requests. Other fields, and other methods, are carried but not judged. */
+/** Reads the paper's fields from a student's requests. Other fields, and other methods, are carried but not checked. */
 
 import { show } from './show.js'
 import { similarField } from './spelling.js'
@@ -23,7 +23,7 @@ export interface Rpc {
 
 export type Fields = Readonly<Record<string, unknown>>
 
-/** No log comes near this length. The bound keeps the judge's loops short. */
+/** No log comes near this length. The bound keeps the checker's loops short. */
 const indexMax = 100_000
 const other: Rpc = { kind: 'other', term: 0, index: 0, logTerm: 0, lastIndex: 0, leaderCommit: 0 }
 const positionFields = {

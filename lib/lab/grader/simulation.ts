@@ -2,9 +2,9 @@ import { chanceFor } from '../sim/sim-plan.js'
 import type { Action, CrashPoint, Message, MessageName, Step } from './actions.js'
 import { Commits } from './commits.js'
 import { runningNow, setRunning } from './globals.js'
-import { Judge } from './judge.js'
 import { Life } from './life.js'
 import { limits } from './limits.js'
+import { ProtocolChecker } from './protocol-checker.js'
 import { type Habits, Reactions } from './reactions.js'
 import { commandOf, isAccepting, isFields, isIndex, readRequest, snapshotOf } from './rpc.js'
 import { withEntriesOf } from './short-requests.js'
@@ -18,7 +18,7 @@ export interface SimulationOptions extends Habits {
   readonly subject: Subject
   readonly seed: number
   readonly size: number
-  /** The first stage judges only terms and votes. */
+  /** The first stage checks only terms and votes. */
   readonly depth: 'terms' | 'logs'
   readonly endsAt: 'mistake' | 'damage'
   /** Whether the story tells what is stored. */
@@ -37,7 +37,7 @@ export class GraderSimulation {
   readonly options: SimulationOptions
   readonly ids: readonly number[]
   readonly violations: RunViolations
-  readonly judge: Judge
+  readonly checker: ProtocolChecker
   readonly commits: Commits
   readonly story: Story | undefined
   readonly messages: Message[] = []
@@ -63,8 +63,8 @@ export class GraderSimulation {
     this.options = options
     this.ids = Array.from({ length: options.size }, (_, at) => at + 1)
     this.violations = new RunViolations(options.endsAt, options.knownCause)
-    this.judge = new Judge(options.size, options.depth, this.violations)
-    this.commits = new Commits(this.judge, this.violations)
+    this.checker = new ProtocolChecker(options.size, options.depth, this.violations)
+    this.commits = new Commits(this.checker, this.violations)
     this.story = options.story
   }
 
@@ -103,7 +103,7 @@ export class GraderSimulation {
   }
 
   #isPossible(step: Step): boolean {
-    if (step.kind === 'snapshot') return this.commits.lastApplied(step.server) > this.judge.of(step.server).compacted
+    if (step.kind === 'snapshot') return this.commits.lastApplied(step.server) > this.checker.of(step.server).compacted
     if (step.kind !== 'deliver') return true
     const message = this.#messageOf(step)
     // The callback of a request does not survive a crash.
@@ -114,7 +114,7 @@ export class GraderSimulation {
     const request = this.find(message)
     if (entriesOf === undefined) return request
     const earlier = this.options.capsLeaderCommit ? undefined : this.find(entriesOf)
-    return request && earlier && withEntriesOf(request, earlier, this.judge.leaders)
+    return request && earlier && withEntriesOf(request, earlier, this.checker.leaders)
   }
 
   #told(action: number, id: number, run: () => void): void {
@@ -132,7 +132,7 @@ export class GraderSimulation {
     if (step.kind === 'deliver') this.#deliver(this.#messageOf(step) as Message)
     else if (step.kind === 'wake') {
       const before = this.#requests
-      this.story?.event(this.judge.leaderAmong([id]) === undefined ? 'times out' : 'runs its timer')
+      this.story?.event(this.checker.leaderAmong([id]) === undefined ? 'times out' : 'runs its timer')
       this.#runClock(id, this.life(id).nowMs + wakeTimeoutsMax * this.options.timeoutMs, () => this.#requests > before)
     } else if (step.kind === 'submit') {
       const command = commandOf(++this.commands)
@@ -143,7 +143,7 @@ export class GraderSimulation {
       this.story?.event(`takes a snapshot through index ${index}`)
       this.commits.mayRestore(id, index)
       this.#callMethod(id, 'takeSnapshot', index, snapshotOf(index))
-      this.judge.of(id).compacted = index
+      this.checker.of(id).compacted = index
     }
   }
 
@@ -166,16 +166,16 @@ export class GraderSimulation {
     const reactions = this.#reactions.get(to) as Reactions
     if (replyTo !== undefined) {
       reactions.receivedReply(message)
-      if (rpc.kind === 'requestVote') this.judge.of(to).ballots.received(message)
-      const leadership = this.judge.leaders.of(this.judge.of(to).ledTerm)
+      if (rpc.kind === 'requestVote') this.checker.of(to).ballots.received(message)
+      const leadership = this.checker.leaders.of(this.checker.of(to).ledTerm)
       if (leadership !== undefined && message.isAccepting && rpc.kind !== 'requestVote' && rpc.term < leadership.term)
         leadership.staleReply = rpc
       this.#call(to, 'the callback for a reply', () => replyTo.caller?.onReply(fields))
       return
     }
     const life = this.life(to)
-    const arrival = this.judge.arrived(to, rpc)
-    const judgeReply = reactions.receivedRequest(message)
+    const arrival = this.checker.arrived(to, rpc)
+    const checkReply = reactions.receivedRequest(message)
     this.commits.arrived(to, rpc, Math.max(arrival.term, reactions.term))
     let hasReplied = false
     const reply = this.#effect(to, life, 'reply', (results: unknown) => {
@@ -188,10 +188,10 @@ export class GraderSimulation {
       if (!message.isShortened)
         this.#post(to, from, results, { method, rpc, term, replyTo: message, isAccepting: accepts, caller: undefined })
       if (rpc.kind === 'other') return
-      if (accepts) this.judge.accepted(to, from, rpc, arrival, results)
-      else this.judge.rejected(to, from, rpc, arrival, term)
+      if (accepts) this.checker.accepted(to, from, rpc, arrival, results)
+      else this.checker.rejected(to, from, rpc, arrival, term)
       if (!accepts) this.commits.rejected(to, rpc)
-      judgeReply(term, accepts)
+      checkReply(term, accepts)
     })
     const returned = this.#callMethod(to, method, fields, reply)
     if (!hasReplied && isFields(returned) && 'term' in returned) this.#call(to, activityOf(method), () => reply(returned))
@@ -201,7 +201,7 @@ export class GraderSimulation {
     const { nowMs } = this.life(id)
     this.life(id).isDead = true
     this.#crash = undefined
-    this.judge.restarted(id)
+    this.checker.restarted(id)
     this.commits.restarted(id)
     if (isWholeStep) this.story?.event('crashes')
     else this.story?.effect('crashes')
@@ -212,7 +212,7 @@ export class GraderSimulation {
   #start(id: number, nowMs: number): void {
     const life = new Life({
       nowMs,
-      random: chanceFor(this.options.seed, id + 8 * this.judge.of(id).restarts),
+      random: chanceFor(this.options.seed, id + 8 * this.checker.of(id).restarts),
       print: (values) => this.#print(id, values),
       reject: ({ property, message }) => this.violations.end(property, `S${id} ${message}`),
     })
@@ -225,7 +225,7 @@ export class GraderSimulation {
 
   /** All that the student's code can do to the simulation. */
   #host(id: number, life: Life): object {
-    const { judge, commits, story } = this
+    const { checker, commits, story } = this
     const peers = this.ids.filter((other) => other !== id)
     const reactions = this.#reactions.get(id) as Reactions
     const hasLogs = this.options.depth === 'logs'
@@ -241,12 +241,12 @@ export class GraderSimulation {
           return reject('calls host.call wrongly. Expected a peer, the name of a method, an object and a function')
         const { rpc, entries } = readRequest(method, args, this.options.depth, reject)
         const caller = { life, onReply: onReply as (reply: unknown) => void }
-        if (story !== undefined && rpc.kind === 'appendEntries' && judge.leaders.of(rpc.term)?.id !== id)
+        if (story !== undefined && rpc.kind === 'appendEntries' && checker.leaders.of(rpc.term)?.id !== id)
           story.effect(`leads term ${rpc.term}`)
         story?.listed(`sends ${clip(method, 40)} to `, `S${to}`)
         this.#requests++
         this.#post(id, to, args, { method, rpc, term: rpc.term, replyTo: undefined, isAccepting: false, caller })
-        judge.requested(id, rpc, entries, { mayBeLate: reactions.mayBeLate(this.last.activity) })
+        checker.requested(id, rpc, entries, { mayBeLate: reactions.mayBeLate(this.last.activity) })
         commits.requested(id, to, rpc)
         reactions.sent(to, method, rpc, this.last.activity)
       }),
@@ -263,7 +263,7 @@ export class GraderSimulation {
       restore: this.#effect(id, life, 'apply', (index: unknown, data: unknown) => {
         if (index !== 0) story?.effect(`restores the snapshot through index ${show(index)}`)
         commits.restored(id, indexFor('restore', index), data)
-        judge.of(id).compacted = index as number
+        checker.of(id).compacted = index as number
       }),
     }
   }

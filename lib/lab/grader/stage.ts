@@ -157,9 +157,9 @@ function clarity({ sim, scenario }: Run): number {
 }
 
 /** A Raft with a no-op replicates during the first stage. An error in that code under faults belongs to the second stage. */
-function isErrorOfReplication({ options, violations, messages, last, judge }: GraderSimulation): boolean {
+function isErrorOfReplication({ options, violations, messages, last, checker }: GraderSimulation): boolean {
   if (options.depth !== 'terms' || violations.ending?.property !== 'error') return false
-  const isReplicating = last.activity === 'appendEntries' || judge.leaderAmong([last.server]) !== undefined
+  const isReplicating = last.activity === 'appendEntries' || checker.leaderAmong([last.server]) !== undefined
   return isReplicating && last.activity !== 'requestVote' && messages.some(({ rpc }) => rpc.lastIndex > 0)
 }
 

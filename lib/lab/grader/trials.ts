@@ -135,9 +135,9 @@ class Calm {
 
   /** Returns true once the servers have done all that the trial asks. */
   #serveClient(): boolean {
-    const { judge, commits, options } = this.#sim
+    const { checker, commits, options } = this.#sim
     const { now } = this.#queue
-    const leader = judge.leaderAmong(this.#ids)
+    const leader = checker.leaderAmong(this.#ids)
     const isNew = leader !== this.#leader
     this.#leader = leader
     if (leader === undefined) return false
@@ -159,9 +159,11 @@ class Calm {
   }
 
   #lagging(): number[] {
-    const { judge, commits, options } = this.#sim
+    const { checker, commits, options } = this.#sim
     if (options.depth === 'logs') return this.#ids.filter((id) => commits.lastApplied(id) < (this.#goal ?? 0))
-    return this.#ids.filter((id) => judge.of(id).promisedTerm !== this.#leader?.term && judge.of(id).term !== this.#leader?.term)
+    return this.#ids.filter(
+      (id) => checker.of(id).promisedTerm !== this.#leader?.term && checker.of(id).term !== this.#leader?.term,
+    )
   }
 
   #blocker(): string {
@@ -181,7 +183,7 @@ function pester(sim: GraderSimulation, name: MessageName, take: (step: Step) => 
   const message = sim.find(name)
   if (message === undefined || message.isAccepting) return
   const { to, rpc, replyTo } = message
-  if (rpc.kind !== 'requestVote' && (rpc.kind === 'other' || rpc.term >= sim.judge.of(to).term)) return
+  if (rpc.kind !== 'requestVote' && (rpc.kind === 'other' || rpc.term >= sim.checker.of(to).term)) return
   const { timeoutMs } = sim.options
   const gapMs = Math.ceil(timeoutMs / 10)
   let isHeldBack = true
@@ -197,13 +199,13 @@ function pester(sim: GraderSimulation, name: MessageName, take: (step: Step) => 
   const text = `S${to} receives the same ${what} every ${gapMs} ms, and starts no election in ${pesterTimeouts * timeoutMs} ms`
   const advice = 'Reset the election timer only for the current leader, for a vote that you grant, and for your own election'
   // A candidate may simply never campaign again.
-  const { candidateTerm, term } = sim.judge.of(to)
+  const { candidateTerm, term } = sim.checker.of(to)
   sim.violations.end('election-timeout', text, candidateTerm === term ? undefined : advice)
 }
 
 function disturb(sim: GraderSimulation, name: MessageName, take: (step: Step) => boolean): void {
   const message = sim.find(name)
-  const leader = sim.judge.leaderAmong(sim.ids)
+  const leader = sim.checker.leaderAmong(sim.ids)
   if (message === undefined || leader?.id !== message.to || message.term > leader.term) return
   const { id, term } = leader
   // A leader may step down when no majority answers it (thesis §6.2), so all respond first.

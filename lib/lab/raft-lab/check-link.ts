@@ -9,7 +9,7 @@ import { brokenText } from './safety.js'
 import { Timeline } from './timeline.js'
 
 export interface ChallengeResult {
-  /** `invalid`: the text is not a link to a known challenge, so nothing was judged. */
+  /** `invalid`: the text is not a link to a known challenge, so nothing was checked. */
   readonly outcome: 'solved' | 'unsolved' | 'invalid'
   /** Sentences for the student. They may quote the link and the teacher's file. */
   readonly reason: string
@@ -21,7 +21,7 @@ export interface ChallengeResult {
 }
 
 /**
- * Judges a whole address, or its part from `#`, also within other text. Never throws for a bad link.
+ * Checks a whole address, or its part from `#`, also within other text. Never throws for a bad link.
  * @param challengeId The challenge that was assigned. By default it is the one that the link names.
  */
 export function checkLink(address: string, course: Course = builtInCourse, challengeId?: string): ChallengeResult {
@@ -34,7 +34,7 @@ export function checkLink(address: string, course: Course = builtInCourse, chall
   }
   const wanted = challengeId ?? link.challenge
   const challenge = course.challenges.find(({ id }) => id === wanted)
-  if (challenge !== undefined) return judge(link, challenge)
+  if (challenge !== undefined) return evaluateChallenge(link, challenge)
   const known = `The challenges are ${course.challenges.map(({ id }) => id).join(', ')}.`
   const reason =
     wanted === ''
@@ -49,7 +49,7 @@ function linkIn(text: string): string {
 }
 
 /** Replays until the goal is met or the challenge's time is over, whatever moment the link shows. */
-export function judge(link: Link, challenge: Challenge): ChallengeResult {
+export function evaluateChallenge(link: Link, challenge: Challenge): ChallengeResult {
   const { id, title, actionsMax, withinMs, goal } = challenge
   const start = parseLink(challenge.link)
   const info = { challenge: { id, title, actionsMax }, actions: Math.max(0, link.script.length - start.script.length) }

@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { decodeText } from '../../base/text/decode-text.js'
 import { type Challenge, challengeDefaults, type Goal } from './challenges.js'
-import { judge } from './check-link.js'
+import { evaluateChallenge } from './check-link.js'
 import { builtInCourse, type Course } from './course.js'
 import type { Lesson, Telling } from './lessons.js'
 import {
@@ -140,10 +140,10 @@ function readChallenge(value: YamlValue, earlier: readonly Challenge[]): Challen
     withinMs: readTime(optional('within'), atMs + stepMs, runMaxMs) ?? Math.min(runMaxMs, atMs + challengeDefaults.withinMs),
     goal: readGoal(required('goal')),
   }
-  if (judge({ ...start, atMs }, challenge).outcome === 'solved')
+  if (evaluateChallenge({ ...start, atMs }, challenge).outcome === 'solved')
     required('goal').reject('the run meets this goal without any action of the student')
   const solution = optional('solution')
-  const result = solution && judge(readLink(solution), challenge)
+  const result = solution && evaluateChallenge(readLink(solution), challenge)
   if (result?.outcome === 'unsolved') solution!.reject(`this link does not solve the challenge. ${result.reason}`)
   return challenge
 }

@@ -28,7 +28,7 @@ export interface DialReport {
 export type Pair = readonly [string, string]
 
 /** A link carries both directions, so one good dial joins a pair. It is `cut` once both dials have failed. */
-export function judgePairs(nodes: readonly string[], dials: readonly Dial[]): Record<'cut' | 'unknown', readonly Pair[]> {
+export function evaluatePairs(nodes: readonly string[], dials: readonly Dial[]): Record<'cut' | 'unknown', readonly Pair[]> {
   const passes = new Map(dials.map(({ from, to, fault }) => [`${from} ${to}`, fault === undefined]))
   const pairs = { cut: [] as Pair[], unknown: [] as Pair[] }
   for (const [at, a] of nodes.entries())

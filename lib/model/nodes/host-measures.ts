@@ -37,7 +37,7 @@ export const limits = {
   },
 } as const
 
-/** The part of a node's load that is judged. */
+/** The part of a node's load that is evaluated. */
 interface Figures {
   readonly diskFreeBytes?: number
   readonly syncMs?: number

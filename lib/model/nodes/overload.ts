@@ -1,5 +1,5 @@
 /**
- * Judges a node's event loop lag, for `doctor`, the problem list and the metrics. A peer times its disk and its network on that
+ * Evaluates a node's event loop lag, for `doctor`, the problem list and the metrics. A peer times its disk and its network on that
  * event loop, so while it lags, slow syncs and timeouts say nothing about either. Pure.
  */
 

@@ -1,4 +1,4 @@
-/** Judges whether a node's disk has stopped taking writes, for the quorum, the planners and `doctor`. Pure. */
+/** Evaluates whether a node's disk has stopped taking writes, for the quorum, the planners and `doctor`. Pure. */
 
 import { listOf, stalledAfterMs } from './host-measures.js'
 

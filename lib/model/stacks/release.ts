@@ -63,7 +63,7 @@ export interface Release extends InNamespace {
   /** The time and the version of the last report of a stage. */
   readonly stageAtMs: number
   readonly version: number
-  /** As last recorded. The newest release is judged anew at each reading, unless it has succeeded. */
+  /** As last recorded. The newest release is evaluated anew at each reading, unless it has succeeded. */
   readonly outcome: ReleaseOutcome
   readonly reason: string
   /** The code of the error with which a failed release rejects. Needs level 8, as do the next three fields. */
@@ -92,7 +92,7 @@ export interface Release extends InNamespace {
   readonly run?: ReleaseRun
   /** From level 7, identifies the call of a rollback, so that its retry finds this release. */
   readonly request?: string
-  /** From level 8, the services of a partial deploy. The outcome judges only them. */
+  /** From level 8, the services of a partial deploy. The outcome covers only them. */
   readonly selection?: readonly string[]
 }
 

@@ -1,9 +1,9 @@
-/** Judges a canary by its requests. Pure. */
+/** Evaluates a canary by its requests. Pure. */
 import type { RequestCount, VersionCounts } from './canary.js'
 
 /** From this many requests on, the rate itself decides. With fewer, two unlucky responses would condemn a version. */
 const manyRequests = 50
-/** Errors that a sound version has this seldom fail the canary. The counts are judged every second, which multiplies the risk. */
+/** Errors that a sound version has this seldom fail the canary. The counts are evaluated every second, which multiplies the risk. */
 const failingChance = 0.001
 /** Errors that a sound version has this seldom hold a promotion back. With a smaller value, one error in three requests passes. */
 const doubtfulChance = 0.2

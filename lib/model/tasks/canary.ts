@@ -1,4 +1,4 @@
-/** A canary is the first stage of a rollout: a few tasks of the new version get a share of the requests, and are judged by it. Pure. */
+/** A canary is the first stage of a rollout: a few tasks of the new version get a share of the requests, and are evaluated by it. Pure. */
 
 /**
  * A canary is the first stage of a rollout: a few tasks of the new version get a share of the requests, and their error rate

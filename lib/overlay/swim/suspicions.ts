@@ -34,7 +34,7 @@ interface Suspicion {
   timer: Timer | undefined
 }
 
-export interface Judged {
+export interface SuspicionCallbacks {
   /** Stores and spreads a record that this member produced. */
   readonly publish: (record: MemberRecord) => void
   /** Like `publish`, for a decision that other members reach on their own from the same accusations. */
@@ -46,7 +46,7 @@ export interface Judged {
 /** The open suspicions, with their accusers, deadlines and repeat probes. */
 export class Suspicions {
   readonly #local: Local
-  readonly #judged: Judged
+  readonly #callbacks: SuspicionCallbacks
   readonly #open = new Map<NodeId, Suspicion>()
   #isWatching = false
   /** Timers for probing the members that we accuse. */
@@ -56,9 +56,9 @@ export class Suspicions {
   readonly credibility = new Credibility()
   readonly dialability: Dialability
 
-  constructor(local: Local, judged: Judged) {
+  constructor(local: Local, callbacks: SuspicionCallbacks) {
     this.#local = local
-    this.#judged = judged
+    this.#callbacks = callbacks
     this.dialability = new Dialability(local)
   }
 
@@ -73,7 +73,7 @@ export class Suspicions {
     const what = saw === 'refused' && !this.#isTelling(current) ? 'silent' : saw
     const accusations = this.together(current.accusations, [{ by: this.#local.id, saw: what }])
     const isNews = accusations !== current.accusations
-    if (isNews) this.#judged.publish(revised(current, { state: 'suspect', accusations }))
+    if (isNews) this.#callbacks.publish(revised(current, { state: 'suspect', accusations }))
     const suspicion = this.#open.get(id)
     if (suspicion === undefined) return
     this.#recheckLater(id)
@@ -103,7 +103,7 @@ export class Suspicions {
     const isWatcher = table.predecessors(member.id, options.observers, isAlive).some(({ id }) => id === own)
     // A second refusal is decisive, so dial without waiting for the ping to time out.
     if (isWatcher && !member.accusations.some(({ by }) => by === own))
-      this.#judged.check(member.id, this.#isRefusing(member) ? 'at once' : 'unheard')
+      this.#callbacks.check(member.id, this.#isRefusing(member) ? 'at once' : 'unheard')
     this.#weigh(member.id, suspicion)
   }
 
@@ -181,7 +181,7 @@ export class Suspicions {
     if (suspicion.timer?.callback !== undefined && suspicion.timer.dueMs <= checkAtMs) return
     timers.cancel(suspicion.timer)
     const isSoon = checkAtMs - nowMs <= soonMs
-    suspicion.timer = isSoon ? timers.at(checkAtMs, this.#judge, id) : undefined
+    suspicion.timer = isSoon ? timers.at(checkAtMs, this.#evaluate, id) : undefined
     suspicion.dueMs = checkAtMs
     if (!isSoon) this.#watch()
   }
@@ -200,16 +200,18 @@ export class Suspicions {
   }
 
   // All timers share this callback, because thousands of members may be suspect at once.
-  readonly #judge = (_: number, id: NodeId): void => {
+  readonly #evaluate = (_: number, id: NodeId): void => {
     const [member, suspicion] = [this.#local.table.get(id), this.#open.get(id)]
     if (member?.state !== 'suspect' || suspicion === undefined) return
     suspicion.timer = undefined
     if (this.#deadAtMs(member, suspicion) > this.#local.nowMs) this.#weigh(id, suspicion)
     else
-      this.#judged.conclude(revised(member, { state: 'dead', accusations: this.#credible(member.accusations).slice(0, proofs) }))
+      this.#callbacks.conclude(
+        revised(member, { state: 'dead', accusations: this.#credible(member.accusations).slice(0, proofs) }),
+      )
   }
 
-  readonly #check = (_: number, id: NodeId): void => this.#judged.check(id)
+  readonly #check = (_: number, id: NodeId): void => this.#callbacks.check(id)
 
   #forget(id: NodeId, { timer }: Suspicion): void {
     this.#local.timers.cancel(timer)

@@ -75,6 +75,6 @@ export class Admission {
     if (before.identity.role === 'worker' && role === 'worker' && yieldsTo(before.instance, process)) return undefined
     const nowMs = this.#deps.clock.now()
     this.rivals.claimed(node, remote, before, nowMs)
-    return this.#duplicates.judge(node, process, before, nowMs)
+    return this.#duplicates.check(node, process, before, nowMs)
   }
 }

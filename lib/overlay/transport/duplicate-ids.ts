@@ -35,7 +35,7 @@ export class DuplicateIds {
   readonly #probes = new WeakMap<ProbedLink, Probe>()
 
   /** Whether a link of this process may take the place of `before`; called again with each attempt. */
-  judge(node: string, instance: string, before: ProbedLink | undefined, nowMs: number): SkeinError | undefined {
+  check(node: string, instance: string, before: ProbedLink | undefined, nowMs: number): SkeinError | undefined {
     if (before === undefined || before.instance === instance) return undefined
     const last = this.#probes.get(before)
     // Ignore an old probe, because the process may have died since.

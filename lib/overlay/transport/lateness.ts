@@ -34,7 +34,7 @@ export interface SilenceView {
 }
 
 /** Decides whether a link is silent. `late` means that this process stalled and must read before it decides. */
-export function judgeSilence({ nowMs, dueMs, heardMs, silentAfterMs }: SilenceView): 'heard' | 'late' | 'silent' {
+export function evaluateSilence({ nowMs, dueMs, heardMs, silentAfterMs }: SilenceView): 'heard' | 'late' | 'silent' {
   if (nowMs - heardMs < silentAfterMs) return 'heard'
   return nowMs - dueMs > lateMs ? 'late' : 'silent'
 }

@@ -9,7 +9,7 @@ import type { Rivalry } from '../../model/nodes/duplicates.js'
 import { type Identity, type LinkRole, type LinkSide, mustRenew, readCertificate } from '../../protocol/security/index.js'
 import { Admission } from './admission.js'
 import { BulkLinks } from './bulk-links.js'
-import { ClientJudge } from './client-judge.js'
+import { ClientVerifier } from './client-verifier.js'
 import { renamedMark } from './duplicate-ids.js'
 import type { LinkPurpose } from './handshake.js'
 import { afterFairly, hasStalledAfterConnect } from './lateness.js'
@@ -88,7 +88,7 @@ export class LinkPool implements AsyncDisposable {
   readonly #users = new Map<string, Set<string>>()
   readonly #waiting = new Map<string, Set<Deferred<Link>>>()
   readonly #observers = new Set<(event: LinkEvent) => void>()
-  readonly #clients: ClientJudge
+  readonly #clients: ClientVerifier
   /** Abort controllers of the dials in progress. */
   readonly #dials = new Set<AbortController>()
   readonly #bulk: BulkLinks
@@ -113,7 +113,7 @@ export class LinkPool implements AsyncDisposable {
       count: () => this.#open.size - this.#shaking.size,
       link: (node) => this.#links.get(node),
     })
-    this.#clients = new ClientJudge(this.#options.clock)
+    this.#clients = new ClientVerifier(this.#options.clock)
     this.#rounds = new Rounds(this.#options.clock, this.#options.keepAliveMs)
     this.#bulk = new BulkLinks({ clock: this.#options.clock, dial: (node, address) => this.#dialBulk(node, address) })
     this.#stuck = new StuckLinks({
@@ -295,8 +295,8 @@ export class LinkPool implements AsyncDisposable {
   }
 
   /** Closes the links of clients whose certificates are no longer valid. The checks run in the background, in batches. */
-  judgeClients(): void {
-    this.#clients.judge(this.#open)
+  verifyClients(): void {
+    this.#clients.verify(this.#open)
   }
 
   /** Closes every link, including those of clients. Kept peers are redialled with the current certificate. */

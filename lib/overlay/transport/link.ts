@@ -14,7 +14,7 @@ import {
   type Trust,
 } from '../../protocol/security/index.js'
 import { type Established, Handshake, type LinkPurpose, type Self, type Step } from './handshake.js'
-import { afterFairly, judgeSilence } from './lateness.js'
+import { afterFairly, evaluateSilence } from './lateness.js'
 import type { ResolvedLinkOptions } from './options.js'
 import { Outbox } from './outbox.js'
 import { type CallOptions, Rpc, type RpcHandlers, type RpcLink } from './rpc.js'
@@ -97,7 +97,7 @@ export class Link implements RpcLink {
   /** When a call was last made, answered or under way. */
   #usedMs: number
   /** The trust state against which the other end was last verified. */
-  #judgedBy: Trust
+  #verifiedBy: Trust
   #lastProbe = 0
   #ackedProbe = 0
   /** Resolved by the response to the latest probe. */
@@ -109,7 +109,7 @@ export class Link implements RpcLink {
     this.#deps = deps
     this.#heardMs = options.clock.now()
     this.#usedMs = this.#heardMs
-    this.#judgedBy = host.credentials.state.trust
+    this.#verifiedBy = host.credentials.state.trust
     this.#outbox = new Outbox({
       connection,
       nowMs: () => options.clock.now(),
@@ -298,9 +298,9 @@ export class Link implements RpcLink {
   /** Rejects new calls of an operator whose certificate is no longer valid. The link stays up briefly for replies in flight. */
   #outdatedRejection(): SkeinError | undefined {
     const { trust } = this.#deps.host.credentials.state
-    if (this.identity.role !== 'operator' || trust === this.#judgedBy) return undefined
+    if (this.identity.role !== 'operator' || trust === this.#verifiedBy) return undefined
     if (!this.isStillBelieved) return outdatedClient()
-    this.#judgedBy = trust
+    this.#verifiedBy = trust
     return undefined
   }
 
@@ -400,7 +400,7 @@ export class Link implements RpcLink {
   #check(dueMs: number): void {
     const { clock, silentAfterMs } = this.#deps.options
     const nowMs = clock.now()
-    const decision = judgeSilence({ nowMs, dueMs, heardMs: this.#heardMs, silentAfterMs })
+    const decision = evaluateSilence({ nowMs, dueMs, heardMs: this.#heardMs, silentAfterMs })
     if (decision === 'silent') {
       this.#goDown({ evidence: 'silent', reason: `nothing received for ${silentAfterMs} ms` })
       return

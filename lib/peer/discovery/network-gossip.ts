@@ -133,7 +133,7 @@ export class NetworkGossip implements EndpointSink {
     const reset = (): void => {
       authority.attachments.reset(store.view())
       this.#holdAll()
-      for (const { id, state } of store.view().nodes()) if (state === 'down' || this.#ownerStates.has(id)) this.#judge(id)
+      for (const { id, state } of store.view().nodes()) if (state === 'down' || this.#ownerStates.has(id)) this.#evaluate(id)
       this.meetSoon()
       this.#tell()
     }
@@ -144,7 +144,7 @@ export class NetworkGossip implements EndpointSink {
       if (changes.some(({ kind }) => kind === 'network') || (hasMoved && store.view().namespaceCount() > 0)) this.#holdAll()
       if (hasMoved) this.meetSoon()
       for (const change of changes) {
-        if (change.kind === 'node') this.#judge(change.type === 'set' ? change.object.id : change.was.id)
+        if (change.kind === 'node') this.#evaluate(change.type === 'set' ? change.object.id : change.was.id)
         if (change.kind === 'task') this.#tellOf(change.type === 'set' ? change.object : change.was)
       }
       // Other writes, such as key-value updates, cannot affect `isUsable`. Specs are immutable.
@@ -156,7 +156,7 @@ export class NetworkGossip implements EndpointSink {
       if (this.#authority !== authority) return
       this.#authority = undefined
       // Only the store marked nodes as down, so evaluate them again without it.
-      for (const owner of [...this.#ownerStates.keys()]) this.#judge(owner)
+      for (const owner of [...this.#ownerStates.keys()]) this.#evaluate(owner)
       this.#tell()
     }
   }
@@ -165,11 +165,11 @@ export class NetworkGossip implements EndpointSink {
     this.#members = members
     this.#undo.push(
       members.observe((node) => {
-        this.#judge(node)
+        this.#evaluate(node)
         this.#tell()
       }),
     )
-    for (const { id } of members.members()) this.#judge(id)
+    for (const { id } of members.members()) this.#evaluate(id)
     this.#tell()
   }
 
@@ -180,12 +180,12 @@ export class NetworkGossip implements EndpointSink {
       if (named.has(node)) continue
       this.#removed.delete(node)
       this.#o.gossip.setOwnerState(node, 'unlisted')
-      this.#judge(node)
+      this.#evaluate(node)
     }
     for (const node of nodes) {
       if (this.#removed.has(node)) continue
       this.#removed.add(node)
-      this.#judge(node)
+      this.#evaluate(node)
     }
   }
 
@@ -403,7 +403,7 @@ export class NetworkGossip implements EndpointSink {
     return this.#o.pool.link(node)?.identity.role === 'manager'
   }
 
-  #judge(owner: string): void {
+  #evaluate(owner: string): void {
     if (owner === this.#o.node) return
     const standing = this.#stateOf(owner)
     // 'alive' is never stored, so it is always passed on: a scope may still be refusing the rows of a forgotten owner.

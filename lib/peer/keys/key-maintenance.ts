@@ -55,7 +55,7 @@ const renewTimeoutMs = 20_000
 /** Grace period before outdated links close. A demoted node learns of it and reconnects in this time; client calls finish. */
 const goodbyeMs = 1_000
 /** Interval between checks of clients' certificates, which are valid for twelve hours. */
-const judgeMs = 60_000
+const verifyClientsMs = 60_000
 
 /** A running peer's key maintenance: certificate renewal, updates of roots and removed nodes, and the control file. */
 export class KeyWork {
@@ -64,8 +64,8 @@ export class KeyWork {
   readonly #trust: TrustFollower
   readonly #control: ControlFile | undefined
   #cancelGoodbye: (() => void) | undefined
-  #cancelJudging: (() => void) | undefined
-  #cancelJudgement: (() => void) | undefined
+  #cancelPeriodicCheck: (() => void) | undefined
+  #cancelClientCheck: (() => void) | undefined
   #isStopped = false
   /** A manager has refused this node's key, so the next attempt to renew shows the join token. */
   #isKeyRejected = false
@@ -94,7 +94,7 @@ export class KeyWork {
   start(): void {
     const { own, pool, clock } = this.#deps
     own.start()
-    this.#cancelJudging = clock.every(judgeMs, () => pool.judgeClients())
+    this.#cancelPeriodicCheck = clock.every(verifyClientsMs, () => pool.verifyClients())
     this.#trust.start(this.#deps.managers().map(({ node }) => node))
   }
 
@@ -115,8 +115,8 @@ export class KeyWork {
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#cancelGoodbye?.()
-    this.#cancelJudging?.()
-    this.#cancelJudgement?.()
+    this.#cancelPeriodicCheck?.()
+    this.#cancelClientCheck?.()
     await this.#control?.stop()
     await this.#certificates.stop()
     await this.#trust.stop()
@@ -146,7 +146,7 @@ export class KeyWork {
     if (!own.learn(news)) return
     for (const node of news.removed) if (!before.has(node)) pool.forget(node)
     pool.dismiss(own.removed, 'removed')
-    this.#judgeSoon()
+    this.#verifyClientsSoon()
     this.#deps.removed(news.removed)
     this.#hearOfRoles(news)
     this.#control?.check()
@@ -156,10 +156,10 @@ export class KeyWork {
   /**
    * The delay lets running client calls finish, including the call that caused the update. Revoked operators cannot start more.
    */
-  #judgeSoon(): void {
+  #verifyClientsSoon(): void {
     const { pool, clock } = this.#deps
-    this.#cancelJudgement?.()
-    this.#cancelJudgement = clock.after(goodbyeMs, () => pool.judgeClients())
+    this.#cancelClientCheck?.()
+    this.#cancelClientCheck = clock.after(goodbyeMs, () => pool.verifyClients())
   }
 
   /** Renews the certificate if this node's role changed. Closes the manager links of demoted nodes after a grace period. */

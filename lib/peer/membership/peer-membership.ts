@@ -28,7 +28,7 @@ export interface PeerMembershipOptions {
 
 type NodeSign = NonNullable<ReturnType<NodeSigns['member']>>
 
-/** Each peer probes its ring neighbours and learns of other members by gossip. The leader uses this to judge liveness. */
+/** Each peer probes its ring neighbours and learns of other members by gossip. The leader uses this to evaluate liveness. */
 export class PeerMembership implements NodeSigns, AsyncDisposable {
   readonly #o: PeerMembershipOptions
   readonly #runner: SwimRunner

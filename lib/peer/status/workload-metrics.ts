@@ -183,7 +183,7 @@ function hasFailedRollout(view: View, { id, rollout, gate }: Service): boolean {
   return rollout?.rollback?.isAutomatic === true && rollout.isDismissed !== true
 }
 
-/** Judges the last run that has come to its own end, so that the next run does not clear a failure until it succeeds. */
+/** Evaluates the last run that has come to its own end, so that the next run does not clear a failure until it succeeds. */
 function hasFailedRun({ state, runs = [] }: NonNullable<Service['job']>): boolean {
   if (state === 'failed' || state === 'succeeded') return state === 'failed'
   const last = runs.find((run) => run.endedAt !== undefined && run.state !== 'stopped')

@@ -66,7 +66,7 @@ export interface NamespaceChange extends SettingsChange {
 export interface CheckedChange {
   /** The services to create or replace. */
   readonly services?: readonly ServiceSpec[] | undefined
-  /** The names of the services to remove. Quotas judge the state after the whole change. */
+  /** The names of the services to remove. Quotas limit the state after the whole change. */
   readonly removed?: readonly string[] | undefined
   /** The networks to create. */
   readonly networks?: readonly NetworkSpec[] | undefined

@@ -53,7 +53,7 @@ export const keyRights = {
 
 export type NeededRole = keyof typeof keyRights
 
-/** False for an access key whose role is too small. Other callers are judged by a method's `access`. */
+/** False for an access key whose role is too small. Other callers are evaluated by a method's `access`. */
 export function hasRole({ role, key }: Principal, needed: NeededRole): boolean {
   if (key === undefined) return role !== 'key'
   const roles: readonly KeyRole[] = keyRights[needed]

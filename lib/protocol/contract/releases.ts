@@ -34,7 +34,7 @@ export interface StackRelease {
   readonly by?: string
   /**
    * `interrupted`: the deploy ended before it had written everything. `superseded`: another change came before the outcome was
-   * known. The newest release of a deploy that did not wait is judged by its services.
+   * known. The newest release of a deploy that did not wait is evaluated by its services.
    */
   readonly outcome: ReleaseOutcome
   /** Why the release did not succeed. */
@@ -46,7 +46,7 @@ export interface StackRelease {
   readonly warnings?: readonly Note[]
   /** For a rollback, the release that it restores. */
   readonly rollbackTo?: number
-  /** For a deploy of selected services, their names. Its outcome judges only them. */
+  /** For a deploy of selected services, their names. Its outcome covers only them. */
   readonly selection?: readonly string[]
   /** The stack ran before it had a history. This release is what the first recorded deploy found, and has that deploy's time. */
   readonly isFound?: boolean

@@ -73,7 +73,7 @@ export interface ServiceRollouts {
   plan(spec: ServiceSpec, o?: Call): Promise<ServicePlan>
   /**
    * Plans several changes, each on the result of the earlier ones. Missing secrets, configs and networks are assumed.
-   * A namespace's quotas judge the end state, without the services that `removed` names.
+   * A namespace's quotas limit the end state, without the services that `removed` names.
    */
   planAll(
     specs: readonly ServiceSpec[],

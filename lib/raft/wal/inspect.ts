@@ -82,7 +82,7 @@ interface Found {
 export async function inspectLog(dir: string): Promise<LogReport> {
   const logDir = join(dir, 'log')
   const found = await readSegments(logDir)
-  const { contents, damage } = judge(logDir, found)
+  const { contents, damage } = evaluate(logDir, found)
   const snapshots = await inspectSnapshots(join(dir, 'snapshots'), contents.snapshot, damage)
   if (contents.hardState === undefined && snapshots.length > 0) {
     damage.push({
@@ -110,7 +110,7 @@ export async function inspectLog(dir: string): Promise<LogReport> {
 export async function listLog(dir: string): Promise<readonly LogItem[]> {
   const logDir = join(dir, 'log')
   const found = await readSegments(logDir)
-  const { contents } = judge(logDir, found)
+  const { contents } = evaluate(logDir, found)
   const covered = contents.snapshot?.index ?? 0
   const termOf = new Map(contents.entries.map(({ index, term }) => [index, term]))
   return found.flatMap(({ path: file, items }) =>
@@ -134,7 +134,7 @@ export async function readLog(
   dir: string,
 ): Promise<{ readonly contents: WalContents; readonly disk: Pick<RaftDisk, 'readSnapshot'> }> {
   const logDir = join(dir, 'log')
-  const { contents } = judge(logDir, await readSegments(logDir))
+  const { contents } = evaluate(logDir, await readSegments(logDir))
   const snapshots = await Snapshots.open({ dir: join(dir, 'snapshots'), files: readOnlyFiles })
   return { contents, disk: { readSnapshot: (id) => snapshots.read(id) } }
 }
@@ -174,7 +174,7 @@ async function readSegment(path: string, seq: number): Promise<Found> {
 }
 
 /** Applies the startup checks of recover.ts, but reports every failure instead of only the first. */
-function judge(logDir: string, found: readonly Found[]): { readonly contents: WalContents; readonly damage: Damage[] } {
+function evaluate(logDir: string, found: readonly Found[]): { readonly contents: WalContents; readonly damage: Damage[] } {
   const damage: Damage[] = []
   const tell = (at: { file: string; offset?: number }, why: string, before: Found | undefined): void => {
     const last = before === undefined ? undefined : lastEntryOf(before)

@@ -64,14 +64,14 @@ export function writeRecord(bytes: Buffer, payload: Uint8Array, previousCrc: num
   return crc
 }
 
-/** Reads records from `offset` on, and judges what follows the last good one. Payloads are views into `bytes`. */
+/** Reads records from `offset` on, and evaluates what follows the last good one. Payloads are views into `bytes`. */
 export function scanRecords(bytes: Buffer, offset: number, previousCrc: number): Scan {
   const records: WalRecord[] = []
   let at = offset
   let crc = previousCrc
   for (;;) {
     const record = readRecord(bytes, at)
-    if (record === undefined) return { records, crc, tail: judgeTail(bytes, at) }
+    if (record === undefined) return { records, crc, tail: evaluateTail(bytes, at) }
     if (bytes.readUInt32LE(at + 12) !== crc) {
       return { records, crc, tail: { state: 'corrupt', offset: at, reason: 'the record does not continue the one before it' } }
     }
@@ -117,7 +117,7 @@ function payloadBytesAt(bytes: Buffer, offset: number): number | undefined {
  * corruption. Files are zero-filled ahead, so a bad last record is torn if it has a blank sector. Otherwise it was written
  * completely, may have been acknowledged, and counts as corrupt.
  */
-function judgeTail(bytes: Buffer, offset: number): Tail {
+function evaluateTail(bytes: Buffer, offset: number): Tail {
   const end = lastNonZero(bytes, offset)
   if (end === offset) return { state: 'clean', offset }
   for (let at = offset + recordAlignBytes; at + recordHeaderBytes < end; at += recordAlignBytes) {

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { judgeNodes, type Member, type NodeDecisions, type Signs } from '../../../lib/control/dispatcher/node-liveness.js'
+import { evaluateNodes, type Member, type NodeDecisions, type Signs } from '../../../lib/control/dispatcher/node-liveness.js'
 import type { Node, NodeState } from '../../../lib/model/nodes/node.js'
 import { awaitedUntilMs } from '../../../lib/model/tasks/outliving.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
@@ -22,10 +22,10 @@ interface NodeInput {
   readonly member?: Partial<Member>
 }
 
-/** Nodes named a, b, c …, all of them judged at `nowMs`. */
-function judge(nowMs: number, input: readonly NodeInput[], listenUntilMs = 0): NodeDecisions {
+/** Nodes named a, b, c …, all of them checked at `nowMs`. */
+function evaluate(nowMs: number, input: readonly NodeInput[], listenUntilMs = 0): NodeDecisions {
   const ids = input.map((_each, at) => `n${String(at).padStart(4, '0')}`)
-  return judgeNodes({
+  return evaluateNodes({
     nodes: input.map(({ state = 'ready', message = '' }, at) => ({ id: ids[at] as string, state, message })),
     signs: (node) => {
       const its = input[ids.indexOf(node)]
@@ -54,12 +54,12 @@ function judge(nowMs: number, input: readonly NodeInput[], listenUntilMs = 0): N
 }
 
 /** The recorded status of a node that the brake holds. */
-const heldMessage = judge(4_000, [{ heardMs: 0 }, { heardMs: 0 }, {}]).changes[0]?.message ?? ''
+const heldMessage = evaluate(4_000, [{ heardMs: 0 }, { heardMs: 0 }, {}]).changes[0]?.message ?? ''
 
 /** The decision on one node in a cluster whose other nodes are healthy. */
 function one(nowMs: number, input: NodeInput, listenUntilMs = 0): string {
   const well = Array.from({ length: 9 }, (): NodeInput => ({}))
-  const { changes } = judge(nowMs, [input, ...well], listenUntilMs)
+  const { changes } = evaluate(nowMs, [input, ...well], listenUntilMs)
   return changes[0]?.state ?? input.state ?? 'ready'
 }
 
@@ -176,14 +176,14 @@ t.test('after a stall the leader waits for heartbeats before judging nodes', asy
   const silent: NodeInput = { heardMs: 0 }
   t.equal(one(40_000, silent, 41_000), 'ready')
   t.equal(one(40_000, { heardMs: 0, ended: 'reset', endedMs: 100 }, 41_000), 'ready')
-  t.equal(judge(40_000, [silent], 41_000).wakeAtMs, 41_000)
+  t.equal(evaluate(40_000, [silent], 41_000).wakeAtMs, 41_000)
   t.equal(one(41_000, silent, 41_000), 'down')
 })
 
 t.test('when a third of the nodes fall silent together none of them is down for a minute; then all are', async (t) => {
   const well = Array.from({ length: 6 }, (): NodeInput => ({}))
   const silent = [{ heardMs: 0 }, { heardMs: 300 }, { heardMs: 600 }]
-  const { changes, held } = judge(31_000, [...silent, ...well])
+  const { changes, held } = evaluate(31_000, [...silent, ...well])
   t.same(
     changes.map(({ state }) => state),
     ['degraded', 'degraded', 'degraded'],
@@ -191,14 +191,14 @@ t.test('when a third of the nodes fall silent together none of them is down for 
   t.equal(held.length, 3)
   t.match(changes[0]?.message, /cut off/)
   t.same(
-    judge(63_599, [...silent, ...well]).changes.map(({ state }) => state),
+    evaluate(63_599, [...silent, ...well]).changes.map(({ state }) => state),
     ['degraded', 'degraded', 'degraded'],
   )
   t.same(
-    judge(63_600, [...silent, ...well]).changes.map(({ state }) => state),
+    evaluate(63_600, [...silent, ...well]).changes.map(({ state }) => state),
     ['down', 'down', 'down'],
   )
-  const { changes: fewer } = judge(31_000, [...silent.slice(0, 2), ...well])
+  const { changes: fewer } = evaluate(31_000, [...silent.slice(0, 2), ...well])
   t.same(
     fewer.map(({ state }) => state),
     ['down', 'down'],
@@ -207,7 +207,7 @@ t.test('when a third of the nodes fall silent together none of them is down for 
 })
 
 t.test('the brake counts silent nodes that are not down yet, so it also holds the first to time out', async (t) => {
-  const { changes } = judge(30_000, [{ heardMs: 0 }, { heardMs: 20_000 }, { heardMs: 26_000 }, {}, {}, {}])
+  const { changes } = evaluate(30_000, [{ heardMs: 0 }, { heardMs: 20_000 }, { heardMs: 26_000 }, {}, {}, {}])
   t.same(
     changes.map(({ state }) => state),
     ['degraded', 'degraded', 'degraded'],
@@ -217,12 +217,12 @@ t.test('the brake counts silent nodes that are not down yet, so it also holds th
 t.test('the brake holds nodes reported as silent, but not nodes whose machines refuse connections', async (t) => {
   const failed: NodeInput = { heardMs: 0, member: { state: 'failed', accusers: 3, sinceMs: 6_000, heardMs: 0 } }
   t.same(
-    judge(8_000, [failed, failed, failed, {}, {}]).changes.map(({ state }) => state),
+    evaluate(8_000, [failed, failed, failed, {}, {}]).changes.map(({ state }) => state),
     ['degraded', 'degraded', 'degraded'],
   )
   const dead: NodeInput = { heardMs: 0, ended: 'reset', endedMs: 500 }
   t.same(
-    judge(2_000, [dead, dead, dead, {}, {}]).changes.map(({ state }) => state),
+    evaluate(2_000, [dead, dead, dead, {}, {}]).changes.map(({ state }) => state),
     ['down', 'down', 'down'],
   )
 })
@@ -230,12 +230,12 @@ t.test('the brake holds nodes reported as silent, but not nodes whose machines r
 t.test('held nodes stay held while others return, until the hold expires', async (t) => {
   const well = Array.from({ length: 4 }, (): NodeInput => ({}))
   const silent: NodeInput[] = [{ heardMs: 0 }, { heardMs: 300 }, { heardMs: 600 }]
-  const { changes, held } = judge(4_000, [...silent, ...well])
+  const { changes, held } = evaluate(4_000, [...silent, ...well])
   t.equal(held.length, 0, 'none would be down yet')
   t.same(new Set(changes.map(({ message }) => message)), new Set([heldMessage]), 'the hold is already recorded')
   const recorded = silent.map((its): NodeInput => ({ ...its, state: 'degraded', message: heldMessage }))
   const oneIsBack = (nowMs: number): NodeDecisions =>
-    judge(nowMs, [...recorded.slice(0, 2), { ...recorded[2], heardMs: nowMs }, ...well])
+    evaluate(nowMs, [...recorded.slice(0, 2), { ...recorded[2], heardMs: nowMs }, ...well])
   for (const nowMs of [31_000, 63_299])
     t.match(oneIsBack(nowMs), { changes: [{ node: 'n0002', state: 'ready' }], held: ['n0000', 'n0001'] })
   t.same(
@@ -247,15 +247,15 @@ t.test('held nodes stay held while others return, until the hold expires', async
 t.test('a silent session counts towards the brake even while membership reports the node alive', async (t) => {
   const believed: NodeInput = { heardMs: 0, member: { heardMs: 29_000 } }
   const well = Array.from({ length: 4 }, (): NodeInput => ({}))
-  const together = judge(30_000, [{ heardMs: 0 }, believed, believed, ...well])
+  const together = evaluate(30_000, [{ heardMs: 0 }, believed, believed, ...well])
   t.same(together.held, ['n0000'])
   const waiting: NodeInput = { ...believed, session: 'expected' }
-  t.match(judge(30_000, [{ heardMs: 0 }, waiting, waiting, ...well]).changes[0], { node: 'n0000', state: 'down' })
+  t.match(evaluate(30_000, [{ heardMs: 0 }, waiting, waiting, ...well]).changes[0], { node: 'n0000', state: 'down' })
 })
 
 t.test('a single silent worker in a small cluster does not engage the brake', async (t) => {
   t.same(
-    judge(30_000, [{ heardMs: 0 }, {}]).changes.map(({ state }) => state),
+    evaluate(30_000, [{ heardMs: 0 }, {}]).changes.map(({ state }) => state),
     ['down'],
   )
 })
@@ -263,7 +263,7 @@ t.test('a single silent worker in a small cluster does not engage the brake', as
 t.test('nodes that are down already count neither as nodes nor as losses', async (t) => {
   const old = Array.from({ length: 5 }, (): NodeInput => ({ state: 'down', heardMs: -1_000_000 }))
   t.same(
-    judge(30_000, [...old, { heardMs: 0 }, {}, {}]).changes.map(({ node, state }) => [node, state]),
+    evaluate(30_000, [...old, { heardMs: 0 }, {}, {}]).changes.map(({ node, state }) => [node, state]),
     [['n0005', 'down']],
   )
 })
@@ -272,7 +272,7 @@ t.test("containers are awaited for 5 s in all, also if a new leader's grace peri
   const task = { desired: 'running', observed: 'running' } as Task
   const awaitedMs = (sinceMs: number, nowMs: number) => {
     const member = { state: 'failed', accusers: 2, isRefused: true, sinceMs, heardMs: 8_000 } as const
-    const [decision] = judge(nowMs, [{ state: 'unknown', session: 'expected', heardMs: 10_000, member }]).changes
+    const [decision] = evaluate(nowMs, [{ state: 'unknown', session: 'expected', heardMs: 10_000, member }]).changes
     return awaitedUntilMs(task, { image: 'web', selfFenceAfterMs: undefined }, {
       ...decision,
       stateAtMs: nowMs,
@@ -325,7 +325,7 @@ t.test(
     fc.assert(
       fc.property(fc.array(input, { minLength: 1, maxLength: 12 }), (all) => {
         const nowMs = 100_000
-        const first = judge(nowMs, all)
+        const first = evaluate(nowMs, all)
         const stateOf = new Map(first.changes.map(({ node, state }) => [node, state]))
         const messageByNode = new Map(first.changes.map(({ node, message }) => [node, message]))
         if (first.held.some((node) => stateOf.get(node) === 'down')) return false
@@ -334,7 +334,7 @@ t.test(
           return { ...its, state: stateOf.get(id) ?? its.state ?? 'ready', message: messageByNode.get(id) ?? its.message ?? '' }
         })
         // The caller discards the evidence about nodes that are down.
-        const again = judge(
+        const again = evaluate(
           nowMs,
           after.filter(({ state }) => state !== 'down'),
         )
@@ -347,7 +347,7 @@ t.test(
         }
         if (first.wakeAtMs !== undefined && first.wakeAtMs <= nowMs) return false
         // Nothing changes between now and the wake.
-        const before = judge((first.wakeAtMs ?? nowMs + 1_000_000) - 1, after)
+        const before = evaluate((first.wakeAtMs ?? nowMs + 1_000_000) - 1, after)
         return before.changes.every(({ node }) => after[Number(node.slice(1))]?.state === 'down' || stateOf.has(node))
       }),
       { numRuns: 2_000 },

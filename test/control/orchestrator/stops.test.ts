@@ -9,7 +9,7 @@ import {
   scalableOf,
   waitsFor,
 } from '../../../lib/control/orchestrator/index.js'
-import { judgeStops } from '../../../lib/control/orchestrator/stops/judge.js'
+import { evaluateStops } from '../../../lib/control/orchestrator/stops/evaluate-stops.js'
 import { Standings } from '../../../lib/control/orchestrator/stops/standing.js'
 import { hasLostItsSlot } from '../../../lib/features/volumes/slots/volume-use.js'
 import { instantReports } from '../../../lib/model/tasks/reports.js'
@@ -62,7 +62,7 @@ t.test('the judge lets the least missed tasks go, and keeps the last that works'
   ] as const) {
     const sim = unready(simWith(shape), ...out)
     const candidates = requested.map((slot) => taskIn(sim, slot))
-    const decision = judgeStops(new Standings(sim.tables, sim.web, sim.nowMs, instantReports), candidates, 'replace')
+    const decision = evaluateStops(new Standings(sim.tables, sim.web, sim.nowMs, instantReports), candidates, 'replace')
     t.same(slotsOf(decision.going), going, JSON.stringify([shape, out, requested]))
     t.equal(decision.reason === undefined, going.length === requested.length)
   }

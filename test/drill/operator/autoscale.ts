@@ -1,7 +1,7 @@
 /** A kiosk beside the shop grows with its visitors, sleeps without them, and is woken. The engines show its count. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { sendHttp } from '../judge/clients.js'
-import { runningOn } from '../judge/containers.js'
+import { sendHttp } from '../checkers/clients.js'
+import { runningOn } from '../checkers/containers.js'
 import type { Host } from '../site/host.js'
 import type { Operator } from './operator.js'
 
@@ -17,7 +17,7 @@ export async function autoscale(operator: Operator): Promise<() => Promise<void>
       body: error.message,
     }))
     const failure = { door: door.name, startMs, gapStartMs: startMs, endMs: performance.now(), text: `${status} ${body.trim()}` }
-    if (status !== 200) operator.judge.requests.failed({ ...failure, errand: 'kiosk' })
+    if (status !== 200) operator.checker.requests.failed({ ...failure, errand: 'kiosk' })
   }
   const has = (wanted: number, meanwhile?: () => Promise<unknown>): Promise<void> =>
     operator.waitUntil(`the kiosk has ${wanted} containers`, async () => {

@@ -15,14 +15,14 @@ export async function saveCluster(operator: Operator): Promise<Output> {
       bytes: readFileSync(desk.pathOf(backupFile)),
       shop,
       earlierApps: [...earlierApps],
-      isRolledBack: operator.judge.journal.failedAtMs.has('deploy app'),
+      isRolledBack: operator.checker.journal.failedAtMs.has('deploy app'),
       built: [...operator.built],
     }
   return output
 }
 
 export async function saveDatabase(operator: Operator): Promise<Output> {
-  const ledger = operator.judge.data.ledgers.order
+  const ledger = operator.checker.data.ledgers.order
   const [orders, wasLost] = [ledger.ids, ledger.isLost]
   const output = await operator.skein(['task', 'exec', 'shop_db', '--', 'pg_dump', '-U', 'shop', '--clean', '--if-exists'])
   if (output.code !== 0 || wasLost || ledger.isLost) return output

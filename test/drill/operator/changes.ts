@@ -1,11 +1,11 @@
 /** Plays what the operator asks of skein, and holds each exit code against what runs. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { roleOf } from '../checkers/anomalies.js'
+import { sendHttp } from '../checkers/clients.js'
+import { runningOn } from '../checkers/containers.js'
+import { findDifference, findStranger, replicasOf } from '../checkers/truth.js'
 import { canaryHost } from '../images/shop.js'
-import { roleOf } from '../judge/anomalies.js'
-import { sendHttp } from '../judge/clients.js'
-import { runningOn } from '../judge/containers.js'
-import { findDifference, findStranger, replicasOf } from '../judge/truth.js'
 import type { Output } from '../site/boot.js'
 import type { Host } from '../site/host.js'
 import { type Change, crowdedReplicas, type Target } from '../steps.js'
@@ -99,7 +99,7 @@ export async function deployGood(operator: Operator, next: Shop, scene: Scene, .
   return conclude(operator, next, await operator.deploy(next, flags), scene)
 }
 
-/** Judges a command that should have led to `next`. If a fault made it fail, the operator deploys `next` afterwards. */
+/** Checks a command that should have led to `next`. If a fault made it fail, the operator deploys `next` afterwards. */
 async function conclude(operator: Operator, next: Shop, output: Output, scene: Scene): Promise<FollowUp> {
   operator.adopt(next)
   if (output.code !== 0) return deployAgain(operator)
@@ -120,7 +120,7 @@ function deployAgain(operator: Operator): FollowUp {
 }
 
 /** Whether an exception covers wrong containers on one of these hosts. */
-function isExcused({ judge: { journal } }: Operator, hosts: readonly string[]): boolean {
+function isExcused({ checker: { journal } }: Operator, hosts: readonly string[]): boolean {
   return journal.excuse('wrong containers', { hosts, startMs: journal.nowMs }) !== undefined
 }
 
@@ -133,7 +133,7 @@ async function findUnexcused(operator: Operator, shop: Shop): Promise<string | u
   }
   for (const [service, replicas] of Object.entries(replicasOf(shop))) {
     const { length } = running.filter((each) => each.service === service)
-    if (length !== replicas && !isExcused(operator, operator.judge.journal.hostsOf(roleOf(service))))
+    if (length !== replicas && !isExcused(operator, operator.checker.journal.hostsOf(roleOf(service))))
       return `${service} has ${length} containers, not ${replicas}`
   }
   return undefined
@@ -165,19 +165,19 @@ async function deployFaulty(operator: Operator, next: Shop): Promise<FollowUp> {
     (await operator.read<{ rollout?: { reason: string } }>('service', 'inspect', `shop_${next.names.app}`)) ?? {}
   if (
     !/^the canary failed \d+ of \d+ requests/.test(rollout?.reason ?? '') &&
-    !isExcused(operator, operator.judge.journal.hostsOf('app', 'db'))
+    !isExcused(operator, operator.checker.journal.hostsOf('app', 'db'))
   )
     throw new BrokenPromise('candour', `the canary was rolled back without its numbers: ${rollout?.reason}`)
   return followUp
 }
 
 async function updateDatabase(operator: Operator, next: Shop, scene: Scene): Promise<FollowUp> {
-  const repaired = operator.judge.journal.disturb('db')
+  const repaired = operator.checker.journal.disturb('db')
   const followUp = await deployGood(operator, next, scene)
   repaired()
   if (followUp === undefined) return undefined
   return () => {
-    const repairedLater = operator.judge.journal.disturb('db')
+    const repairedLater = operator.checker.journal.disturb('db')
     return followUp().then(repairedLater)
   }
 }
@@ -258,7 +258,7 @@ async function rebalance(operator: Operator, crowded: Host, scene: Scene): Promi
 }
 
 async function drain(operator: Operator, host: Host, seconds: number): Promise<FollowUp> {
-  const repaired = operator.judge.journal.disturb('drain', host.name)
+  const repaired = operator.checker.journal.disturb('drain', host.name)
   const output = await operator.skein(['node', 'drain', host.name])
   const [left] = output.code === 0 ? await runningOn([host]) : []
   if (left !== undefined && !isExcused(operator, [host.name]))
@@ -270,7 +270,7 @@ async function drain(operator: Operator, host: Host, seconds: number): Promise<F
 }
 
 async function runJob(operator: Operator): Promise<FollowUp> {
-  const { data } = operator.judge
+  const { data } = operator.checker
   const before = await data.countReports()
   const output = await operator.skein(['job', 'run', 'shop_report'])
   const after = await data.countReports()

@@ -1,6 +1,6 @@
 /** A script from the days of Swarm changes the app with the real docker command, through `skein docker-socket`. */
-import { failureCode } from '../judge/commands.js'
-import { runningOn } from '../judge/containers.js'
+import { failureCode } from '../checkers/commands.js'
+import { runningOn } from '../checkers/containers.js'
 import type { Output } from '../site/boot.js'
 import { BrokenPromise } from '../story.js'
 import type { Operator } from './operator.js'
@@ -23,7 +23,7 @@ async function docker({ desk, story }: Operator, ...args: readonly string[]): Pr
 /** Docker's command returns while old containers still drain, so skein is asked for the rollout's end. */
 export async function relabelWithDocker(operator: Operator, label: string): Promise<Output> {
   const { app } = operator.shop.names
-  const { journal } = operator.judge
+  const { journal } = operator.checker
   const startMs = journal.nowMs
   const pair = `shop.label=${label}`
   const updated = await docker(
@@ -37,7 +37,7 @@ export async function relabelWithDocker(operator: Operator, label: string): Prom
     pair,
     `shop_${app}`,
   )
-  operator.judgeExit({ line: 'service update', startMs }, updated.code === 0 ? undefined : failureCode())
+  operator.checkExit({ line: 'service update', startMs }, updated.code === 0 ? undefined : failureCode())
   if (updated.code !== 0) return updated
   const ended = await operator.skein(['rollout', 'status', '--wait', `shop_${app}`])
   if (ended.code !== 0) return ended

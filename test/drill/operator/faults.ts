@@ -11,10 +11,10 @@ import { restartPeer } from './restarts.js'
 const queueTails = new WeakMap<Host, Promise<unknown>>()
 
 export async function playFault(operator: Operator, fault: Fault, scene: Scene): Promise<void> {
-  const { judge, site, story } = operator
+  const { checker, site, story } = operator
   const outage = (): Promise<void> => sleep(('seconds' in fault ? fault.seconds : 0) * 1_000)
   if (fault.kind === 'registry-away') {
-    const repaired = judge.journal.disturb('registry', undefined, fault.kind)
+    const repaired = checker.journal.disturb('registry', undefined, fault.kind)
     await site.registryOutages.during(outage)
     story.tell('  the registry is back')
     return repaired()
@@ -22,7 +22,7 @@ export async function playFault(operator: Operator, fault: Fault, scene: Scene):
   const host = scene.hostOf(fault.host)
   const play = async (): Promise<void> => {
     if (fault.kind === 'restart-peer') return await restartPeer(operator, host, fault.tasks, scene.isOverlapped === true)
-    const repaired = judge.journal.disturb('host', host.name, fault.kind)
+    const repaired = checker.journal.disturb('host', host.name, fault.kind)
     story.tell(`  ${host.name}: ${fault.kind}`)
     await damageAndRepair(operator, fault.kind, host, outage)
     story.tell(`  ${host.name} is repaired`)
@@ -68,11 +68,11 @@ async function powerCycle(host: Host, outage: () => Promise<void>): Promise<void
 }
 
 async function reinstall(operator: Operator, host: Host): Promise<void> {
-  const { owners, targets, ledgers } = operator.judge.data
+  const { owners, targets, ledgers } = operator.checker.data
   await host.cutPower()
   const lost = (['order', 'cart'] as const).filter((errand) => owners[errand] === host.name)
   const loss = { hosts: [host.name], startMs: performance.now() }
-  for (const errand of lost) ledgers[errand].isLost = operator.judge.journal.excuse('lost data', loss) !== undefined
+  for (const errand of lost) ledgers[errand].isLost = operator.checker.journal.excuse('lost data', loss) !== undefined
   host.disk.wipe()
   await sleep(operator.rejoinAfterMs)
   await host.switchOn()

@@ -25,7 +25,7 @@ export async function recordLine(operator: Operator): Promise<() => Promise<void
     if (line === undefined || operator.shop.names.app !== app) return
     const found = await search(line.text, '--since', line.at, '--until', line.at)
     const times = found?.filter(({ task, notice }) => task === line.task && !notice).length
-    if (!times && operator.judge.journal.excuse('lost log', { hosts: [line.node], startMs })) return
+    if (!times && operator.checker.journal.excuse('lost log', { hosts: [line.node], startMs })) return
     // A release or a level without `--head` gives no answer.
     const first = await search(line.text, '--since', line.at, '--head', '1', '--coverage')
     if (first?.some(({ at, notice }) => (notice ? notice !== 'tailed' : at === line.at)) === false)

@@ -16,24 +16,24 @@ export async function moveData(
   service: 'db' | 'cache',
   { losesDisk }: { readonly losesDisk: boolean },
 ): Promise<Rest> {
-  const { judge } = operator
+  const { checker } = operator
   const errand = service === 'db' ? 'order' : 'cart'
-  const { owners, targets } = judge.data
+  const { owners, targets } = checker.data
   const to = hostAfter(owners[errand])
   targets[errand] = to
-  judge.journal.recordHost(service, to)
-  const repaired = judge.journal.disturb(service)
+  checker.journal.recordHost(service, to)
+  const repaired = checker.journal.disturb(service)
   const output = await operator.skein(['volume', 'move', service === 'db' ? database : `${shopDir}/data`, '--to', to])
   if (output.code === 0) {
     repaired()
-    // The receiver may be destroyed before the judge has seen the task there. The data then starts on another host.
+    // The receiver may be destroyed before the checker has seen the task there. The data then starts on another host.
     if (!losesDisk)
       await operator.waitUntil(`${service} runs on ${to}`, () => (owners[errand] === to ? undefined : 'it does not'))
   }
   const followUp = async (): Promise<void> => {
     await tidyUp(operator)
     repaired()
-    await operator.waitUntil('the shop answers', () => judge.findUnserved())
+    await operator.waitUntil('the shop answers', () => checker.findUnserved())
     delete targets[errand]
     // An earlier backup names the data's old node.
     await saveCluster(operator)
@@ -47,9 +47,9 @@ export async function restoreCopy(
   { losesDisk }: { readonly losesDisk: boolean },
   way: 'copy' | 'off-site',
 ): Promise<Rest> {
-  const { judge } = operator
-  const ledger = judge.data.ledgers.order
-  const [orders, owner = ''] = [ledger.ids, judge.data.owners.order]
+  const { checker } = operator
+  const ledger = checker.data.ledgers.order
+  const [orders, owner = ''] = [ledger.ids, checker.data.owners.order]
   const followUp = (): Promise<void> => tidyUp(operator)
   // The pause is too short to fail a request.
   const taking = way === 'copy' ? ['volume', 'copy', database] : ['backup', '--to', offSite]
@@ -57,7 +57,7 @@ export async function restoreCopy(
   if (copied.code !== 0 || losesDisk) return followUp
   ledger.isLost = true
   const from = way === 'copy' ? [] : ['--from', offSite]
-  const repaired = judge.journal.disturb('db')
+  const repaired = checker.journal.disturb('db')
   await operator.insist(['volume', 'restore', database, ...from, '--force', '--to', owner], withPassphrase)
   repaired()
   ledger.recover(orders)

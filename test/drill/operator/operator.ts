@@ -1,11 +1,11 @@
 /** The person who runs the shop: what they remember, and how they type and wait. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { complaintsOf } from '../checkers/candour.js'
+import type { DrillChecker } from '../checkers/checker.js'
+import { shopHost } from '../checkers/clients.js'
+import { checkExit, failureCode, migrationReason, type Typed } from '../checkers/commands.js'
 import type { ShopImages } from '../images/index.js'
 import { writeSources } from '../images/shop.js'
-import { complaintsOf } from '../judge/candour.js'
-import { shopHost } from '../judge/clients.js'
-import { failureCode, judgeExit, migrationReason, type Typed } from '../judge/commands.js'
-import type { Judge } from '../judge/judge.js'
 import type { Output } from '../site/boot.js'
 import type { Host, HostRunOptions } from '../site/host.js'
 import type { Site } from '../site/site.js'
@@ -21,7 +21,7 @@ const withReasons = /^(volume|node|rollout|backup|service rollback) /
 
 export class Operator {
   readonly site: Site
-  readonly judge: Judge
+  readonly checker: DrillChecker
   readonly story: Story
   /** The host on which commands are typed. Each step chooses one that it leaves alone. */
   desk: Host
@@ -53,10 +53,10 @@ export class Operator {
   readonly #images: ShopImages
   #edits = 0
 
-  constructor(parts: { site: Site; judge: Judge; story: Story; images: ShopImages }, pushedImage: string | undefined) {
+  constructor(parts: { site: Site; checker: DrillChecker; story: Story; images: ShopImages }, pushedImage: string | undefined) {
     this.builds = pushedImage === undefined
     this.site = parts.site
-    this.judge = parts.judge
+    this.checker = parts.checker
     this.story = parts.story
     this.#images = parts.images
     this.desk = this.site.host('h1')
@@ -98,7 +98,7 @@ export class Operator {
 
   /** Runs a command that must end, and may fail only with a code that an exception lists. */
   async skein(args: readonly string[], options?: HostRunOptions, precondition?: Typed['precondition']): Promise<Output> {
-    const { journal, openCommands } = this.judge
+    const { journal, openCommands } = this.checker
     const typed = { line: args.join(' '), precondition, startMs: performance.now() }
     openCommands.add(typed)
     const needsReason = withReasons.test(typed.line) || (this.needsRegistry && typed.line.startsWith('stack deploy'))
@@ -109,13 +109,13 @@ export class Operator {
     // A tenant connects with its own key, and its stack has the same name.
     const changesShop = /^(stack deploy|service scale) /.test(typed.line) && options?.env?.SKEIN_CONNECT === undefined
     if (code === undefined && changesShop) journal.record('deploy app', 'succeeded')
-    this.judgeExit(typed, code)
+    this.checkExit(typed, code)
     return output
   }
 
   /** @throws BrokenPromise */
-  judgeExit(typed: Typed, code: string | undefined): void {
-    const unexpected = judgeExit(typed, code, this.judge.journal)
+  checkExit(typed: Typed, code: string | undefined): void {
+    const unexpected = checkExit(typed, code, this.checker.journal)
     if (unexpected !== undefined) throw new BrokenPromise('progress', unexpected)
   }
 
@@ -128,7 +128,7 @@ export class Operator {
     return failureCode(code, app?.rollout?.failedTask?.startsWith(app.id) === false ? migrationReason(stderr) : undefined)
   }
 
-  /** Runs a command whose exit code the caller judges, and tells its end. Of a failure it tells the last output too. */
+  /** Runs a command whose exit code the caller checks, and tells its end. Of a failure it tells the last output too. */
   async probe(args: readonly string[], options?: HostRunOptions): Promise<Output> {
     const startMs = performance.now()
     this.story.tell(`  ${this.desk.name}$ skein ${args.join(' ')}`)

@@ -1,5 +1,5 @@
 /** Does what skein tells the operator to do, word for word. If skein names no remedy, or the remedy does not help, the wait ends in a broken promise. */
-import { runningOn } from '../judge/containers.js'
+import { runningOn } from '../checkers/containers.js'
 import { type Host, peerDir } from '../site/host.js'
 import type { Operator } from './operator.js'
 
@@ -15,7 +15,7 @@ export async function rejoin(operator: Operator, host: Host): Promise<void> {
     if (command !== undefined) {
       operator.story.tell(`    ${host.name} says: ${lastOutput}`)
       await host.peer.stop()
-      joined ??= operator.judge.journal.disturb('removal', host.name)
+      joined ??= operator.checker.journal.disturb('removal', host.name)
       await operator.skein(command)
       host.peer.start()
     }
@@ -32,7 +32,7 @@ async function recoverIfAlone(operator: Operator): Promise<void> {
   const { desk, site } = operator
   if (site.hosts.filter((host) => host.hasIdentity).length > 1 && !recoveries.has(operator)) return
   const recover = async (): Promise<void> => {
-    const repaired = operator.judge.journal.disturb('cluster')
+    const repaired = operator.checker.journal.disturb('cluster')
     await desk.peer.stop()
     await operator.skein(['raft', 'recover', peerDir, '--yes'], { asPeer: true })
     desk.peer.start()
@@ -47,7 +47,7 @@ async function recoverIfAlone(operator: Operator): Promise<void> {
 /** Starts the services of destroyed data again, and puts back what the operator has. */
 export async function replaceData(operator: Operator, lost: readonly Stored[]): Promise<void> {
   await Promise.all(lost.map((errand) => waitForData(operator, errand)))
-  if (lost.includes('cart')) operator.judge.data.ledgers.cart.recover([])
+  if (lost.includes('cart')) operator.checker.data.ledgers.cart.recover([])
   if (lost.includes('order')) await loadDump(operator)
 }
 
@@ -55,7 +55,7 @@ type Stored = 'order' | 'cart'
 
 /** Waits until the database or the cache runs, and runs the `volume bind` or the way back that skein names. Only destroyed data gets `--empty`. */
 export async function waitForData(operator: Operator, errand: Stored): Promise<void> {
-  const { data } = operator.judge
+  const { data } = operator.checker
   const { isLost } = data.ledgers[errand]
   const service = errand === 'order' ? 'db' : 'cache'
   let isAdvised = false
@@ -82,7 +82,7 @@ async function loadDump(operator: Operator): Promise<void> {
   const { sql = '', orders = [] } = operator.dump ?? {}
   const psql = ['psql', '-U', 'shop', '--quiet', '--single-transaction', '-v', 'ON_ERROR_STOP=1', '-f', '-']
   await operator.insist(['task', 'exec', '--interactive', 'shop_db', '--', ...psql], { input: sql })
-  operator.judge.data.ledgers.order.recover(orders)
+  operator.checker.data.ledgers.order.recover(orders)
 }
 
 /** The arguments after `skein` of each quoted command that begins with `subcommand`. Pure. */

@@ -24,14 +24,14 @@ const previousLevel = 4
 
 /** docs/guides/upgrade.md. Release 0.4.0 waits 30 s for a WebSocket when it stops, so each stop counts as the loss of a host. */
 export async function upgrade(operator: Operator): Promise<void> {
-  const { judge, site, story } = operator
+  const { checker, site, story } = operator
   await saveCluster(operator)
   const { hosts } = site
-  const constraint = `node.name==${judge.data.owners.cart}`
+  const constraint = `node.name==${checker.data.owners.cart}`
   await operator.insist(['service', 'update', 'shop_cache', '--constraint-add', constraint])
   for (const host of hosts) {
     operator.desk = hosts.find((each) => each !== host) ?? host
-    const repaired = judge.journal.disturb('host', host.name)
+    const repaired = checker.journal.disturb('host', host.name)
     story.tell(`  ${host.name}: the old peer stops`)
     await host.peer.stop()
     host.release = 'current'
@@ -39,7 +39,7 @@ export async function upgrade(operator: Operator): Promise<void> {
     story.tell(`  ${host.name}: the new peer starts`)
     repaired()
     await operator.waitForCluster()
-    await operator.waitUntil('the shop answers', () => judge.findUnserved())
+    await operator.waitUntil('the shop answers', () => checker.findUnserved())
   }
   await operator.waitUntil('the level has risen', async () => {
     const { level } = (await operator.read<{ level?: number }>('status')) ?? {}
@@ -50,9 +50,9 @@ export async function upgrade(operator: Operator): Promise<void> {
 
 /** docs/guides/backup.md. The shop returns to the files of the last backup. */
 export async function restore(operator: Operator): Promise<void> {
-  const { backup, desk, judge, site } = operator
+  const { backup, desk, checker, site } = operator
   if (backup === undefined) throw new Error('there is no backup')
-  const repaired = judge.journal.disturb('cluster')
+  const repaired = checker.journal.disturb('cluster')
   await Promise.all(site.hosts.map(stopOldCluster))
   writeFileSync(desk.pathOf(backupFile), backup.bytes, { mode: 0o644 })
   desk.makePeerDir()
@@ -63,7 +63,7 @@ export async function restore(operator: Operator): Promise<void> {
   operator.built = new Set(backup.built)
   operator.earlierApps = [...backup.earlierApps]
   operator.mayBeRolledBack = true
-  judge.journal.record('deploy app', backup.isRolledBack ? 'failed' : 'succeeded')
+  checker.journal.record('deploy app', backup.isRolledBack ? 'failed' : 'succeeded')
   await found(operator)
   await Promise.all([waitForData(operator, 'order'), waitForData(operator, 'cart')])
   repaired()

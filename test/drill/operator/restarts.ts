@@ -1,7 +1,7 @@
-/** Restarts of peers. Where a peer keeps its tasks and nothing else happens, the judge excuses no failure. */
+/** Restarts of peers. Where a peer keeps its tasks and nothing else happens, the checker excuses no failure. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { judgeSeamless } from '../judge/seamless.js'
-import { findDifference } from '../judge/truth.js'
+import { checkSeamless } from '../checkers/seamless.js'
+import { findDifference } from '../checkers/truth.js'
 import { type Host, unit } from '../site/host.js'
 import type { PeerEnd } from '../steps.js'
 import type { Operator } from './operator.js'
@@ -31,24 +31,27 @@ async function setKeeping(operator: Operator, hosts: readonly Host[], keepsTasks
   for (const host of hosts.filter((each) => each.keepsTasks !== keepsTasks)) {
     await excused(operator, host, () => restart(operator, host, keepsTasks))
     await operator.waitForCluster()
-    await operator.waitUntil('the shop answers', () => operator.judge.findUnserved())
+    await operator.waitUntil('the shop answers', () => operator.checker.findUnserved())
   }
 }
 
-async function excused({ judge }: Operator, host: Host, work: () => Promise<void>): Promise<void> {
-  const repaired = judge.journal.disturb('peer', host.name, 'restart-peer')
+async function excused({ checker }: Operator, host: Host, work: () => Promise<void>): Promise<void> {
+  const repaired = checker.journal.disturb('peer', host.name, 'restart-peer')
   await work()
   repaired()
 }
 
 async function seamlessly(operator: Operator, work: () => Promise<void>): Promise<void> {
-  const { judge, site } = operator
+  const { checker, site } = operator
   const untilCalm = (): Promise<void> =>
-    operator.waitUntil('the shop is calm', async () => judge.findUnserved() ?? (await findDifference(operator.shop, site.hosts)))
+    operator.waitUntil(
+      'the shop is calm',
+      async () => checker.findUnserved() ?? (await findDifference(operator.shop, site.hosts)),
+    )
   await untilCalm()
-  judge.journal.declareCalm()
-  judge.holdsSocketsSinceMs = performance.now()
-  await judgeSeamless(site.hosts, judge.journal, async () => {
+  checker.journal.declareCalm()
+  checker.holdsSocketsSinceMs = performance.now()
+  await checkSeamless(site.hosts, checker.journal, async () => {
     await work()
     await operator.waitForCluster()
     await untilCalm()
@@ -63,9 +66,9 @@ async function restart({ story }: Operator, host: Host, keepsTasks = host.keepsT
   story.tell(`  ${host.name}: the peer starts`)
 }
 
-async function crash({ story, judge }: Operator, host: Host): Promise<void> {
+async function crash({ story, checker }: Operator, host: Host): Promise<void> {
   story.tell(`  ${host.name}: the peer is killed`)
-  const repaired = judge.journal.disturb('crash', host.name)
+  const repaired = checker.journal.disturb('crash', host.name)
   host.peer.kill()
   await sleep(Number(unit.words('RestartSec')) * 1_000)
   repaired()

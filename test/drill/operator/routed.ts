@@ -1,5 +1,5 @@
 /** A service beside the shop runs on a routed network. Its containers must all reach each other, also after the step's fault. */
-import { exec, nameOf, runningOn } from '../judge/containers.js'
+import { exec, nameOf, runningOn } from '../checkers/containers.js'
 import type { Operator } from './operator.js'
 
 const commands = {

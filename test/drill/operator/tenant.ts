@@ -31,7 +31,7 @@ async function moveIn(operator: Operator, name: string): Promise<string | undefi
   return deployed.code === 0 ? stdout.trim() : undefined
 }
 
-/** The team passes its quota, and then fills its node's disk. The judges see to it that the shop notices neither. */
+/** The team passes its quota, and then fills its node's disk. The checkers see to it that the shop notices neither. */
 async function fillDisk(operator: Operator, name: string, key: string): Promise<void> {
   const options = { env: { SKEIN_CONNECT: key } }
   const shell = ['task', 'exec', 'shop_cache', '--', 'sh', '-c']

@@ -12,7 +12,7 @@ const spec = {
 
 export async function autoscale(operator: Operator): Promise<void> {
   const { sim, terminal } = operator
-  const { journal } = sim.judge
+  const { journal } = sim.checker
   const { services } = terminal.cluster
   const count = (): number => sim.containers().filter((each) => each.program.role === 'kiosk' && isRunning(each)).length
   const has = (wanted: number, perSecond: number): Promise<void> => {
@@ -30,7 +30,7 @@ export async function autoscale(operator: Operator): Promise<void> {
           startMs: sim.time.nowMs,
         })
       )
-        sim.judge.breaks('service', 'the kiosk has shrunk before its time')
+        sim.checker.breaks('service', 'the kiosk has shrunk before its time')
       return `the kiosk has ${count()} containers, not ${wanted}`
     })
   }

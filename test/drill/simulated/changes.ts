@@ -3,10 +3,10 @@
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Change } from '../steps.js'
 import { autoscale } from './autoscale.js'
+import { checkCommand } from './check-truth.js'
 import { relabelWithDocker } from './docker.js'
 import { isRunning } from './engine.js'
 import { backupKey } from './founding.js'
-import { judgeCommand } from './judge-truth.js'
 import { moveData, restoreCopy } from './moves.js'
 import type { Operator } from './operator.js'
 import { type Server, tagOf } from './programs.js'
@@ -67,7 +67,7 @@ export async function change(operator: Operator, action: Change): Promise<void> 
 }
 
 function command({ sim, terminal }: Operator, line: string, ...wanted: readonly Wanted[]): Promise<boolean> {
-  return judgeCommand(sim, () => terminal.run(line), wanted)
+  return checkCommand(sim, () => terminal.run(line), wanted)
 }
 
 function wantedBy({ name, spec, desired }: Service): Wanted {
@@ -79,7 +79,7 @@ async function pauseRollout(operator: Operator, files: Files, seconds: number): 
   const name = `shop_${files.app.name}`
   operator.files = files
   operator.wanted = undefined
-  if (!(await judgeCommand(sim, () => terminal.deploy(stackOf(files), { detach: true }), []))) return
+  if (!(await checkCommand(sim, () => terminal.deploy(stackOf(files), { detach: true }), []))) return
   await operator.sleep(sim.time.between(0, 6_000))
   const { isDone: isPaused } = await terminal.run(`rollout pause ${name}`)
   await operator.sleep(seconds * 1_000)
@@ -104,7 +104,7 @@ async function updateWithDocker(operator: Operator, label: string): Promise<void
   const { sim, wanted = operator.files, files } = operator
   const app = { ...wanted.app, label }
   operator.files = { ...files, app: { ...files.app, label } }
-  const isDone = await judgeCommand(sim, () => relabelWithDocker(operator, `shop_${app.name}`, label), [app])
+  const isDone = await checkCommand(sim, () => relabelWithDocker(operator, `shop_${app.name}`, label), [app])
   operator.wanted = isDone ? { ...wanted, app } : undefined
 }
 
@@ -123,7 +123,7 @@ async function rollBack(operator: Operator): Promise<void> {
     if (service !== undefined) requests.push(wantedBy(service))
     return outcome
   }
-  await judgeCommand(sim, run, requests)
+  await checkCommand(sim, run, requests)
   operator.wanted = requests[0] && { ...wanted, app: requests[0] }
 }
 
@@ -146,17 +146,17 @@ async function drain(operator: Operator, { host: target, seconds }: Extract<Chan
     .slice(length)
     .some((line) => new RegExp(`not waiting for \\S+: its node ${host.name} is down$`).test(line))
   const isLeft = isDone && [...host.engine.containers].some(isRunning)
-  if (isLeft && !(hasWarned && sim.judge.journal.excuse('wrong containers', { hosts: [host.name], startMs })))
-    sim.judge.breaks('truth', `${host.name} was drained, but a container still runs there`)
+  if (isLeft && !(hasWarned && sim.checker.journal.excuse('wrong containers', { hosts: [host.name], startMs })))
+    sim.checker.breaks('truth', `${host.name} was drained, but a container still runs there`)
   await operator.sleep(seconds * 1_000)
   await operator.insist(() => terminal.run(`node activate ${host.name}`))
 }
 
 async function runJob(operator: Operator): Promise<void> {
-  const { judge } = operator.sim
-  const { length } = judge.completed
-  if ((await command(operator, 'job run shop_report')) && !judge.completed.slice(length).some(({ role }) => role === 'report'))
-    judge.breaks('truth', 'the run was reported successful, but no container did the work')
+  const { checker } = operator.sim
+  const { length } = checker.completed
+  if ((await command(operator, 'job run shop_report')) && !checker.completed.slice(length).some(({ role }) => role === 'report'))
+    checker.breaks('truth', 'the run was reported successful, but no container did the work')
 }
 
 export async function backUp(operator: Operator): Promise<void> {

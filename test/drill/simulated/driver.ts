@@ -156,7 +156,7 @@ export class PretendedDriver implements RuntimeDriver {
         const admission = await this.#leader.admit(id, paths, signal)
         if (admission.type === 'go') return admission
       } catch (error) {
-        if (!(error instanceof SkeinError)) this.#sim.judge.escaped(error)
+        if (!(error instanceof SkeinError)) this.#sim.checker.escaped(error)
         if (!this.#host.engine.isUp) this.#rejectDuringFault()
       }
       await pauseOrThrow(this.#clock, pauseMs, signal)

@@ -1,4 +1,4 @@
-/** A pretended container engine with its images and data. It outlives the peer, and the judge looks at it. */
+/** A pretended container engine with its images and data. It outlives the peer, and the checker looks at it. */
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import type { ContainerRecord } from '../../../lib/runtime/drivers/docker/reuse/records.js'
 import type { HostName } from '../steps.js'
@@ -93,9 +93,9 @@ export class Engine {
   }
 
   start(container: Container): void {
-    const { time, judge } = this.#sim
+    const { time, checker } = this.#sim
     const data = this.data.get(container.source ?? '')
-    if (data !== undefined) judge.mounted(this, container, data)
+    if (data !== undefined) checker.mounted(this, container, data)
     this.#write(container)
     this.#enter(container, 'starting', 'starts')
     const { afterMs, outcome, work } = this.#sim.behaviourOf(container.program, this.host)
@@ -144,7 +144,7 @@ export class Engine {
   freeze(): () => void {
     const set = (isFrozen: boolean): void => {
       this.isFrozen = isFrozen
-      this.#sim.judge.check()
+      this.#sim.checker.check()
     }
     set(true)
     return () => set(false)
@@ -175,6 +175,6 @@ export class Engine {
     if (state === 'healthy') this.#sim.healed.push(container)
     const { name, version } = container.program
     if (message !== undefined) this.#sim.tell(`${this.host}: ${name}.${container.slot} (${version}) ${message}`)
-    this.#sim.judge.check()
+    this.#sim.checker.check()
   }
 }

@@ -10,7 +10,7 @@ export async function inflict(operator: Operator, fault: Fault, host: Host): Pro
   const { sim } = operator
   if (fault.kind !== 'reinstall') return await interrupt(sim, fault, host)
   const repair = host.cutPower()
-  sim.judge.data.destroyed(host.engine)
+  sim.checker.data.destroyed(host.engine)
   host.destroyDisk()
   await operator.sleep(Math.max(operator.rejoinAfterMs, sim.time.between(2_000, 10_000)))
   repair()

@@ -53,7 +53,7 @@ export class Host {
     void peer.failed.promise.then(async (error) => {
       if (this.peer !== peer) return
       this.#sim.tell(`${this.name}: the peer fails: ${messageOf(error)}`)
-      if (!isSkeinError(error, 'ERR_SKEIN_STORAGE')) this.#sim.judge.escaped(error)
+      if (!isSkeinError(error, 'ERR_SKEIN_STORAGE')) this.#sim.checker.escaped(error)
       this.#sim.time.clock.after(restartMs, await this.stopPeer('keep-tasks'))
     })
   }
@@ -65,7 +65,7 @@ export class Host {
     if (peer === undefined) return allow
     this.#stopped ??= new Promise<void>((resolve) => {
       this.#killed = resolve
-      peer.stop(tasks).then(resolve, (error: unknown) => this.#sim.judge.escaped(error))
+      peer.stop(tasks).then(resolve, (error: unknown) => this.#sim.checker.escaped(error))
     }).then(() => {
       if (this.peer === peer) this.peer = undefined
       this.#stopped = undefined

@@ -4,10 +4,10 @@ import type { DrillException } from '../exceptions.js'
 import type { Step } from '../steps.js'
 import { drawYear } from '../year.js'
 import { backUp } from './changes.js'
+import { watchCandour } from './check-candour.js'
+import { checkEnd, clusterUnrest } from './check-rest.js'
+import type { Broken } from './checker.js'
 import { clusterKeys, found } from './founding.js'
-import type { Broken } from './judge.js'
-import { watchCandour } from './judge-candour.js'
-import { clusterUnrest, judgeEnd } from './judge-rest.js'
 import { Mailroom } from './mailroom.js'
 import { Operator } from './operator.js'
 import { firstFiles, loadShop } from './shop.js'
@@ -47,10 +47,10 @@ export function yearOf(seed: number): readonly Step[] {
 }
 
 async function playInSimulation(sim: DrillSimulation, steps: readonly Step[], hasJobs: boolean): Promise<Played> {
-  const { time, judge } = sim
+  const { time, checker } = sim
   await loadShop()
   const [keys, ...spareKeys] = await clusterKeys(steps.length + 1)
-  const escaped = (error: unknown): void => judge.escaped(error)
+  const escaped = (error: unknown): void => checker.escaped(error)
   process.on('unhandledRejection', escaped)
   try {
     if (keys !== undefined) found(sim, keys)
@@ -60,12 +60,12 @@ async function playInSimulation(sim: DrillSimulation, steps: readonly Step[], ha
       operator.attend(),
       watchCandour(sim, operator.terminal.cluster),
     ])
-    const ended = Promise.race([judge.broken.promise, played.then(() => undefined)])
+    const ended = Promise.race([checker.broken.promise, played.then(() => undefined)])
     const broken = await time.run(ended).catch((error: unknown) => {
       escaped(error)
-      return judge.broken.promise
+      return checker.broken.promise
     })
-    return { steps, story: sim.story, broken, uses: judge.journal.uses }
+    return { steps, story: sim.story, broken, uses: checker.journal.uses }
   } finally {
     process.off('unhandledRejection', escaped)
   }
@@ -81,9 +81,9 @@ async function playYear(operator: Operator, steps: readonly Step[], hasJobs: boo
   await operator.until(() => clusterUnrest(sim))
   await operator.deploy(firstFiles)
   await backUp(operator)
-  sim.time.clock.every(1_000, () => sim.judge.check())
+  sim.time.clock.every(1_000, () => sim.checker.check())
   const mailroom = hasJobs ? new Mailroom(operator) : undefined
   for (const step of steps) await (mailroom?.during(() => operator.play(step)) ?? operator.play(step))
   await mailroom?.stop()
-  await judgeEnd(sim, operator)
+  await checkEnd(sim, operator)
 }

@@ -28,7 +28,7 @@ export class Mailroom {
     this.#queue = createQueue({ duties: this.#app.api.duties, queues: cluster.queues }, 'mail')
   }
 
-  /** Adds jobs, plays the step while they run, and judges them. */
+  /** Adds jobs, plays the step while they run, and checks them. */
   async during(play: () => Promise<void>): Promise<void> {
     const [operator, { sim }] = [this.#operator, this.#operator]
     if (sim.hosts.some(({ release }) => release === 'previous')) return await play()
@@ -56,8 +56,8 @@ export class Mailroom {
     await play()
     await operator.until(() => this.#unrest().catch(String))
     for (const { id } of [...jobs, edited!])
-      if ((await this.#queue.get(id))?.state !== 'completed' && !sim.judge.journal.excuse('lost job', { startMs }))
-        sim.judge.breaks('data', `the acknowledged job ${id} is lost`)
+      if ((await this.#queue.get(id))?.state !== 'completed' && !sim.checker.journal.excuse('lost job', { startMs }))
+        sim.checker.breaks('data', `the acknowledged job ${id} is lost`)
   }
 
   stop(): Promise<void> {
@@ -73,7 +73,7 @@ export class Mailroom {
       await this.#queue.add(this.#lastPosition, { id, delayMs: 20_000, attemptsMax: 10 })
       await this.#queue.promote(id)
       const job = await this.#queue.get(id)
-      if (job?.state === 'delayed' && job.attempts === 0) sim.judge.breaks('data', `the promoted job ${id} is still delayed`)
+      if (job?.state === 'delayed' && job.attempts === 0) sim.checker.breaks('data', `the promoted job ${id} is still delayed`)
     })
   }
 
@@ -82,7 +82,8 @@ export class Mailroom {
     const { counts } = await this.#queue.status()
     if (counts.waiting + counts.delayed + counts.blocked + counts.active > 0) return `jobs are left: ${JSON.stringify(counts)}`
     const sent = Number((await terminal.cluster.kv.getText('mail/sent')) ?? 0)
-    if (sent !== counts.completed) sim.judge.breaks('data', `${counts.completed} jobs are completed, and the counter is ${sent}`)
+    if (sent !== counts.completed)
+      sim.checker.breaks('data', `${counts.completed} jobs are completed, and the counter is ${sent}`)
     return undefined
   }
 
@@ -97,8 +98,8 @@ export class Mailroom {
         const [last, own] = [this.#running.get(group), { position, signal, isOver: false }]
         // After a restore, the jobs of the backup run again.
         if (last !== undefined && spareKeys.length === restoresLeft) {
-          if (!last.isOver && !last.signal.aborted) sim.judge.breaks('data', `the job ${id} began beside another of its group`)
-          if (position < last.position) sim.judge.breaks('data', `the job ${id} began after a later job of its group`)
+          if (!last.isOver && !last.signal.aborted) sim.checker.breaks('data', `the job ${id} began beside another of its group`)
+          if (position < last.position) sim.checker.breaks('data', `the job ${id} began after a later job of its group`)
         }
         this.#running.set(group, own)
         await pause(sim.time.clock, jobMs, signal)

@@ -8,12 +8,12 @@ const names = { db: 'shop_db-data', cache: '/srv/shop/data' }
 /** A move that fails is repeated after the step's faults. It must succeed then, which clears its alert. */
 export async function moveData(operator: Operator, role: 'db' | 'cache'): Promise<void> {
   const { terminal, sim } = operator
-  const { data, journal } = sim.judge
+  const { data, journal } = sim.checker
   const [to, startMs] = [hostAfter(data.ownerOf(role)?.host), sim.time.nowMs]
   journal.recordHost(role, to)
   const { isDone } = await operator.disturbing([role], () => terminal.run(`volume move ${names[role]} --to ${to}`))
   if (isDone && data.ownerOf(role)?.host !== to && !journal.excuse('wrong containers', { hosts: [to], startMs }))
-    sim.judge.breaks('truth', `the move succeeded, but ${role} has not started on ${to}`)
+    sim.checker.breaks('truth', `the move succeeded, but ${role} has not started on ${to}`)
   operator.followUp = async () => {
     await tidyUp(operator)
     if (isDone) return
@@ -25,7 +25,7 @@ export async function moveData(operator: Operator, role: 'db' | 'cache'): Promis
 /** A destroyed disk may hold the copy or the database, so only the copy is taken in such a step. */
 export async function restoreCopy(operator: Operator): Promise<void> {
   const { sim, terminal } = operator
-  const owner = sim.judge.data.ownerOf('db')?.host
+  const owner = sim.checker.data.ownerOf('db')?.host
   const copy = () => terminal.run(`volume copy ${names.db}`)
   const { isDone } = await copy()
   operator.followUp = async () => {

@@ -2,8 +2,8 @@
 import { messageOf } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
 import type { PlannedFounder } from '../../../lib/peer/offline/founder-dir.js'
-import type { Journal } from '../judge/journal.js'
-import { findFalseAlarm, type Moment } from '../judge/problems.js'
+import type { Journal } from '../checkers/journal.js'
+import { findFalseAlarm, type Moment } from '../checkers/problems.js'
 import {
   type Action,
   formatAction,
@@ -17,12 +17,12 @@ import {
   type Target,
 } from '../steps.js'
 import { backUp, change } from './changes.js'
+import { readAlerts } from './check-candour.js'
+import { CheckedTerminal } from './check-progress.js'
+import { clusterUnrest, shopUnrest } from './check-rest.js'
+import { checkCommand, isBad } from './check-truth.js'
 import { inflict } from './faults.js'
 import type { Host } from './host.js'
-import { readAlerts } from './judge-candour.js'
-import { JudgedTerminal } from './judge-progress.js'
-import { clusterUnrest, shopUnrest } from './judge-rest.js'
-import { isBad, judgeCommand } from './judge-truth.js'
 import { renew } from './renewals.js'
 import { type Files, firstFiles, stackOf } from './shop.js'
 import type { DrillSimulation } from './simulation.js'
@@ -35,7 +35,7 @@ const attendEveryMs = 3_000
 
 export class Operator {
   readonly sim: DrillSimulation
-  readonly terminal: JudgedTerminal
+  readonly terminal: CheckedTerminal
   /** The keys for the clusters that restores will found. */
   readonly spareKeys: PlannedFounder[]
   /** The newest good files. If their deploy fails, the operator repeats it after the step's faults. */
@@ -56,19 +56,19 @@ export class Operator {
   constructor(sim: DrillSimulation, spareKeys: PlannedFounder[]) {
     this.sim = sim
     this.spareKeys = spareKeys
-    this.terminal = new JudgedTerminal(sim)
+    this.terminal = new CheckedTerminal(sim)
   }
 
   async play(step: Step): Promise<void> {
     const { action, meanwhile } = step
     this.sim.tell(`STEP ${formatStep(step)}`)
-    this.sim.judge.service.open()
-    this.sim.judge.journal.action = action.kind
+    this.sim.checker.service.open()
+    this.sim.checker.journal.action = action.kind
     this.#isOverlapped = meanwhile !== undefined
     if (action.kind !== 'rollback' && !isFault(action)) this.hasEarlierVersion = false
     this.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
     this.losesDisk = meanwhile?.action.kind === 'reinstall'
-    this.#receiver = hostAfter(this.sim.judge.data.ownerOf(action.kind === 'move' ? action.service : 'db')?.host)
+    this.#receiver = hostAfter(this.sim.checker.data.ownerOf(action.kind === 'move' ? action.service : 'db')?.host)
     const later = meanwhile && this.sleep(meanwhile.afterSeconds * 1_000).then(() => this.#perform(meanwhile.action))
     await Promise.all([this.#perform(action), later])
     await this.settle()
@@ -80,7 +80,7 @@ export class Operator {
       await backUp(this)
     }
     if (this.wanted !== undefined) return
-    const repaired = action.kind === 'update-db' ? this.sim.judge.journal.disturb('db') : undefined
+    const repaired = action.kind === 'update-db' ? this.sim.checker.journal.disturb('db') : undefined
     await this.deploy(this.files)
     repaired?.()
     await this.settle()
@@ -91,7 +91,7 @@ export class Operator {
     const precondition =
       bad && (Object.values(this.files).some(({ name }) => name === bad.name) ? 'bad version' : 'bad first version')
     const command = () => this.terminal.deploy(stackOf(files), { prune: true }, precondition)
-    const isDone = await judgeCommand(this.sim, command, Object.values(files))
+    const isDone = await checkCommand(this.sim, command, Object.values(files))
     this.hasEarlierVersion = isDone && files.app.name === this.files.app.name && files.app !== this.files.app
     if (bad === undefined) this.files = files
     this.wanted = isDone ? files : undefined
@@ -100,7 +100,7 @@ export class Operator {
   /** Afterwards the faults so far excuse no failure. */
   async settle(): Promise<void> {
     await this.until(() => clusterUnrest(this.sim) ?? shopUnrest(this.sim, this.wanted))
-    this.sim.judge.journal.declareCalm()
+    this.sim.checker.journal.declareCalm()
     if (this.wanted !== undefined) await this.awaitEmptyList('after a step')
   }
 
@@ -110,7 +110,7 @@ export class Operator {
       await this.until(async () => {
         const alerts = await readAlerts(this.sim, this.terminal.cluster)
         listed = alerts.length
-        return findFalseAlarm(alerts, when, this.sim.judge.journal)
+        return findFalseAlarm(alerts, when, this.sim.checker.journal)
       })
       if (listed === 0 || when === 'after a step') return
     }
@@ -118,7 +118,7 @@ export class Operator {
 
   /** Runs `work` as a disturbance, from its beginning to its repair. */
   async disturbing<T>(what: Parameters<Journal['disturb']>, work: () => Promise<T>): Promise<T> {
-    const repaired = this.sim.judge.journal.disturb(...what)
+    const repaired = this.sim.checker.journal.disturb(...what)
     return await work().finally(repaired)
   }
 
@@ -134,17 +134,17 @@ export class Operator {
   async attend(): Promise<never> {
     for (; ; await this.sleep(attendEveryMs)) {
       for (const role of ['db', 'cache'] as const)
-        if (this.sim.judge.service.gaps.has(role) && clusterUnrest(this.sim) === undefined) await this.#followAdvice(role)
+        if (this.sim.checker.service.gaps.has(role) && clusterUnrest(this.sim) === undefined) await this.#followAdvice(role)
     }
   }
 
   /** Waits until `unrest` finds nothing. */
   async until(unrest: () => string | undefined | Promise<string | undefined>): Promise<void> {
-    const { time, judge } = this.sim
+    const { time, checker } = this.sim
     for (const endMs = time.nowMs + patienceMs; ; await this.sleep(pollIntervalMs)) {
       const message = await unrest()
       if (message === undefined) return
-      if (time.nowMs > endMs) judge.breaks('rest', `after ${patienceMs / 1_000} s, ${message}`)
+      if (time.nowMs > endMs) checker.breaks('rest', `after ${patienceMs / 1_000} s, ${message}`)
     }
   }
 
@@ -156,7 +156,7 @@ export class Operator {
     const { sim } = this
     if (target === 'leader') return sim.leader ?? sim.host('h1')
     if (target === 'receiver') return sim.host(this.#receiver)
-    return sim.host(target === 'db' || target === 'cache' ? (sim.judge.data.ownerOf(target)?.host ?? 'h1') : target)
+    return sim.host(target === 'db' || target === 'cache' ? (sim.checker.data.ownerOf(target)?.host ?? 'h1') : target)
   }
 
   async #perform(action: Action): Promise<void> {
@@ -174,7 +174,7 @@ export class Operator {
 
   /** The operator knows where the data is, or that it is lost, but acts only when skein asks for that. */
   async #followAdvice(role: 'db' | 'cache'): Promise<void> {
-    const { data } = this.sim.judge
+    const { data } = this.sim.checker
     // A question that a fault cuts off is asked again.
     const explanation = await this.terminal.cluster.tasks.why(`shop_${role}.1`).catch(() => undefined)
     const [, name] = /`skein volume bind (\S+)/.exec(explanation?.text ?? '') ?? []

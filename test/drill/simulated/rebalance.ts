@@ -19,8 +19,8 @@ export async function rebalance(operator: Operator, target: Target, scale: (repl
     (name) => [...sim.host(name).engine.containers].filter((each) => isRunning(each) && each.program.role === 'app').length,
   )
   const hosts = hostNames.filter((_, at) => (counts[at] ?? 0) < Math.max(...counts) - 1)
-  if (isDone && hosts.length > 0 && !sim.judge.journal.excuse('wrong containers', { hosts, startMs }))
-    sim.judge.breaks('truth', `the rebalance exited 0, but the hosts run ${counts.join(', ')} replicas`)
+  if (isDone && hosts.length > 0 && !sim.checker.journal.excuse('wrong containers', { hosts, startMs }))
+    sim.checker.breaks('truth', `the rebalance exited 0, but the hosts run ${counts.join(', ')} replicas`)
   if (operator.wanted !== undefined) await scale(replicas)
   else operator.files = files
 }

@@ -14,9 +14,9 @@ const joinWithinMs = 10_000
 export async function renew(operator: Operator, { kind }: Renewal): Promise<void> {
   const { sim } = operator
   if (kind === 'restore') return await restoreCluster(operator)
-  const upgraded = kind === 'upgrade' ? sim.judge.journal.disturb('upgrade') : undefined
+  const upgraded = kind === 'upgrade' ? sim.checker.journal.disturb('upgrade') : undefined
   for (const host of shuffle(sim.time.random, sim.hosts)) {
-    const repaired = kind === 'upgrade' ? sim.judge.journal.disturb('peer', host.name) : undefined
+    const repaired = kind === 'upgrade' ? sim.checker.journal.disturb('peer', host.name) : undefined
     const allowPeer = await host.stopPeer(kind === 'upgrade' ? host.usualStop : 'keep-tasks')
     host.release = 'present'
     await operator.sleep(sim.time.between(300, 1_500))
@@ -34,7 +34,7 @@ export async function restoreCluster(operator: Operator): Promise<void> {
   const [first, ...others] = shuffle(sim.time.random, sim.hosts)
   const keys = operator.spareKeys.shift()
   assert(backup !== undefined && first !== undefined && keys !== undefined, 'a restore has a backup, a host and keys')
-  const repaired = sim.judge.journal.disturb('cluster')
+  const repaired = sim.checker.journal.disturb('cluster')
   const allowPeers = await Promise.all(sim.hosts.map((host) => host.stopPeer('stop-tasks')))
   for (const host of sim.hosts) host.directory = undefined
   sim.tell(`${first.name}: the backup is restored`)

@@ -1,14 +1,14 @@
-/** The site of one simulated year, with the shop's programs and their judge. */
+/** The site of one simulated year, with the shop's programs and their checker. */
 import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
 import type { HostName } from '../steps.js'
-import { Judge } from './judge.js'
+import { SimulationChecker } from './checker.js'
 import type { Peer } from './peer.js'
 import { type Behaviour, behaviourOf, type Program, programOf, type Server } from './programs.js'
 import { PretendedProxy } from './proxy.js'
 import { Site, type SiteProxy } from './site.js'
 
 export class DrillSimulation extends Site {
-  readonly judge: Judge = new Judge(this)
+  readonly checker: SimulationChecker = new SimulationChecker(this)
   /** The visitors of the service that scales by itself. */
   kiosk = { perSecond: 0, visitedAtMs: 0 }
 
@@ -25,7 +25,7 @@ export class DrillSimulation extends Site {
   behaviourOf(program: Program, host: HostName): Behaviour {
     const work = (): boolean => {
       const hasWorked = this.reaches(host, 'db')
-      if (hasWorked) this.judge.completed.push(program)
+      if (hasWorked) this.checker.completed.push(program)
       return hasWorked
     }
     return { ...behaviourOf(program, this.time), work }

@@ -1,4 +1,4 @@
-/** Three pretended hosts, and the story of what happens to them. The drill and the pairs each supply programs, proxies and a judge. */
+/** Three pretended hosts, and the story of what happens to them. The drill and the pairs each supply programs, proxies and a checker. */
 
 import type { Logger } from '../../../lib/base/logger.js'
 import { reportLossEveryMs } from '../../../lib/control/manager/members/quorum-loss.js'
@@ -15,7 +15,7 @@ import type { Far } from './peer-links.js'
 import type { Behaviour, Program } from './programs.js'
 import { Time } from './time.js'
 
-/** What the hosts report to a judge. */
+/** What the hosts report to a checker. */
 export interface Witness {
   /** Called just before a container starts on this data. */
   mounted(engine: Engine, container: Container, data: Data): void
@@ -43,7 +43,7 @@ export abstract class Site {
   readonly pace: Pace
   readonly network: Network<Far>
   readonly hosts: readonly Host[]
-  abstract readonly judge: Witness
+  abstract readonly checker: Witness
   readonly story: string[] = []
   /** Every container that has become healthy, in that order. */
   readonly healed: Container[] = []
@@ -84,7 +84,7 @@ export abstract class Site {
       error: (fields, message) =>
         message.startsWith('this manager has no leader') && this.#hadFaultWithin(reportLossEveryMs)
           ? this.tell(describe(fields, message))
-          : this.judge.escaped(describe(fields, message)),
+          : this.checker.escaped(describe(fields, message)),
     }
   }
 
@@ -118,10 +118,10 @@ export abstract class Site {
   /** Returns the repair. */
   cutCable(host: HostName): () => void {
     const repair = this.network.cut(host)
-    this.judge.check()
+    this.checker.check()
     return () => {
       repair()
-      this.judge.check()
+      this.checker.check()
     }
   }
 

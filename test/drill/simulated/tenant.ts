@@ -1,7 +1,7 @@
 /** A team gets a namespace beside the shop, and uses one of the shop's names there. After any fault, it leaves. */
 import { callerIn } from '../../../lib/control/client/namespaces.js'
 import { clusterOver } from '../../support/cluster-over.js'
-import { clusterUnrest } from './judge-rest.js'
+import { clusterUnrest } from './check-rest.js'
 import type { Operator } from './operator.js'
 
 const spec = { name: 'shop_db', mode: { replicas: 0 }, task: { image: 'registry.test/postgres:v0' } }
@@ -21,11 +21,12 @@ export async function hostTenant(operator: Operator, name: string): Promise<void
   await operator.until(() => clusterUnrest(sim))
   await insist(async () => {
     const { items, stale } = await team.services.list()
-    if (!stale && items.some(({ namespace }) => namespace !== name)) sim.judge.breaks('wall', "the team sees the shop's services")
+    if (!stale && items.some(({ namespace }) => namespace !== name))
+      sim.checker.breaks('wall', "the team sees the shop's services")
     const actions: string[] = []
     for await (const entry of team.audit()) if (entry.stale !== true) actions.push(entry.action)
     if (!stale && actions.length > 0 && actions.includes('services.create') !== (items.length === 1))
-      sim.judge.breaks('wall', 'the audit trail and the services differ')
+      sim.checker.breaks('wall', 'the audit trail and the services differ')
   }, 'ERR_SKEIN_NOT_FOUND')
   await insist(() => team.services.remove(spec.name), 'ERR_SKEIN_NOT_FOUND')
   await insist(() => namespaces.remove(name), 'ERR_SKEIN_NOT_FOUND')

@@ -87,7 +87,7 @@ export class Terminal {
       return { isDone }
     } catch (error) {
       sim.tell(`  failed: ${messageOf(error)}`)
-      if (!(error instanceof SkeinError)) sim.judge.escaped(error)
+      if (!(error instanceof SkeinError)) sim.checker.escaped(error)
       return { isDone: false, error }
     }
   }

@@ -139,7 +139,7 @@ export class Simulation {
 
   async #useKey(cache: Cache<number>): Promise<void> {
     const [key, choice, begin] = [`key${Math.floor(this.#random() * 2)}`, this.#random(), ++this.#moment]
-    if (choice < 0.6) return this.#judge(await cache.get(key), begin)
+    if (choice < 0.6) return this.#check(await cache.get(key), begin)
     const write: Write = { key, begin, end: Number.POSITIVE_INFINITY, isResolved: false }
     const [value, o] = [this.#writes.push(write) - 1, { deadlineMs: choice < 0.7 ? 200 : 3_000 }]
     try {
@@ -152,7 +152,7 @@ export class Simulation {
   }
 
   /** A value is old once a write has resolved that began after the value's `set` had ended, or after the value had been read. */
-  #judge(value: number | undefined, readBegin: number): void {
+  #check(value: number | undefined, readBegin: number): void {
     if (value === undefined) return
     const source = this.#writes[value] as Write & { seen?: number }
     source.seen ??= ++this.#moment

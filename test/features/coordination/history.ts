@@ -1,4 +1,4 @@
-// A workload that records what holders do, and the judge of that record. Simulated and real processes share both.
+// A workload that records what holders do, and the checker of that record. Simulated and real processes share both.
 import type { Clock } from '../../../lib/base/clock.js'
 import { pause } from '../../../lib/base/pause.js'
 import type { Peer, Turn } from '../../../lib/index.js'

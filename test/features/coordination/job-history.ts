@@ -1,4 +1,4 @@
-// A workload that adds and runs jobs and records that, and the judge of the record. Simulated and real processes share both.
+// A workload that adds and runs jobs and records that, and the checker of the record. Simulated and real processes share both.
 import { pause } from '../../../lib/base/pause.js'
 import type { Queue } from '../../../lib/features/queues/index.js'
 import { type Recorder, workInSteps } from './history.js'

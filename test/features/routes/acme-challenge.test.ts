@@ -1,5 +1,5 @@
 import t from 'tap'
-import { judgeChallenge } from '../../../lib/features/routes/acme-challenge.js'
+import { evaluateChallenge } from '../../../lib/features/routes/acme-challenge.js'
 
 const confirms = { node: { id: 'a', state: 'ready' } } as const
 const deaf = { ...confirms, problem: 'its port is taken' }
@@ -14,5 +14,5 @@ t.test('a challenge counts as published only once a node has confirmed it', asyn
     [[confirms, restarted], 'again', 'published'],
     [[restarted], 'again', 'again'],
   ] as const)
-    t.same([judgeChallenge(responses, 'leader', 1), judgeChallenge(responses, 'leader', 9)], [first, late])
+    t.same([evaluateChallenge(responses, 'leader', 1), evaluateChallenge(responses, 'leader', 9)], [first, late])
 })

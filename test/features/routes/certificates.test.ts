@@ -7,7 +7,7 @@ import { seededRandom } from '../../../lib/base/random.js'
 import { AcmeController, type AcmeDeps } from '../../../lib/features/routes/acme-controller.js'
 import { newKey } from '../../../lib/features/routes/acme-order.js'
 import { pauseAfter, retryAfterMs } from '../../../lib/features/routes/acme-retry.js'
-import { judgeCertificate } from '../../../lib/features/routes/route-certificates.js'
+import { evaluateCertificate } from '../../../lib/features/routes/route-certificates.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { acmeSecretName } from '../../../lib/model/traffic/http-route.js'
 import { eventually } from '../../support/engine.js'
@@ -24,12 +24,12 @@ t.test('a certificate is judged by its source, its time left and its last order'
     ['acme', 75, 'refused', 'expiring', 90],
     ['acme', 90, 'refused', 'expired', Number.POSITIVE_INFINITY],
   ] as const) {
-    const judged = judgeCertificate('a.test', { source, validity, failure }, day * dayMs)
-    t.same([judged.state, judged.changesAtMs / dayMs], [state, changesOnDay], `${source} on day ${day}`)
-    if (state !== 'valid') t.match(judged.problem, new RegExp(`a.test expire.*${failure ?? ''}`))
+    const evaluated = evaluateCertificate('a.test', { source, validity, failure }, day * dayMs)
+    t.same([evaluated.state, evaluated.changesAtMs / dayMs], [state, changesOnDay], `${source} on day ${day}`)
+    if (state !== 'valid') t.match(evaluated.problem, new RegExp(`a.test expire.*${failure ?? ''}`))
   }
-  t.equal(judgeCertificate('a.test', { source: 'acme', validity: undefined, failure: undefined }, 0).state, 'ordered')
-  t.match(judgeCertificate('a.test', { source: 'acme', validity: undefined, failure: 'no DNS' }, 0).problem, /a.test: no DNS/)
+  t.equal(evaluateCertificate('a.test', { source: 'acme', validity: undefined, failure: undefined }, 0).state, 'ordered')
+  t.match(evaluateCertificate('a.test', { source: 'acme', validity: undefined, failure: 'no DNS' }, 0).problem, /a.test: no DNS/)
 })
 
 t.test('failed orders back off to one a day', async (t) => {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { isAt, judgeName } from '../../../lib/features/routes/name-step.js'
+import { evaluateName, isAt } from '../../../lib/features/routes/name-step.js'
 import { type Attempt, withConnection } from '../../../lib/features/routes/why.js'
 import type { PathStep } from '../../../lib/protocol/contract/routes.js'
 
@@ -30,11 +30,11 @@ t.test('every address of a name must lead to a node, perhaps through NAT', async
   const h1 = { node: { name: 'h1', address: '203.0.113.1:7470' }, addresses: ['127.0.0.1', '10.0.0.1'] }
   t.ok(isAt(h1, '203.0.113.1'))
   t.notOk(isAt({ ...h1, addresses: ['127.0.0.1'] }, '203.0.113.1'), 'a port on loopback')
-  t.equal(judgeName('a.test', ['203.0.113.1', '10.0.0.1'], [h1]).state, 'ok')
-  t.equal(judgeName('localhost', ['::1', '127.0.0.1'], [h1]).state, 'ok')
-  t.match(judgeName('a.test', ['203.0.113.9'], []), { state: 'warning', text: /NAT/ })
+  t.equal(evaluateName('a.test', ['203.0.113.1', '10.0.0.1'], [h1]).state, 'ok')
+  t.equal(evaluateName('localhost', ['::1', '127.0.0.1'], [h1]).state, 'ok')
+  t.match(evaluateName('a.test', ['203.0.113.9'], []), { state: 'warning', text: /NAT/ })
   const addresses = ['203.0.113.1', '2001:db8::1']
-  const stale = judgeName('a.test', addresses, [h1])
+  const stale = evaluateName('a.test', addresses, [h1])
   t.match(stale, { state: 'warning', text: /no node listens at 2001:db8::1;.*Let's Encrypt/ })
   const steps: PathStep[] = [stale, { step: 'listening node', state: 'ok', text: '' }]
   const { broken } = await withConnection({ url: '', steps }, addresses, 80, async (address) => ({ address, outcome: 'silent' }))

@@ -2,7 +2,7 @@ import t from 'tap'
 import type { Engines } from '../../../lib/control/manager/engines/engines.js'
 import { hasLostItsSlot } from '../../../lib/features/volumes/slots/volume-use.js'
 import { chooseCopies } from '../../../lib/features/volumes/transfers/adopt.js'
-import { type DataQuestion, judgeData } from '../../../lib/features/volumes/transfers/data-decision.js'
+import { type DataQuestion, evaluateData } from '../../../lib/features/volumes/transfers/data-decision.js'
 import { ownerNodesHint } from '../../../lib/features/volumes/transfers/data-hints.js'
 import { imageVolumeWarning } from '../../../lib/features/volumes/transfers/foresee.js'
 import { rebindOps } from '../../../lib/features/volumes/transfers/rebind.js'
@@ -29,7 +29,7 @@ function resultOf(
   more: Partial<DataQuestion> = {},
 ): string {
   const copy = (inspection: DataInspection, index: number) => ({ node: `id${index}`, nodeName: `h${index}`, inspection })
-  const decision = judgeData({
+  const decision = evaluateData({
     binding: { name: 'data', hasData: true, ...binding },
     here: copy(here, 0),
     others: others.map((inspection, index) => copy(inspection, index + 1)),

@@ -15,23 +15,23 @@ function link(instance: string) {
 
 t.test('the first link of a node, and another one of the same process, are always welcome', async (t) => {
   const duplicates = new DuplicateIds()
-  t.equal(duplicates.judge('n', 'a', undefined, 0), undefined)
-  t.equal(duplicates.judge('n', 'a', link('a'), 0), undefined)
+  t.equal(duplicates.check('n', 'a', undefined, 0), undefined)
+  t.equal(duplicates.check('n', 'a', link('a'), 0), undefined)
 })
 
 t.test('a process that answers probes keeps its link, however often a duplicate dials', async (t) => {
   const duplicates = new DuplicateIds()
   const older = link('a')
-  t.match(duplicates.judge('n', 'b', older, 100), { code: 'ERR_SKEIN_BUSY' })
+  t.match(duplicates.check('n', 'b', older, 100), { code: 'ERR_SKEIN_BUSY' })
   t.equal(older.probes, 1)
   for (const nowMs of [200, 5_000, 30_000]) {
     older.ackedProbe = older.probes
-    t.match(duplicates.judge('n', 'b', older, nowMs), { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'n' } })
+    t.match(duplicates.check('n', 'b', older, nowMs), { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'n' } })
   }
   t.equal(older.probes, 4, 'each attempt sends a new probe')
   older.ackedProbe = older.probes
-  t.match(duplicates.judge('n', 'b', older, 100_000), { code: 'ERR_SKEIN_BUSY' }, 'an old answer does not count')
-  t.equal(duplicates.judge('n', 'b', older, 101_000), undefined)
+  t.match(duplicates.check('n', 'b', older, 100_000), { code: 'ERR_SKEIN_BUSY' }, 'an old answer does not count')
+  t.equal(duplicates.check('n', 'b', older, 101_000), undefined)
 })
 
 t.test('a link whose process died without a word gives way after a second', async (t) => {
@@ -40,11 +40,11 @@ t.test('a link whose process died without a word gives way after a second', asyn
   older.probe()
   older.ackedProbe = 1
   t.match(
-    duplicates.judge('n', 'b', older, 100),
+    duplicates.check('n', 'b', older, 100),
     { code: 'ERR_SKEIN_BUSY' },
     'an answer to an older question is none to this one',
   )
-  t.match(duplicates.judge('n', 'b', older, 1_099), { code: 'ERR_SKEIN_BUSY' })
-  t.equal(duplicates.judge('n', 'b', older, 1_100), undefined)
+  t.match(duplicates.check('n', 'b', older, 1_099), { code: 'ERR_SKEIN_BUSY' })
+  t.equal(duplicates.check('n', 'b', older, 1_100), undefined)
   t.equal(older.probes, 2)
 })

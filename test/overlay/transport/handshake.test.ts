@@ -68,13 +68,13 @@ t.test('two managers of one cluster know each other afterwards', async (t) => {
 
 t.test('each end gets the other’s chain to judge by', async (t) => {
   const seen: (readonly Uint8Array[])[] = []
-  const judge = (identity: Identity) => (chain: readonly Uint8Array[]) => {
+  const verify = (identity: Identity) => (chain: readonly Uint8Array[]) => {
     seen.push(chain)
     return identity
   }
   shake(
-    self({ chain: [Uint8Array.of(1), Uint8Array.of(2, 3)], identify: judge(manager(b)) }),
-    acceptorSelf({ chain: [], identify: judge(manager(a)) }),
+    self({ chain: [Uint8Array.of(1), Uint8Array.of(2, 3)], identify: verify(manager(b)) }),
+    acceptorSelf({ chain: [], identify: verify(manager(a)) }),
   )
   t.strictSame(
     seen.map((chain) => chain.map((each) => [...each])),
@@ -247,14 +247,14 @@ t.test('random bytes or a changed byte at any step: nobody throws, and nobody ta
 })
 
 t.test('a chain beyond its bounds is a bad message, not work', async (t) => {
-  const judged: unknown[] = []
+  const checked: unknown[] = []
   const identify = (chain: readonly Uint8Array[]): Identity => {
-    judged.push(chain)
+    checked.push(chain)
     return manager(a)
   }
   for (const chain of [Array.from({ length: 17 }, () => Uint8Array.of(1)), [new Uint8Array(1025)]]) {
     const { acceptor } = shake(self({ chain }), acceptorSelf({ identify }))
     t.match(acceptor, { type: 'failed', error: { code: 'ERR_SKEIN_BAD_MESSAGE' } })
   }
-  t.equal(judged.length, 0)
+  t.equal(checked.length, 0)
 })

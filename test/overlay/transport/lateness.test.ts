@@ -1,6 +1,6 @@
 import t from 'tap'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { afterFairly, judgeSilence } from '../../../lib/overlay/transport/lateness.js'
+import { afterFairly, evaluateSilence } from '../../../lib/overlay/transport/lateness.js'
 
 t.test('a timer in time acts at once', async (t) => {
   const clock = new ManualClock()
@@ -27,8 +27,8 @@ t.test('a timer late after a stall gives the loop a turn, in which it can be can
 
 t.test('silence is judged only by a check that ran in time', async (t) => {
   const view = { nowMs: 10_000, dueMs: 10_000, heardMs: 1000, silentAfterMs: 8000 }
-  t.equal(judgeSilence(view), 'silent')
-  t.equal(judgeSilence({ ...view, heardMs: 2001 }), 'heard')
-  t.equal(judgeSilence({ ...view, dueMs: 9000 }), 'late')
-  t.equal(judgeSilence({ ...view, dueMs: 9000, heardMs: 9000 }), 'heard')
+  t.equal(evaluateSilence(view), 'silent')
+  t.equal(evaluateSilence({ ...view, heardMs: 2001 }), 'heard')
+  t.equal(evaluateSilence({ ...view, dueMs: 9000 }), 'late')
+  t.equal(evaluateSilence({ ...view, dueMs: 9000, heardMs: 9000 }), 'heard')
 })

@@ -252,11 +252,11 @@ for (const network of networks()) {
       const up = eventOf(server, 'up')
       await pools.client('peer', peerHost).dial(server.address)
       await up
-      server.judgeClients()
+      server.verifyClients()
       await setTimeout(50)
       t.ok(client.isUp)
       await setTimeout(2_000)
-      server.judgeClients()
+      server.verifyClients()
       t.match(await client.ended, { reason: /counts no more/ })
       t.ok(server.link(smaller)?.isUp)
     })

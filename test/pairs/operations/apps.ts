@@ -13,11 +13,11 @@ export const apps = {
     methods: ['kv.put', 'kv.puts'],
     shape: 'start-first',
     async play(sim, meanwhile) {
-      const { operator, judge, terminal, time } = sim
+      const { operator, checker, terminal, time } = sim
       const { kv } = clusterOver(new PutGatherer(terminal.caller, time.clock), time.clock)
       const readUntilGone = async (key: string, endMs: number): Promise<void> => {
         for (; (await operator.insist(() => kv.get(key))) !== undefined; await sim.sleep(200))
-          if (time.nowMs > endMs + graceMs) return judge.finds({ promise: 'evidence', text: `${key} is read after its end` })
+          if (time.nowMs > endMs + graceMs) return checker.finds({ promise: 'evidence', text: `${key} is read after its end` })
       }
       const visit = async (ttlMs: number) => {
         const [token, cart] = [`token${sim.serial()}`, `cart${sim.serial()}`]
@@ -28,14 +28,14 @@ export const apps = {
       const visits = await Promise.all(lifetimesMs.map(visit))
       await Promise.all([meanwhile(), ...visits.map(({ ended }) => ended)])
       for (const { cart } of visits)
-        if ((await operator.insist(() => kv.getText(cart))) !== cart) judge.finds({ promise: 'data', text: `${cart} is lost` })
+        if ((await operator.insist(() => kv.getText(cart))) !== cart) checker.finds({ promise: 'data', text: `${cart} is lost` })
     },
   },
   burst: {
     methods: ['kv.put', 'kv.puts'],
     shape: 'start-first',
     async play(sim, meanwhile) {
-      const { operator, judge, terminal, time } = sim
+      const { operator, checker, terminal, time } = sim
       const { kv } = clusterOver(new CallQueue(new PutGatherer(terminal.caller, time.clock), time.clock), time.clock)
       const [prefix, acknowledged] = [`burst${sim.serial()}/`, new Set<string>()]
       const attempt = { label: 'a put of a burst', sinceMs: time.nowMs, about: prefix }
@@ -49,14 +49,14 @@ export const apps = {
       await operator.insist(async () => {
         for await (const { key } of kv.list(prefix)) acknowledged.delete(key)
       })
-      if (acknowledged.size > 0) judge.finds({ promise: 'data', text: `${acknowledged.size} acknowledged puts are lost` })
+      if (acknowledged.size > 0) checker.finds({ promise: 'data', text: `${acknowledged.size} acknowledged puts are lost` })
     },
   },
   broadcasts: {
     methods: ['topics.send', 'topics.poll'],
     shape: 'start-first',
     async play(sim, meanwhile) {
-      const { operator, judge, terminal, time } = sim
+      const { operator, checker, terminal, time } = sim
       const [app, topic] = [clusterOver(terminal.caller, time.clock), `news${sim.serial()}`]
       const unseen = new Set(Array.from({ length: 20 }, (_, at) => at))
       let hasGap = false
@@ -74,7 +74,7 @@ export const apps = {
       void read()
       await Promise.all([send(), meanwhile()])
       if (!(await sim.within(60_000, () => hasGap || unseen.size === 0)))
-        judge.finds({ promise: 'data', text: `${unseen.size} broadcasts are lost without a call of onGap` })
+        checker.finds({ promise: 'data', text: `${unseen.size} broadcasts are lost without a call of onGap` })
     },
   },
 } satisfies Record<string, Operation>

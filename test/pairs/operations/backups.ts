@@ -46,15 +46,15 @@ function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
           const { volumes, skipped = [] } = await run
           const skips = [firstMode, modeNow()].map((mode) => mode === 'skip')
           if (skips.every(Boolean) && volumes.includes(names.volume) && skipped.includes(names.volume))
-            sim.judge.finds({ promise: 'evidence', text: 'a backup holds a volume that it reports as skipped' })
+            sim.checker.finds({ promise: 'evidence', text: 'a backup holds a volume that it reports as skipped' })
           if (!volumes.includes(names.volume) && !skips.some(Boolean) && !skipped.includes(names.volume))
-            sim.judge.finds({ promise: 'evidence', text: 'a complete run lacks the volume' })
+            sim.checker.finds({ promise: 'evidence', text: 'a complete run lacks the volume' })
         },
       })
       await meanwhile()
       await ended
       const hasNoCopy = async () => !(await operator.insist(() => cluster.volumes.copies())).items.some(isRunCopy)
-      if (!(await sim.within(20_000, hasNoCopy))) sim.judge.finds({ promise: 'settling', text: 'the copy of a run stays' })
+      if (!(await sim.within(20_000, hasNoCopy))) sim.checker.finds({ promise: 'settling', text: 'the copy of a run stays' })
     },
   }
 }

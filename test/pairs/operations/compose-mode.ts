@@ -28,7 +28,7 @@ async function filesOf(stack: string, port: number, edition: number, others = {}
 }
 
 async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
-  const { operator, cluster, judge } = sim
+  const { operator, cluster, checker } = sim
   const serial = sim.serial()
   const [stack, port] = [`blog${serial}`, 10_000 + (serial % 10_000)]
   const labels = async () => (await operator.insist(() => cluster.services.get(`${stack}_db`))).spec.labels
@@ -43,9 +43,9 @@ async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
       [...engine.data.keys()].filter((path) => path.includes(`/${stack}/`)).map((path) => `${name}:${path}`),
     )
     if (locations.some((location) => location !== `${owner}:/checkout-1/${stack}/data`))
-      judge.finds({ promise: 'data', text: `${stack} has its data in ${locations.join(' and ')}` })
+      checker.finds({ promise: 'data', text: `${stack} has its data in ${locations.join(' and ')}` })
     if ((await labels())?.[modeLabels.node] !== owner)
-      judge.finds({ promise: 'settings', text: `${stack} forgets its mode or its node` })
+      checker.finds({ promise: 'settings', text: `${stack} forgets its mode or its node` })
   }
   await give('follow', () => cluster.stacks.follow(stack))
   await Promise.all([give('deploy', async () => await cluster.stacks.deploy(await filesOf(stack, port, 2))), meanwhile()])
@@ -54,7 +54,7 @@ async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
 }
 
 async function playMove(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
-  const { operator, cluster, judge, ledger } = sim
+  const { operator, cluster, checker, ledger } = sim
   const { stack, owner: from } = await begin(sim)
   const [to, path] = [hostAfter(from), `/checkout-1/${stack}/data`]
   sim.tell(`$ stack move ${stack} from ${from} to ${to}`)
@@ -65,20 +65,20 @@ async function playMove(sim: PairSimulation, meanwhile: Meanwhile): Promise<void
   await operator.insist(() => cluster.services.restart(`${stack}_db`, { wait: true }), stack)
   const runsOn = (name: HostName) => [...sim.host(name).engine.containers].some((each) => each.source === path && isRunning(each))
   if (runsOn(from) || !sim.host(to).engine.data.has(path))
-    judge.finds({ promise: 'data', text: `${stack} has not moved from ${from} to ${to} with its data` })
+    checker.finds({ promise: 'data', text: `${stack} has not moved from ${from} to ${to} with its data` })
   await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
 }
 
 /** An upgrade by `down` and `up` from another checkout, and then a rollback. */
 async function playDown(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
-  const { operator, cluster, judge } = sim
+  const { operator, cluster, checker } = sim
   const { stack, port, owner } = await begin(sim)
   const expect = async (version: string): Promise<void> => {
     const found = sim.running(`${stack}_db`).map(({ program, source }) => `${program.version} on ${source}`)
     if (found.join() !== (version && `${version} on /checkout-1/${stack}/data`))
-      judge.finds({ promise: 'evidence', text: `${stack} runs "${found}" instead of "${version}"` })
+      checker.finds({ promise: 'evidence', text: `${stack} runs "${found}" instead of "${version}"` })
     if (!sim.host(owner).engine.data.has(`/checkout-1/${stack}/data`))
-      judge.finds({ promise: 'data', text: `${stack} has lost its data on ${owner}` })
+      checker.finds({ promise: 'data', text: `${stack} has lost its data on ${owner}` })
   }
   sim.tell(`$ compose down ${stack}`)
   const down = operator.insist(() => cluster.stacks.remove(stack, { keepHistory: true }), stack)
@@ -93,7 +93,7 @@ async function playDown(sim: PairSimulation, meanwhile: Meanwhile): Promise<void
 
 /** The files change both services, and only the web server is deployed. */
 async function playPartial(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
-  const { operator, cluster, judge } = sim
+  const { operator, cluster, checker } = sim
   const web = (edition: number) => ({
     web: { image: `registry.test/side:v${edition}-good`, depends_on: ['db'], deploy: { update_config: { monitor: '1s' } } },
   })
@@ -104,13 +104,13 @@ async function playPartial(sim: PairSimulation, meanwhile: Meanwhile): Promise<v
   await Promise.all([operator.insist(deploy, stack), meanwhile()])
   const { services } = await operator.insist(() => cluster.stacks.get(stack))
   const found = services.map(({ spec }) => /v\d/.exec(spec.task.image ?? '')?.[0]).join()
-  if (found !== 'v1,v2') judge.finds({ promise: 'settings', text: `db and web of ${stack} have ${found}` })
+  if (found !== 'v1,v2') checker.finds({ promise: 'settings', text: `db and web of ${stack} have ${found}` })
   await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
 }
 
 /** A container's own files outlast a restart and a stop, but not `--force-recreate`. */
 async function playReuse(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
-  const { operator, cluster, judge } = sim
+  const { operator, cluster, checker } = sim
   const { stack, port, owner } = await begin(sim)
   const { id } = await operator.insist(() => cluster.services.get(`${stack}_db`))
   const layers = () => sim.host(owner).engine.retained.flatMap(({ service, name }) => (service === id ? name : []))
@@ -119,7 +119,7 @@ async function playReuse(sim: PairSimulation, meanwhile: Meanwhile): Promise<voi
     sim.tell(`$ compose ${label}, of ${stack}`)
     await operator.insist(command, stack)
     if (layers().length !== 1 || (layers().join() === first) !== isRetained)
-      judge.finds({ promise: 'data', text: `${stack} had the container "${first}", and has "${layers()}" after ${label}` })
+      checker.finds({ promise: 'data', text: `${stack} had the container "${first}", and has "${layers()}" after ${label}` })
   }
   await Promise.all([give('restart', () => cluster.stacks.restart(stack), true), meanwhile()])
   await give('stop', () => cluster.stacks.stop(stack), true)

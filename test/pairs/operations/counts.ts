@@ -1,11 +1,11 @@
 /** Changes of the number of replicas, by hand and by the autoscaler. */
-import { lateMs } from '../judges/due.js'
+import { lateMs } from '../checkers/due.js'
 import { isRolling } from '../simulation/operator.js'
 import { autoscaleOf, names, replicasMax } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import { follow, type Operation } from './operation.js'
 
-/** Long enough for the judge to find a count late. */
+/** Long enough for the checker to find a count late. */
 const countMs = lateMs + 3_000
 
 export const counts = {
@@ -70,7 +70,7 @@ export const counts = {
 /** A service that stops and starts must run in the same slots, because the volumes of the others are outdated. */
 export async function returningToSlots(sim: PairSimulation, stopAndStart: (count: number) => Promise<void>): Promise<void> {
   const slotsInUse = (): readonly number[] => sim.running().map(({ slot }) => slot)
-  const [before, { ledger, judge }] = [slotsInUse(), sim]
+  const [before, { ledger, checker }] = [slotsInUse(), sim]
   // An overlapping scale-up may have slots that have not started yet.
   const known = [...before, ...sim.records.wanted]
   ledger.stoppedUntilMs = Number.POSITIVE_INFINITY
@@ -78,7 +78,7 @@ export async function returningToSlots(sim: PairSimulation, stopAndStart: (count
   const after = slotsInUse()
   // An overlapping command may add slots or remove some, but exchanges none.
   if (after.some((slot) => !known.includes(slot)) && before.some((slot) => !sim.records.keeps(slot)))
-    judge.finds({ promise: 'data', text: `the slots ${before.join()} were stopped, and ${after.join()} have started` })
+    checker.finds({ promise: 'data', text: `the slots ${before.join()} were stopped, and ${after.join()} have started` })
 }
 
 function scaleTo(replicas: number): Operation {

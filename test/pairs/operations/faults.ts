@@ -1,5 +1,5 @@
 /** The drill's faults, as steps of a triple. Each hits the app, the leader, or the host of the service's first task. */
-import { clusterUnrest } from '../../drill/simulated/judge-rest.js'
+import { clusterUnrest } from '../../drill/simulated/check-rest.js'
 import { interrupt } from '../../drill/simulated/outages.js'
 import type { Fault } from '../../drill/steps.js'
 import type { PairSimulation } from '../simulation/simulation.js'
@@ -29,7 +29,7 @@ export const faults = {
         await sim.sleep(failoverMs)
         // Tasks with data may wait for their host.
         if (!sim.setting.shape.endsWith('volume') && sim.records.newestTasks().some(({ host }) => host === name))
-          sim.judge.finds({
+          sim.checker.finds({
             promise: 'due',
             kind: 'late-failover',
             hosts: [name],
@@ -57,7 +57,7 @@ export const faults = {
 /** Call when a host is repaired. */
 export async function awaitRecovery(sim: PairSimulation): Promise<void> {
   if (!(await sim.within(60_000, () => clusterUnrest(sim) === undefined)))
-    sim.judge.finds({ promise: 'settling', text: `a minute after the repair, ${clusterUnrest(sim)}` })
+    sim.checker.finds({ promise: 'settling', text: `a minute after the repair, ${clusterUnrest(sim)}` })
   await sim.sleep(recoveryMs)
 }
 
@@ -99,14 +99,14 @@ function hungDisk(choose: (sim: PairSimulation) => PairSimulation['leader']): Op
         sim.outages.check()
         await sim.sleep(20_000)
         if (!(await isNamed()))
-          sim.judge.finds({ promise: 'candour', text: `the hung disk of ${host.name} is not named after 20 s` })
+          sim.checker.finds({ promise: 'candour', text: `the hung disk of ${host.name} is not named after 20 s` })
         host.isHung = false
         await awaitRecovery(sim)
         unwatch()
         // A new process of that host does not watch its disk.
         if (host.peer !== peer) sim.network.reportDisk(peer.node, 0)
         else if (sim.leader?.peer?.manager.store.view().node(peer.node)?.isStalled)
-          sim.judge.finds({ promise: 'settling', text: `the repaired disk of ${host.name} still counts as stalled` })
+          sim.checker.finds({ promise: 'settling', text: `the repaired disk of ${host.name} still counts as stalled` })
         end()
         await sim.sleep(watchMs)
       }

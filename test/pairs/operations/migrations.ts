@@ -2,7 +2,7 @@
 import { isSkeinError } from '../../../lib/base/errors.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
-import { ReleasesJudge } from '../judges/releases.js'
+import { ReleasesChecker } from '../checkers/releases.js'
 import { stackOf } from '../simulation/set-up.js'
 import { sideSpec } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
@@ -47,7 +47,7 @@ function onBooks(play: (books: Books, meanwhile: Meanwhile) => Promise<void>): O
       const books = new Books(sim)
       let isOver = false
       const watched = sim.within(Number.POSITIVE_INFINITY, () => {
-        books.judge.check()
+        books.checker.check()
         return isOver
       })
       await play(books, meanwhile)
@@ -70,7 +70,7 @@ interface Push {
 
 class Books {
   readonly name: string
-  readonly judge: ReleasesJudge
+  readonly checker: ReleasesChecker
   readonly #sim: PairSimulation
   /** The app waits for the migration itself, or through another service. */
   readonly #isIndirect: boolean
@@ -79,7 +79,7 @@ class Books {
   constructor(sim: PairSimulation) {
     this.#sim = sim
     this.name = `books${sim.serial()}`
-    this.judge = new ReleasesJudge(sim, this.name)
+    this.checker = new ReleasesChecker(sim, this.name)
     this.#isIndirect = sim.time.between(0, 2) < 1
   }
 
@@ -87,7 +87,7 @@ class Books {
     const [{ name }, { cluster }, services] = [this, this.#sim, this.#specsOf(schema, quality)]
     // A first deploy creates every service at once.
     if (this.#pushes++ > 0 && this.#sim.schemas.applied.has(`${name}_migrate`))
-      this.judge.held = services.slice(1).map((spec) => spec.name)
+      this.checker.held = services.slice(1).map((spec) => spec.name)
     this.#sim.tell(`$ stack deploy ${name}, with schema ${schema}${quality ? `, which is ${quality}` : ''}`)
     const loaded = { ...stackOf(services[0] as ServiceSpec), name, services }
     await this.#run(quality === 'broken' ? 'deploy a broken migration' : 'deploy a migration', (onProgress) =>
@@ -114,7 +114,7 @@ class Books {
         .map(({ program }) => program.version)
         .join()
     if (!(await sim.within(60_000, () => running() === version)))
-      sim.judge.finds({ promise: 'releases', text: `${this.name} runs "${running()}" instead of ${version}` })
+      sim.checker.finds({ promise: 'releases', text: `${this.name} runs "${running()}" instead of ${version}` })
   }
 
   async expectOldVersionWorks(): Promise<void> {
@@ -123,7 +123,7 @@ class Books {
     await this.expectVersion(1)
     const runs = (): number => sim.schemas.reports.filter((each) => each === `${name}_report v1-report`).length
     const before = runs()
-    await sim.judge.expectWithin(30_000, () => runs() > before, {
+    await sim.checker.expectWithin(30_000, () => runs() > before, {
       promise: 'releases',
       about: name,
       text: 'the cron job has stopped',
@@ -131,11 +131,11 @@ class Books {
   }
 
   /** Repeats the call until it succeeds, or gets the error that it should. */
-  async #run(label: string, call: Parameters<ReleasesJudge['judged']>[0]): Promise<void> {
+  async #run(label: string, call: Parameters<ReleasesChecker['checkCall']>[0]): Promise<void> {
     const { operator, time } = this.#sim
     const attempt = { label, sinceMs: time.nowMs, about: this.name }
     const once = () =>
-      this.judge.judged(call).catch((error: unknown) => {
+      this.checker.checkCall(call).catch((error: unknown) => {
         if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) return
         if (!isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') || label === 'deploy a migration') throw error
         operator.failed(attempt, error)

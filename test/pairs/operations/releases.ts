@@ -71,8 +71,8 @@ async function rename(sim: PairSimulation, disturbance: Disturbance, meanwhile: 
   const isStopped = disturbance === 'cancel' || disturbance === 'revoke'
   const text = `a rename is ${await outcome()}, and leaves ${left}`
   if (isSubmitted && isStopped && isRenamed)
-    sim.judge.finds({ promise: 'settling', kind: 'late', sinceMs: attempt.sinceMs, text })
-  else if (!isRenamed && !(isRetained && (isStopped || !isSubmitted))) sim.judge.finds({ promise: 'settling', text })
+    sim.checker.finds({ promise: 'settling', kind: 'late', sinceMs: attempt.sinceMs, text })
+  else if (!isRenamed && !(isRetained && (isStopped || !isSubmitted))) sim.checker.finds({ promise: 'settling', text })
   // The list of problems names the pending switch until the tenant deploys again.
   if (!isRenamed) await operator.insist(() => stacks.deploy(filesOf(team, 2), { prune: true }), team)
 }

@@ -30,7 +30,7 @@ export const relocations = {
         !sim.running().some((each) => engine.containers.has(each)) ||
         (await operator.insist(() => cluster.nodes.get(name))).availability !== 'drain'
       if (!(await sim.within(sim.ledger.hasOverlap ? drainMsMax : 0, isOver)))
-        sim.judge.finds({ promise: 'due', text: `a task stays on the drained host ${name}` })
+        sim.checker.finds({ promise: 'due', text: `a task stays on the drained host ${name}` })
       sim.tell(`$ activate ${name}`)
       await operator.insist(() => cluster.nodes.activate(name))
       end()

@@ -86,7 +86,7 @@ function replace(
   content: number,
   run: (call: TransferCall) => Promise<VolumeTransfer>,
 ): Promise<IssuedCommand> {
-  const { restored } = sim.judge.data
+  const { restored } = sim.checker.data
   restored.add(content)
   sim.ledger.replacedDataAtMs = sim.time.nowMs
   const doubt = () =>

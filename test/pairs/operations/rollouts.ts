@@ -2,7 +2,7 @@
 
 import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
-import { judgePause } from '../judges/pause.js'
+import { checkPause } from '../checkers/pause.js'
 import { deployWithDocker } from '../simulation/docker-client.js'
 import { type IssuedCommand, isRolling } from '../simulation/operator.js'
 import { names, type Quality, versionOf, withVersion } from '../simulation/shapes.js'
@@ -66,7 +66,7 @@ export const rollouts = {
       ledger.pausedUntilMs = Number.POSITIVE_INFINITY
       const requestedAtMs = sim.time.nowMs
       const rejection = await operator.run({ label: 'pause', write: () => services.pauseRollout(names.service) })
-      await (rejection === undefined ? judgePause(sim, requestedAtMs, meanwhile) : meanwhile())
+      await (rejection === undefined ? checkPause(sim, requestedAtMs, meanwhile) : meanwhile())
       // A stopped service takes no resume, and its pause outlasts the start.
       if (rejection === undefined) await sim.within(120_000, () => !sim.records.service()?.stopped)
       ledger.pausedUntilMs = sim.time.nowMs
@@ -146,7 +146,7 @@ export function roll(
   write: (before: Service) => Promise<Service>,
   version?: string,
 ): Promise<IssuedCommand> {
-  const { operator, cluster, judge } = sim
+  const { operator, cluster, checker } = sim
   const earlier = label === 'restart' ? sim.running() : []
   return operator.give<Service>({
     label,
@@ -154,13 +154,13 @@ export function roll(
       const service = await write(before)
       // The autoscaler may have shrunk the service just before the write.
       sim.ledger.replacesLoneTask ||= version !== undefined && service.desired <= 1
-      if (label === 'rollback' || label === 'abort') judge.evidence.wentBack(label, before, service)
+      if (label === 'rollback' || label === 'abort') checker.evidence.wentBack(label, before, service)
       return service
     },
     version,
     rollsOut: versionOf,
     wait: (service) => cluster.services.wait([service], { after: label === 'restart' ? 'restart' : 'deploy' }),
-    doubt: (service) => judge.evidence.doubtOf(service, earlier),
+    doubt: (service) => checker.evidence.doubtOf(service, earlier),
     // The other commands continue a rollout, during which the autoscaler may have shrunk the service.
     ...(!['resume', 'promote', 'abort'].includes(label) && { replacesTasks: true }),
   })

@@ -1,4 +1,4 @@
-/** Changes of routes, each on a site of its own. The judge of routes requests its URLs after every commit. */
+/** Changes of routes, each on a site of its own. The checker of routes requests its URLs after every commit. */
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { acmeSecretName, type Route } from '../../../lib/model/traffic/http-route.js'
 import { selfSigned } from '../../support/self-signed.js'
@@ -84,7 +84,7 @@ class Site {
     await this.#run(`create secret ${name}`, (call) => cluster.secrets.create({ name, data }, call))
   }
 
-  /** Judges the site until `work` has taken effect, and then removes it. */
+  /** Checks the site until `work` has taken effect, and then removes it. */
   async change(work: () => Promise<void>): Promise<void> {
     const sim = this.#sim
     const isSettled = (name: string): boolean => {
@@ -94,10 +94,10 @@ class Site {
         .serviceByName(name)
       return service !== undefined && service.served === undefined && service.rollout?.phase !== 'updating'
     }
-    await sim.judge.routes.during(this.host, async () => {
+    await sim.checker.routes.during(this.host, async () => {
       await work()
       if (!(await sim.within(settleMs, () => this.#services.every(isSettled))))
-        sim.judge.finds({ promise: 'routes', text: `the switch of ${this.host} does not finish` })
+        sim.checker.finds({ promise: 'routes', text: `the switch of ${this.host} does not finish` })
     })
     for (const name of this.#services) await this.#run(`remove ${name}`, (call) => sim.cluster.services.remove(name, call))
   }

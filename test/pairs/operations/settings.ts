@@ -1,5 +1,5 @@
 /** Changes of routes, ports and schedules. */
-import { lateMs } from '../judges/due.js'
+import { lateMs } from '../checkers/due.js'
 import { proxyAt } from '../simulation/proxy.js'
 import { route, sideSpec } from '../simulation/shapes.js'
 import type { Operation } from './operation.js'
@@ -27,7 +27,7 @@ export const settings = {
       })
       const isOpen = () => hosts.some((host) => proxyAt(host)?.named(name)?.routes?.length === 1)
       const [wasOpen] = await Promise.all([sim.within(3_000, isOpen), meanwhile()])
-      if (wasOpen) sim.judge.finds({ promise: 'settings', text: 'the old version serves /admin without its guard' })
+      if (wasOpen) sim.checker.finds({ promise: 'settings', text: 'the old version serves /admin without its guard' })
       await operator.run({ label: `remove ${name}`, write: () => cluster.services.remove(name) })
     },
   },

@@ -29,7 +29,7 @@ export const shortRuns = {
 } satisfies Record<string, Operation>
 
 function choreIn(sim: PairSimulation, restart: RestartPolicy) {
-  const { operator, cluster, schemas, judge } = sim
+  const { operator, cluster, schemas, checker } = sim
   const name = `chore${sim.serial()}`
   const runs = () => schemas.reports.filter((each) => each.startsWith(`${name} `))
   return {
@@ -38,7 +38,7 @@ function choreIn(sim: PairSimulation, restart: RestartPolicy) {
       const spec = { name, restart, task: { image: `registry.test/side:v${version}-report` } }
       await operator.insist(() => cluster.services.ensure(spec, { wait: true }), name)
       if (!runs().includes(`${name} v${version}-report`))
-        judge.finds({ promise: 'evidence', text: `the deploy of ${name} succeeded before version ${version} had run` })
+        checker.finds({ promise: 'evidence', text: `the deploy of ${name} succeeded before version ${version} had run` })
     },
     async rollBack(): Promise<void> {
       sim.tell(`$ rollback ${name}`)
@@ -46,7 +46,7 @@ function choreIn(sim: PairSimulation, restart: RestartPolicy) {
     },
     async end(): Promise<void> {
       if (runs().at(-1) !== `${name} v2-report`)
-        judge.finds({ promise: 'releases', text: `an old version ran again: ${runs().join(', ')}` })
+        checker.finds({ promise: 'releases', text: `an old version ran again: ${runs().join(', ')}` })
       await operator.insist(() =>
         cluster.services.remove(name).catch((error: unknown) => {
           if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error

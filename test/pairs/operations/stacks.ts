@@ -35,7 +35,7 @@ export const stacks = {
     methods: ['releases.enter'],
     needs: ['stack'],
     async play(sim, meanwhile) {
-      const { operator, cluster, setting, judge } = sim
+      const { operator, cluster, setting, checker } = sim
       const [older, newer] = [operator.newVersion('good'), operator.newVersion('good')]
       const filesOf = ({ spec }: Service, version: string) => ({ loaded: stackOf(withVersion(spec, setting, version)) })
       const [begun, built, { caller }] = [deferred(), deferred<boolean>(), sim.terminal]
@@ -51,7 +51,7 @@ export const stacks = {
       const slow = clusterOver({ ...caller, call }, sim.time.clock)
         .stacks.deploy(filesOf(await operator.read(), older))
         .then(
-          () => judge.evidence.succeeded(attempt.label, { text: 'a later deploy has overtaken it' }),
+          () => checker.evidence.succeeded(attempt.label, { text: 'a later deploy has overtaken it' }),
           (error: unknown) => isSkeinError(error, 'ERR_SKEIN_ABORTED') || operator.failed(attempt, error),
         )
       await Promise.race([begun.promise, slow])
@@ -83,7 +83,7 @@ export const stacks = {
       await deploy(user)
       const [changed] = await Promise.all([deploy(owner, 'a new'), meanwhile()])
       const taken = await deploy(user)
-      sim.judge.evidence.succeeded(`stack deploy ${user}`, taken === changed ? undefined : { text: `it keeps ${taken}` })
+      sim.checker.evidence.succeeded(`stack deploy ${user}`, taken === changed ? undefined : { text: `it keeps ${taken}` })
     },
   },
   'stack-rollback': {
@@ -110,7 +110,7 @@ function stackWithSecret(name: string, secret: string, value: string | undefined
 
 /** A stack's command is acknowledged when it begins to wait. */
 function release(
-  { operator, judge }: PairSimulation,
+  { operator, checker }: PairSimulation,
   label: string,
   run: (before: Service, call: LongCall<StackEvent>) => Promise<DeployResult>,
   version?: string,
@@ -127,6 +127,6 @@ function release(
     },
     rollsOut: ({ service }) => versionOf(service),
     wait: ({ ended }) => ended,
-    doubt: ({ service }) => judge.evidence.doubtOf(service),
+    doubt: ({ service }) => checker.evidence.doubtOf(service),
   })
 }

@@ -16,7 +16,7 @@ export const streams = {
     shape: 'start-first',
     needs: ['history'],
     async play(sim, meanwhile) {
-      const { operator, cluster, time, judge } = sim
+      const { operator, cluster, time, checker } = sim
       const { ended } = await withStreams(sim, async () => {
         const issued = await roll(sim, 'rollback', () => cluster.services.rollback(names.service))
         const sinceMs = time.nowMs
@@ -25,7 +25,7 @@ export const streams = {
           underWay(sim, issued).then(meanwhile),
         ])
         if (issued.isAccepted && !isOver)
-          judge.finds({
+          checker.finds({
             promise: 'settling',
             kind: 'late-rollout',
             sinceMs,

@@ -3,7 +3,7 @@
 import { callerIn } from '../../../lib/control/client/namespaces.js'
 import type { Services } from '../../../lib/protocol/contract/services.js'
 import { clusterOver } from '../../support/cluster-over.js'
-import { judgeTeamWork, judgeWriter } from '../judges/namespaces.js'
+import { checkTeamWork, checkWriter } from '../checkers/namespaces.js'
 import { names, progressDeadlineMs, sideSpec } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import type { Meanwhile, Operation } from './operation.js'
@@ -94,7 +94,7 @@ export const surroundings = {
     methods: ['namespaces.create', 'services.create'],
     play: (sim, meanwhile) =>
       besideTeam(sim, meanwhile, (team, services) =>
-        judgeTeamWork(sim, team, 'second', () =>
+        checkTeamWork(sim, team, 'second', () =>
           services.update(names.service, () => sideSpec(names.service, 'second'), { wait: true }),
         ),
       ),
@@ -104,7 +104,7 @@ export const surroundings = {
     play: (sim, meanwhile) =>
       besideTeam(sim, meanwhile, (team) => {
         sim.tell(`$ namespace rm ${team} --purge`)
-        return judgeTeamWork(sim, team, undefined, () => sim.cluster.namespaces.remove(team, { purge: true }))
+        return checkTeamWork(sim, team, undefined, () => sim.cluster.namespaces.remove(team, { purge: true }))
       }),
   },
   'over-quota': {
@@ -116,7 +116,7 @@ export const surroundings = {
       const { task } = sideSpec(names.service, 'first')
       const mounts = [{ type: 'volume', source: names.volume, target: '/data' } as const]
       sim.tell(`$ ${team} fills a volume of the same name`)
-      const isCreated = await judgeTeamWork(sim, team, 'first', async () => {
+      const isCreated = await checkTeamWork(sim, team, 'first', async () => {
         await namespaces.create({ name: team, quota: { volumeBytes: 2 ** 20 } })
         await services.create({ name: names.service, task: { ...task, mounts }, update: { monitorMs: 1_000 } }, { wait: true })
       })
@@ -124,12 +124,12 @@ export const surroundings = {
       for (const [source, data] of sim.hosts.flatMap(({ engine }) => [...engine.data]))
         if (source.includes(`.${team}.`)) data.sizeBytes = 2 ** 21
       await meanwhile()
-      await judgeWriter(sim, team, 'stopped')
+      await checkWriter(sim, team, 'stopped')
       await sim.operator.run({
         label: 'lift the quota',
         write: () => namespaces.update(team, { quota: { volumeBytes: null } }),
       })
-      await judgeWriter(sim, team, 'running')
+      await checkWriter(sim, team, 'running')
       await sim.operator.run({ label: "remove the team's service", write: () => services.remove(names.service) })
     },
   },
@@ -144,7 +144,7 @@ async function besideTeam(
   const team = `team${sim.serial()}`
   const { services } = clusterOver(callerIn(team, sim.terminal.caller), sim.time.clock)
   sim.tell(`$ ${team} deploys a service of the same name`)
-  const isCreated = await judgeTeamWork(sim, team, 'first', async () => {
+  const isCreated = await checkTeamWork(sim, team, 'first', async () => {
     await sim.cluster.namespaces.create({ name: team })
     await services.create(sideSpec(names.service, 'first'), { wait: true })
   })

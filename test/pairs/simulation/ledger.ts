@@ -1,4 +1,4 @@
-/** What the operator has asked for and done in one case. The judges and the exceptions read it. */
+/** What the operator has asked for and done in one case. The checkers and the exceptions read it. */
 
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'

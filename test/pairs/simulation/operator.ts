@@ -1,8 +1,8 @@
-/** Gives commands through the public client, records them in the ledger, and shows their ends to the judges. */
+/** Gives commands through the public client, records them in the ledger, and shows their ends to the checkers. */
 import { isSkeinError, SkeinError } from '../../../lib/base/errors.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
-import type { Doubt } from '../judges/evidence.js'
-import type { Rollout } from '../judges/progress.js'
+import type { Doubt } from '../checkers/evidence.js'
+import type { Rollout } from '../checkers/progress.js'
 import type { Attempt } from '../rejections.js'
 import type { Settings } from './ledger.js'
 import { names, type Quality, replicasMax, versionOf } from './shapes.js'
@@ -76,13 +76,13 @@ export class Operator {
 
   /** Resolves once the command is acknowledged or refused. */
   async give<Written>(command: Command<Written>): Promise<IssuedCommand> {
-    const { ledger, judge, time } = this.#sim
+    const { ledger, checker, time } = this.#sim
     const { label, sets = {}, about, target, version, rollsOut, replacesTasks } = command
     const [before, number, settings] = [await this.read(), ++this.commands, ledger.settings]
     const repeat = version === undefined ? undefined : () => this.give(command)
     const attempt: Attempt & Rollout = { label, sinceMs: time.nowMs, before, about, target, version, outcome: 'open', repeat }
     this.#sim.tell(`$ ${label}`)
-    if (rollsOut !== undefined) judge.progress.rollouts.push(attempt)
+    if (rollsOut !== undefined) checker.progress.rollouts.push(attempt)
     if (replacesTasks || sets.mode || sets.autoscale) ledger.changedTasksAtMs = time.nowMs
     // Until the answer, the old and the new value are both right.
     ledger.settings = Object.fromEntries(Object.entries(settings).filter(([key]) => !(key in sets)))
@@ -97,17 +97,17 @@ export class Operator {
       if (attempt.outcome === 'refused') {
         ledger.settings = { ...settings, ...ledger.settings }
         const after = await this.read()
-        if (number === this.commands) judge.settings.rejected(label, before, after)
+        if (number === this.commands) checker.settings.rejected(label, before, after)
       }
       return { isAccepted: false, ended: Promise.resolve(error as SkeinError) }
     }
   }
 
-  /** Shows an error to the judge of progress. Returns whether it is the right response. */
+  /** Shows an error to the checker of progress. Returns whether it is the right response. */
   failed(attempt: Attempt, error: unknown): boolean {
     if (!(error instanceof SkeinError)) throw error
     this.#sim.tell(`  ${attempt.label}: ${error.code}: ${error.message}`)
-    return this.#sim.judge.progress.failed(attempt, error)
+    return this.#sim.checker.progress.failed(attempt, error)
   }
 
   /** Gives a command and waits for its end. */
@@ -143,7 +143,7 @@ export class Operator {
     attempt.outcome = 'succeeded'
     this.#sim.tell(`  ${attempt.label}: done`)
     const found = doubt?.(written)
-    this.#sim.judge.evidence.succeeded(attempt.label, found && { sinceMs: attempt.sinceMs, ...found })
+    this.#sim.checker.evidence.succeeded(attempt.label, found && { sinceMs: attempt.sinceMs, ...found })
     return undefined
   }
 }

@@ -2,7 +2,7 @@
 
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
-import { clusterUnrest } from '../../drill/simulated/judge-rest.js'
+import { clusterUnrest } from '../../drill/simulated/check-rest.js'
 import { baseSpec, names, sideSpec, withVersion } from './shapes.js'
 import type { PairSimulation } from './simulation.js'
 
@@ -24,7 +24,7 @@ export async function setUp(sim: PairSimulation): Promise<void> {
     if (setting.needs.has('stack')) await stacks.deploy({ loaded: stackOf(spec) })
     else if (sim.running().length === 0) await services.create(spec, { wait: true })
     else await services.update(names.service, () => spec, { wait: true })
-    sim.judge.progress.rollouts.push({ label: `deploy ${version}`, sinceMs: sim.time.nowMs, version, outcome: 'succeeded' })
+    sim.checker.progress.rollouts.push({ label: `deploy ${version}`, sinceMs: sim.time.nowMs, version, outcome: 'succeeded' })
   }
   for (const host of paused) await nodes.activate(host)
 }

@@ -1,4 +1,4 @@
-/** The site of one case: the drill's hosts, with one service, its visitors, its operator and the judges. */
+/** The site of one case: the drill's hosts, with one service, its visitors, its operator and the checkers. */
 import { pause } from '../../../lib/base/pause.js'
 import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
 import { type Container, isRunning } from '../../drill/simulated/engine.js'
@@ -7,7 +7,7 @@ import type { Peer } from '../../drill/simulated/peer.js'
 import { type Behaviour, behaviourOf, type Program, tagOf } from '../../drill/simulated/programs.js'
 import { Site } from '../../drill/simulated/site.js'
 import { Terminal } from '../../drill/simulated/terminal.js'
-import { Judges } from '../judges/index.js'
+import { Checkers } from '../checkers/index.js'
 import { Figures } from './figures.js'
 import { Ledger } from './ledger.js'
 import { Operator } from './operator.js'
@@ -30,7 +30,7 @@ export class PairSimulation extends Site {
   readonly ledger = new Ledger()
   readonly outages: Outages = new Outages(this)
   readonly records: Records = new Records(this)
-  readonly judge: Judges = new Judges(this)
+  readonly checker: Checkers = new Checkers(this)
   readonly operator: Operator = new Operator(this)
   readonly visitors: Visitors = new Visitors(this)
   readonly workers: Workers = new Workers(this)
@@ -86,7 +86,7 @@ export class PairSimulation extends Site {
 
   /** The hosts that have had a task or data of a service since that time. @param about The start of its name. */
   hostsOf(about: string | undefined, sinceMs: number): readonly string[] {
-    return [...this.records.hostsOf(about ?? names.service, sinceMs), ...(about === undefined ? this.judge.data.hosts() : [])]
+    return [...this.records.hostsOf(about ?? names.service, sinceMs), ...(about === undefined ? this.checker.data.hosts() : [])]
   }
 
   /** The host of the service's first container. */
@@ -101,7 +101,7 @@ export class PairSimulation extends Site {
     return pause(this.time.clock, ms)
   }
 
-  /** Resolves with false if the condition does not hold in time. Only a judge decides whether that is a fault. */
+  /** Resolves with false if the condition does not hold in time. Only a checker decides whether that is a fault. */
   async within(ms: number, holds: () => boolean | Promise<boolean>): Promise<boolean> {
     for (const endMs = this.time.nowMs + ms; !(await holds()); await this.sleep(checkIntervalMs))
       if (this.time.nowMs >= endMs) return false

@@ -35,10 +35,10 @@ export class Visitors {
   }
 
   start(): void {
-    const { time, figures, judge } = this.#sim
+    const { time, figures, checker } = this.#sim
     let ticks = 0
     time.clock.every(tickMs, () => {
-      judge.record()
+      checker.record()
       if ((ticks++ * tickMs) % 1_000 === 0) figures.report(time.nowMs)
       for (const visitor of this.#waiting) this.#attempt(visitor)
       this.#arrive(loads[this.#load()])
@@ -67,27 +67,27 @@ export class Visitors {
   }
 
   #arrive(count: number): void {
-    const { hosts, time, judge } = this.#sim
+    const { hosts, time, checker } = this.#sim
     for (let left = count; left > 0; left--) {
       const host = hosts[this.#cursor++ % hosts.length]
       const proxy = proxyAt(host)
       if (host === undefined || !proxy?.hasCatalog) continue
       this.#arrivalsMs.push(time.nowMs)
       const visitor = { proxy, host: host.name, sinceMs: time.nowMs, hasFailed: false }
-      judge.settings.met(visitor)
+      checker.settings.met(visitor)
       this.#attempt(visitor)
     }
   }
 
   #attempt(visitor: Visitor): void {
-    const { time, judge, figures, ledger } = this.#sim
+    const { time, checker, figures, ledger } = this.#sim
     const passed = visitor.proxy.pass(visitor)
     const response = ledger.isAppFailing && passed?.status === 200 ? ({ ...passed, status: 500 } as const) : passed
     if (response === undefined && time.nowMs < visitor.sinceMs + visitorWaitMs) this.#waiting.add(visitor)
     else {
       this.#waiting.delete(visitor)
       figures.count(visitor.proxy.service?.id ?? '', response?.status ?? 503)
-      judge.onResponse(response ?? { status: 503 }, visitor)
+      checker.onResponse(response ?? { status: 503 }, visitor)
     }
   }
 }

@@ -44,7 +44,7 @@ export class Workers {
     const sim = this.#sim
     const { app, queue } = this.#connect({ task: container.task })
     const worker = queue.work(async ({ id: job, data, signal }) => {
-      if (!isDeepStrictEqual(data, receivedValues)) sim.judge.finds({ promise: 'data', text: `the data of ${job} has changed` })
+      if (!isDeepStrictEqual(data, receivedValues)) sim.checker.finds({ promise: 'data', text: `the data of ${job} has changed` })
       sim.tell(`slot ${container.slot} begins ${job}`)
       this.busy.set(container, { job, sinceMs: sim.time.nowMs })
       await sim.within(Number.POSITIVE_INFINITY, () => signal.aborted || !this.held.has(job))
@@ -54,7 +54,7 @@ export class Workers {
       if (!signal.aborted) this.owed.delete(job)
     })
     this.#stops.set(container, async () => {
-      void sim.judge.serving.workerStops(container)
+      void sim.checker.serving.workerStops(container)
       await worker.stop({ timeoutMs: 0 })
       await app.stop()
     })

@@ -29,10 +29,10 @@ function worker(t: Test) {
     accepts: () => true,
     timing: { flushMs: 10_000, syncMs: 60_000 },
   })
-  const judged: string[] = []
+  const evaluated: string[] = []
   const setOwnerState = gossip.setOwnerState.bind(gossip)
   gossip.setOwnerState = (owner, ...rest) => {
-    judged.push(owner)
+    evaluated.push(owner)
     setOwnerState(owner, ...rest)
   }
   const pool = { link: () => undefined } as unknown as NetworkGossipOptions['pool'] // only the part that is used
@@ -71,10 +71,10 @@ function worker(t: Test) {
       networks.check()
     },
     /** The owners whose state is passed to a newly joined network. */
-    judgedIn(network: NetworkRef): readonly string[] {
-      judged.length = 0
+    evaluatedIn(network: NetworkRef): readonly string[] {
+      evaluated.length = 0
       networks.attach(network)
-      return judged
+      return evaluated
     },
     hear(owner: string, version: number): void {
       const value = encode({ serviceName: 's', host: 'h', ports: [], state: 'ready' })
@@ -102,11 +102,11 @@ t.test('the state of a node that membership forgot is dropped once none of its r
   w.networks.remove(['removed'])
   for (const node of [...nodes('failed'), ...nodes('left')]) w.forget(node)
   w.pass(hourMs)
-  t.same([...w.judgedIn(networkB)].sort(), ['known', 'removed', ...nodes('failed')].sort())
+  t.same([...w.evaluatedIn(networkB)].sort(), ['known', 'removed', ...nodes('failed')].sort())
   w.pass(24 * hourMs)
   w.pass(2 * 60_000) // expires the rows that network b hid an hour later
   w.pass(hourMs)
-  t.same([...w.judgedIn(networkC)].sort(), ['known', 'removed'])
+  t.same([...w.evaluatedIn(networkC)].sort(), ['known', 'removed'])
 })
 
 t.test('a forgotten node that returns is accepted in the same epoch that was dropped', async (t) => {

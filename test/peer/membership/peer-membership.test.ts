@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
-import { judgeNodes } from '../../../lib/control/dispatcher/node-liveness.js'
+import { evaluateNodes } from '../../../lib/control/dispatcher/node-liveness.js'
 import { rotateKeyring } from '../../../lib/model/nodes/keyring.js'
 import { eventually } from '../../cluster/support.js'
 import { firstRing, type Resident, secret, Town } from '../town.js'
@@ -12,7 +12,7 @@ const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 30_000 
 /** The decisions that a leader at `observer` would reach, given how long each session has been silent. */
 function decisions(town: Town, observer: Resident, silentSinceMs: ReadonlyMap<string, number>): ReadonlyMap<string, string> {
   const nowMs = town.clock.now()
-  const { changes } = judgeNodes({
+  const { changes } = evaluateNodes({
     nodes: town.residents.map(({ node }) => ({ id: node, state: 'ready' as const, message: '' })),
     signs: (node) => ({
       session: 'registered',

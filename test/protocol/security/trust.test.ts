@@ -25,38 +25,38 @@ const { trust } = authority
 const subject = { cluster: 'cluster00001', role: 'worker', id: 'node00000001' } as const
 
 const presented = (who: Credentials): Shown => ({ certificate: who.certificate?.der, chain: who.chain })
-const judge = (by: Trust, who: Credentials, side: LinkSide = 'dialler', atMs = nowMs) => identify(by, presented(who), side, atMs)
+const verify = (by: Trust, who: Credentials, side: LinkSide = 'dialler', atMs = nowMs) => identify(by, presented(who), side, atMs)
 const make = (role: CertifiedRole, id = 'node00000001', agoMs = 0): Credentials =>
   authority.credentials(role, id, { issuedMs: nowMs - agoMs })
 
 t.test('a certificate of the cluster says who its holder is', async (t) => {
-  t.match(judge(trust, make('manager')), {
+  t.match(verify(trust, make('manager')), {
     node: 'node00000001',
     role: 'manager',
     cluster: 'cluster00001',
     key: /^[0-9a-f]{64}$/,
   })
-  t.match(judge(trust, make('worker')), { node: 'node00000001', role: 'worker' })
-  t.match(judge(trust, make('operator')), { node: '', role: 'operator' }, 'a client has no node id')
-  t.match(judge(trust, make('app')), { node: '', role: 'app' })
+  t.match(verify(trust, make('worker')), { node: 'node00000001', role: 'worker' })
+  t.match(verify(trust, make('operator')), { node: '', role: 'operator' }, 'a client has no node id')
+  t.match(verify(trust, make('app')), { node: '', role: 'app' })
 })
 
 t.test('a dialler without a certificate is a newcomer, and an acceptor without one is refused', async (t) => {
-  t.strictSame(judge(trust, authority.newcomer()), { node: '', role: 'newcomer', cluster: 'cluster00001', key: '' })
-  t.throws(() => judge(trust, authority.newcomer(), 'acceptor'), {
+  t.strictSame(verify(trust, authority.newcomer()), { node: '', role: 'newcomer', cluster: 'cluster00001', key: '' })
+  t.throws(() => verify(trust, authority.newcomer(), 'acceptor'), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'missing' },
   })
-  t.throws(() => judge(authority.pin, authority.newcomer(), 'acceptor'), {
+  t.throws(() => verify(authority.pin, authority.newcomer(), 'acceptor'), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'missing' },
   })
 })
 
 t.test('a token holder trusts only certificates from the pinned root', async (t) => {
-  t.match(judge(authority.pin, make('manager'), 'acceptor'), { role: 'manager', cluster: 'cluster00001' })
+  t.match(verify(authority.pin, make('manager'), 'acceptor'), { role: 'manager', cluster: 'cluster00001' })
   const other = await TestAuthority.make('cluster00001') // of the same name, and another key
-  t.throws(() => judge(authority.pin, other.credentials('manager', 'node00000001'), 'acceptor'), {
+  t.throws(() => verify(authority.pin, other.credentials('manager', 'node00000001'), 'acceptor'), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'unknown-root' },
   })
@@ -70,7 +70,7 @@ t.test('a token holder trusts only certificates from the pinned root', async (t)
 
 t.test('a client certificate cannot accept links', async (t) => {
   for (const role of ['operator', 'app'] as const)
-    t.throws(() => judge(trust, make(role), 'acceptor'), { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'wrong-role' } })
+    t.throws(() => verify(trust, make(role), 'acceptor'), { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'wrong-role' } })
 })
 
 t.test('a root cannot act as a peer, and a node cannot issue certificates', async (t) => {
@@ -82,18 +82,18 @@ t.test('a root cannot act as a peer, and a node cannot issue certificates', asyn
 })
 
 t.test('expired, not yet valid and foreign certificates each get their own error and remedy', async (t) => {
-  t.throws(() => judge(trust, make('worker', 'node00000001', 91 * dayMs)), {
+  t.throws(() => verify(trust, make('worker', 'node00000001', 91 * dayMs)), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'expired' },
     message: /expired at .*clock says .*a worker joins again/,
   })
-  t.throws(() => judge(trust, make('worker', 'node00000001', -25 * hourMs)), {
+  t.throws(() => verify(trust, make('worker', 'node00000001', -25 * hourMs)), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'not-yet-valid' },
     message: /begins at .*set the clocks right/,
   })
   const other = await TestAuthority.make('otherother00')
-  t.throws(() => judge(trust, other.credentials('worker', 'node00000001')), {
+  t.throws(() => verify(trust, other.credentials('worker', 'node00000001')), {
     code: 'ERR_SKEIN_OTHER_CLUSTER',
     detail: { ours: 'cluster00001', theirs: 'otherother00' },
   })
@@ -110,9 +110,9 @@ t.test('a recorded key excuses a worker’s certificate that has not begun, and 
 
 t.test('a certificate is accepted with a clock a day behind the issuer’s or hours ahead', async (t) => {
   const fresh = make('worker')
-  t.match(judge(trust, fresh, 'dialler', nowMs - 24 * hourMs + 1000), { role: 'worker' })
-  t.match(judge(trust, fresh, 'dialler', nowMs + 9 * hourMs), { role: 'worker' })
-  t.throws(() => judge(trust, fresh, 'dialler', nowMs - 24 * hourMs - 1000), {
+  t.match(verify(trust, fresh, 'dialler', nowMs - 24 * hourMs + 1000), { role: 'worker' })
+  t.match(verify(trust, fresh, 'dialler', nowMs + 9 * hourMs), { role: 'worker' })
+  t.throws(() => verify(trust, fresh, 'dialler', nowMs - 24 * hourMs - 1000), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'not-yet-valid' },
   })
@@ -190,7 +190,7 @@ t.test('an operator certificate needs the newest known root, and other certifica
   rotating.access = retireRoots(rotating.access)
   const { trust: after } = rotating
   const roles = (by: Trust, who: ReturnType<typeof make>): string =>
-    [who.operator, who.app, who.worker, who.manager].map((each) => judge(by, each).role).join(' ')
+    [who.operator, who.app, who.worker, who.manager].map((each) => verify(by, each).role).join(' ')
   const all = 'operator app worker manager'
   t.equal(roles(before, old), all)
   t.equal(roles(before, fresh), all, 'a peer without the new root uses the cross-certificate')
@@ -208,35 +208,35 @@ t.test('all peers trust each other during a root rotation, and afterwards the ol
   rotating.access = await addRoot(rotating.access, rotating.world(), random)
   const early = rotating.credentials('manager', 'earlierenews')
   t.match(
-    judge(rotating.trust, sleeper),
+    verify(rotating.trust, sleeper),
     { node: 'sleepingnode', role: 'worker' },
     'the new trust data accepts the old certificate',
   )
   t.match(
-    judge(oldTrust, early, 'acceptor'),
+    verify(oldTrust, early, 'acceptor'),
     { node: 'earlierenews', role: 'manager' },
     'the old trust data accepts the new certificate through the cross-certificate',
   )
   rotating.access = retireRoots(rotating.access)
   const late = rotating.credentials('manager', 'laterrenewed')
-  t.match(judge(rotating.trust, sleeper), { node: 'sleepingnode', role: 'returning' })
+  t.match(verify(rotating.trust, sleeper), { node: 'sleepingnode', role: 'returning' })
   t.match(
-    judge(oldTrust, late, 'acceptor'),
+    verify(oldTrust, late, 'acceptor'),
     { node: 'laterrenewed', role: 'manager' },
     'a node that was offline uses the cross-certificate',
   )
   // The node misses two more rotations.
   for (let round = 0; round < 2; round++) rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), random))
-  t.match(judge(oldTrust, rotating.credentials('manager', 'laterrenewed'), 'acceptor'), { role: 'manager' }, 'by three crosses')
-  t.match(judge(rotating.trust, sleeper), { role: 'returning' })
+  t.match(verify(oldTrust, rotating.credentials('manager', 'laterrenewed'), 'acceptor'), { role: 'manager' }, 'by three crosses')
+  t.match(verify(rotating.trust, sleeper), { role: 'returning' })
   const forged = await TestAuthority.make('cluster00002')
-  t.throws(() => judge(rotating.trust, forged.credentials('worker', 'sleepingnode')), {
+  t.throws(() => verify(rotating.trust, forged.credentials('worker', 'sleepingnode')), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'unknown-root' },
   })
   // Once its root is no longer kept, the node is refused.
   for (let round = 0; round < 3; round++) rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), random))
-  t.throws(() => judge(rotating.trust, sleeper), {
+  t.throws(() => verify(rotating.trust, sleeper), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'unknown-root' },
     message: /joins again as a new one, with an empty directory/,

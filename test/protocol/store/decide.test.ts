@@ -36,16 +36,16 @@ t.test('resolving specs on the leader gives the same services as resolving them 
   })
   fc.assert(
     fc.property(fc.array(op, { maxLength: 40 }), (ops) => {
-      const [judging, decided] = [new Tables(), new Tables()]
-      applyCommand(judging, first(1), 1)
+      const [deciding, decided] = [new Tables(), new Tables()]
+      applyCommand(deciding, first(1), 1)
       applyCommand(decided, first(2), 1)
       for (const [index, each] of ops.entries()) {
         // Use one operation per command, because `decide` sees only the state from before the command.
         const one = command(`request-${index}`, [each], index)
-        const codes = [judging, decided].map((tables) => apply(tables, one, index + 2))
+        const codes = [deciding, decided].map((tables) => apply(tables, one, index + 2))
         if (codes[0] !== codes[1]) return false
       }
-      return isDeepStrictEqual(servicesOf(decided), servicesOf(judging))
+      return isDeepStrictEqual(servicesOf(decided), servicesOf(deciding))
     }),
     { seed: 7, numRuns: 300 },
   )

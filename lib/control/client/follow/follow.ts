@@ -31,9 +31,9 @@ import {
 } from './progress.js'
 import { isAtWork } from './progress-modes.js'
 import { lastLines, lastOutput } from './rollout-end.js'
-import { judgeService, type ServiceReading } from './service-reading.js'
+import { evaluateService, type ServiceReading } from './service-reading.js'
 import { startFailureOf } from './start-failure.js'
-import { judgeStop } from './stop-wait.js'
+import { evaluateStopGoal } from './stop-wait.js'
 
 /** A goal fails after this long without progress, unless the caller set a timeout. */
 const patienceMs = 60_000
@@ -200,7 +200,7 @@ class GoalTracker {
     // A change that arrives during the poll makes the next poll due at once.
     this.#pollAtMs = beginMs + pollIntervalMs
     try {
-      return await this.#judge(await this.#read())
+      return await this.#evaluate(await this.#read())
     } catch (error) {
       return this.#fail(error as Error)
     } finally {
@@ -227,7 +227,7 @@ class GoalTracker {
     }
   }
 
-  async #judge(polled: PollResult): Promise<Followed | undefined> {
+  async #evaluate(polled: PollResult): Promise<Followed | undefined> {
     const { checked, isStale, leaderMs, failure } = polled
     const { progress } = checked
     if (failure !== undefined) return this.#fail(failure, progress)
@@ -307,7 +307,7 @@ class GoalTracker {
     // The rollout's own end is the better answer, so a short timeout cuts its last wait only at the last polls.
     const monitorMs = this.#endMs - this.#clock.now() < 1.5 * pollIntervalMs ? ownMs : this.#monitorMs
     const reading = { goal, service, tasks: items, hasSeenRollout: this.#hasSeenRollout, monitorMs }
-    const { checked, failure } = await judgeService(this.#caller, reading)
+    const { checked, failure } = await evaluateService(this.#caller, reading)
     // The leader ends every rollout, except one that waits for an operator to promote its canary or settle a task's data.
     const isHeld = awaitsPromotion(service) || items.some((task) => task.observed === 'preparing' && waitsForData(task))
     if (isUnderWay(service.rollout) && !isHeld && service.networkProblem === undefined && !stale)
@@ -373,7 +373,7 @@ class GoalTracker {
     this.#id = service.id
     this.#awaitsCounts = fallsShort(service, this.#goal)
     this.#drainMs = (service.spec.drainMs ?? 0) + (service.spec.task.stopGraceMs ?? 0)
-    return { ...this.#ends(service.name, items, stale), ...judgeStop(service, items) }
+    return { ...this.#ends(service.name, items, stale), ...evaluateStopGoal(service, items) }
   }
 
   async #readNode(ref: string): Promise<PollResult> {

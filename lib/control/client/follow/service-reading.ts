@@ -1,4 +1,4 @@
-/** Judges one reading of a service against the goal `converged`. */
+/** Evaluates one reading of a service against the goal `converged`. */
 
 import type { SkeinError } from '../../../base/errors.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
@@ -25,12 +25,12 @@ export interface ServiceReading {
   readonly monitorMs: number | undefined
 }
 
-interface Judgement {
+interface Evaluation {
   readonly checked: ProgressCheck
   readonly failure: SkeinError | undefined
 }
 
-export async function judgeService(caller: ControlCaller, reading: ServiceReading): Promise<Judgement> {
+export async function evaluateService(caller: ControlCaller, reading: ServiceReading): Promise<Evaluation> {
   const { goal, service, hasSeenRollout, monitorMs } = reading
   const tasks = goal.ignoresDraining
     ? reading.tasks.filter(({ desired, observed }) => desired !== 'shutdown' || observed !== 'running')
@@ -40,8 +40,8 @@ export async function judgeService(caller: ControlCaller, reading: ServiceReadin
   // A job that has done its work needs no task.
   if (stopped !== undefined && service.job?.state !== 'succeeded')
     return { checked: progressOfService(service, tasks), failure: stopped }
-  if (awaitsRun && service.job !== undefined) return await judgeRun(caller, service, tasks, awaited ?? service.specVersion)
-  if (acceptsPause && isHeldBack(service)) return await judgePause(caller, service, tasks, awaited)
+  if (awaitsRun && service.job !== undefined) return await evaluateRun(caller, service, tasks, awaited ?? service.specVersion)
+  if (acceptsPause && isHeldBack(service)) return await evaluatePause(caller, service, tasks, awaited)
   // Without a change of its own, `converge` waits until a lost slot runs again.
   const followsChange = (awaited !== undefined || hasSeenRollout) && !isUnderWay(service.rollout) && service.job === undefined
   const inMode = progressInMode(service, tasks, followsChange ? progressWithoutNodeless : progressOfService)
@@ -63,14 +63,24 @@ function awaitsPort({ portCheck, running, ports, spec }: Service, { onTrial }: P
 }
 
 /** The pause is reported only if it keeps a slot from running, and only once the other slots run. */
-async function judgePause(caller: ControlCaller, service: Service, tasks: readonly Task[], awaited?: number): Promise<Judgement> {
+async function evaluatePause(
+  caller: ControlCaller,
+  service: Service,
+  tasks: readonly Task[],
+  awaited?: number,
+): Promise<Evaluation> {
   const checked = progressInMode(service, tasks, progressInPause)
   const { isReached, exhausted } = checked
   const hasFailed = exhausted !== undefined || (isReached && progressInPause(service, tasks).isBroken)
   return { checked, failure: hasFailed ? await failureOf(caller, service, tasks, { awaited, exhausted }) : undefined }
 }
 
-async function judgeRun(caller: ControlCaller, service: Service, tasks: readonly Task[], awaited: number): Promise<Judgement> {
+async function evaluateRun(
+  caller: ControlCaller,
+  service: Service,
+  tasks: readonly Task[],
+  awaited: number,
+): Promise<Evaluation> {
   const { runs = [], state: current } = service.job ?? {}
   // The leader records a run a moment after its start, and records none below level 5.
   const run = runs.find(({ specVersion }) => specVersion === awaited)

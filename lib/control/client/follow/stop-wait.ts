@@ -1,4 +1,4 @@
-/** Judges the goal `stopped`, and the goal `converged` of a stopped service. Pure. */
+/** Evaluates the goal `stopped`, and the goal `converged` of a stopped service. Pure. */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { isTerminal, rank } from '../../../model/tasks/task.js'
@@ -6,7 +6,7 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { type ProgressCheck, progressOfEnds } from './progress.js'
 
-export function judgeStop(
+export function evaluateStopGoal(
   { name, stopped }: Service,
   tasks: readonly Task[],
 ): { readonly checked: ProgressCheck; readonly failure: SkeinError | undefined } {

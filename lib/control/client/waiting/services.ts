@@ -55,7 +55,7 @@ export async function waitForServices(
   return outcomes.entries()
 }
 
-/** A completed rollout is judged as the update that began it was. */
+/** A completed rollout is evaluated as the update that began it was. */
 function goalOfRollout({ id, specVersion, rollout }: Service): ServiceGoal {
   return { type: 'converged', service: id, ...(rollout?.phase === 'completed' && { specVersion }) }
 }

@@ -9,9 +9,9 @@ import {
   type DialReport,
   describeCut,
   dialLevel,
+  evaluatePairs,
   failureTolerance,
   isFailed,
-  judgePairs,
   type Pair,
 } from '../../../model/nodes/dials.js'
 import type { Node } from '../../../model/nodes/node.js'
@@ -106,7 +106,7 @@ export class Survey {
   quorum(): Status['quorum'] {
     const [voters, responsive] = [this.#deps.voters(), this.#deps.responsive()]
     // Every status asks, so this does not wait for the book to follow the records.
-    const { cut, unknown } = judgePairs(voters, this.#book.notable)
+    const { cut, unknown } = evaluatePairs(voters, this.#book.notable)
     const working = this.#working()
     const mayLose = Math.max(0, failureTolerance(voters.length, working, cut))
     const nameOf = (id: string): string => this.#deps.store.view().node(id)?.name ?? id
@@ -131,7 +131,7 @@ export class Survey {
     const { voters, responsive } = this.#deps
     if (!responsive().includes(node)) return []
     const staying = this.#working().filter((id) => id !== node)
-    const { cut } = judgePairs(staying, this.book.notable)
+    const { cut } = evaluatePairs(staying, this.book.notable)
     return failureTolerance(voters().length - 1, staying, cut) < 0 ? cut : []
   }
 

@@ -15,7 +15,7 @@ import { startsLeft } from '../../../protocol/store/resources/queue/rate.js'
 import { withReplicas } from '../../../protocol/store/resources/service/autoscale.js'
 import type { View } from '../../../protocol/store/view.js'
 import { policyOf } from '../rollout/policy.js'
-import { judgeStops } from '../stops/judge.js'
+import { evaluateStops } from '../stops/evaluate-stops.js'
 import { Standings, standing } from '../stops/standing.js'
 import { isNodeAway, isServing } from '../task-predicates.js'
 import type { Scalable } from './decide.js'
@@ -62,7 +62,7 @@ export function scalableOf(
     least: Math.max(leastAwake(spec), replicasForRollout),
     needed() {
       const bySlot = new Map([...view.tasksOfService(id)].filter(isServing).map((task) => [task.slot, task]))
-      const { spared } = judgeStops(new Standings(view, service, nowMs, reports), [...bySlot.values()], 'remove')
+      const { spared } = evaluateStops(new Standings(view, service, nowMs, reports), [...bySlot.values()], 'remove')
       // A stop-first trial needs a slot of its own, or it would take the place of the last good task.
       return Math.max(1, spared.length) + Number(isRolling && order === 'stop-first')
     },

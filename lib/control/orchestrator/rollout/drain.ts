@@ -95,7 +95,7 @@ function leastRunningInDrain(view: View, service: Service, drained: Node): numbe
   const capacity = capacityFor(view, service.id, anywhere, leaving, { closed: drained.id })
   const stranded = leaving - Math.min(leaving - bound.length, capacity)
   const { replicas } = spec.mode
-  // Slots that are down for a moment only delay a stop-first move, so judge that by the replicas.
+  // Slots that are down for a moment only delay a stop-first move, so evaluate that by the replicas.
   if (stranded === 0) return policyOf(view, service, spec).order === 'stop-first' ? replicas - 1 : replicas
   return Math.min(running, replicas) - stranded
 }

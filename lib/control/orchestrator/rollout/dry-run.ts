@@ -285,7 +285,7 @@ class Stage {
     for (const chunk of chunksOf(ops)) yield log.record(this.#apply(chunk))
   }
 
-  /** The caller has judged the end state of all specs. The steps towards it may exceed the quotas. */
+  /** The caller has evaluated the end state of all specs. The steps towards it may exceed the quotas. */
   #applyOverQuota(ops: readonly Op[]): void {
     const tables = this.#tables
     const decided = decide(tables, ops)

@@ -1,4 +1,4 @@
-/** Chooses the tasks whose routed ports the leader probes, and judges their responses. Pure. */
+/** Chooses the tasks whose routed ports the leader probes, and evaluates their responses. Pure. */
 
 import { isFailing } from '../../../model/spec/health.js'
 import type { Service } from '../../../model/spec/service.js'

@@ -10,7 +10,7 @@ import type { Task } from '../../../model/tasks/task.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { hasCapacityFor, hasCapacityToReplace, volumeGiverOf } from '../../../scheduler/index.js'
 import { waitsForDisk } from '../stalled-nodes.js'
-import { inOrderOfGoing, judgeStops } from '../stops/judge.js'
+import { evaluateStops, inOrderOfGoing } from '../stops/evaluate-stops.js'
 import { isServing, leavesAtShutdown, mustLeave } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
 import { awaitedPortsOf } from './arrivals.js'
@@ -43,7 +43,7 @@ export function nextMoves(context: RolloutContext, summary: SlotSummary, resting
   const isFull = needsCapacity && !hasCapacityFor(view, service, spec, () => true)
   const relieved = summary.replacements.filter((replacement) => isRelieved(context, summary, replacement)).map(({ task }) => task)
   const stranded = strandedTasks(context, summary)
-  // The judge reads the tables, which do not have this plan's stops yet.
+  // `evaluateStops` reads the tables, which do not have this plan's stops yet.
   const interrupted = stranded.length > 0 ? [] : interruptedTasks(context, summary, { isFull })
   const begun = [...beginMoves(context, summary, { isFull }), ...beginUpdates(context, summary, resting)]
   const replaced = isHeld(context) ? [] : summary.idle.filter((task) => freshness.canReplace(task))
@@ -68,7 +68,7 @@ function strandedTasks({ view, policy, standings }: RolloutContext, summary: Slo
   const all = summary.replacements.flatMap(({ task, isUnplaced }) => (isUnplaced && isEvicted(task) ? task : []))
   if (all.length > 0 && summary.waitsUntil(summary.drainedAtMs)) return []
   const due = all.filter((task) => !drainOf(task)?.isHolding)
-  const going = new Set(judgeStops(standings, due, 'replace').going.slice(0, Math.max(0, summary.serving - policy.minRunning)))
+  const going = new Set(evaluateStops(standings, due, 'replace').going.slice(0, Math.max(0, summary.serving - policy.minRunning)))
   for (const task of all) if (!going.has(task)) summary.waitsUntil(drainOf(task)?.untilMs ?? 0)
   summary.serving -= going.size
   return [...going]
@@ -103,7 +103,7 @@ function interruptedTasks(
     .filter((each) => !awaitsTrial(context, summary, each))
     .map(({ task }) => task)
   const paced = inOrderOfGoing(context.standings, due).slice(0, stopsAllowed(policy, summary))
-  const decision = judgeStops(context.standings, paced, 'replace')
+  const decision = evaluateStops(context.standings, paced, 'replace')
   const { going: tasks, spared } = decision
   summary.recordSpared(decision)
   summary.serving -= tasks.length

@@ -13,7 +13,7 @@ import { lacksNode, lastPlaced, lostCapacityEarlier, nodeIsLost } from '../../..
 import { drainsOutsideSlot } from '../draining.js'
 import { startsAtMs, stoppedByMs } from '../restart.js'
 import type { Slot } from '../slots.js'
-import type { StopDecision } from '../stops/judge.js'
+import type { StopDecision } from '../stops/evaluate-stops.js'
 import { waitText } from '../stops/uncertainty.js'
 import { endedByItself, isMeantToRun, isServing, mayFailForever, mustLeave } from '../task-predicates.js'
 import type { SlotState } from '../update.js'

@@ -30,7 +30,7 @@ export const listedMs = 86_400_000
 const deletionMs = 30_000
 
 export function* planTransfers(view: View, nowMs: number, reports = instantReports): Generator<PlanStep, void> {
-  // The judge of stops does not see this plan's own stops.
+  // `evaluateStops` does not see this plan's own stops.
   let mayStop = true
   for (const { id } of [...view.transfers()]) {
     const transfer = view.transfer(id)

@@ -25,7 +25,7 @@ import type { SlotRef } from '../../../protocol/store/resources/volume/queries.j
 import { recordsSlotVolumes } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { hasCapacityToReplace } from '../../../scheduler/index.js'
-import { judgeStops, type StopDecision } from '../stops/judge.js'
+import { evaluateStops, type StopDecision } from '../stops/evaluate-stops.js'
 import { Standings } from '../stops/standing.js'
 import { isMeantToRun, isServing } from '../task-predicates.js'
 
@@ -126,7 +126,7 @@ export function stopBlockerOf(
   const stopping = tasksWithData(view, names).filter(isServing)
   for (const id of new Set(stopping.map(({ service }) => service))) {
     const [service, own] = [view.service(id), stopping.filter((task) => task.service === id)]
-    const decision = service && judgeStops(new Standings(view, service, nowMs, reports), own, 'replace')
+    const decision = service && evaluateStops(new Standings(view, service, nowMs, reports), own, 'replace')
     if (decision?.reason !== undefined) return decision
   }
   return undefined

@@ -126,7 +126,7 @@ class ScheduleRound {
       (run): ListedRun => (run.name === this.#history.verified?.damaged ? { ...run, state: 'damaged' } : run),
     )
     await this.#submit(forgetOps(store.view(), lostBackups(known, this.#schedule.target, runs)))
-    await this.#judge(runs.filter((run) => run.cluster === cluster))
+    await this.#updateLastGoodRun(runs.filter((run) => run.cluster === cluster))
     const isSound = mayPrune && !this.#history.verified?.failure
     // The rules may have changed during the run. If they change during the removals, the next run removes the rest.
     const rules = store.view().backupSchedule()
@@ -170,7 +170,7 @@ class ScheduleRound {
   }
 
   /** Lets the last good run follow what the target has. */
-  async #judge(own: readonly ListedRun[]): Promise<void> {
+  async #updateLastGoodRun(own: readonly ListedRun[]): Promise<void> {
     const [{ good, verified }, { target }] = [this.#history, this.#schedule]
     const newest = own.find(({ state }) => state === 'complete')
     const [run, atMs] = [newest?.name ?? '', newest?.startedAt.getTime() ?? 0]

@@ -1,4 +1,4 @@
-/** Judges who can dial whom, for the stop of a peer. Pure. */
+/** Evaluates who can dial whom, for the stop of a peer. Pure. */
 
 import { nodeLevelOf } from '../../../model/level.js'
 import {
@@ -8,9 +8,9 @@ import {
   describeCut,
   dialLevel,
   dialRemedy,
+  evaluatePairs,
   failureTolerance,
   isFailed,
-  judgePairs,
 } from '../../../model/nodes/dials.js'
 import { isLagging, overloadRemedy, remedyUnlessLagging } from '../../../model/nodes/overload.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
@@ -23,7 +23,7 @@ export function remarksOnLinks({ status, nodes, next, dials }: DoctorContext): r
   // An upgrade from an older release must be able to begin.
   if ('remedy' in dials) return [{ ...unknown(unchecked, dials.remedy), state: dials.isLasting ? 'watch' : 'stop' }]
   const staying = dials.answering.filter((id) => id !== next)
-  const pairs = judgePairs(staying, dials.dials)
+  const pairs = evaluatePairs(staying, dials.dials)
   const needed = next === undefined ? 1 : 0
   const { voters } = status.quorum
   if (failureTolerance(voters, staying, [...pairs.cut, ...pairs.unknown]) >= needed) return []

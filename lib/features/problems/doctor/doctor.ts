@@ -1,4 +1,4 @@
-/** The public `doctor`: gathers the state that its neighbours judge. */
+/** The public `doctor`: gathers the state that its neighbours evaluate. */
 
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { byFilter, type ClientDeps, callsOver } from '../../../control/client/calls.js'

@@ -37,7 +37,7 @@ export async function planLoaded(flow: Workflow, inputStack: Stack, o: PrepareOp
   const lacking = services.unchanged.filter(({ running, desired, stopped }) => !stopped && (running < desired || desired === 0))
   const tried = new Map([...lacking.map(({ name, spec }) => [name, spec] as const), ...changed])
   const specs = stack.services.flatMap((spec) => (built.includes(spec.name) ? [] : (tried.get(spec.name) ?? [])))
-  // The quotas were judged with all services, so those that are left out here must not count with their old size.
+  // The quotas were evaluated with all services, so those that are left out here must not count with their old size.
   const removed = [...services.remove.map(({ name }) => name), ...built]
   const release = { pruned: services.remove.map(({ name }) => name), unbuilt: built.flatMap((name) => changed.get(name) ?? []) }
   const all = (await leaderRunsReleases(flow))

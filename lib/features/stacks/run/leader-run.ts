@@ -215,7 +215,7 @@ class LeaderRun {
     if (overtakingOf(view, { ...this.#ref, place: run.place }) === undefined) {
       const holders = servicesOfStack(view, this.#ref).filter(({ served }) => served?.held !== undefined)
       await this.#round.submit(holders.map(({ id }) => ({ op: 'routes.release', id })))
-      // Only a release that writes can move to the stage in which the cluster judges it by its services.
+      // Only a release that writes can move to the stage in which the cluster evaluates it by its services.
       if (!endsProven(run)) await release.claim()
     }
     await release.finish(endsProven(run))

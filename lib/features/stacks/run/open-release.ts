@@ -136,7 +136,7 @@ export class OpenRelease {
     }
   }
 
-  /** @param hasConverged False after a deploy that did not wait. The cluster then judges the release. */
+  /** @param hasConverged False after a deploy that did not wait. The cluster then evaluates the release. */
   async finish(hasConverged: boolean): Promise<void> {
     if (hasConverged || this.#stage === 'writing')
       await this.#end({ stage: 'written', ...(hasConverged && { outcome: 'succeeded' }) })
@@ -168,7 +168,7 @@ export class OpenRelease {
       .catch(() => undefined)
   }
 
-  /** Never rejects. Without this report, the cluster judges the release by its services. */
+  /** Never rejects. Without this report, the cluster evaluates the release by its services. */
   async #end(report: Omit<Params<'releases.report'>, 'stack' | 'id'>): Promise<void> {
     if (this.#ref === undefined || this.#hasEnded) return
     this.#hasEnded = true

@@ -156,9 +156,9 @@ function isToBeBackedUp(view: View, service: Service, { binding, automatic }: Su
 function hasArrived(view: View, { binding, automatic, node }: Subject): boolean {
   const record = view.node(node)
   if (record === undefined || record.state === 'down' || record.availability === 'drain') return true
-  const isJudged = ![...view.transfers()].some(({ phase, names }) => phase === 'starting' && names.includes(binding.name))
+  const isSettled = ![...view.transfers()].some(({ phase, names }) => phase === 'starting' && names.includes(binding.name))
   return (
-    isJudged &&
+    isSettled &&
     tasksAt(view, automatic.service, slotOf(binding.name), node).some((task) => task.node === node && isAtWork(view, task))
   )
 }

@@ -31,7 +31,7 @@ import type { View } from '../../../protocol/store/view.js'
 import { bindingsOfPath } from '../../../scheduler/index.js'
 import { writeHoldReason } from '../disks/holds.js'
 import { admitSlotVolumes } from '../slots/admit.js'
-import { type Copy, judgeData } from './data-decision.js'
+import { type Copy, evaluateData } from './data-decision.js'
 import { leftDataOps } from './left-data.js'
 import { displaceOps, rebindOps } from './rebind.js'
 
@@ -82,7 +82,7 @@ export async function admitTask(
       return there === undefined ? [] : [{ node: other.id, nodeName: other.name, inspection: there }]
     })
     const mayMove = mounted.every((each) => !each.binding.hasData)
-    const decision = judgeData({
+    const decision = evaluateData({
       binding,
       service,
       isWritten,

@@ -18,7 +18,7 @@ import { occupantOf, sourcesWithData } from '../../../protocol/store/resources/t
 import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { slotLabelsOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { judgeData } from './data-decision.js'
+import { evaluateData } from './data-decision.js'
 
 export type TransferDeps = Pick<ControlDeps, 'store' | 'engines'>
 
@@ -62,7 +62,7 @@ export async function faultOfData({ store, engines }: TransferDeps, names: reado
     const { name, nodeName } = binding
     const inspection = inspections[index]
     if (inspection === undefined) return `${nodeName} does not respond`
-    const decision = judgeData({ binding, isWritten: false, here: { node, nodeName, inspection }, others: [], mayMove: false })
+    const decision = evaluateData({ binding, isWritten: false, here: { node, nodeName, inspection }, others: [], mayMove: false })
     if (decision.type === 'wait') return decision.why
     if (isLeaving && inspection.writers.length > 0)
       return `the container ${inspection.writers[0]} on ${nodeName} may write the ${describeData(name)}; stop it first`

@@ -29,14 +29,14 @@ export type DataDecision =
 
 const go: DataDecision = { type: 'go' }
 
-export function judgeData(question: DataQuestion): DataDecision {
+export function evaluateData(question: DataQuestion): DataDecision {
   const { binding, service, isWritten, here } = question
   if (binding.awaits === 'creation') return go
   if (binding.awaits === 'restore')
     return wait(
       `a restore has overwritten a part of the ${describeData(binding.name)}; repeat the restore or the import, or start with what it holds with \`${bindCommand(binding.name, here.nodeName)}\``,
     )
-  const decision = binding.hasData ? judgeUsed(question) : judgeFirstUse(question)
+  const decision = binding.hasData ? evaluateUsed(question) : evaluateFirstUse(question)
   const { writers, writingServices = [] } = here.inspection
   const isNew = !binding.hasData || binding.awaits === 'writers'
   // The user has switched back to Compose or Swarm, and has not stopped the service there.
@@ -48,7 +48,7 @@ export function judgeData(question: DataQuestion): DataDecision {
   )
 }
 
-function judgeUsed({ binding: { name, mark }, here: { nodeName, inspection } }: DataQuestion): DataDecision {
+function evaluateUsed({ binding: { name, mark }, here: { nodeName, inspection } }: DataQuestion): DataDecision {
   const command = bindCommand(name, nodeName)
   if (inspection.state === 'unknown' || (inspection.state === 'missing' && mark === unseenMark)) return go
   if (inspection.state === 'missing')
@@ -71,7 +71,7 @@ export function mayBeSame(mark: string | undefined, found: string): boolean {
   )
 }
 
-function judgeFirstUse({ binding: { name }, here, others, mayMove }: DataQuestion): DataDecision {
+function evaluateFirstUse({ binding: { name }, here, others, mayMove }: DataQuestion): DataDecision {
   // An unbound volume of this cluster was never used, or its data was given up.
   const hasData = ({ inspection }: Copy): boolean => inspection.state === 'present' && !inspection.isEmpty && !inspection.isOurs
   if (here.inspection.state === 'unknown' || (isPath(name) && hasData(here))) return go

@@ -1,4 +1,4 @@
-/** Judges how a request has travelled. Pure. */
+/** Evaluates how a request has travelled. Pure. */
 import type { IncomingHttpHeaders } from 'node:http'
 import { addressMatcher } from '../../../model/traffic/address-ranges.js'
 

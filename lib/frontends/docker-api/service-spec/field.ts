@@ -20,7 +20,7 @@ interface Comparison {
 }
 
 export interface Lens<Value> extends Comparison {
-  /** The field as Docker's clients see it, judging by skein's spec alone. */
+  /** The field as Docker's clients see it, based on skein's spec alone. */
   show(spec: ServiceSpec): Value | undefined
   /** Sets what the field stands for, or Swarm's default. Settings that Docker cannot express stay in the spec. */
   apply(spec: ServiceSpec, sent: Value | undefined, objections: Objections): ServiceSpec

@@ -68,7 +68,7 @@ export const electionScenarios: readonly Scenario[] = [
     name: 'the leader is cut off, and returns',
     play(d) {
       d.install(1)
-      d.settle(d.allBut(1).slice(-d.sim.judge.majority))
+      d.settle(d.allBut(1).slice(-d.sim.checker.majority))
     },
   },
   {

@@ -14,7 +14,7 @@ export function randomFaults(stage: Stage): Scenario {
     play(d) {
       const { sim, random } = d
       const anyServer = (): number => pick(random, d.all) as number
-      const leader = (): number => sim.judge.leaderAmong(d.all)?.id ?? anyServer()
+      const leader = (): number => sim.checker.leaderAmong(d.all)?.id ?? anyServer()
       const mostlyLeader = (): number => (d.chance(0.8) ? leader() : anyServer())
       const someBut = (id: number): number[] => d.allBut(id).filter(() => d.chance(0.6))
       const heartbeat = (id: number): void => d.heartbeat(id, someBut(id))

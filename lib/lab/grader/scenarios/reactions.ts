@@ -27,9 +27,9 @@ export function learnFromReply(d: Director, id: number, ahead: number): void {
 
 /** `id` campaigns until its term is past that of `other`. Returns its last requests for votes. */
 export function campaignPast(d: Director, id: number, other: number): Message[] {
-  const { judge } = d.sim
+  const { checker } = d.sim
   let requests = d.campaign(id)
-  for (let attempt = 0; attempt < 12 && judge.of(id).term <= judge.of(other).term; attempt++) requests = d.campaign(id)
+  for (let attempt = 0; attempt < 12 && checker.of(id).term <= checker.of(other).term; attempt++) requests = d.campaign(id)
   return requests
 }
 

@@ -229,6 +229,6 @@ function leaveBehind(d: Director, commands: number): void {
   d.snapshot(a)
   // A leader that raises nextIndex as it sends (thesis §10.2.2) needs a rejection to learn that `b` is behind.
   for (const request of heartbeats)
-    if (request.rpc.kind === 'appendEntries' && request.rpc.index > d.sim.judge.of(b).promisedIndex) d.exchange(request)
+    if (request.rpc.kind === 'appendEntries' && request.rpc.index > d.sim.checker.of(b).promisedIndex) d.exchange(request)
   d.loseAll()
 }

@@ -1,5 +1,5 @@
 import type { Challenge } from '../challenges.js'
-import { type ChallengeResult, findFoul, judge } from '../check-link.js'
+import { type ChallengeResult, evaluateChallenge, findFoul } from '../check-link.js'
 import { formatLink, type Link, parseLink } from '../link.js'
 
 export interface Attempt {
@@ -7,15 +7,15 @@ export interface Attempt {
   readonly text: string
 }
 
-/** Judging replays the run, so the result is kept until the run changes. */
+/** Checking replays the run, so the result is kept until the run changes. */
 let last: { readonly run: string; readonly result: ChallengeResult } | undefined
 
-/** How a challenge stands at the link's moment. The judge is the one behind `skein lab check`. */
+/** How a challenge stands at the link's moment. The checker is the one behind `skein lab check`. */
 export function attemptOf(link: Link, challenge: Challenge): Attempt {
   const foul = findFoul(link, parseLink(challenge.link), challenge)
   if (foul !== undefined) return { state: 'foul', text: `${foul} Step back and fork, or start again.` }
   const run = formatLink({ ...link, atMs: 0 })
-  if (last?.run !== run) last = { run, result: judge(link, challenge) }
+  if (last?.run !== run) last = { run, result: evaluateChallenge(link, challenge) }
   const { solvedAtMs = Infinity, reason, actions } = last.result
   if (solvedAtMs <= link.atMs) return { state: 'solved', text: `${reason} Copy the link and hand it in.` }
   if (link.atMs >= challenge.withinMs) return { state: 'foul', text: reason }

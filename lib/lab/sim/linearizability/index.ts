@@ -1,5 +1,5 @@
 /**
- * sim/linearizability: judges a recorded history of puts, gets and compare-and-sets: did every key behave like one register?
+ * sim/linearizability: checks a recorded history of puts, gets and compare-and-sets: did every key behave like one register?
  *
  * May import: base. Must never know: who recorded the history, and how.
  * Source: Herlihy, Wing 1990 (the property); Wing, Gong 1993 and Lowe 2017 (the search).

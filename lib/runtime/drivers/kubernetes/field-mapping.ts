@@ -11,12 +11,12 @@ export interface Gap {
 }
 
 /** Returns the reason why this value has no counterpart, or nothing. */
-type Judge<Value> = (value: Value) => string | false | undefined
+type FieldCheck<Value> = (value: Value) => string | false | undefined
 
 /** `true`: the field is translated, or needs no translation. A text: why it never is. Objects need a row for each of their fields. */
 type Mapping<Value> =
   | string
-  | Judge<NonNullable<Value>>
+  | FieldCheck<NonNullable<Value>>
   | ([Objects<Value>] extends [never] ? true : FieldMapping<Objects<Value>>)
 
 export type FieldMapping<Union> = { readonly [Name in Names<Union>]: Mapping<ValueOf<Union, Name>> }
@@ -31,7 +31,7 @@ export function gapsIn(mappings: object, value: unknown, path: string): readonly
     if (mapping === true || input === undefined) return []
     if (typeof mapping === 'object' && mapping !== null) return gapsIn(mapping, input, at)
     const isSet = input !== false && input !== null && (typeof input !== 'object' || Object.keys(input).length > 0)
-    const why = typeof mapping === 'string' ? isSet && mapping : (mapping as Judge<unknown>)(input)
+    const why = typeof mapping === 'string' ? isSet && mapping : (mapping as FieldCheck<unknown>)(input)
     return why ? [{ path: at, why }] : []
   })
 }

@@ -162,13 +162,13 @@ export class NodeProxy {
       else this.#away.delete(task.id)
     }
     this.#context.catalog.apply({ ...update, tasks: withAwayTasks(update.tasks, (node) => this.#reaches(node)) })
-    this.#judgeSilence()
+    this.#evaluateSilence()
     this.#refresh()
   }
 
   setOtherNodes(otherNodes: OtherNodes): void {
     this.#otherNodes = otherNodes
-    this.#judgeSilence()
+    this.#evaluateSilence()
     this.#refresh()
   }
 
@@ -412,7 +412,7 @@ export class NodeProxy {
   }
 
   /** The failure detector watches peers. A proxy that has outlived its peer is not silent. */
-  #judgeSilence(): void {
+  #evaluateSilence(): void {
     const { silentNodes = new Set<string>() } = this.#otherNodes ?? {}
     const serving = new Set([...this.#away.values()].flatMap(({ node }) => (this.#reaches(node) ? node : [])))
     this.#context.balancer.silentNodes =

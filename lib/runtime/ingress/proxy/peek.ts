@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net'
 
 /**
- * Reads a paused client's first bytes until `judge` returns a result, and puts all of them back. The client stays paused.
+ * Reads a paused client's first bytes until `evaluate` returns a result, and puts all of them back. The client stays paused.
  * Resolves with undefined if the time is up, or the client has ended before a result.
- * @param judge Gets all bytes so far. It bounds them by deciding.
+ * @param evaluate Gets all bytes so far. It bounds them by deciding.
  */
-export function peek<T>(client: Socket, timeoutMs: number, judge: (bytes: Buffer) => T | undefined): Promise<T | undefined> {
+export function peek<T>(client: Socket, timeoutMs: number, evaluate: (bytes: Buffer) => T | undefined): Promise<T | undefined> {
   return new Promise((resolve) => {
     let bytes: Buffer | undefined
     const settle = (result?: T): void => {
@@ -16,7 +16,7 @@ export function peek<T>(client: Socket, timeoutMs: number, judge: (bytes: Buffer
     }
     const take = (chunk: Buffer): void => {
       bytes = bytes === undefined ? chunk : Buffer.concat([bytes, chunk])
-      const result = judge(bytes)
+      const result = evaluate(bytes)
       if (result !== undefined) settle(result)
     }
     const giveUp = (): void => settle()

@@ -1,4 +1,4 @@
-/** Whether a balancer should send clients to this node, judged by its ports. Pure. */
+/** Whether a balancer should send clients to this node, evaluated by its ports. Pure. */
 import { type ClosedPort, closedPortsMax, publishedName } from '../../../model/traffic/closed-port.js'
 import type { SharedPort } from './listeners.js'
 

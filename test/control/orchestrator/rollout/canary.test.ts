@@ -47,7 +47,7 @@ function sharesOf(sim: RolloutSimulation, balance?: 'source' | 'round-robin'): R
   return shares
 }
 
-function judge(sim: RolloutSimulation, requests: number, errors: number, requestedAtMs = sim.nowMs): RolloutSimulation {
+function evaluate(sim: RolloutSimulation, requests: number, errors: number, requestedAtMs = sim.nowMs): RolloutSimulation {
   const traffic = { period: periodOf(sim.web), requestedAtMs, canary: { requests, errors }, old: { requests: 500, errors: 5 } }
   const { ops } = runPlanner((view, nowMs) => planServices(view, nowMs, undefined, () => traffic), sim.tables, sim.nowMs)
   if (ops.length > 0) sim.apply(...decide(sim.tables, ops))
@@ -157,7 +157,7 @@ t.test('an aborted canary gets no requests if further deploys come before its ta
 })
 
 t.test('failed requests roll a canary back, with the numbers', async (t) => {
-  const sim = judge(simWith({ percent: 10 }).deploy('v2').run(20_000), 60, 20).run()
+  const sim = evaluate(simWith({ percent: 10 }).deploy('v2').run(20_000), 60, 20).run()
   const failure =
     'the canary failed 20 of 60 requests (33.33%), above maxErrorRate 5%; the old version failed 5 of 500 requests (1%)'
   t.has(sim.rollout, { phase: 'rolled-back', rollback: { failure } })
@@ -167,9 +167,9 @@ t.test('failed requests roll a canary back, with the numbers', async (t) => {
 t.test('a timed canary is promoted only on counts from after its time, and says if they are too few', async (t) => {
   const sim = simWith({ promote: 30_000 }).deploy('v2').run(20_000)
   const earlyMs = sim.nowMs
-  t.equal(stateOf(judge(sim, 10, 0)), 'watching')
-  t.equal(stateOf(judge(sim.run(20_000), 10, 0, earlyMs)), 'watching')
-  t.equal(stateOf(judge(sim, 10, 0)), 'promoted')
+  t.equal(stateOf(evaluate(sim, 10, 0)), 'watching')
+  t.equal(stateOf(evaluate(sim.run(20_000), 10, 0, earlyMs)), 'watching')
+  t.equal(stateOf(evaluate(sim, 10, 0)), 'promoted')
   t.match(presentService(sim.run().tables, sim.web).rollout, {
     phase: 'completed',
     reason: /too few requests.* 10 of the 50/,
@@ -177,12 +177,12 @@ t.test('a timed canary is promoted only on counts from after its time, and says 
 })
 
 t.test('errors that leave doubt hold a promotion back until more requests decide, or the deadline does', async (t) => {
-  const doubted = () => judge(simWith({ promote: 10_000 }).deploy('v2').run(20_000), 2, 2)
+  const doubted = () => evaluate(simWith({ promote: 10_000 }).deploy('v2').run(20_000), 2, 2)
   t.match(doubted().rollout.reason, 'failed 2 of 2 requests (100%), and needs more requests')
-  t.equal(stateOf(judge(doubted(), 40, 2)), 'promoted')
+  t.equal(stateOf(evaluate(doubted(), 40, 2)), 'promoted')
   const sim = doubted()
   sim.nowMs += 60_000
-  t.match(judge(sim, 2, 2).run().rollout, { phase: 'rolled-back', rollback: { failure: /failed 2 of 2/ } })
+  t.match(evaluate(sim, 2, 2).run().rollout, { phase: 'rolled-back', rollback: { failure: /failed 2 of 2/ } })
 })
 
 t.test('a second deploy, a scale and a drain keep the canary to its size', async (t) => {

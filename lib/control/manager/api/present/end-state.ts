@@ -1,4 +1,4 @@
-/** Judges a change of several objects by the state that it leaves behind. Pure. */
+/** Evaluates a change of several objects by the state that it leaves behind. Pure. */
 
 import type { PayloadKind } from '../../../../model/data/payload.js'
 import { sealingBytesMax } from '../../../../model/data/secret.js'

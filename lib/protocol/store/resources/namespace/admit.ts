@@ -16,7 +16,7 @@ import { amountText, inUnit, quotaOf, rejectOverQuota, surgeFactor } from './quo
 import { unboundVolumesIn, unboundVolumesOf } from './volume-count.js'
 
 /**
- * The leader's part: judges the settings, records the groups that they need, and adds the namespace's defaults.
+ * The leader's part: evaluates the settings, records the groups that they need, and adds the namespace's defaults.
  * @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED
  */
 export function applyIsolation(tenant: Namespace, spec: ServiceSpec, resolved: ResolvedServiceSpec): ResolvedServiceSpec {
@@ -89,7 +89,7 @@ export function growthOf(
   return more
 }
 
-/** A write of a deploy is judged by the deploy's end state. Any other write is judged by the true use. */
+/** A write of a deploy is evaluated by the deploy's end state. Any other write is judged by the true use. */
 function rejectGrowth(view: View, tenant: Namespace, write: ServiceWrite, more: Demand): void {
   const used = demandIn(view, tenant.name)
   const overlap = overlapFor(view, tenant, write)

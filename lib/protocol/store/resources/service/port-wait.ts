@@ -45,7 +45,7 @@ function keepsGoodTasks(view: View, { id, specVersion, kept, restartedVersion = 
   return haveSameProgram(was, now) && isDeepStrictEqual([was.placement, routedIn(was)], [now.placement, routedIn(now)])
 }
 
-/** A job has none, because its exit code judges it. */
+/** A job has none, because its exit code decides. */
 export function routedIn(spec: ResolvedServiceSpec | undefined): readonly TaskPort[] {
   if (spec === undefined || spec.mode.job !== undefined) return []
   return routedIndexesOf(spec).flatMap((index) => spec.task.ports?.[index] ?? [])

@@ -1,4 +1,4 @@
-/** Judges a version of a service at the moment at which it is replaced. Only a good version is restored by default. Pure. */
+/** Evaluates a version of a service at the moment at which it is replaced. Only a good version is restored by default. Pure. */
 
 import { levelOf } from '../../../../model/level.js'
 import type { Service } from '../../../../model/spec/service.js'

@@ -90,12 +90,12 @@ export class DiskGuard {
       if (space === undefined || hasAmpleSpace(space)) {
         this.#last = undefined
         this.#taken = new Map()
-      } else if (this.#last === undefined || isSampleDue(this.#last, space)) await this.#judge(space)
+      } else if (this.#last === undefined || isSampleDue(this.#last, space)) await this.#evaluate(space)
       for (const writer of ended) this.#forget(writer)
     }
   }
 
-  async #judge(before: DiskSpace): Promise<void> {
+  async #evaluate(before: DiskSpace): Promise<void> {
     const { gauge, reserve } = this.#deps
     const writers = [...this.#writers]
     const trees = new Map(writers.flatMap(({ guarded }) => guarded.map((tree) => [tree.source, tree])))

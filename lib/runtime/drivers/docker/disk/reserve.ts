@@ -35,7 +35,7 @@ export class Reserve {
     await writeFile(join(this.#dir, 'reserve'), blocks).catch(() => undefined) // a part is a reserve too
   }
 
-  /** Call this only after the writers were judged, because a writer that still runs would take the space. Never rejects. */
+  /** Call this only after the writers were evaluated, because a writer that still runs would take the space. Never rejects. */
   async releaseIfNeeded(): Promise<void> {
     const space = await diskSpaceAt(this.#dir)
     if (space !== undefined && space.freeBytes < Math.min(freeBytesMin, floorOf(space))) await this.release()

@@ -26,7 +26,7 @@ export async function queryCredentialHelper(
   const { error, stdout, stderr } = await new Promise<{ error: Error | null; stdout: string; stderr: string }>((resolve) => {
     const options = { signal, timeout: helperMs, killSignal: 'SIGKILL', maxBuffer: 64 * 1024 } as const
     const child = execFile(program, ['get'], options, (error, stdout, stderr) => resolve({ error, stdout, stderr }))
-    // A helper that exits without reading is judged by its exit code.
+    // A helper that exits without reading is evaluated by its exit code.
     child.stdin?.on('error', () => undefined).end(serverOf(registry))
   })
   signal.throwIfAborted()

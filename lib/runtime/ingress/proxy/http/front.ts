@@ -129,9 +129,9 @@ export class Front {
   }
 
   /** Drops a client that gives no result. */
-  async #peek<T>(socket: Socket, judge: (bytes: Buffer) => T | undefined): Promise<T | undefined> {
+  async #peek<T>(socket: Socket, evaluate: (bytes: Buffer) => T | undefined): Promise<T | undefined> {
     this.#silent.add(socket)
-    const result = await peek(socket, this.#limits.headMs, judge)
+    const result = await peek(socket, this.#limits.headMs, evaluate)
     this.#silent.delete(socket)
     if (result !== undefined) return result
     if (socket.readable) this.#reject(socket, 408)

@@ -1,0 +1,142 @@
+/** Watches the shop from outside the whole time. It asks the engines, the database and the clients, and imports nothing of skein. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Host } from '../site/host.js'
+import type { HostName } from '../steps.js'
+import { BrokenPromise, type Story, secondsOf, timeOf } from '../story.js'
+import { AlertReader } from './alerts.js'
+import { errands, roleOf } from './anomalies.js'
+import { complaintsOf, namesCause, questionsOn } from './candour.js'
+import { Client, type Door } from './clients.js'
+import { findOverdue, type Typed } from './commands.js'
+import { nameOf, runningOn } from './containers.js'
+import { DataChecker } from './data.js'
+import { Journal } from './journal.js'
+import { saturationMeter } from './machine-load.js'
+import { explains } from './problems.js'
+import { type Failure, needsOf, RequestChecker } from './requests.js'
+
+const checkIntervalMs = 1_000
+const candourMs = 10_000
+/** docs/guides/ports.md */
+const drainMs = 30_000
+
+export class DrillChecker {
+  readonly journal = new Journal(() => performance.now())
+  readonly requests = new RequestChecker(this.journal)
+  readonly alerts = new AlertReader()
+  readonly openCommands = new Set<Typed>()
+  readonly data: DataChecker
+  /** Since when the clients keep their WebSockets open. Undefined while they replace them. */
+  holdsSocketsSinceMs: number | undefined
+  readonly #hosts: readonly Host[]
+  readonly #story: Story
+  readonly #clients: readonly Client[]
+  readonly #closing = new AbortController()
+
+  constructor(hosts: readonly Host[], story: Story) {
+    this.#hosts = hosts
+    this.#story = story
+    this.data = new DataChecker(hosts)
+    const witness = {
+      ledgers: this.data.ledgers,
+      holdsSockets: () => this.holdsSocketsSinceMs !== undefined,
+      lostSocket: ({ name }: Door) => this.#checkLostSocket(name),
+      failed: (failure: Failure) => this.requests.failed(failure),
+      recovered: (last: Failure) => this.#tellGap(last),
+    }
+    this.#clients = hosts.flatMap((host) => errands.map((errand) => new Client(host, errand, witness)))
+  }
+
+  /** Resolves after `close`, and rejects as soon as a promise breaks. */
+  async watch(): Promise<void> {
+    const { signal } = this.#closing
+    await Promise.all([...this.#clients.map((client) => client.run(signal)), this.#watchEngines(), this.#watchCandour()])
+  }
+
+  close(): void {
+    this.#closing.abort()
+  }
+
+  get counts(): { readonly requests: number; readonly failed: number; readonly orders: number } {
+    const successes = this.#clients.reduce((sum, client) => sum + client.successes, 0)
+    const failed = [...this.requests.failures.values()].reduce((sum, count) => sum + count, 0)
+    return { requests: successes + failed, failed, orders: this.data.ledgers.order.ids.length }
+  }
+
+  /** Undefined if every client has been served for two seconds without a failure. */
+  findUnserved(): string | undefined {
+    const client = this.#clients.find(({ wellSinceMs }) => wellSinceMs > performance.now() - 2_000)
+    return client && `${client.errand} through ${client.door.name}: ${client.failure?.text ?? 'has only just succeeded'}`
+  }
+
+  /** Requests are too brief to show whether a task is drained before its stop signal. A held WebSocket shows it. */
+  #checkLostSocket(door: HostName): void {
+    const heldMs = performance.now() - (this.holdsSocketsSinceMs ?? -Infinity)
+    const path = { hosts: [door, ...this.journal.hostsOf('web', 'app')], startMs: performance.now() }
+    if (heldMs < drainMs && !this.journal.excuse('closed socket', path))
+      throw new BrokenPromise(
+        'service',
+        `the WebSocket through ${door} was closed ${secondsOf(heldMs)} into the step, before its drain time`,
+      )
+  }
+
+  #tellGap({ errand, door, gapStartMs, endMs, text }: Failure): void {
+    this.#story.tell(`    gap: ${errand} through ${door}, ${secondsOf(endMs - gapStartMs)} from ${timeOf(gapStartMs)}: ${text}`)
+  }
+
+  async #watchEngines(): Promise<void> {
+    const wasSaturated = saturationMeter()
+    for (let before: readonly string[] = []; !this.#closing.signal.aborted; await sleep(checkIntervalMs)) {
+      const overdue = findOverdue(this.openCommands, this.journal)
+      if (overdue !== undefined) throw new BrokenPromise('progress', overdue)
+      if (wasSaturated()) this.journal.busyAtMs = performance.now()
+      const running = await runningOn(this.#hosts)
+      this.journal.see(running.map(({ service, host }) => ({ role: roleOf(service), host: host.name })))
+      const now = running.filter(({ service }) => service !== 'report').map(nameOf)
+      const changes = [
+        ...before.filter((each) => !now.includes(each)).map((each) => `-${each}`),
+        ...now.filter((each) => !before.includes(each)).map((each) => `+${each}`),
+      ]
+      if (changes.length > 0) this.#story.tell(`    engines: ${changes.join(', ')}`)
+      before = now
+      await this.data.check(running)
+    }
+  }
+
+  /** Asks about one open gap after the other. An answer counts for all gaps whose cause it names. */
+  async #watchCandour(): Promise<void> {
+    const explained = new Set<number | undefined>()
+    const isOpen = ({ failure }: Client): boolean =>
+      failure !== undefined &&
+      failure.endMs - failure.gapStartMs > candourMs &&
+      !explained.has(failure.gapStartMs) &&
+      !this.journal.excuse('unexplained outage', { isStarting: false, door: failure.door }, `${failure.gapStartMs}`)
+    for (; !this.#closing.signal.aborted; await sleep(checkIntervalMs)) {
+      const client = this.#clients.find(isOpen)
+      const desk = this.#hosts.find(({ name }) => this.journal.disturbances.every(({ host }) => host !== name))
+      if (client === undefined || desk === undefined) continue
+      const listed = await this.alerts.read(desk)
+      const alerts = typeof listed === 'string' ? [] : listed
+      this.#story.tell([`    ${desk.name}$ skein status`, ...alerts.map(({ text }) => `✖ ${text}`)].join('\n'))
+      for (const { errand, failure } of this.#clients)
+        if (alerts.some((each) => explains(each, { needs: needsOf(errand) }, this.journal.disturbances)))
+          explained.add(failure?.gapStartMs)
+      for (const args of listed === 'no list' ? questionsOn(client.errand, client.door) : []) {
+        if (!isOpen(client)) break
+        const complaints = await complaintsOf(desk, args)
+        this.#story.tell(`    ${desk.name}$ skein ${args.join(' ')}\n${complaints.join('\n')}`)
+        for (const { errand, failure } of this.#clients)
+          if (namesCause(complaints, errand, this.journal.disturbances)) explained.add(failure?.gapStartMs)
+      }
+      if (!isOpen(client)) continue
+      // The commands may have seen a cluster that had just recovered. Only a later request can tell.
+      const requestedMs = performance.now()
+      while (isOpen(client) && (client.failure?.startMs ?? 0) < requestedMs + 2 * checkIntervalMs) await sleep(checkIntervalMs)
+      if (isOpen(client))
+        throw new BrokenPromise(
+          'candour',
+          `${client.errand} through ${client.door.name} has failed for over 10 s, and skein does not name the cause`,
+        )
+    }
+  }
+}

@@ -1,0 +1,39 @@
+/** The promise of progress: a command ends, and it fails only with a code that an exception lists. */
+import type { FailedCommand } from './anomalies.js'
+import type { Journal } from './journal.js'
+
+/** From the start of a command or the last repair. Five replicas that each drain for 30 s fit into it. */
+const commandMs = 300_000
+
+export interface Typed extends Pick<FailedCommand, 'startMs' | 'precondition'> {
+  /** The arguments after `skein`. */
+  readonly line: string
+}
+
+export function findOverdue(open: Iterable<Typed>, { nowMs, repairedMs }: Journal): string | undefined {
+  const overdue = [...open].find(({ startMs }) => nowMs > Math.max(startMs, repairedMs) + commandMs)
+  return overdue && `skein ${overdue.line} has not ended after ${commandMs / 1_000} s without a fault`
+}
+
+/**
+ * Records the end of a command, and describes it if it is an unexpected failure.
+ * @param code Undefined after a success.
+ */
+export function checkExit({ line, ...typed }: Typed, code: string | undefined, journal: Journal): string | undefined {
+  const [resource = '', subcommand, volume] = line.split(' ')
+  const store = resource === 'volume' ? (volume === 'shop_db-data' ? 'db' : 'cache') : undefined
+  if (store !== undefined) journal.record(`${subcommand} ${store}`, code === undefined ? 'succeeded' : 'failed')
+  const command = resource === 'backup' ? resource : `${resource} ${subcommand}`
+  if (code === undefined || journal.excuse('command', { ...typed, command, code, store })) return undefined
+  return `skein ${line} failed with ${code}, which no exception covers`
+}
+
+/** The form in which the exceptions list a failure. A program that fails without an error of skein has the code `EXIT`. */
+export function failureCode(code = 'EXIT', reason?: string): string {
+  return `${code.replace('ERR_SKEIN_', '')}${reason === undefined ? '' : `/${reason}`}`
+}
+
+/** The reason of a rollback after a failed migration. An unreachable registry has no code, so only the message shows it. */
+export function migrationReason(message: string): string {
+  return /the registry .*cannot be reached/.test(message) ? 'pre-deploy-image' : 'pre-deploy'
+}

@@ -1,0 +1,81 @@
+/** The promise of data: nothing acknowledged is lost, the database never runs empty unasked, and it never has two writers. */
+import type { Host } from '../site/host.js'
+import { BrokenPromise } from '../story.js'
+import type { DataOwners } from './anomalies.js'
+import { exec, nameOf, type Placed, runningOn } from './containers.js'
+import { Ledger } from './ledger.js'
+
+export class DataChecker {
+  readonly ledgers = { order: new Ledger(), cart: new Ledger() }
+  /** Where the database and the cache last ran. */
+  readonly owners: DataOwners = {}
+  /** Where the operator has asked the data to go. It may arrive there once. */
+  readonly targets: DataOwners = {}
+  readonly #hosts: readonly Host[]
+  /** What `initdb` drew for the database. Undefined while the operator has asked for an empty one. */
+  #identity: string | undefined
+  readonly #identified = new Set<string>()
+
+  constructor(hosts: readonly Host[]) {
+    this.#hosts = hosts
+  }
+
+  acceptEmptyDatabase(): void {
+    this.#identity = undefined
+  }
+
+  /** Checks the containers that run now. */
+  async check(running: readonly Placed[]): Promise<void> {
+    for (const [errand, service] of [
+      ['order', 'db'],
+      ['cart', 'cache'],
+    ] as const) {
+      const writers = running.filter((each) => each.service === service)
+      if (writers.length > 1) throw new BrokenPromise('data', `two writers run: ${writers.map(nameOf).join(' and ')}`)
+      const [writer] = writers
+      if (writer === undefined) continue
+      const owner = this.ledgers[errand].isLost ? undefined : this.owners[errand]
+      if (owner !== undefined && owner !== writer.host.name && this.targets[errand] !== writer.host.name)
+        throw new BrokenPromise('data', `${nameOf(writer)} runs without its data, which is on ${owner}`)
+      this.owners[errand] = writer.host.name
+    }
+    const db = running.find(({ service }) => service === 'db')
+    if (db === undefined || this.#identified.has(db.id)) return
+    const identity = await query(db, 'select system_identifier from pg_control_system()')
+    if (identity === undefined) return
+    this.#identified.add(db.id)
+    this.#identity ??= identity
+    if (identity !== this.#identity) throw new BrokenPromise('data', `${nameOf(db)} runs on a new, empty database`)
+  }
+
+  /** Compares everything that was acknowledged with what the database and the cache hold. Both must run. */
+  async audit(): Promise<void> {
+    const owed = { orders: this.ledgers.order.ids, carts: this.ledgers.cart.ids }
+    const orders = await this.#query('db', (db) => query(db, 'select id from orders'))
+    const carts = await this.#query('cache', (cache) => exec(cache, 'redis-cli', '--raw', 'keys', 'cart:*'))
+    for (const [what, held] of [
+      ['orders', orders],
+      ['carts', carts?.replaceAll('cart:', '')],
+    ] as const) {
+      if (held === undefined) throw new BrokenPromise('data', `the ${what} cannot be read`)
+      const ids = new Set(held.split('\n'))
+      const lost = owed[what].filter((id) => !ids.has(id))
+      if (lost.length > 0) throw new BrokenPromise('data', `${lost.length} of ${owed[what].length} acknowledged ${what} are gone`)
+    }
+  }
+
+  /** The rows that the scheduled job has written. Undefined while the database does not answer. */
+  async countReports(): Promise<number | undefined> {
+    const count = await this.#query('db', (db) => query(db, 'select count(*) from reports'))
+    return count === undefined ? undefined : Number(count)
+  }
+
+  async #query(service: string, question: (container: Placed) => Promise<string | undefined>): Promise<string | undefined> {
+    const container = (await runningOn(this.#hosts)).find((each) => each.service === service)
+    return container && (await question(container))
+  }
+}
+
+function query(db: Placed, sql: string): Promise<string | undefined> {
+  return exec(db, 'psql', '-U', 'shop', '-Atc', sql)
+}

@@ -1,0 +1,50 @@
+/** Checks the list of problems: it names the cause of an outage, and is empty when all is well. */
+import { type Alert, type Disturbance, type Outage, roleOf } from './anomalies.js'
+import type { Journal } from './journal.js'
+
+export interface Listed {
+  readonly id: string
+  readonly kind: string
+  readonly severity: string
+  readonly title: string
+  readonly detail: string
+  readonly service?: string
+  readonly node?: string
+  readonly affects?: readonly string[]
+  readonly unknown?: string
+}
+
+export type Moment = 'after a step' | 'at the end'
+
+/** @param names The names of services and nodes, by id. */
+export function alertOf(listed: Listed, names: ReadonlyMap<string, string>): Alert {
+  const { id, kind, severity, service, node, affects = [] } = listed
+  const roleById = (each: string): string => roleOf(names.get(each) ?? each)
+  return {
+    id,
+    kind,
+    severity,
+    role: service === undefined ? /^volume\/.*shop_(db|cache)\b/.exec(id)?.[1] : roleById(service),
+    host: node && names.get(node),
+    affects: affects.map(roleById),
+    isUnknown: listed.unknown !== undefined,
+    text: `${listed.title}: ${listed.detail} (${id})`,
+  }
+}
+
+/** Whether the alert is about the quorum, a disturbed host, or the outage of a needed service. */
+export function explains(alert: Alert, { needs }: Pick<Outage, 'needs'>, disturbances: readonly Disturbance[]): boolean {
+  const { id, kind, severity, role = '', host, affects } = alert
+  if (kind === 'quorum' || kind === 'unreachable' || affects.some((each) => needs.includes(each))) return true
+  if (/^(node\/|ports\/|host\/\w+\/disks$)/.test(id)) return host !== undefined && disturbances.some((each) => each.host === host)
+  // A start in the order of the dependencies is only a warning, and only its title tells it from a failed update.
+  const isStarting = kind === 'rollout' && /^\S+ waits to start:/.test(alert.text)
+  return needs.includes(role) && (severity === 'critical' || kind === 'route' || isStarting)
+}
+
+/** Describes the first alert that no exception covers. Call it when the shop is well. */
+export function findFalseAlarm(alerts: readonly Alert[], when: Moment, journal: Journal): string | undefined {
+  const isYearOver = when === 'at the end'
+  const alarm = alerts.find((each) => !journal.excuse('alert', { ...each, isYearOver }, `${each.id} ${journal.history.length}`))
+  return alarm && `all is well, but the list of problems says: ${alarm.text}`
+}

@@ -1,0 +1,48 @@
+/** Candour: when a server has been away for over 10 s, the list of problems has an entry for that service, its host or the quorum. */
+
+import { pause } from '../../../lib/base/pause.js'
+import type { Cluster } from '../../../lib/protocol/contract/cluster.js'
+import type { Alert } from '../checkers/anomalies.js'
+import { alertOf, explains } from '../checkers/problems.js'
+import { type Server, servers } from './programs.js'
+import type { DrillSimulation } from './simulation.js'
+
+const patienceMs = 10_000
+/** After a repair the cause is gone, and skein gets this long to start a container. */
+const reactionMs = 5_000
+
+/** Never resolves. */
+export async function watchCandour(sim: DrillSimulation, cluster: Cluster): Promise<never> {
+  const { time, checker } = sim
+  const { journal, service } = checker
+  const isAway = (role: Server): boolean => time.nowMs - (service.gaps.get(role) ?? time.nowMs) > patienceMs - reactionMs
+  const isExplained = (role: Server, alerts: readonly Alert[]): boolean => {
+    if (alerts.some((each) => explains(each, { needs: [role] }, journal.disturbances))) return true
+    const isStarting = sim.containers().some(({ program, state }) => program.role === role && state === 'starting')
+    return journal.excuse('unexplained outage', { isStarting }, `unexplained ${role} ${service.gaps.get(role)}`) !== undefined
+  }
+  const unexplainedSince = new Map<Server, number>()
+  for (; ; await pause(time.clock, unexplainedSince.size > 0 ? 500 : reactionMs)) {
+    for (const role of servers) {
+      const alerts = isAway(role) ? await readAlerts(sim, cluster) : undefined
+      const sinceMs = unexplainedSince.get(role) ?? time.nowMs
+      if (alerts === undefined || !isAway(role) || isExplained(role, alerts)) unexplainedSince.delete(role)
+      else if (time.nowMs - sinceMs < reactionMs) unexplainedSince.set(role, sinceMs)
+      else
+        checker.breaks(
+          'candour',
+          `${role} has been away for over 10 s, and the list has only [${alerts.map(({ text }) => text)}]`,
+        )
+    }
+  }
+}
+
+export async function readAlerts({ hosts }: DrillSimulation, cluster: Cluster): Promise<readonly Alert[]> {
+  const { items } = await cluster.problems()
+  const names = new Map<string, string>()
+  for (const view of hosts.flatMap(({ peer }) => (peer?.isOpen ? peer.manager.store.view() : []))) {
+    for (const { id, name } of view.nodes()) names.set(id, name)
+    for (const { id, spec } of view.services()) names.set(id, spec.name)
+  }
+  return items.map((each) => alertOf(each, names))
+}

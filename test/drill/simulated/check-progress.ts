@@ -1,0 +1,64 @@
+/** Progress: a terminal on which every command must end, and may fail only with a code that an exception lists. */
+import { isSkeinError, messageOf, SkeinError } from '../../../lib/base/errors.js'
+import type { DeployFlags } from '../../../lib/frontends/cli/commands/stacks/stack-deploy.js'
+import { jsonFailure } from '../../../lib/frontends/cli/failure.js'
+import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
+import type { Task } from '../../../lib/protocol/contract/tasks.js'
+import { checkExit, failureCode, findOverdue, migrationReason, type Typed } from '../checkers/commands.js'
+import type { DrillSimulation } from './simulation.js'
+import { type Outcome, Terminal } from './terminal.js'
+
+export class CheckedTerminal extends Terminal {
+  readonly #sim: DrillSimulation
+  readonly #open = new Set<Typed>()
+
+  constructor(sim: DrillSimulation) {
+    super(sim)
+    this.#sim = sim
+    sim.time.clock.every(10_000, () => {
+      const overdue = findOverdue(this.#open, sim.checker.journal)
+      if (overdue !== undefined) sim.checker.breaks('progress', overdue)
+    })
+  }
+
+  override run(line: string, precondition?: Typed['precondition']): Promise<Outcome> {
+    return this.#check(line, () => super.run(line), precondition)
+  }
+
+  override deploy(stack: Stack, flags: DeployFlags, precondition?: Typed['precondition']): Promise<Outcome> {
+    return this.#check('stack deploy', () => super.deploy(stack, flags), precondition)
+  }
+
+  /**
+   * Checks calls of the library like the command `line`.
+   * @param done The code which says that an earlier attempt has done the work.
+   */
+  call(line: string, work: () => Promise<unknown>, done?: 'ERR_SKEIN_ALREADY_EXISTS' | 'ERR_SKEIN_NOT_FOUND'): Promise<Outcome> {
+    return this.#check(line, async () => {
+      try {
+        await work()
+        return { isDone: true }
+      } catch (error) {
+        if (!(error instanceof SkeinError)) throw error
+        return { isDone: error.code === done, error }
+      }
+    })
+  }
+
+  async #check(line: string, command: () => Promise<Outcome>, precondition?: Typed['precondition']): Promise<Outcome> {
+    const { checker, time } = this.#sim
+    const typed = { line, precondition, startMs: time.nowMs }
+    this.#open.add(typed)
+    const outcome = await command().finally(() => this.#open.delete(typed))
+    const unexpected = checkExit(typed, outcome.isDone ? undefined : codeOf(outcome.error), checker.journal)
+    if (unexpected !== undefined) checker.breaks('progress', `${unexpected}: ${messageOf(outcome.error)}`)
+    return outcome
+  }
+}
+
+function codeOf(error: unknown): string {
+  if (error === undefined) return failureCode()
+  const { code, reason } = jsonFailure(error).error
+  const task = isSkeinError(error, 'ERR_SKEIN_ROLLED_BACK') ? (error.detail.task as Task | undefined) : undefined
+  return failureCode(code, task?.serviceName.endsWith('-pre-deploy') ? migrationReason(messageOf(error)) : reason)
+}

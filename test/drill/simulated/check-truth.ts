@@ -1,0 +1,38 @@
+/** Truth: a command succeeds only if the engines run what it asked for. */
+import type { Container } from './engine.js'
+import type { Wanted } from './shop.js'
+import type { DrillSimulation } from './simulation.js'
+import type { Outcome } from './terminal.js'
+
+export function runs({ program }: Container, { name, version, secret, label }: Wanted): boolean {
+  const settings = program.settings.split(' ')
+  return program.name === name && program.version === version && [secret, label].every((each) => !each || settings.includes(each))
+}
+
+export function isBad({ version }: Wanted): boolean {
+  return /crashing|never-healthy|faulty/.test(version)
+}
+
+/** Runs a command that asks for `wanted`, and resolves with whether it succeeded. */
+export async function checkCommand(
+  sim: DrillSimulation,
+  command: () => Promise<Outcome>,
+  wanted: readonly Wanted[],
+): Promise<boolean> {
+  const { checker, time } = sim
+  const healthy = () => sim.containers().filter(({ state }) => state === 'healthy')
+  const [before, from, startMs] = [healthy(), sim.healed.length, time.nowMs]
+  const { isDone } = await command()
+  const isExcused = (container: Container): boolean =>
+    checker.journal.excuse('wrong containers', { hosts: [checker.service.hostOf.get(container) ?? ''], startMs }) !== undefined
+  for (const each of isDone ? wanted : []) {
+    if (each.version.endsWith('faulty')) checker.breaks('truth', `the canary ${each.version} was promoted`)
+    const { length } = healthy().filter((container) => runs(container, each))
+    const lost = [...before, ...sim.healed.slice(from)].filter(
+      (container) => runs(container, each) && container.state !== 'healthy',
+    )
+    if (length < each.replicas && length + lost.filter(isExcused).length < each.replicas)
+      checker.breaks('truth', `the command succeeded with ${length} of ${each.replicas} healthy ${each.name} ${each.version}`)
+  }
+  return isDone
+}

@@ -1,0 +1,48 @@
+/** Keeps the first broken promise. The files that begin with `check-` hold the promises, and look at the engines. */
+import { deferred } from '../../../lib/base/async/deferred.js'
+import { Journal } from '../checkers/journal.js'
+import type { PromiseName } from '../story.js'
+import { DataChecker } from './check-data.js'
+import { ServiceChecker } from './check-service.js'
+import type { Container, Data, Engine } from './engine.js'
+import type { Program } from './programs.js'
+import type { DrillSimulation } from './simulation.js'
+
+export interface Broken {
+  readonly promise: PromiseName
+  readonly text: string
+}
+
+export class SimulationChecker {
+  readonly journal = new Journal(() => this.#sim.time.nowMs)
+  readonly data: DataChecker
+  readonly service: ServiceChecker
+  /** The programs of jobs that did their work. */
+  readonly completed: Program[] = []
+  readonly broken = deferred<Broken>()
+  readonly #sim: DrillSimulation
+
+  constructor(sim: DrillSimulation) {
+    this.#sim = sim
+    this.data = new DataChecker(sim)
+    this.service = new ServiceChecker(sim)
+  }
+
+  breaks(promise: Broken['promise'], text: string): void {
+    this.#sim.tell(`BROKEN ${promise}: ${text}`)
+    this.broken.resolve({ promise, text })
+  }
+
+  escaped(error: unknown): void {
+    this.breaks('rest', `an error escaped: ${error instanceof Error ? error.stack : String(error)}`)
+  }
+
+  /** Called whenever a container or a cable changes. */
+  check(): void {
+    this.service.check()
+  }
+
+  mounted(engine: Engine, container: Container, data: Data): void {
+    this.data.mounted(engine, container, data)
+  }
+}

@@ -1,0 +1,60 @@
+/** Success is reported on evidence. A version that fails is never recorded as good. */
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
+import type { Container } from '../../drill/simulated/engine.js'
+import { tagOf } from '../../drill/simulated/programs.js'
+import { isGood, names, versionOf } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
+import type { Anomaly } from './anomaly.js'
+
+/** What the engines show against a reported success. */
+export type Doubt = Omit<Anomaly, 'promise'>
+
+export class EvidenceChecker {
+  readonly #sim: PairSimulation
+
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
+  }
+
+  succeeded(label: string, doubt: Doubt | undefined): void {
+    if (doubt !== undefined)
+      this.#sim.checker.finds({ ...doubt, promise: 'evidence', text: `${label} reports success, but ${doubt.text}` })
+  }
+
+  /** What speaks against a finished rollout of this spec. @param earlier The containers that a restart must replace. */
+  doubtOf({ spec }: Pick<Service, 'spec'>, earlier: readonly Container[] = []): Doubt | undefined {
+    const version = tagOf(spec.task.image)
+    if (!isGood(version)) return { kind: 'untried', text: `${version} cannot serve` }
+    if (!this.#sim.healed.some(({ program }) => program.version === version))
+      return { kind: 'untried', text: `${version} has never run` }
+    const other = this.#sim
+      .running()
+      .find((each) => each.state === 'healthy' && (each.program.version !== version || earlier.includes(each)))
+    if (other === undefined) return undefined
+    const found = other.program.version
+    return { kind: 'outdated', version: found, hosts: [this.#sim.hostOf(other)], text: `${found} still runs` }
+  }
+
+  /** A rollback or an abort is acknowledged. Every version of a case has its own image. */
+  wentBack(label: string, before: Service, after: Service): void {
+    const [from, to] = [versionOf(before), versionOf(after)]
+    if (from === to || !isGood(to)) this.#finds(`${label} goes from ${from} to ${to}`)
+  }
+
+  read({ spec, rollout }: Service): void {
+    const version = tagOf(spec.task.image)
+    if (isGood(version)) return
+    if (rollout?.phase === 'completed' || rollout?.phase === 'rolled-back')
+      this.#finds(`the rollout to ${version} is ${rollout.phase}`)
+    else if (rollout?.canary?.state === 'promoted') this.#finds(`the canary of ${version} is promoted`)
+  }
+
+  async readHistory(): Promise<void> {
+    for (const { image, verdict } of await this.#sim.cluster.services.versions(names.service))
+      if (verdict === 'good' && !isGood(tagOf(image))) this.#finds(`${tagOf(image)} is recorded as good`)
+  }
+
+  #finds(text: string): void {
+    this.#sim.checker.finds({ promise: 'evidence', text })
+  }
+}

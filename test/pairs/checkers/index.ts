@@ -1,0 +1,123 @@
+/** Shows the checkers what happens, and sorts their anomalies into exceptions and broken promises. */
+import { deferred } from '../../../lib/base/async/deferred.js'
+import type { Container, Data, Engine } from '../../drill/simulated/engine.js'
+import type { Witness } from '../../drill/simulated/site.js'
+import { exceptions, type Rule } from '../exceptions.js'
+import type { VisitResponse } from '../simulation/proxy.js'
+import { names } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
+import { followStalls } from '../simulation/stalls.js'
+import type { Visitor } from '../simulation/visitors.js'
+import type { Anomaly } from './anomaly.js'
+import { CandourChecker } from './candour.js'
+import { DataChecker } from './data.js'
+import { DueChecker } from './due.js'
+import { EvidenceChecker } from './evidence.js'
+import { ObservedChecker } from './observed.js'
+import { ProgressChecker } from './progress.js'
+import { RoutesChecker } from './routes.js'
+import { ServingChecker } from './serving.js'
+import { SettingsChecker } from './settings.js'
+import { ShareChecker } from './share.js'
+
+const readEveryMs = 1_500
+
+export class Checkers implements Witness {
+  readonly data: DataChecker
+  readonly serving: ServingChecker
+  readonly settings: SettingsChecker
+  readonly routes: RoutesChecker
+  readonly evidence: EvidenceChecker
+  readonly observed: ObservedChecker
+  readonly share: ShareChecker
+  readonly due: DueChecker
+  readonly progress: ProgressChecker
+  readonly candour: CandourChecker
+  readonly broken = deferred<Anomaly>()
+  /** The exceptions that the case has met. */
+  readonly met = new Set<Rule>()
+  readonly #sim: PairSimulation
+  #isBroken = false
+
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
+    this.data = new DataChecker(sim)
+    this.serving = new ServingChecker(sim)
+    this.settings = new SettingsChecker(sim)
+    this.routes = new RoutesChecker(sim)
+    this.evidence = new EvidenceChecker(sim)
+    this.observed = new ObservedChecker(sim)
+    this.share = new ShareChecker(sim)
+    this.due = new DueChecker(sim)
+    this.progress = new ProgressChecker(sim)
+    this.candour = new CandourChecker(sim)
+  }
+
+  finds(anomaly: Anomaly): void {
+    if (this.#isBroken) return
+    this.record()
+    const located = { sinceMs: this.#sim.time.nowMs, hosts: [], ...anomaly }
+    const rule = exceptions.find((each) => each.kinds.includes(anomaly.kind) && each.covers(located, this.#sim))
+    if (rule !== undefined && this.met.has(rule)) return
+    this.#sim.tell(`${rule === undefined ? 'BROKEN' : `(${rule.name})`} ${anomaly.promise}: ${anomaly.text}`)
+    this.#isBroken = rule === undefined
+    if (rule === undefined) this.broken.resolve(anomaly)
+    else this.met.add(rule)
+  }
+
+  /** Waits for a condition. Each `ms` without it is an anomaly, so an exception buys more time, and never ends the wait. */
+  async expectWithin(ms: number, holds: () => boolean | Promise<boolean>, anomaly: Anomaly): Promise<void> {
+    const sim = this.#sim
+    for (let sinceMs = sim.time.nowMs; !(await sim.within(ms, holds)); sinceMs = sim.time.nowMs)
+      this.finds({ kind: 'late', sinceMs, hosts: sim.hostsOf(anomaly.about, sinceMs), ...anomaly })
+  }
+
+  escaped(error: unknown): void {
+    this.finds({ promise: 'settling', text: `an error escaped: ${error instanceof Error ? error.stack : String(error)}` })
+  }
+
+  mounted(engine: Engine, container: Container, data: Data): void {
+    if (container.program.name === names.service) this.data.mounted(engine, container, data)
+  }
+
+  /** Updates the records that limit the exceptions. */
+  record(): void {
+    this.#sim.outages.check()
+    this.#sim.records.check()
+  }
+
+  check(): void {
+    this.record()
+    this.observed.check()
+    this.#sim.workers.follow()
+    followStalls(this.#sim)
+  }
+
+  onResponse(response: VisitResponse, visitor: Visitor): void {
+    this.serving.onResponse(response, visitor)
+    this.share.onResponse(response, visitor)
+    this.candour.onResponse(response)
+  }
+
+  /** Never resolves. */
+  async watch(): Promise<never> {
+    for (; ; await this.#sim.sleep(readEveryMs)) await this.read()
+  }
+
+  async read(): Promise<void> {
+    const { ledger, operator } = this.#sim
+    const { settings } = ledger
+    const service = await operator.read()
+    this.data.check()
+    this.routes.check()
+    this.observed.check()
+    if (service.stale) return
+    if (settings === ledger.settings) this.settings.read(service)
+    // A visitor who waited at a host when it shut down cannot reach the new tasks.
+    const hasSeveral = service.desired > 1 && this.#sim.serving().length > 1 && ledger.rebooting === undefined
+    if (settings === ledger.settings && hasSeveral) ledger.replacesLoneTask = false
+    this.evidence.read(service)
+    await this.due.read(service)
+    await this.candour.read(service)
+  }
+}

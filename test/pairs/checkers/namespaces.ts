@@ -1,0 +1,57 @@
+/** One namespace's ordinary work does not stop another's. The other checkers watch the service while a team works beside it. */
+import { isRunning } from '../../drill/simulated/engine.js'
+import type { Program } from '../../drill/simulated/programs.js'
+import { names } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
+
+/** A team's step takes about 3 s by itself. */
+const stepMs = 10_000
+
+/**
+ * Runs one step of a team's work, which must neither fail nor wait. Resolves with whether it succeeded.
+ * @param version What the team's service must run afterwards. Undefined after a purge.
+ */
+export async function checkTeamWork(
+  sim: PairSimulation,
+  team: string,
+  version: string | undefined,
+  work: () => Promise<unknown>,
+): Promise<boolean> {
+  const [{ checker, operator, time }, about] = [sim, `${team}/`]
+  const attempt = { label: `a ${version ? 'deploy in' : 'purge of'} another namespace`, sinceMs: time.nowMs, about }
+  const finds = (text: string): void => checker.finds({ promise: 'namespaces', text: `${attempt.label} ${text}` })
+  let isOver = false
+  void checker.expectWithin(stepMs, () => isOver, {
+    promise: 'namespaces',
+    about,
+    text: `${attempt.label} takes over ${stepMs / 1_000} s`,
+  })
+  try {
+    await work()
+    const isOwn = ({ program }: { readonly program: Program }): boolean => program.name === `${team}/${names.service}`
+    if (version === undefined && sim.containers().filter(isRunning).some(isOwn)) finds('leaves a task running')
+    if (version !== undefined && !sim.healed.some((each) => isOwn(each) && each.program.version === version))
+      finds('runs nothing')
+    return true
+  } catch (error) {
+    operator.failed(attempt, error)
+    return false
+  } finally {
+    isOver = true
+  }
+}
+
+/** Covers a lost host's return, a measurement and a start. */
+const quotaMs = 60_000
+
+/** A team's writer stops over its quota, and returns within it. */
+export async function checkWriter(sim: PairSimulation, team: string, wanted: 'stopped' | 'running'): Promise<void> {
+  const owner = sim.hosts.find(({ engine }) => [...engine.data.keys()].some((source) => source.includes(`.${team}.`)))
+  const state = () => (sim.running(`${team}/${names.service}`).length > 0 ? 'running' : 'stopped')
+  const anomaly = {
+    promise: 'namespaces',
+    hosts: [owner?.name ?? ''],
+    text: `a writer is not ${wanted} after its quota has changed`,
+  } as const
+  await sim.checker.expectWithin(quotaMs, () => state() === wanted, anomaly)
+}

@@ -1,0 +1,60 @@
+/** Every proof covers an observed monitor period: a container of the version was healthy for that long, under an engine and a peer that could see it. */
+import { defaultMonitorMs, isProven } from '../../../lib/model/tasks/rollout.js'
+import type { Store } from '../../../lib/protocol/store/store.js'
+import type { Container } from '../../drill/simulated/engine.js'
+import { names, versionOf } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
+
+export class ObservedChecker {
+  readonly #sim: PairSimulation
+  readonly #followed = new WeakSet<Store>()
+  /** Since when each container has been healthy and in sight. */
+  readonly #sinceMs = new Map<Container, number>()
+  /** The longest such time, by version. */
+  readonly #longestMs = new Map<string, number>()
+  readonly #checked = new Set<string>()
+
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
+  }
+
+  /** Checks each commit at once, because a proof that comes too early may be earned a moment later. */
+  check(): void {
+    this.#measure()
+    for (const { peer } of this.#sim.hosts) {
+      if (!peer?.isServing || this.#followed.has(peer.manager.store)) continue
+      const { store } = peer.manager
+      this.#followed.add(store)
+      store.onChange(() => this.#check(store))
+    }
+  }
+
+  #measure(): void {
+    const { hosts, time } = this.#sim
+    for (const [{ program }, sinceMs] of this.#sinceMs)
+      this.#longestMs.set(program.version, Math.max(this.#longestMs.get(program.version) ?? 0, time.nowMs - sinceMs))
+    const seen = hosts
+      .flatMap(({ engine, peer }) => (peer !== undefined && engine.isUp && !engine.isFrozen ? [...engine.containers] : []))
+      .filter(({ program, state }) => program.name === names.service && state === 'healthy')
+    for (const container of this.#sinceMs.keys()) if (!seen.includes(container)) this.#sinceMs.delete(container)
+    for (const container of seen) if (!this.#sinceMs.has(container)) this.#sinceMs.set(container, time.nowMs)
+  }
+
+  #check(store: Store): void {
+    this.#measure()
+    const service = store.view().serviceByName(names.service)
+    if (service === undefined) return
+    const { rollout, spec } = service
+    const version = versionOf(service)
+    const areCanariesReady = rollout?.canary?.stage === 'watching' && rollout.canary.reason === undefined
+    const hasProof = isProven(service) || Boolean(rollout?.done) || areCanariesReady
+    if (!hasProof || this.#checked.has(version)) return
+    this.#checked.add(version)
+    const [observedMs, monitorMs] = [this.#longestMs.get(version) ?? 0, spec.update?.monitorMs ?? defaultMonitorMs]
+    if (observedMs < monitorMs)
+      this.#sim.checker.finds({
+        promise: 'observed',
+        text: `${version} passes its monitor period of ${monitorMs} ms after ${Math.round(observedMs)} ms of observed time`,
+      })
+  }
+}

@@ -1,0 +1,16 @@
+/** No operation copies a password to a place that the viewers' filter misses. */
+import { withoutValues } from '../../../lib/model/tenants/hidden.js'
+import { names, password } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
+
+export async function checkPrivacy({ cluster, checker }: PairSimulation): Promise<void> {
+  const responses = {
+    service: await cluster.services.get(names.service),
+    versions: await cluster.services.versions(names.service),
+    tasks: await cluster.tasks.list(),
+    problems: await cluster.problems(),
+  }
+  for (const [what, response] of Object.entries(responses))
+    if (JSON.stringify(withoutValues(response)).includes(password))
+      checker.finds({ promise: 'privacy', text: `a viewer reads the password in the ${what}` })
+}

@@ -1,0 +1,98 @@
+/** The newest good deploy runs, unless it has reported a failure with an expected reason. Repeating it must then succeed. */
+import type { SkeinError } from '../../../lib/base/errors.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
+import { type Attempt, type ExpectedRejection, findRejection, reasonOf } from '../rejections.js'
+import type { IssuedCommand } from '../simulation/operator.js'
+import { isGood, versionOf } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
+
+/** A command that begins or continues a rollout of the service. */
+export interface Rollout {
+  readonly label: string
+  readonly sinceMs: number
+  /** Of a command that names no version, such as a rollback, it is known from the acknowledgement. */
+  version: string | undefined
+  /** `open` also stands for a wait that an expected pause or canary has ended. `failed` may have been applied. */
+  outcome: 'open' | 'succeeded' | 'refused' | 'failed'
+  /** Set for a deploy. */
+  readonly repeat?: (() => Promise<IssuedCommand>) | undefined
+}
+
+export class ProgressChecker {
+  readonly rollouts: Rollout[] = []
+  /** One entry for each expected error. */
+  readonly rejections: ExpectedRejection[] = []
+  readonly #sim: PairSimulation
+
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
+  }
+
+  get newest(): Rollout | undefined {
+    return this.requestedAfter(-1).at(-1)
+  }
+
+  requestedAfter(sinceMs: number): readonly Rollout[] {
+    return this.rollouts.filter((each) => each.sinceMs > sinceMs && each.outcome !== 'refused')
+  }
+
+  /** Returns whether the error is the right response. */
+  failed(attempt: Attempt, error: SkeinError): boolean {
+    const [sim, { label, sinceMs, about, version }, reason] = [this.#sim, attempt, reasonOf(error)]
+    sim.checker.record()
+    const rejection = findRejection(reason, attempt, sim)
+    const text = `${label} fails with ${reason}: ${error.message}`
+    if (rejection !== undefined) this.rejections.push(rejection)
+    else
+      sim.checker.finds({
+        promise: 'progress',
+        kind: 'failure',
+        reason,
+        sinceMs,
+        about,
+        version,
+        hosts: sim.hostsOf(about, sinceMs).concat(attempt.target ?? []),
+        text,
+      })
+    return rejection !== undefined
+  }
+
+  /** Call at rest, when the containers are known to run the version of the spec. */
+  rests(service: Service): void {
+    const [sim, { newest }, version] = [this.#sim, this, versionOf(service)]
+    if (newest === undefined || this.#mayRun(newest, version)) return
+    const text = `${version} runs after ${newest.label}: ${service.rollout?.reason}`
+    if (newest.outcome === 'open' && service.rollout?.rollback?.isAutomatic) this.#failsUnwatched(newest, 'ROLLED_BACK', text)
+    else sim.checker.finds({ promise: 'progress', text })
+  }
+
+  /** The operations have ended, and the rollout is paused. */
+  paused({ rollout }: Service): void {
+    const { newest } = this
+    if (newest !== undefined && newest.outcome !== 'failed')
+      this.#failsUnwatched(newest, 'UPDATE_PAUSED', `the rollout stays paused after ${newest.label}: ${rollout?.reason}`)
+  }
+
+  /** No command was waiting, so only the service's record reports the failure. */
+  #failsUnwatched(rollout: Rollout, reason: string, text: string): void {
+    const [sim, { sinceMs, version }] = [this.#sim, rollout]
+    rollout.outcome = 'failed'
+    sim.checker.finds({
+      promise: 'progress',
+      kind: 'failure',
+      reason,
+      sinceMs,
+      version,
+      hosts: sim.hostsOf(undefined, sinceMs),
+      text,
+    })
+  }
+
+  /** After a failure, the service may not go back further than the last success. */
+  #mayRun(newest: Rollout, version: string): boolean {
+    if (newest.outcome !== 'failed' && isGood(newest.version ?? '')) return version === newest.version
+    const all = this.requestedAfter(-1)
+    const recent = all.slice(all.findLastIndex((each) => each.outcome === 'succeeded' && isGood(each.version ?? '')))
+    return isGood(version) && recent.some((each) => (each.version ?? version) === version)
+  }
+}

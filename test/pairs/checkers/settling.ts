@@ -1,0 +1,68 @@
+/** Every command ends, and everything settles once its blockers are gone. A listed problem is no excuse. */
+
+import { isFinalPhase } from '../../../lib/model/data/transfer.js'
+import type { Service } from '../../../lib/protocol/contract/service-state.js'
+import { tagOf } from '../../drill/simulated/programs.js'
+import type { PairSimulation } from '../simulation/simulation.js'
+
+/** Several times a rollout's deadline. */
+const patienceMs = 40_000
+/** Longer than any command's own patience. */
+const operationsMs = 300_000
+
+/** Runs operations, which must end. */
+export async function checkEnding(sim: PairSimulation, work: () => Promise<unknown>): Promise<void> {
+  const cancel = sim.time.clock.after(operationsMs, () => void reportHang(sim))
+  await work()
+  cancel()
+}
+
+export interface Settled {
+  readonly service: Service
+  /** Set if only the operator can let the rollout go on. */
+  readonly waitsFor?: 'promotion' | 'deploy'
+}
+
+/** Waits for rest, after the operations have lifted their blockers. */
+export async function checkSettling(sim: PairSimulation): Promise<Settled> {
+  const { checker, time, operator } = sim
+  for (const endMs = time.nowMs + patienceMs; ; await sim.sleep(500)) {
+    const service = await operator.read()
+    const { rollout, spec } = service
+    if (rollout?.phase === 'paused') {
+      checker.progress.paused(service)
+      return { service, waitsFor: 'deploy' }
+    }
+    if (rollout?.canary?.state === 'waiting' && spec.update?.canary?.promote === 'manual')
+      return { service, waitsFor: 'promotion' }
+    const unrest = unrestOf(sim, service) ?? (await openTransfer(sim))
+    if (unrest === undefined) return { service }
+    if (time.nowMs >= endMs) checker.finds({ promise: 'settling', text: unrest })
+  }
+}
+
+async function reportHang(sim: PairSimulation): Promise<void> {
+  const unrest = unrestOf(sim, await sim.operator.read()) ?? 'the service is at rest'
+  for (const { name, specVersion, desired, observed, why } of (await sim.cluster.tasks.list()).items)
+    sim.tell(`  ${name}, version ${specVersion}: ${observed}, desired ${desired}: ${why}`)
+  sim.checker.finds({ promise: 'settling', text: `a command never ends, and ${unrest}` })
+}
+
+function unrestOf(
+  sim: PairSimulation,
+  { rollout, rebalance, desired, running, ready = running, spec }: Service,
+): string | undefined {
+  if (rollout !== undefined && rollout.endedAt === undefined) return `the rollout stays ${rollout.phase} (${rollout.reason})`
+  if (rebalance?.state === 'moving') return 'the rebalance goes on'
+  const all = sim.running()
+  const fit = all.filter(({ state, program }) => state === 'healthy' && program.version === tagOf(spec.task.image))
+  if ([all.length, fit.length, ready].some((count) => count !== desired))
+    return `${all.length} containers run for ${desired} replicas, ${fit.length} with the right version, and ${ready} count as ready`
+  return sim.workers.owed.size > 0 ? 'jobs are left' : undefined
+}
+
+async function openTransfer({ setting, cluster }: PairSimulation): Promise<string | undefined> {
+  if (setting.shape !== 'named-volume') return undefined
+  const open = (await cluster.volumes.transfers()).items.find(({ phase }) => !isFinalPhase(phase))
+  return open && `a ${open.kind} stays ${open.phase} (${open.reason})`
+}

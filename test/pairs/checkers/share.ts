@@ -1,0 +1,39 @@
+import { isUnplanned } from '../simulation/outages.js'
+import type { VisitResponse } from '../simulation/proxy.js'
+import type { PairSimulation } from '../simulation/simulation.js'
+import type { Visitor } from '../simulation/visitors.js'
+
+/** Each of the three proxies may be one request ahead. One more allows for a request that a stopping task passes on. */
+const excessMax = 4
+
+export class ShareChecker {
+  readonly #sim: PairSimulation
+  /** By version, the answers above its share. */
+  readonly #excess = new Map<string, number>()
+  #wasAlone = false
+
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
+  }
+
+  onResponse(response: VisitResponse, { host, sinceMs }: Visitor): void {
+    // A proxy whose host was away may know only the canary. Its answers must not be charged to the other proxies.
+    if (response.version === undefined || this.#sim.outages.of([host], sinceMs).some(isUnplanned)) return
+    // What a canary has answered without a promoted task beside it is checked by itself.
+    const isAlone = this.#sim.outages.hadNoTask(this.#sim.time.nowMs)
+    if (this.#wasAlone && !isAlone) this.#excess.clear()
+    this.#wasAlone = isAlone
+    for (const [version, percent] of this.#sim.ledger.unpromoted) {
+      const excess = Math.max(0, (this.#excess.get(version) ?? 0) + Number(response.version === version) - percent / 100)
+      this.#excess.set(version, excess > excessMax ? 0 : excess)
+      if (excess > excessMax)
+        this.#sim.checker.finds({
+          promise: 'share',
+          kind: 'over-share',
+          hosts: [host],
+          sinceMs,
+          text: `${version} answers more than its ${percent}% of the visitors`,
+        })
+    }
+  }
+}
