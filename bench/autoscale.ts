@@ -96,12 +96,12 @@ async function measureWake(cluster: Cluster): Promise<readonly Row[]> {
 }
 
 function replayAzure(): readonly Row[] {
-  const figure = "Azure's hour: overloaded seconds"
-  if (lacksTrace) return [skipped(figure, '≤ 0.5× rival', lacksTrace)]
+  const metric = "Azure's hour: overloaded seconds"
+  if (lacksTrace) return [skipped(metric, '≤ 0.5× rival', lacksTrace)]
   const arrivals = readArrivals()
   const [skein, hpa] = [replay(arrivals, skeinScaler()), replay(arrivals, hpaScaler())]
   return [
-    timesRival(figure, skein.overloadedSeconds, hpa.overloadedSeconds, 0.5, 'less'),
+    timesRival(metric, skein.overloadedSeconds, hpa.overloadedSeconds, 0.5, 'less'),
     toTell("Azure's hour: replica-seconds", skein.replicaSeconds, hpa.replicaSeconds, 'less'),
   ]
 }

@@ -23,20 +23,20 @@ const { values } = parseArgs({
 const { format, runs } = readArguments(['--format', values.format, '--runs', values.runs], 3)
 const replicas = Number(values.replicas)
 const failoverReplicas = 9
-const figures = {
+const metrics = {
   start: `${replicas} containers run on 3 engines (s)`,
   network: `${replicas} containers run on 3 engines, on a network of their own (s)`,
   killed: "the leader's peer and engine killed → its containers run elsewhere (s)",
   cut: "the leader's machine cut off → its containers run elsewhere (s)",
 }
-type Figure = keyof typeof figures
-const chosen = (Object.keys(figures) as Figure[]).filter((name) => values.only?.split(',').includes(name) ?? name !== 'network')
-if (chosen.length === 0) throw new Error(`--only takes ${Object.keys(figures).join(', ')}`)
+type Metric = keyof typeof metrics
+const chosen = (Object.keys(metrics) as Metric[]).filter((name) => values.only?.split(',').includes(name) ?? name !== 'network')
+if (chosen.length === 0) throw new Error(`--only takes ${Object.keys(metrics).join(', ')}`)
 if (!Number.isInteger(replicas) || replicas < 1) throw new Error('--replicas takes a whole number from 1')
 
 const blocker = labBlocker()
 if (blocker !== undefined) {
-  print({ machine: machine(), rows: chosen.map((name) => skipped(figures[name], '–', blocker)) }, format, [])
+  print({ machine: machine(), rows: chosen.map((name) => skipped(metrics[name], '–', blocker)) }, format, [])
   process.exit(0)
 }
 
@@ -100,18 +100,18 @@ async function startOnce({ engines, create, remove }: Cluster, name: string, net
   return seconds
 }
 
-async function startRow(figure: 'start' | 'network'): Promise<Row> {
-  const network = figure === 'network' ? 'own' : undefined
+async function startRow(metric: 'start' | 'network'): Promise<Row> {
+  const network = metric === 'network' ? 'own' : undefined
   await using skein = await clusterOf(formSkein)
   await using swarm = await clusterOf(formSwarm)
   const [ours, theirs]: [number[], number[]] = [[], []]
   for (let run = 0; run < runs; run++) {
     ours.push(await startOnce(skein, `run${run}`, network))
     theirs.push(await startOnce(swarm, `run${run}`, network))
-    process.stderr.write(`${figure}: skein ${ours[run]} s, Swarm ${theirs[run]} s\n`)
+    process.stderr.write(`${metric}: skein ${ours[run]} s, Swarm ${theirs[run]} s\n`)
   }
   const [ourMedian, theirMedian] = [ours, theirs].map((seconds) => Math.round(median(seconds) * 100) / 100) as [number, number]
-  return timesRival(figures[figure], ourMedian, theirMedian, 1, 'less')
+  return timesRival(metrics[metric], ourMedian, theirMedian, 1, 'less')
 }
 
 /** Both sides lose their leader at the same moment. They mostly wait, so they do not disturb each other. */
@@ -124,13 +124,13 @@ async function failoverRow(fault: 'killed' | 'cut'): Promise<Row> {
     await secondsUntilStarted(others, await countOn([lost]), fault === 'killed' ? killLeader : () => lost.machine.cutOff())
   const [ours, theirs] = await Promise.all([recover(skein), recover(swarm)])
   process.stderr.write(`${fault}: skein ${ours} s, Swarm ${theirs} s\n`)
-  return atMost(figures[fault], ours, fault === 'killed' ? 10 : 12, 's', theirs)
+  return atMost(metrics[fault], ours, fault === 'killed' ? 10 : 12, 's', theirs)
 }
 
 const rows: Row[] = []
 for (const name of chosen)
   rows.push(
-    ...(await rowsOrFault(figures[name], async () => [
+    ...(await rowsOrFault(metrics[name], async () => [
       await (name === 'start' || name === 'network' ? startRow(name) : failoverRow(name)),
     ])),
   )

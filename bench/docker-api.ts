@@ -100,8 +100,8 @@ async function percentOfCore(): Promise<number> {
 
 /** Each command waits for a service of its own, whose tasks fit on no node. */
 async function waitRows(): Promise<readonly Row[]> {
-  const figure = `${waiters} waiting commands, % of a core`
-  if (!existsSync(docker)) return [skipped(figure, '≤ 50 %', `needs ${docker}`)]
+  const metric = `${waiters} waiting commands, % of a core`
+  if (!existsSync(docker)) return [skipped(metric, '≤ 50 %', `needs ${docker}`)]
   const commands = []
   for (let at = 0; at < waiters; at++) {
     await cluster.services.create({ name: `w${at}`, task, placement: { constraints: ['node.labels.no == where'] } })
@@ -112,7 +112,7 @@ async function waitRows(): Promise<readonly Row[]> {
   await Promise.all(commands.map(({ stdout }) => once(stdout.resume(), 'data')))
   const percent = await percentOfCore()
   if (commands.some(({ exitCode }) => exitCode !== null)) throw new Error('a command has stopped waiting')
-  return [atMost(figure, percent, 50, '%')]
+  return [atMost(metric, percent, 50, '%')]
 }
 
 const rows = [...(await rowsOrFault('lists', listRows)), ...(await rowsOrFault('waiting commands', waitRows))]

@@ -18,8 +18,8 @@ const own = join(import.meta.dirname, '..', 'npm', 'index.js')
 const earlier = yard && join(dirname(yard.cli('0.4.0')), 'index.js')
 const [ours, theirs, large]: [Run[], Run[], Run[]] = [[], [], []]
 
-function medianOf(some: readonly Run[], figure: keyof Run): number {
-  return Number(median(some.map((run) => run[figure])).toPrecision(3))
+function medianOf(some: readonly Run[], metric: keyof Run): number {
+  return Number(median(some.map((run) => run[metric])).toPrecision(3))
 }
 
 async function smallRows(): Promise<readonly Row[]> {
@@ -27,7 +27,7 @@ async function smallRows(): Promise<readonly Row[]> {
     ours.push(await runTasks(own, tasks, workers))
     if (earlier !== undefined) theirs.push(await runTasks(earlier, tasks, workers))
   }
-  const both = (figure: keyof Run) => [medianOf(ours, figure), theirs.length > 0 ? medianOf(theirs, figure) : null] as const
+  const both = (metric: keyof Run) => [medianOf(ours, metric), theirs.length > 0 ? medianOf(theirs, metric) : null] as const
   const time = `${tasks} tasks run on ${workers} workers, s`
   return [
     withoutRelease ? skipped(time, '≤ 0.6× rival', withoutRelease) : timesRival(time, ...both('seconds'), 0.6, 'less'),

@@ -136,12 +136,12 @@ function of(series: Series<Measured>, field: keyof Measured, rival: Rival): numb
   return series[rival].length === 0 ? null : round(median(series[rival].map((one) => one[field])))
 }
 
-function told(figure: string, series: Series<Measured>, field: keyof Measured, better: 'more' | 'less'): Row {
-  return toTell(figure, of(series, field, 'skein'), of(series, field, 'etcd'), better)
+function told(metric: string, series: Series<Measured>, field: keyof Measured, better: 'more' | 'less'): Row {
+  return toTell(metric, of(series, field, 'skein'), of(series, field, 'etcd'), better)
 }
 
-function barred(figure: string, series: Series<Measured>, field: keyof Measured, times: number, better: 'more' | 'less'): Row {
-  return timesRival(figure, of(series, field, 'skein'), of(series, field, 'etcd'), times, better)
+function barred(metric: string, series: Series<Measured>, field: keyof Measured, times: number, better: 'more' | 'less'): Row {
+  return timesRival(metric, of(series, field, 'skein'), of(series, field, 'etcd'), times, better)
 }
 
 /** Both rivals in turn, `runs` times, for each number of clients. */
@@ -237,9 +237,9 @@ async function lose(loss: Loss, times: Record<Rival, number>): Promise<Series<nu
   return all
 }
 
-function lost(figure: string, { skein, etcd }: Series<number>, part: number, boundMs: number): Row {
+function lost(metric: string, { skein, etcd }: Series<number>, part: number, boundMs: number): Row {
   const rival = etcd.length === 0 ? null : Math.round(percentile(etcd, part))
-  return atMost(figure, Math.round(percentile(skein, part)), boundMs, 'ms', rival)
+  return atMost(metric, Math.round(percentile(skein, part)), boundMs, 'ms', rival)
 }
 
 // Each etcd failover takes seconds and is only for comparison, so etcd gets fewer kills.
@@ -257,12 +257,12 @@ async function stopped(): Promise<Row[]> {
 }
 
 async function silent(): Promise<Row[]> {
-  const figure = "leader's machine silent (packets dropped) → next acknowledged write, p99, ms"
+  const metric = "leader's machine silent (packets dropped) → next acknowledged write, p99, ms"
   const silences = await silenceLeaders(kills, (time, ms) =>
     record(`skein: leader's machine silent, ${time} of ${kills}`, { ms }),
   )
-  if ('skipped' in silences) return [skipped(figure, '≤ 2200 ms', silences.skipped)]
-  return [atMost(figure, Math.round(percentile(silences.ms, 0.99)), 2200, 'ms')]
+  if ('skipped' in silences) return [skipped(metric, '≤ 2200 ms', silences.skipped)]
+  return [atMost(metric, Math.round(percentile(silences.ms, 0.99)), 2200, 'ms')]
 }
 
 async function snapshot(): Promise<Row[]> {

@@ -43,8 +43,8 @@ export function skipped(figure: string, bar: string, reason: string): Row {
 }
 
 /** A row for a failed measurement, with the reason. */
-export function missed(figure: string, bar: string, reason: string): Row {
-  return { ...skipped(figure, bar, reason), bar: `${bar} (${reason})`, ok: false }
+export function missed(metric: string, bar: string, reason: string): Row {
+  return { ...skipped(metric, bar, reason), bar: `${bar} (${reason})`, ok: false }
 }
 
 /** Returns the rows from `action`, or one missed row if it throws, so that other results are not lost. */

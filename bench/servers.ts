@@ -3,7 +3,7 @@ import { bootServers, serversBlocker } from '../test/support/servers.js'
 import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, toTell } from './report.js'
 
 const { format, runs } = readArguments(process.argv.slice(2), 3)
-const figure = 'server add of three, s'
+const metric = 'server add of three, s'
 const before = machine()
 
 /** Seconds for the first run, and for a second one that changes nothing. */
@@ -33,11 +33,11 @@ async function measure(): Promise<readonly [number, number]> {
 
 async function rows(): Promise<readonly Row[]> {
   const blocker = serversBlocker()
-  if (blocker !== undefined) return [skipped(figure, '≤ 60 s', blocker)]
+  if (blocker !== undefined) return [skipped(metric, '≤ 60 s', blocker)]
   const times = []
   for (let run = 0; run < runs; run++) times.push(await measure())
   return [
-    atMost(figure, median(times.map(([first]) => first)), 60, 's'),
+    atMost(metric, median(times.map(([first]) => first)), 60, 's'),
     toTell('the same command again, s', median(times.map(([, second]) => second)), null, 'less'),
   ]
 }

@@ -72,10 +72,10 @@ async function soak(): Promise<readonly Row[]> {
   const [fresh, full] = [await measure('fresh'), await runPart(1)]
   let [previous, last] = [full, await runPart(2)]
   for (let part = 3; performance.now() < Number(minutes) * 60_000; part++) [previous, last] = [last, await runPart(part)]
-  type Figure = keyof (typeof fresh)[number]
+  type Metric = keyof (typeof fresh)[number]
   const most = (values: readonly number[]): number => Math.round(10 * Math.max(...values)) / 10
   const growthRows = (part: string, before: typeof fresh, after: typeof fresh): Row[] => {
-    const growth = (figure: Figure): number => most(after.map((each, at) => each[figure] - before[at]![figure]))
+    const growth = (metric: Metric): number => most(after.map((each, at) => each[metric] - before[at]![metric]))
     return [
       atMost(`${part}: heap growth, MB`, growth('heapMb'), 1, 'MB'),
       atMost(`${part}: more file descriptors`, growth('descriptors'), 20, ''),
@@ -83,8 +83,8 @@ async function soak(): Promise<readonly Row[]> {
       toTell(`${part}: more files`, growth('files'), null, 'less'),
     ]
   }
-  const told = (label: string, managers: typeof fresh, figure: Figure) =>
-    toTell(label, most(managers.map((each) => each[figure])), null, 'less')
+  const told = (label: string, managers: typeof fresh, metric: Metric) =>
+    toTell(label, most(managers.map((each) => each[metric])), null, 'less')
   return [
     told('heap of a new manager, MB', fresh, 'heapMb'),
     told('heap with full histories, MB', full, 'heapMb'),

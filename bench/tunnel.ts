@@ -139,9 +139,9 @@ for (const workload of workloads) {
   // The sides take turns, so that other load on the machine meets both. Run 0 only warms up.
   for (let run = 0; run <= runs; run++)
     for (const side of run % 2 === 0 ? [0, 1] : [1, 0]) results[side]?.push(await measure(workload, sides[side] as Open))
-  const row = (figure: string, better: 'more' | 'less', of: (result: (typeof results)[0][0]) => number): Row => {
+  const row = (metric: string, better: 'more' | 'less', of: (result: (typeof results)[0][0]) => number): Row => {
     const [ours = 0, theirs = 0] = results.map((each) => Number(median(each.slice(1).map(of)).toPrecision(3)))
-    return toTell(`${workload.name}: ${figure}`, ours, theirs, better)
+    return toTell(`${workload.name}: ${metric}`, ours, theirs, better)
   }
   rows.push(
     workload.run === requestMany

@@ -37,8 +37,8 @@ export async function cacheRateRows(runs: number): Promise<readonly Row[]> {
     ...(redis && { redis: (key) => redis.getBuffer(key) }),
   })
   const besideRedis = (what: string, { cache = 0, redis }: typeof reads): Row => {
-    const figure = `cache ${what}/s, compared with ioredis on one Redis`
-    return redis === undefined ? skipped(figure, '–', 'no redis-server') : toTell(figure, cache, redis, 'more')
+    const metric = `cache ${what}/s, compared with ioredis on one Redis`
+    return redis === undefined ? skipped(metric, '–', 'no redis-server') : toTell(metric, cache, redis, 'more')
   }
   return [
     timesRival('cache reads/s of 1 KB, 64 in flight, compared with kv.get', reads.cache ?? 0, reads.kv ?? null, 1, 'more'),

@@ -6,7 +6,7 @@ import { calmMs, loseLeader } from '../raft/failover.js'
 import { median, type Row, skipped, toTell } from '../report.js'
 import type { Commands } from './app.js'
 
-const figures = {
+const metrics = {
   killed: 'the leader is killed → a write is acknowledged, ms',
   silent: 'the leader goes silent → a write is acknowledged, ms',
 }
@@ -24,7 +24,7 @@ export async function failoverRows(runs: number, etcd: string): Promise<readonly
         ours.push(await pauseMs(cluster, loss === 'killed' ? 'SIGKILL' : 'SIGSTOP'))
         theirs.push(await loseLeader(rival, loss))
       }
-      rows.push(toTell(figures[loss], Math.round(median(ours)), Math.round(median(theirs)), 'less'))
+      rows.push(toTell(metrics[loss], Math.round(median(ours)), Math.round(median(theirs)), 'less'))
     }
     return rows
   } finally {

@@ -33,15 +33,15 @@ export async function startCluster() {
 
 /** Many short rounds in alternating order let both sides meet the same changes in the machine's speed. */
 export async function alternateRounds(rounds: number, ...sides: readonly (() => Promise<number>)[]): Promise<number[][]> {
-  const figures = sides.map((): number[] => [])
+  const samples = sides.map((): number[] => [])
   for (let round = 0; round < rounds; round++)
-    for (const at of round % 2 === 0 ? [0, 1] : [1, 0]) figures[at]!.push(await sides[at]!())
-  return figures
+    for (const at of round % 2 === 0 ? [0, 1] : [1, 0]) samples[at]!.push(await sides[at]!())
+  return samples
 }
 
 export async function queueRateRows(runs: number): Promise<readonly Row[]> {
-  const figure = `jobs/s, added and completed, ${inFlight} in flight`
-  if (!hasRedis()) return [skipped(figure, '≥ 1.8× rival', 'no redis-server')]
+  const metric = `jobs/s, added and completed, ${inFlight} in flight`
+  if (!hasRedis()) return [skipped(metric, '≥ 1.8× rival', 'no redis-server')]
   await using cluster = await startCluster()
   await using rival = await startBullMq()
   const own = targetOf(cluster.queue)
@@ -53,8 +53,8 @@ export async function queueRateRows(runs: number): Promise<readonly Row[]> {
     return (await alternateRounds(3 * runs, ...sides)).map((rates) => Math.round(median(rates))) as [number, number]
   }
   return [
-    toTell(`${figure}, cold`, ...(await ratesAfter(warmUpJobs.cold)), 'more'),
-    timesRival(`${figure}, warm`, ...(await ratesAfter(warmUpJobs.warm)), 1.8, 'more'),
+    toTell(`${metric}, cold`, ...(await ratesAfter(warmUpJobs.cold)), 'more'),
+    timesRival(`${metric}, warm`, ...(await ratesAfter(warmUpJobs.warm)), 1.8, 'more'),
   ]
 }
 

@@ -44,12 +44,12 @@ export async function takeoverRows(runs: number): Promise<readonly Row[]> {
       return Math.round(median(times))
     }
     for (const app of apps) await offer(app)
-    const figure = (fault: string): string => `${title} begins elsewhere after ${fault}, ms`
+    const metric = (fault: string): string => `${title} begins elsewhere after ${fault}, ms`
     rows.push(
-      atMost(figure('a kill'), await measure(runs, (app) => app.kill()), 1_000, 'ms'),
-      atMost(figure('an orderly stop'), await measure(runs, (app) => app.call('stop')), 100, 'ms'),
-      atLeast(figure(`a pause, lease ${leaseMs}`), await measure(1, (app) => app.signal('SIGSTOP')), leaseLeftMs, 'ms'),
-      atLeast(figure(`a cut, lease ${leaseMs}`), await measure(1, (app) => app.call('cut')), leaseLeftMs, 'ms'),
+      atMost(metric('a kill'), await measure(runs, (app) => app.kill()), 1_000, 'ms'),
+      atMost(metric('an orderly stop'), await measure(runs, (app) => app.call('stop')), 100, 'ms'),
+      atLeast(metric(`a pause, lease ${leaseMs}`), await measure(1, (app) => app.signal('SIGSTOP')), leaseLeftMs, 'ms'),
+      atLeast(metric(`a cut, lease ${leaseMs}`), await measure(1, (app) => app.call('cut')), leaseLeftMs, 'ms'),
     )
   }
   return rows

@@ -18,10 +18,10 @@ async function leaderOf(cluster: AppProcesses<Commands>) {
 }
 
 /** The first side's rate, as a multiple of the second's. */
-async function ratioRow(figure: string, least: number, runs: number, sides: readonly (() => Promise<number>)[]): Promise<Row> {
+async function ratioRow(metric: string, least: number, runs: number, sides: readonly (() => Promise<number>)[]): Promise<Row> {
   await alternateRounds(3, ...sides) // V8 compiles the hot code
   const [ours = 0, theirs = 0] = (await alternateRounds(5 * runs, ...sides)).map((rates) => Math.round(median(rates)))
-  return atLeast(`${figure} (${ours} and ${theirs})`, rounded(ours / theirs), least, '×')
+  return atLeast(`${metric} (${ours} and ${theirs})`, rounded(ours / theirs), least, '×')
 }
 
 /** The default of three runs makes ten blocks, and one run makes one. */
@@ -77,15 +77,15 @@ export async function putRows(runs: number): Promise<readonly Row[]> {
 }
 
 export async function jobRows(runs: number): Promise<readonly Row[]> {
-  const figure = 'without a thread: jobs/s, beside 0.5.0'
+  const metric = 'without a thread: jobs/s, beside 0.5.0'
   const withoutRelease = lacksRelease('0.5.0')
-  if (withoutRelease) return [skipped(figure, '≥ 1×', withoutRelease)]
+  if (withoutRelease) return [skipped(metric, '≥ 1×', withoutRelease)]
   const yard = new ReleaseYard('0.5.0')
   try {
     await using present = processes({})
     await using earlier = processes({ entry: pathToFileURL(join(yard.cli('0.5.0'), '..', 'index.js')).href })
     const sides = [await leaderOf(present), await leaderOf(earlier)].map((app) => () => app.call('jobs', 5_000))
-    return [await ratioRow(figure, 1, runs, sides)]
+    return [await ratioRow(metric, 1, runs, sides)]
   } finally {
     await yard.close()
   }

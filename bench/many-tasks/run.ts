@@ -46,8 +46,8 @@ export async function runTasks(entry: string, tasks: number, workers: number): P
     const seconds = await createAndWait(client, tasks)
     const after = await usages()
     const elections = (await client.clusterStatus()).term - term
-    const perTask = (part: number, figure: keyof Usage): number =>
-      ((after[part]?.[figure] ?? 0) - (before[part]?.[figure] ?? 0)) / tasks
+    const perTask = (part: number, metric: keyof Usage): number =>
+      ((after[part]?.[metric] ?? 0) - (before[part]?.[metric] ?? 0)) / tasks
     return {
       seconds,
       elections,

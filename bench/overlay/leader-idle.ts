@@ -23,12 +23,12 @@ interface Spent extends SentBytes {
 
 /** Rows: the leader's, a follower's and a worker's share of one processor while the cluster idles, and what leader and worker send for gossip and membership. */
 export async function leaderIdleRows(): Promise<Row[]> {
-  const figure = `leader of 3 managers and ${workersTotal} workers idles, % of a core`
-  if (process.platform !== 'linux') return [skipped(figure, `≤ ${percentMax} %`, 'processor time is read from /proc')]
-  return await withScratch('bench', (dir) => idleIn(dir, figure))
+  const metric = `leader of 3 managers and ${workersTotal} workers idles, % of a core`
+  if (process.platform !== 'linux') return [skipped(metric, `≤ ${percentMax} %`, 'processor time is read from /proc')]
+  return await withScratch('bench', (dir) => idleIn(dir, metric))
 }
 
-async function idleIn(dir: string, figure: string): Promise<Row[]> {
+async function idleIn(dir: string, metric: string): Promise<Row[]> {
   const all: PeerProcess[] = []
   const begin = (): PeerProcess => {
     const begun = new PeerProcess()
@@ -61,7 +61,7 @@ async function idleIn(dir: string, figure: string): Promise<Row[]> {
     const worker = meanOf(spent.slice(managers.length), workersPerProcess)
     const sent = 'payload bytes a second'
     return [
-      atMost(figure, round(leader.percent, 2), percentMax, '%'),
+      atMost(metric, round(leader.percent, 2), percentMax, '%'),
       told('a follower beside it, % of a core', round(follower.percent, 2)),
       told('one of its workers, % of a core', round(worker.percent, 2)),
       told(`sent by the idle leader for gossip, ${sent}`, round(leader.gossip, 1)),
@@ -108,6 +108,6 @@ function meanOf(spent: readonly Spent[], peers = 1): Spent {
 
 const healthOf = ({ healthScore }: Spent): string => `(worst health score before and after: ${healthScore})`
 
-function told(figure: string, value: number, label = ''): Row {
-  return { ...toTell(figure, value, null, 'less'), bar: `– ${label}`.trim() }
+function told(metric: string, value: number, label = ''): Row {
+  return { ...toTell(metric, value, null, 'less'), bar: `– ${label}`.trim() }
 }

@@ -80,8 +80,8 @@ function lossKinds(): Kind[] {
           const dead = deathsOf(runs)
           // Keep significant digits. Rounded to hundredths, one death in a thousand hours would read as zero.
           const perHour = Number((dead / hoursOf(runs)).toPrecision(3))
-          const figure = `T8 false deaths per node-hour at ${100 * lossRate} % loss, N=${members}`
-          return [atMost(figure, perHour, 0, `(${dead} deaths, ${of})`, rivals.get(`${members} ${lossRate}`) ?? null)]
+          const metric = `T8 false deaths per node-hour at ${100 * lossRate} % loss, N=${members}`
+          return [atMost(metric, perHour, 0, `(${dead} deaths, ${of})`, rivals.get(`${members} ${lossRate}`) ?? null)]
         },
       }
     }),
@@ -100,14 +100,14 @@ function pauseKinds(): Kind[] {
     { members: 10_000, paused: 100, seconds: 25, rival: null, short: 0 },
   ] as const
   return cases.map(({ members, paused, seconds, rival, short }): Kind => {
-    const figure = `T9 false deaths while ${paused} of ${members} stop for ${seconds} s over and over`
+    const metric = `T9 false deaths while ${paused} of ${members} stop for ${seconds} s over and over`
     return {
       targets: ['T9'],
       members,
       lastingMs: disturbedMs(members),
       disturb: pauseRepeatedly(paused, seconds * 1000, 500),
       short,
-      rows: (runs, of) => [atMost(figure, deathsOf(runs), 0, `(${of}${rival === null ? '' : '; memberlist: one run'})`, rival)],
+      rows: (runs, of) => [atMost(metric, deathsOf(runs), 0, `(${of}${rival === null ? '' : '; memberlist: one run'})`, rival)],
     }
   })
 }
@@ -120,14 +120,14 @@ function stallKinds(): Kind[] {
     [10_000, 50, 0],
   ] as const
   return cases.map(([members, count, short]): Kind => {
-    const figure = `T10 false deaths while the loops of ${count} of ${members} stall for 2 to 20 s`
+    const metric = `T10 false deaths while the loops of ${count} of ${members} stall for 2 to 20 s`
     return {
       targets: ['T10'],
       members,
       lastingMs: disturbedMs(members),
       disturb: stallAtRandom(count, [2000, 20_000], 5000),
       short,
-      rows: (runs, of) => [atMost(figure, deathsOf(runs), 0, `(${of})`)],
+      rows: (runs, of) => [atMost(metric, deathsOf(runs), 0, `(${of})`)],
     }
   })
 }
@@ -147,7 +147,7 @@ function costKinds(): Kind[] {
       lastingMs: watchedMs(members),
       short,
       rows: (runs, of) => {
-        const middle = (figure: (run: Peace) => number): number => median(runs.map(figure))
+        const middle = (metric: (run: Peace) => number): number => median(runs.map(metric))
         const percent = round(middle(({ cpuMsPerSecond }) => cpuMsPerSecond) / 10, 3)
         const bytes = Math.round(middle(({ bytesPerSecond }) => bytesPerSecond))
         const packets = middle(({ packetsPerSecond }) => packetsPerSecond)

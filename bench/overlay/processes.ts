@@ -119,8 +119,8 @@ async function stoppedRows(group: MemberGroup, record: RecordResult): Promise<Ro
   await group.untilComplete()
   record('stopped', calm)
   const seconds = stopped.forMs / 1000
-  const figure = `false deaths while ${stopped.members} of ${group.size} ${alone} are SIGSTOPped for ${seconds} s in turn`
-  return [atMost(figure, calm.falseDead, 0, '')]
+  const metric = `false deaths while ${stopped.members} of ${group.size} ${alone} are SIGSTOPped for ${seconds} s in turn`
+  return [atMost(metric, calm.falseDead, 0, '')]
 }
 
 async function killedRows(group: MemberGroup, kills: number, rival: Known | undefined, record: RecordResult): Promise<Row[]> {
@@ -186,9 +186,9 @@ function medianOf(all: readonly Known[], field: keyof Known): number {
 
 async function lossRows(minutes: number, record: RecordResult): Promise<Row[]> {
   const { members, rate } = lossy
-  const figure = `false deaths in ${minutes} min at ${100 * rate} % loss, ${members} ${alone} in namespaces`
+  const metric = `false deaths in ${minutes} min at ${100 * rate} % loss, ${members} ${alone} in namespaces`
   const calm = await loseAtRandom(members, rate, minutes * 60_000)
-  if ('skipped' in calm) return [skipped(figure, '≤ 0', calm.skipped)]
+  if ('skipped' in calm) return [skipped(metric, '≤ 0', calm.skipped)]
   record('loss', calm)
-  return [atMost(figure, calm.falseDead, 0, '')]
+  return [atMost(metric, calm.falseDead, 0, '')]
 }

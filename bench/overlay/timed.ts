@@ -14,7 +14,7 @@ import { type Cell, firstWord, fullSeeds, type RecordResult, round, type Size, s
 type BySize = Readonly<Partial<Record<Size, number>>>
 
 /** One figure of a scenario by size of the group: its bars and memberlist's milliseconds. */
-interface Figure {
+interface Metric {
   readonly name: string
   readonly bars: BySize
   readonly memberlist?: BySize
@@ -25,7 +25,7 @@ interface Figure {
 }
 
 interface Scenario {
-  readonly figures: readonly Figure[]
+  readonly metrics: readonly Metric[]
   /** The scenario is expensive, so the short form skips groups of 1,000 or more. */
   readonly isLong?: true
   /** Milliseconds for each figure; undefined where it did not happen. */
@@ -47,7 +47,7 @@ function deathOf(lost: 'process' | 'machine', members: number, seed: number): re
 
 const scenarios: readonly Scenario[] = [
   {
-    figures: [
+    metrics: [
       { name: 'T1 process killed, first knows', bars: { 3: 300, 100: 500, 1000: 500, 10000: 500 }, memberlist: firstOf },
       { name: 'T2 process killed, all know', bars: { 3: 500, 100: 1000, 1000: 1500, 10000: 2000 }, memberlist: allOf },
       { name: `T17 process killed, ${leaderHolds}`, bars: { 3: 500, 100: 700, 1000: 700, 10000: 700 } },
@@ -55,7 +55,7 @@ const scenarios: readonly Scenario[] = [
     run: (members, seed) => deathOf('process', members, seed),
   },
   {
-    figures: [
+    metrics: [
       { name: 'T3 machine lost, first knows', bars: { 3: 4000, 100: 6000, 1000: 9000, 10000: 11_000 }, memberlist: firstOf },
       { name: 'T4 machine lost, all know', bars: { 3: 4200, 100: 6500, 1000: 9600, 10000: 12_000 }, memberlist: allOf },
       { name: `T17 machine lost, ${leaderHolds}`, bars: { 3: 4200, 100: 6200, 1000: 9200, 10000: 11_200 } },
@@ -63,7 +63,7 @@ const scenarios: readonly Scenario[] = [
     run: (members, seed) => deathOf('machine', members, seed),
   },
   {
-    figures: [
+    metrics: [
       {
         name: 'T5 a fifth of all machines lost, all know',
         bars: { 100: 11_000, 1000: 17_000, 10000: 45_000 },
@@ -74,7 +74,7 @@ const scenarios: readonly Scenario[] = [
     run: (members, seed) => [detectDeath({ members, seed }, 'machine', 0.2).allMs],
   },
   {
-    figures: [
+    metrics: [
       { name: 'T6 news known to 99 %', bars: { 3: 100, 100: 600, 1000: 800, 10000: 1000 } },
       { name: 'T6 news known to all', bars: { 3: 200, 100: 900, 1000: 1100, 10000: 1600 } },
     ],
@@ -84,7 +84,7 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
-    figures: [
+    metrics: [
       {
         name: 'T7 news known to all at 20 % loss',
         bars: { 3: 1000, 100: 1300, 1000: 1300, 10000: 1800 },
@@ -96,7 +96,7 @@ const scenarios: readonly Scenario[] = [
     run: (members, seed) => [broadcast({ members, seed, conditions: { lossRate: 0.2 } }).allMs],
   },
   {
-    figures: [
+    metrics: [
       {
         name: 'T14 halves one again after a minute apart',
         bars: { 3: 5000, 100: 10_000, 1000: 15_000, 10000: 30_000 },
@@ -108,18 +108,18 @@ const scenarios: readonly Scenario[] = [
     run: (members, seed) => [members >= 10_000 ? meetAgain({ members, seed }) : healPartition({ members, seed }, 60_000)],
   },
   {
-    figures: [{ name: 'T15 one restart taken by all', bars: { 3: 1000, 100: 1500, 1000: 2000, 10000: 2500 } }],
+    metrics: [{ name: 'T15 one restart taken by all', bars: { 3: 1000, 100: 1500, 1000: 2000, 10000: 2500 } }],
     run: (members, seed) => [restartOne({ members, seed })],
   },
   {
-    figures: [
+    metrics: [
       { name: 'T16 all restart within a second, one group again', bars: { 3: 2000, 100: 5000, 1000: 10_000, 10000: 30_000 } },
     ],
     isLong: true,
     run: (members, seed) => [restartAll({ members, seed }, 1000)],
   },
   {
-    figures: [{ name: 'all join within a second through three seeds', bars: { 3: 2000, 100: 5000, 1000: 10_000 } }],
+    metrics: [{ name: 'all join within a second through three seeds', bars: { 3: 2000, 100: 5000, 1000: 10_000 } }],
     isLong: true,
     run: (members, seed) => [joinAll({ members, seed }, 1000)],
   },
@@ -129,8 +129,8 @@ export function timedCells(): Cell[] {
   return scenarios.flatMap((scenario) => sizes.flatMap((size) => scenarioCell(scenario, size)))
 }
 
-function scenarioCell({ figures, isLong, run }: Scenario, size: Size): Cell[] {
-  const barred = figures.flatMap((figure, at) => {
+function scenarioCell({ metrics, isLong, run }: Scenario, size: Size): Cell[] {
+  const barred = metrics.flatMap((figure, at) => {
     const bar = figure.bars[size]
     return bar === undefined ? [] : [{ figure, at, bar }]
   })
@@ -153,7 +153,7 @@ function scenarioCell({ figures, isLong, run }: Scenario, size: Size): Cell[] {
 }
 
 /** The figure itself, and how far its slowest seed is from its median. */
-export function rowsOf({ name, memberlist, of, spreads }: Figure, size: Size, took: readonly number[], bar: number): Row[] {
+export function rowsOf({ name, memberlist, of, spreads }: Metric, size: Size, took: readonly number[], bar: number): Row[] {
   const never = took.filter((ms) => !Number.isFinite(ms)).length
   if (never > 0) return [missed(`${name}, N=${size}, ms`, `≤ ${bar} ms`, `${never} of ${took.length} seeds never came to it`)]
   const [middleMs, worstMs] = [median(took), of === 'worst' ? Math.max(...took) : percentile(took, 0.99)]
@@ -166,8 +166,8 @@ export function rowsOf({ name, memberlist, of, spreads }: Figure, size: Size, to
   ]
 }
 
-function spreadRow(figure: string, seeds: number, spread: number, reason: string | undefined): Row {
-  if (seeds < 2) return skipped(figure, `≤ ${spreadMax}`, 'of one seed')
-  if (reason === undefined) return atMost(figure, spread, spreadMax, `(${seeds} seeds)`)
-  return { ...toTell(figure, spread, null, 'less'), bar: `– (${reason})` }
+function spreadRow(metric: string, seeds: number, spread: number, reason: string | undefined): Row {
+  if (seeds < 2) return skipped(metric, `≤ ${spreadMax}`, 'of one seed')
+  if (reason === undefined) return atMost(metric, spread, spreadMax, `(${seeds} seeds)`)
+  return { ...toTell(metric, spread, null, 'less'), bar: `– (${reason})` }
 }

@@ -40,8 +40,8 @@ export async function continuity(settings: Settings): Promise<readonly Row[]> {
     await load.stop(hosts)
     const rows = Object.keys(ways).map((way) => {
       const sent = load.sent.filter((each) => each.way === way)
-      const figure = `${way}: failed of ${sent.length} in ${updates} updates, a drain, a node's stop`
-      return atMost(figure, sent.filter(({ hasFailed }) => hasFailed).length, 0, 'requests')
+      const metric = `${way}: failed of ${sent.length} in ${updates} updates, a drain, a node's stop`
+      return atMost(metric, sent.filter(({ hasFailed }) => hasFailed).length, 0, 'requests')
     })
     return [...rows, atLeast('load through each node meanwhile', rate, Math.min(200, settings.rate * 0.99), 'requests/s')]
   })

@@ -59,7 +59,7 @@ export async function speed({ runs }: Settings): Promise<readonly Row[]> {
 
 /** The first round warms up and does not count. */
 async function compare(
-  figure: string,
+  metric: string,
   unit: string,
   paths: Paths,
   runs: number,
@@ -78,15 +78,15 @@ async function compare(
   const of = (name: keyof Paths, key: 'rate' | 'cost' = 'rate'): number =>
     Math.round(median(rounds.filter((round) => round.name === name).map((round) => round[key])))
   const beside = (name: keyof Paths, rival: string, times: number): Row[] => [
-    timesRival(`${figure}, beside ${rival}`, of('skein'), of(name), times, 'more'),
+    timesRival(`${metric}, beside ${rival}`, of('skein'), of(name), times, 'more'),
     toTell(`  the proxy's processor time per ${unit}, µs`, of('skein', 'cost'), of(name, 'cost'), 'less'),
   ]
   return [
     ...beside('bare', 'a bare Node proxy', 0.9),
     ...(paths.haproxy
       ? beside('haproxy', 'HAProxy', 0.5)
-      : [skipped(`${figure}, beside HAProxy`, '≥ 0.5× rival', 'apt-get install haproxy')]),
-    toTell(`${figure}, to another node, encrypted`, of('remote'), null, 'more'),
+      : [skipped(`${metric}, beside HAProxy`, '≥ 0.5× rival', 'apt-get install haproxy')]),
+    toTell(`${metric}, to another node, encrypted`, of('remote'), null, 'more'),
   ]
 }
 

@@ -52,8 +52,8 @@ export async function besideRivalsByWrk({ runs }: Settings): Promise<readonly Ro
         for (const { args, rates } of round % 2 === 0 ? sides : sides.toReversed()) rates.push(await rateOf(args, roundSeconds))
       const [own = 0, ofCaddy = 0, ofReleased = 0] = sides.map(({ rates }) => median(rates))
       const row = (rivalName: string, rate: number, bar: number | undefined): Row => {
-        const figure = `${name} by route, a second, beside ${rivalName}`
-        return bar === undefined ? toTell(figure, own, rate, 'more') : timesRival(figure, own, rate, bar, 'more')
+        const metric = `${name} by route, a second, beside ${rivalName}`
+        return bar === undefined ? toTell(metric, own, rate, 'more') : timesRival(metric, own, rate, bar, 'more')
       }
       rows.push(row('Caddy', ofCaddy, bars.caddy), row(lastRelease, ofReleased, bars.released))
     }

@@ -6,7 +6,7 @@ export interface Pair<T> {
   readonly released: T
 }
 
-export interface Figure {
+export interface ComparedMetric {
   readonly name: string
   readonly better: 'more' | 'less'
   /** A difference up to this size is below what the method can measure, and never fails the row. */
@@ -39,7 +39,7 @@ export function eachOf<From, To>({ ours, released }: Pair<readonly From[]>, pick
   return { ours: ours.map(pick), released: released.map(pick) }
 }
 
-export function compared({ name, better, resolution = 0 }: Figure, samples: Pair<readonly number[]>): ComparedRow {
+export function compared({ name, better, resolution = 0 }: ComparedMetric, samples: Pair<readonly number[]>): ComparedRow {
   const [ours, released] = [median(samples.ours), median(samples.released)]
   const worseBy = better === 'more' ? released - ours : ours - released
   return {

@@ -16,8 +16,8 @@ const sizes = [
 export function measureTables(runs: number): readonly Row[] {
   return sizes.map((size) => {
     const seconds = Math.round(median(Array.from({ length: runs }, () => passMs(size)))) / 1_000
-    const figure = `plan, place and apply: ${size.nodes} nodes × ${size.replicas} tasks${size.constraints.length > 0 ? ', constraints' : ''}`
-    return atMost(figure, seconds, size.barS, 's', size.swarmKitS)
+    const metric = `plan, place and apply: ${size.nodes} nodes × ${size.replicas} tasks${size.constraints.length > 0 ? ', constraints' : ''}`
+    return atMost(metric, seconds, size.barS, 's', size.swarmKitS)
   })
 }
 

@@ -24,9 +24,9 @@ export async function databaseRows(lab: Lab, megabytes: number, runs: number): P
   return await onDisk(lab, async (engine) => {
     await importImage([engine], 'postgres:17', postgresImage())
     const [small, large] = [await measure(lab, engine, megabytes / 10, 1), await measure(lab, engine, megabytes, runs)]
-    type Figure = keyof (typeof large)[number]
-    const middle = (figure: Figure): number => Number(median(large.map((each) => each[figure])).toFixed(2))
-    const sum = (figure: Figure): number => [...small, ...large].reduce((total, each) => total + each[figure], 0)
+    type Metric = keyof (typeof large)[number]
+    const middle = (metric: Metric): number => Number(median(large.map((each) => each[metric])).toFixed(2))
+    const sum = (metric: Metric): number => [...small, ...large].reduce((total, each) => total + each[metric], 0)
     // Later backups reuse the memory that the peers have taken for the first.
     const [from = 0, to = 0] = [small, large].map(([first]) => Math.round(first?.addedMb ?? 0))
     return [

@@ -14,10 +14,10 @@ t.test('a row fails only when this build is worse by more than 15 %', async (t) 
 })
 
 t.test('a difference below the resolution passes, and a side without samples fails', async (t) => {
-  const figure = { name: 'x', better: 'less', resolution: 0.1 } as const
-  t.equal(compared(figure, { ours: [0.15], released: [0.1] }).ok, true)
-  t.equal(compared(figure, { ours: [0.25], released: [0.1] }).ok, false)
-  t.equal(compared(figure, { ours: [], released: [0.1] }).ok, false)
+  const metric = { name: 'x', better: 'less', resolution: 0.1 } as const
+  t.equal(compared(metric, { ours: [0.15], released: [0.1] }).ok, true)
+  t.equal(compared(metric, { ours: [0.25], released: [0.1] }).ok, false)
+  t.equal(compared(metric, { ours: [], released: [0.1] }).ok, false)
 })
 
 t.test('a row has medians, their ratio and the spread of each side', async (t) => {

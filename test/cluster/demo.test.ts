@@ -6,7 +6,7 @@ import t from 'tap'
 import { freshDir } from './support.js'
 
 const main = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
-const figures = [
+const metrics = [
   'leader',
   'allRunning',
   'newLeaderAfterKill',
@@ -44,7 +44,7 @@ t.test('the demo passes all its checks', { timeout: 180_000 }, async (t) => {
   t.match(output, /a rolling update replaces every task \(0 of \d+ requests failed\)/)
   t.match(output, /grow to 5 by itself \(0 of \d+ requests failed\).*the next request wakes it/s)
   t.ok(result.checks.passed >= 17, 'every step was checked')
-  for (const name of figures) t.type(result.ms[name], 'number', name)
+  for (const name of metrics) t.type(result.ms[name], 'number', name)
   t.same(readdirSync(temporary), [], 'no directory is left')
 })
 

@@ -22,7 +22,7 @@ import { ifLagging } from './of-overload.js'
 
 /** A new leader needs a moment to hear from every node. */
 const newLeaderMs = 3_000
-/** A node's first figures arrive within this time. */
+/** A node's first metrics arrive within this time. */
 const firstReportMs = 10_000
 
 /** By node id, the nodes that do not respond or cannot run all tasks. */
@@ -161,7 +161,7 @@ const measureTitles = {
   disks: (name: string) => `The disk of ${name} has little free space`,
 } as const
 
-/** What `doctor` finds: the figures that nodes report, and the last check of each host. */
+/** What `doctor` finds: the metrics that nodes report, and the last check of each host. */
 export function* findHosts(context: ProblemContext, troubled: ReadonlyMap<string, Found>): Generator<Found> {
   for (const node of context.view.nodes()) {
     if (node.state === 'down' || context.isSilent(node)) continue
@@ -230,7 +230,7 @@ export function endOfHost(context: ProblemContext, subject: string): ProblemOutc
     if ((check === 'log' || check === 'datagrams') && isLagging(load)) return unknown(`${name} is overloaded`, `lag/${id}`)
     if (check === 'files' && load && !load.isReplaced) return recovered
     if (check === 'datagrams' && load && load.datagrams === undefined) return closed(`${name} no longer uses UDP`)
-    // A router lets datagrams in for a while after the node has sent some, so the figure comes and goes.
+    // A router lets datagrams in for a while after the node has sent some, so the metric comes and goes.
     if (check === 'datagrams' && context.dialOf(id)?.fault !== undefined) return unknown(`${name} still cannot be reached`)
     const isGood = check === 'datagrams' ? load?.datagrams : load && measure?.value(load, context.wallMs) !== undefined
     return isGood ? recovered : unknown(`${name} has not reported a healthy value`)

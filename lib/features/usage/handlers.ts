@@ -18,8 +18,8 @@ import { readTaskUsageRows, type TaskUsageRow } from '../../protocol/contract/pe
 import { findNode, findService } from '../../protocol/store/index.js'
 import { managersOf, taskName } from '../../protocol/store/queries.js'
 import { within } from '../../protocol/store/within.js'
-import { hostFigures, isProxied, liveFigures, ownerOf, rounded, trafficFigures } from './figures.js'
 import { stepMs } from './hour.js'
+import { hostUsageOf, isProxied, liveUsageOf, ownerOf, rounded, trafficMetricsOf } from './metrics.js'
 import type { HourEntry, UsageWatch } from './usage-watch.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'load' | 'node' | 'clock'> & { readonly usage: UsageWatch }
@@ -59,7 +59,7 @@ function servicesOf({ store, usage }: Deps, context: CallContext): readonly Serv
       name: service.spec.name,
       ...inNamespace(service.namespace),
       tasks,
-      ...liveFigures(sums, isKnown ? sums.traffic : undefined),
+      ...liveUsageOf(sums, isKnown ? sums.traffic : undefined),
       ...known({ metric: sums.metric?.tasks ? sums.metric.total / sums.metric.tasks : undefined, metricFault: sums.metricFault }),
     })
   }
@@ -78,8 +78,8 @@ function nodesOf(deps: Deps, { principal }: CallContext): readonly NodeUsage[] {
       id: node.id,
       name: node.name,
       tasks: reservationsOf(view, node.id, counts).tasks,
-      ...liveFigures(sum, sum.traffic ?? (node.state !== 'down' && deps.usage.isReported(node.id) ? noTraffic : undefined)),
-      ...(only === undefined && hostFigures(node, deps.load(node.id))),
+      ...liveUsageOf(sum, sum.traffic ?? (node.state !== 'down' && deps.usage.isReported(node.id) ? noTraffic : undefined)),
+      ...(only === undefined && hostUsageOf(node, deps.load(node.id))),
       ...(resources && { capacity: { cpus: resources.cpuNanos / 1e9, memoryBytes: resources.memoryBytes } }),
     })
   })
@@ -117,7 +117,7 @@ async function tasksOf(deps: Deps, filter: { service?: string; node?: string }, 
   const present = ({ names, isCounted }: (typeof items)[number]): TaskUsage => {
     const { cpus, memoryBytes, metric, metricFault } = own.get(`${names.node} ${names.id}`) ?? {}
     const passed = traffic.get(names.id) ?? (isCounted && unreported.length === 0 ? noTraffic : undefined)
-    return rounded({ ...names, ...known({ cpus, memoryBytes, metric, metricFault }), ...trafficFigures(passed) })
+    return rounded({ ...names, ...known({ cpus, memoryBytes, metric, metricFault }), ...trafficMetricsOf(passed) })
   }
   return {
     items: items.map(present).sort(byTaskName),
@@ -162,8 +162,8 @@ async function historyOf(deps: Deps, of: { service?: string; stack?: string; nod
   const theirs = await Promise.all(
     others.map(({ id }) => usage.call(id, request, responseTimeoutMs / 2, (response) => response as readonly HourEntry[])),
   )
-  const figures = new Map([...theirs.flatMap((entries) => entries ?? []), ...own])
-  return { stepMs, points: steps.map((step) => ({ at: new Date(step * stepMs), ...figures.get(step) })), stale: false }
+  const metrics = new Map([...theirs.flatMap((entries) => entries ?? []), ...own])
+  return { stepMs, points: steps.map((step) => ({ at: new Date(step * stepMs), ...metrics.get(step) })), stale: false }
 }
 
 function subjectOf({ store }: Deps, of: { service?: string; stack?: string; node?: string }, context: CallContext) {

@@ -1,35 +1,35 @@
-/** The last hour of figures, in memory of a fixed size for each service or node. Pure. */
+/** The last hour of metrics, in memory of a fixed size for each service or node. Pure. */
 
 import { addKnown, known } from '../../model/tasks/usage.js'
 import type { UsagePoint } from '../../protocol/contract/insight/usage.js'
 
-export type Figures = Omit<UsagePoint, 'at'>
-type Figure = keyof Figures
+export type StepMetrics = Omit<UsagePoint, 'at'>
+type MetricName = keyof StepMetrics
 
 export const stepMs = 10_000
 export const stepsRetained = 360
 
-/** One figure takes 1,440 bytes, from its first value on. */
+/** One metric takes 1,440 bytes, from its first value on. */
 export class Series {
   /** The step whose values each slot holds. Steps count from 1970. */
   readonly #steps = new Uint32Array(stepsRetained)
   /** NaN stands for an absent value. */
-  readonly #columns = new Map<Figure, Float32Array>()
+  readonly #columns = new Map<MetricName, Float32Array>()
 
-  set(step: number, figures: Figures): void {
+  set(step: number, metrics: StepMetrics): void {
     const slot = step % stepsRetained
     this.#steps[slot] = step
-    for (const name of Object.keys(figures) as Figure[])
+    for (const name of Object.keys(metrics) as MetricName[])
       if (!this.#columns.has(name)) this.#columns.set(name, new Float32Array(stepsRetained).fill(Number.NaN))
-    for (const [name, column] of this.#columns) column[slot] = figures[name] ?? Number.NaN
+    for (const [name, column] of this.#columns) column[slot] = metrics[name] ?? Number.NaN
   }
 
-  get(step: number): Figures | undefined {
+  get(step: number): StepMetrics | undefined {
     const slot = step % stepsRetained
     if (this.#steps[slot] !== step) return undefined
-    const figures: { [Name in Figure]?: number } = {}
-    for (const [name, column] of this.#columns) if (!Number.isNaN(column[slot])) figures[name] = column[slot] as number
-    return figures
+    const metrics: { [Name in MetricName]?: number } = {}
+    for (const [name, column] of this.#columns) if (!Number.isNaN(column[slot])) metrics[name] = column[slot] as number
+    return metrics
   }
 }
 
@@ -42,16 +42,16 @@ export class SeriesTable {
     this.#sizeMax = sizeMax
   }
 
-  set(id: string, step: number, figures: Figures): void {
+  set(id: string, step: number, metrics: StepMetrics): void {
     if (!this.#series.has(id) && this.#series.size < this.#sizeMax) this.#series.set(id, new Series())
-    this.#series.get(id)?.set(step, figures)
+    this.#series.get(id)?.set(step, metrics)
   }
 
   get(id: string): Series | undefined {
     return this.#series.get(id)
   }
 
-  /** False if figures of this id would be discarded. */
+  /** False if metrics of this id would be discarded. */
   takes(id: string): boolean {
     return this.#series.has(id) || this.#series.size < this.#sizeMax
   }
@@ -61,13 +61,13 @@ export class SeriesTable {
   }
 }
 
-/** The figures of several services as one. The mean latency is weighted by requests. */
-export function sumFigures(all: readonly Figures[]): Figures {
-  if (all.length === 1) return all[0] as Figures
-  const sum = (name: Figure) => all.reduce<number | undefined>((total, each) => addKnown(total, each[name]), undefined)
+/** The metrics of several services as one. The mean latency is weighted by requests. */
+export function sumMetrics(all: readonly StepMetrics[]): StepMetrics {
+  if (all.length === 1) return all[0] as StepMetrics
+  const sum = (name: MetricName) => all.reduce<number | undefined>((total, each) => addKnown(total, each[name]), undefined)
   const timed = all.filter(({ latencyMs }) => latencyMs !== undefined)
   // A request may end in a later step than it arrived in, and must still count.
-  const weightOf = ({ requestsPerSecond }: Figures): number => requestsPerSecond || 1_000 / stepMs
+  const weightOf = ({ requestsPerSecond }: StepMetrics): number => requestsPerSecond || 1_000 / stepMs
   const weight = timed.reduce((total, each) => total + weightOf(each), 0)
   return known({
     cpus: sum('cpus'),

@@ -4,7 +4,7 @@ import { usageHandlers } from './handlers.js'
 import { Restarts } from './restarts.js'
 import { type UsageSources, UsageWatch } from './usage-watch.js'
 
-/** The figures of services and nodes. Every manager follows them. */
+/** The metrics of services and nodes. Every manager follows them. */
 export function usageManager(deps: FeatureDeps & { readonly usageSources?: UsageSources }) {
   const { store } = deps
   const usage = new UsageWatch({ ...deps, usage: deps.usageSources, view: () => store.view() })

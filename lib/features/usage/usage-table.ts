@@ -9,7 +9,7 @@ export interface FreshRow {
   readonly row: UsageRow
 }
 
-/** Figures multiplied by the milliseconds for which they held. */
+/** Metrics multiplied by the milliseconds for which they held. */
 export interface Integral {
   cpus?: number | undefined
   traffic?: Traffic
@@ -28,7 +28,7 @@ interface TrackedRow extends FreshRow {
   countedMs: number
 }
 
-/** A confirmation may be this much later than two periods before the node's figures are dropped. */
+/** A confirmation may be this much later than two periods before the node's metrics are dropped. */
 const graceMs = 2_000
 
 export class UsageTable {

@@ -1,4 +1,4 @@
-/** Follows the usage rows of all nodes. It runs on every manager, so a new leader has the figures and their last hour at once. */
+/** Follows the usage rows of all nodes. It runs on every manager, so a new leader has the metrics and their last hour at once. */
 import type { Clock } from '../../base/clock.js'
 import type { LastRequests } from '../../control/manager/problem-context.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -7,9 +7,9 @@ import { addKnown, addRows, addTraffic, known, noTraffic, totalOf, type UsageOf,
 import type { NodeLoad } from '../../protocol/contract/nodes.js'
 import type { MeterRow, ObservedRows, UsageCaller, UsageRequest } from '../../protocol/contract/peers/usage-rows.js'
 import type { View } from '../../protocol/store/view.js'
-import { hostFigures, isProxied, ownerOf, rounded, trafficFigures } from './figures.js'
-import { type Figures, Series, SeriesTable, stepMs, stepsRetained, sumFigures } from './hour.js'
+import { Series, SeriesTable, type StepMetrics, stepMs, stepsRetained, sumMetrics } from './hour.js'
 import { withTraffic } from './last-requests.js'
+import { hostUsageOf, isProxied, ownerOf, rounded, trafficMetricsOf } from './metrics.js'
 import { type FreshRow, type Integral, UsageTable } from './usage-table.js'
 
 export interface UsageSources {
@@ -28,8 +28,8 @@ export interface UsageWatchDeps {
   readonly usage?: UsageSources | undefined
 }
 
-/** The figures of a step that this manager has seen, with the step's number. */
-export type HourEntry = readonly [step: number, figures: Figures]
+/** The metrics of a step that this manager has seen, with the step's number. */
+export type HourEntry = readonly [step: number, metrics: StepMetrics]
 
 /** What the hour needs of a service after its removal. */
 interface Measured {
@@ -43,7 +43,7 @@ const seriesMax = { services: 5_000, nodes: 2_000 }
 const checkIntervalMs = 2_000
 /** Planners ask for every service in turn. The nodes are walked once for all of them. */
 const unreportedHoldsMs = 100
-const quiet: Figures = { requestsPerSecond: 0, errorsPerSecond: 0 }
+const quiet: StepMetrics = { requestsPerSecond: 0, errorsPerSecond: 0 }
 
 export class UsageWatch {
   readonly #deps: UsageWatchDeps
@@ -89,7 +89,7 @@ export class UsageWatch {
     for (const undo of this.#undo.splice(0)) undo()
   }
 
-  /** For planners and controllers. The cost follows the number of nodes that have figures of the service. */
+  /** For planners and controllers. The cost follows the number of nodes that have metrics of the service. */
   readonly of: UsageOf = (service) => {
     const nowMs = this.#deps.clock.now()
     const rows = this.#table.rowsOf(service, nowMs)
@@ -113,7 +113,7 @@ export class UsageWatch {
     return this.#last.get(service)
   }
 
-  /** Calls the listener with a service's id when a node has sent new figures for it. Returns an unsubscribe function. */
+  /** Calls the listener with a service's id when a node has sent new metrics for it. Returns an unsubscribe function. */
   onChange(listener: (service: string) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -127,7 +127,7 @@ export class UsageWatch {
     return this.#table.isReported(node, this.#deps.clock.now())
   }
 
-  /** The nodes that are not down and have no fresh figures. */
+  /** The nodes that are not down and have no fresh metrics. */
   unreported(): readonly Node[] {
     const { clock, view } = this.#deps
     const atMs = clock.now()
@@ -172,9 +172,9 @@ export class UsageWatch {
         ...((step + 1) * stepMs > quietFromMs && seen),
         ...series?.get(step),
       }))
-      const figures = node === undefined ? sumFigures(all) : (this.#nodes.get(node)?.get(step) ?? {})
-      // If this manager lacked the figures of some nodes, another manager may have had them.
-      return isEmpty(figures) && isEmpty(seen) ? [] : [[step, rounded(figures)]]
+      const metrics = node === undefined ? sumMetrics(all) : (this.#nodes.get(node)?.get(step) ?? {})
+      // If this manager lacked the metrics of some nodes, another manager may have had them.
+      return isEmpty(metrics) && isEmpty(seen) ? [] : [[step, rounded(metrics)]]
     })
   }
 
@@ -209,9 +209,9 @@ export class UsageWatch {
       memory.services.set(service, addKnown(memory.services.get(service), totalOf(row, 'memoryBytes')))
       memory.nodes.set(node, addKnown(memory.nodes.get(node), totalOf(row, 'memoryBytes')))
     }
-    const figuresOf = ({ cpus, traffic }: Integral = {}, memoryBytes: number | undefined): Figures => ({
+    const metricsOf = ({ cpus, traffic }: Integral = {}, memoryBytes: number | undefined): StepMetrics => ({
       ...known({ cpus: cpus && cpus / spanMs, memoryBytes }),
-      ...trafficFigures(traffic && addTraffic(noTraffic, traffic, 1 / spanMs)),
+      ...trafficMetricsOf(traffic && addTraffic(noTraffic, traffic, 1 / spanMs)),
     })
     this.#seen.set(step, this.unreported().length === 0 ? quiet : {})
     this.#forgetRemoved(view, step, [...services.keys()].filter((id) => view.service(id) && !this.#measured.has(id)).length)
@@ -224,19 +224,19 @@ export class UsageWatch {
         : this.#measured.get(id)
       if (info === undefined || !this.#services.takes(id)) continue
       this.#measured.set(id, { ...info, lastStep: step })
-      this.#services.set(id, step, figuresOf(integral, memory.services.get(id)))
+      this.#services.set(id, step, metricsOf(integral, memory.services.get(id)))
     }
     for (const node of view.nodes()) {
       if (node.state === 'down' && !nodes.has(node.id)) continue
       this.#nodes.set(node.id, step, {
         ...(this.#table.isReported(node.id, nowMs) && quiet),
-        ...figuresOf(nodes.get(node.id), memory.nodes.get(node.id)),
-        ...hostFigures(node, this.#deps.load(node.id)),
+        ...metricsOf(nodes.get(node.id), memory.nodes.get(node.id)),
+        ...hostUsageOf(node, this.#deps.load(node.id)),
       })
     }
   }
 }
 
-function isEmpty(figures: Figures): boolean {
-  return Object.keys(figures).length === 0
+function isEmpty(metrics: StepMetrics): boolean {
+  return Object.keys(metrics).length === 0
 }

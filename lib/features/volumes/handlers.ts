@@ -4,7 +4,7 @@ import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import type { Writer } from '../../control/manager/api/writer.js'
-import { figuresOfData } from '../../control/orchestrator/volumes/figures.js'
+import { dataStatsOf } from '../../control/orchestrator/volumes/data-stats.js'
 import { holdsCopy } from '../../model/data/copy-volume.js'
 import { volumeNameForm } from '../../model/data/mount.js'
 import { isSlotVolume, withoutEngineName } from '../../model/data/slot-volume.js'
@@ -338,7 +338,7 @@ async function listVolumes({ store, engines, clock }: VolumeDeps): Promise<reado
     }
   }
   const users = usersByVolume(view)
-  const figuresOf = figuresOfData(view, clock.wallMs())
+  const statsOf = dataStatsOf(view, clock.wallMs())
   return [...copies.keys()].sort().map((name) => {
     const { node, nodeName } = volumeOwnerOf(view, name) ?? {}
     const [services, automatic] = [[...(users.get(name) ?? [])].sort(), view.volume(name)?.automatic]
@@ -350,8 +350,8 @@ async function listVolumes({ store, engines, clock }: VolumeDeps): Promise<reado
       services,
       copies: copies.get(name) ?? [],
       ...(view.volume(name)?.isUnchanged && { isUnchanged: true }),
-      ...(automatic && { binding: automatic.hold === 'database' ? 'database' : 'loose', ...figuresOf(sourceOf(name)) }),
-      ...figuresOf(name),
+      ...(automatic && { binding: automatic.hold === 'database' ? 'database' : 'loose', ...statsOf(sourceOf(name)) }),
+      ...statsOf(name),
     }
   })
 }

@@ -1,4 +1,4 @@
-/** The figures that a node reports about its host, and from which value on each is a problem. `doctor` and the list of problems share them. */
+/** The metrics that a node reports about its host, and from which value on each is a problem. `doctor` and the list of problems share them. */
 
 import { memory } from '../../base/text/size-text.js'
 
@@ -38,7 +38,7 @@ export const limits = {
 } as const
 
 /** The part of a node's load that is evaluated. */
-interface Figures {
+interface HostHealthMetrics {
   readonly diskFreeBytes?: number
   readonly syncMs?: number
   readonly writeAgeMs?: number
@@ -50,9 +50,9 @@ export interface HostMeasure {
   readonly limits: { readonly watch: number; readonly stop: number }
   /** Which values are the bad ones. */
   readonly badness: 'high' | 'low'
-  value(figures: Figures, wallMs: number): number | undefined
+  value(metrics: HostHealthMetrics, wallMs: number): number | undefined
   /** Describes a bad value. The text follows the node's name. */
-  describe(value: number, figures: Figures): string
+  describe(value: number, metrics: HostHealthMetrics): string
   readonly remedy: string
 }
 

@@ -54,7 +54,7 @@ export const scalingObstacleKinds = ['max', 'quota', 'figures', 'sleep', 'wake']
 /** Why a service does not have the replicas that its load asks for. */
 export interface ScalingObstacle {
   /**
-   * `max`, `quota`: that limit keeps the service from growing. `figures`: a target's figure is missing, so the service does not
+   * `max`, `quota`: that limit keeps the service from growing. `figures`: a target's metric is missing, so the service does not
    * shrink. `sleep`: a node cannot hold requests, so the service stays awake. `wake`: the woken replica has not become ready.
    */
   readonly kind: (typeof scalingObstacleKinds)[number]

@@ -1,13 +1,13 @@
 /** What tasks use and what proxies pass to them, as nodes report it and planners read it. None of it enters the log. Pure. */
 
-/** A figure summed over the tasks for which it is known. */
+/** A metric summed over the tasks for which it is known. */
 export interface Sum {
   readonly total: number
   readonly tasks: number
 }
 
-/** What a task uses. A figure that cannot be measured is absent. */
-export interface TaskFigures {
+/** What a task uses. A metric that cannot be measured is absent. */
+export interface TaskMetrics {
   /** 1 is one core. */
   readonly cpus?: number
   readonly memoryBytes?: number
@@ -59,20 +59,20 @@ export interface UsageRow {
   /** Why the gauge has no value, taken from one of the ready tasks that lack it. */
   readonly metricFault?: string
   /** The tasks that start, stop or fail their ready check. */
-  readonly unready?: Pick<TaskFigures, 'cpus' | 'memoryBytes'>
+  readonly unready?: Pick<TaskMetrics, 'cpus' | 'memoryBytes'>
   /** Absent while nothing passes. The tasks may run on any node. */
   readonly traffic?: Traffic
 }
 
-/** The sums for one service over all nodes whose figures are fresh. */
+/** The sums for one service over all nodes whose metrics are fresh. */
 export interface ServiceSums extends Omit<UsageRow, 'traffic'> {
   readonly traffic: Traffic
   /**
-   * The nodes that are not down and have no fresh figures: they are silent, have just started, or run an earlier release. While
+   * The nodes that are not down and have no fresh metrics: they are silent, have just started, or run an earlier release. While
    * there are any, `traffic` is only a lower bound.
    */
   readonly unreportedNodes: number
-  /** The time since the least recent of the summed nodes confirmed its figures. A node without requests does so twice a minute. */
+  /** The time since the least recent of the summed nodes confirmed its metrics. A node without requests does so twice a minute. */
   readonly ageMs: number
 }
 
@@ -148,8 +148,8 @@ export function addRows(a: UsageRow, b: UsageRow): UsageRow {
 }
 
 /** Of all tasks, ready or not. */
-export function totalOf(row: UsageRow, figure: 'cpus' | 'memoryBytes'): number | undefined {
-  return addKnown(row[figure]?.total, row.unready?.[figure])
+export function totalOf(row: UsageRow, metric: 'cpus' | 'memoryBytes'): number | undefined {
+  return addKnown(row[metric]?.total, row.unready?.[metric])
 }
 
 /** Leaves out the fields that are undefined. */

@@ -1,4 +1,4 @@
-/** Both ends of `agent.usage`, by which a manager fetches the figures of tasks from a node, or the hour from another manager. */
+/** Both ends of `agent.usage`, by which a manager fetches the metrics of tasks from a node, or the hour from another manager. */
 import * as v from 'valibot'
 import type { FullManager } from '../../features/manager-list.js'
 import type { LinkPool } from '../../overlay/transport/index.js'

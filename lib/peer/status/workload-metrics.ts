@@ -1,6 +1,6 @@
 /** The series of services, jobs, duties, queues, volumes and nodes. docs/reference/metrics.md describes each. Pure. */
 
-import { figuresOfData } from '../../control/orchestrator/volumes/figures.js'
+import { dataStatsOf } from '../../control/orchestrator/volumes/data-stats.js'
 import { backupStatus } from '../../features/backup/leader/status.js'
 import { recentFailovers } from '../../features/problems/failovers.js'
 import { recentCrashes } from '../../features/problems/of-crashes.js'
@@ -99,9 +99,9 @@ export function workloadMetrics({ view, wallMs, services, nodes, usage, problems
 }
 
 export function volumeMetrics(view: View, wallMs: number): MetricValues {
-  const figuresOf = figuresOfData(view, wallMs)
+  const statsOf = dataStatsOf(view, wallMs)
   const names = new Set([...Array.from(view.volumes(), ({ name }) => name), ...sizesByName(view).keys()])
-  const volumes = [...names].map((name) => ({ name, ...inNamespace(namespaceOfData(view, name)), ...figuresOf(name) }))
+  const volumes = [...names].map((name) => ({ name, ...inNamespace(namespaceOfData(view, name)), ...statsOf(name) }))
   return seriesOf(
     volumes,
     (each) => labelsOf(each, { volume: each.namespace === undefined ? each.name : unscopedData(each.name) }),

@@ -10,8 +10,8 @@ import type { PeerState } from './peer-state.js'
 const deadlineMs = 4_000
 
 export function ownReport(peer: PeerState): PeerReport {
-  const figures = Object.entries(peer.manager?.raft.metrics() ?? {}).filter(([, value]) => Number.isFinite(value))
-  return { name: peer.known().name, process: processInfo(), raft: Object.fromEntries(figures), log: peer.recentLog.entries() }
+  const metrics = Object.entries(peer.manager?.raft.metrics() ?? {}).filter(([, value]) => Number.isFinite(value))
+  return { name: peer.known().name, process: processInfo(), raft: Object.fromEntries(metrics), log: peer.recentLog.entries() }
 }
 
 /** A worker has links to some managers only, so the others dial it. */

@@ -75,7 +75,7 @@ export interface Service extends Meta {
 export interface Scaling {
   /** When the count last changed. */
   readonly changedAt: Date
-  /** Why it changed, with the figures. */
+  /** Why it changed, with the metrics. */
   readonly reason: string
   /** Set while the service cannot follow its load. */
   readonly obstacle?: ScalingObstacle

@@ -1,6 +1,6 @@
 /**
  * The CPUs and memory available to this process. In a container the limits come from cgroups v1 or v2, not from the host.
- * Node's own figures are not enough: before version 22 they ignore the CPU limit.
+ * Node's own numbers are not enough: before version 22 they ignore the CPU limit.
  * Source: docs.kernel.org, admin-guide/cgroup-v2, admin-guide/cgroup-v1/memory, scheduler/sched-bwc.
  */
 import { readFileSync } from 'node:fs'

@@ -160,7 +160,7 @@ export class Peer {
   }
 
   async #start(): Promise<void> {
-    const [{ time, network, pace, figures }, host, clock] = [this.#sim, this.#host, this.#clock]
+    const [{ time, network, pace, usageSources }, host, clock] = [this.#sim, this.#host, this.#clock]
     const { files, storage } = this.#directory.open(
       clock,
       host.writeMs,
@@ -181,11 +181,11 @@ export class Peer {
       raftFiles: files,
       membership: this.#membership,
       votersWanted: undefined,
-      ...(figures && { usageSources: { ...figures, chores: clock } }),
+      ...(usageSources && { usageSources: { ...usageSources, chores: clock } }),
     }
     const manager = await Manager.open(options, (deps) => managerFeatures(deps, options))
     this.#manager = manager
-    // Gossip takes no part, so the site's visitors stand for its figures.
+    // Gossip takes no part, so the site's visitors stand for its metrics.
     const sums = manager.offers.usage.of
     Object.assign(manager.offers.usage, {
       unreported: () => [],

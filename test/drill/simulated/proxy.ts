@@ -19,7 +19,7 @@ export class PretendedProxy {
   }
 
   handle(request: ProxyRequest): ProxyResponse | undefined {
-    if (request.type === 'canaries' || request.type === 'idle') return this.#figures(this.#view())
+    if (request.type === 'canaries' || request.type === 'idle') return this.#metrics(this.#view())
     if (request.type === 'routes') return {}
     if (request.type !== 'probe') return undefined
     const listens = this.#sim.containers().some(({ task, state }) => task === request.task && state === 'healthy')
@@ -27,7 +27,7 @@ export class PretendedProxy {
   }
 
   /** A faulty version fails a third of its requests. */
-  #figures(view: View): ProxyResponse {
+  #metrics(view: View): ProxyResponse {
     const serves = this.#sim.containers().some(({ program, state }) => state === 'healthy' && program.version.endsWith('faulty'))
     const canaries = [...view.services()].filter(openCanaryOf).map((service): CanaryReport => {
       const period = periodOf(service)

@@ -64,10 +64,10 @@ export abstract class Site {
   abstract programOf(task: Assigned): Program
   abstract behaviourOf(program: Program, host: HostName): Behaviour
   abstract proxyOf(peer: Peer, host: Host): SiteProxy
-  /** The load of a service that scales by itself. It stands for the figures that gossip carries. */
+  /** The load of a service that scales by itself. It stands for the metrics that gossip carries. */
   abstract requestsPerSecond(): number
   /** The outcomes of requests, if the site has visitors. */
-  readonly figures?: Omit<UsageSources, 'chores'>
+  readonly usageSources?: Omit<UsageSources, 'chores'>
 
   /** Draws the time for a piece of an engine's work. */
   takesMs(least: number, most: number): number {

@@ -9,7 +9,7 @@ const services = [
   { id: 'a', name: 'api', tasks: 1 },
   { id: 'w', name: 'web', tasks: 3, cpus: 0.415, memoryBytes: 2 ** 27, requestsPerSecond: 212.4, errorsPerSecond: 0 },
 ]
-const figures = { services, nodes: [], unreported: [], stale: false }
+const metrics = { services, nodes: [], unreported: [], stale: false }
 
 function depsWith(get: Usage['get'], tty: boolean): FakeDeps {
   const deps: FakeDeps = fakeDeps({
@@ -24,7 +24,7 @@ function depsWith(get: Usage['get'], tty: boolean): FakeDeps {
 }
 
 t.test('in a pipe, top prints once: the busiest first, and a dash for what is not known', async (t) => {
-  const deps = depsWith(async () => figures, false)
+  const deps = depsWith(async () => metrics, false)
   t.equal(await run(deps, 'top services'), 0)
   t.strictSame(deps.out().split('\n'), [
     'SERVICE  TASKS  CPU    MEMORY   REQ/S  ERR/S  P95  OPEN',
@@ -36,7 +36,7 @@ t.test('in a pipe, top prints once: the busiest first, and a dash for what is no
 
 t.test('on a terminal, top redraws until Ctrl-C, and shows no old figures after a failure', async (t) => {
   let calls = 0
-  const deps = depsWith(async () => (++calls === 2 ? Promise.reject(new Error('no \x1b[31mleader')) : figures), true)
+  const deps = depsWith(async () => (++calls === 2 ? Promise.reject(new Error('no \x1b[31mleader')) : metrics), true)
   const ended = run(deps, 'top services')
   const frames = () => deps.out().split('\x1b[H').slice(1)
   while (frames().length < 3) {

@@ -8,7 +8,6 @@ import { type Behaviour, behaviourOf, type Program, tagOf } from '../../drill/si
 import { Site } from '../../drill/simulated/site.js'
 import { Terminal } from '../../drill/simulated/terminal.js'
 import { Checkers } from '../checkers/index.js'
-import { Figures } from './figures.js'
 import { Ledger } from './ledger.js'
 import { Operator } from './operator.js'
 import { Outages } from './outages.js'
@@ -16,6 +15,7 @@ import { VisitedProxy } from './proxy.js'
 import { Records } from './records.js'
 import { Schemas } from './schemas.js'
 import { isGood, names, type Setting } from './shapes.js'
+import { SimulatedUsage } from './simulated-usage.js'
 import { Visitors } from './visitors.js'
 import { Workers } from './workers.js'
 
@@ -25,7 +25,7 @@ export class PairSimulation extends Site {
   readonly setting: Setting
   readonly terminal: Terminal = new Terminal(this)
   readonly cluster = this.terminal.cluster
-  override readonly figures = new Figures()
+  override readonly usageSources = new SimulatedUsage()
   readonly schemas = new Schemas()
   readonly ledger = new Ledger()
   readonly outages: Outages = new Outages(this)

@@ -35,11 +35,11 @@ export class Visitors {
   }
 
   start(): void {
-    const { time, figures, checker } = this.#sim
+    const { time, usageSources, checker } = this.#sim
     let ticks = 0
     time.clock.every(tickMs, () => {
       checker.record()
-      if ((ticks++ * tickMs) % 1_000 === 0) figures.report(time.nowMs)
+      if ((ticks++ * tickMs) % 1_000 === 0) usageSources.report(time.nowMs)
       for (const visitor of this.#waiting) this.#attempt(visitor)
       this.#arrive(loads[this.#load()])
     })
@@ -80,13 +80,13 @@ export class Visitors {
   }
 
   #attempt(visitor: Visitor): void {
-    const { time, checker, figures, ledger } = this.#sim
+    const { time, checker, usageSources, ledger } = this.#sim
     const passed = visitor.proxy.pass(visitor)
     const response = ledger.isAppFailing && passed?.status === 200 ? ({ ...passed, status: 500 } as const) : passed
     if (response === undefined && time.nowMs < visitor.sinceMs + visitorWaitMs) this.#waiting.add(visitor)
     else {
       this.#waiting.delete(visitor)
-      figures.count(visitor.proxy.service?.id ?? '', response?.status ?? 503)
+      usageSources.count(visitor.proxy.service?.id ?? '', response?.status ?? 503)
       checker.onResponse(response ?? { status: 503 }, visitor)
     }
   }

@@ -6,7 +6,7 @@ import { type Autoscale, type AutoscaleQueue, autoscaleDefaults } from '../../..
 import type { Resources } from '../../../model/spec/resources.js'
 import type { Sum, UsageRow } from '../../../model/tasks/usage.js'
 
-/** The fresh figures of one service. */
+/** The fresh metrics of one service. */
 export interface Load extends Pick<UsageRow, 'cpus' | 'memoryBytes' | 'metric' | 'metricFault'> {
   readonly requestsPerSecond: number
   /** The name of a node whose requests are not known. */
@@ -29,7 +29,7 @@ export interface Situation {
   readonly replicas: number
   /** The tasks that run, including the surge of a rollout. The other replicas start, and count as idle. */
   readonly running: number
-  /** The service has just grown, and the figures may still be rising. */
+  /** The service has just grown, and the metrics may still be rising. */
   readonly isGrowing: boolean
 }
 
@@ -37,9 +37,9 @@ export interface Recommendation {
   readonly target: 'requestsPerSecond' | 'cpu' | 'memory' | 'metric' | 'queue'
   /** Not yet within `min` and `max`. */
   readonly replicas: number
-  /** The figure and its target. */
+  /** The metric and its target. */
   readonly reason: string
-  /** Set if the figure is incomplete. `replicas` is then at least the present count. */
+  /** Set if the metric is incomplete. `replicas` is then at least the present count. */
   readonly missing?: string
 }
 
@@ -101,14 +101,14 @@ interface Goal extends Pick<Recommendation, 'target'> {
   readonly fault?: string | undefined
 }
 
-/** Tasks without a figure count as idle for growth, and forbid shrinking. */
+/** Tasks without a metric count as idle for growth, and forbid shrinking. */
 function byTasks(
   { replicas, running }: Situation,
   sum: Sum | undefined,
   { target, label, value, unit, fault }: Goal,
 ): Recommendation {
   const { total = 0, tasks = 0 } = sum ?? {}
-  // These figures depend on the count, so the new replicas must run before the service doubles again.
+  // These metrics depend on the count, so the new replicas must run before the service doubles again.
   const most = Math.max(replicas, 2 * running, running + 4)
   const wanted = Math.min(beyondTolerance(total / value, replicas), most)
   const mean = format(total / Math.max(1, target === 'memory' ? Math.min(tasks, replicas) : tasks))

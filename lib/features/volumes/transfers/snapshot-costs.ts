@@ -27,7 +27,7 @@ export function isTooCostly(transfer: Transfer): boolean {
 
 export async function recordPause({ store, engines }: Deps, { id, from }: Transfer, signal: AbortSignal): Promise<void> {
   if (!recordsRestorePoints(store.view())) return
-  // Older nodes and other drivers do not measure pauses, and the snapshot is good without the figure.
+  // Older nodes and other drivers do not measure pauses, and the snapshot is good without the metric.
   const pausedMs = await engines.call(from.node, 'readPause', { id }, requestTimeoutMs, signal).catch(() => 0)
   if (pausedMs > 0) await store.submit([{ op: 'transfer.paused', id, pausedMs }], { by: 'leader', signal })
 }

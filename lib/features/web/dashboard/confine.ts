@@ -12,7 +12,7 @@ export function confinedTo(namespace: string, cluster: Cluster): Cluster {
     nodes: { ...own.nodes, drain: reject, activate: reject, planDrain: reject },
     usage: {
       ...own.usage,
-      // The nodes' figures include the tasks of other namespaces.
+      // The nodes' metrics include the tasks of other namespaces.
       get: async (o) => ({ ...(await own.usage.get(o)), nodes: [] }),
       history: (of, o) => (of?.node === undefined ? own.usage.history(of, o) : reject()),
     },

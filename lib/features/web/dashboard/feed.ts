@@ -109,7 +109,7 @@ export class Feed {
     }
   }
 
-  /** Figures that cannot be read are absent. The other tables show why. */
+  /** Metrics that cannot be read are absent. The other tables show why. */
   async #readUsage(): Promise<void> {
     const usage = await this.#cluster.usage.get({ signal: this.#stopping.signal }).catch(() => undefined)
     const rows = usage ? [...usage.services, ...usage.nodes].map(usageRow) : []

@@ -122,8 +122,8 @@ export interface ProblemRow {
   readonly crash?: string
 }
 
-/** A figure that is not measured is absent. */
-export interface Figures {
+/** A metric that is not measured is absent. */
+export interface DashboardMetrics {
   readonly cpus?: number
   readonly memoryBytes?: number
   readonly requestsPerSecond?: number
@@ -134,7 +134,7 @@ export interface Figures {
   readonly hostMemoryBytes?: number
 }
 
-export interface UsageRow extends Figures {
+export interface UsageRow extends DashboardMetrics {
   /** The id of a service, a node or a task. */
   readonly id: string
 }
@@ -283,7 +283,7 @@ export interface Line {
   readonly text: string
 }
 
-export type Point = Figures & { readonly atMs: number }
+export type Point = DashboardMetrics & { readonly atMs: number }
 
 /** The responses to `GET /api/NAME/REF`. */
 export interface Reads {

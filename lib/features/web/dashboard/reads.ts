@@ -95,7 +95,7 @@ const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<R
     const { usage, name } = of === 'stack' ? scopeOf(cluster, ref) : { usage: cluster.usage, name: ref }
     try {
       const { points } = await usage.history({ [of === 'stack' || of === 'node' ? of : 'service']: name }, { signal })
-      return points.map(({ at, ...figures }) => ({ atMs: at.getTime(), ...figures }))
+      return points.map(({ at, ...metrics }) => ({ atMs: at.getTime(), ...metrics }))
     } catch (error) {
       // A key of one namespace may not see the hour of a node.
       if (!isOneOf(error, [...ofOlderCluster, 'ERR_SKEIN_FORBIDDEN'])) throw error

@@ -238,7 +238,7 @@ export function remarkRow(rank: number, title: string): ProblemRow {
   return { id: 'remark', rank, tone: 'warn', title, detail: '', remedy: '', about: [] }
 }
 
-const figureNames = [
+const metricNames = [
   'cpus',
   'memoryBytes',
   'requestsPerSecond',
@@ -248,10 +248,10 @@ const figureNames = [
   'hostMemoryBytes',
 ] as const
 
-/** Rounds to three digits, so that a figure that barely moves is not sent again. */
+/** Rounds to three digits, so that a metric that barely moves is not sent again. */
 export function usageRow(usage: UsageRow): UsageRow {
-  const figures = figureNames.flatMap((name) => (usage[name] === undefined ? [] : [[name, Number(usage[name].toPrecision(3))]]))
-  return { id: usage.id, ...Object.fromEntries(figures) }
+  const metrics = metricNames.flatMap((name) => (usage[name] === undefined ? [] : [[name, Number(usage[name].toPrecision(3))]]))
+  return { id: usage.id, ...Object.fromEntries(metrics) }
 }
 
 function labelTexts(labels: Readonly<Record<string, string>> = {}): string[] {

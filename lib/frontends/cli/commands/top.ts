@@ -18,7 +18,7 @@ interface TopFlags {
 
 /** Nodes measure their tasks this often. */
 const refreshMs = 2_000
-/** The figures of tasks cost a call to each of their nodes, so more tasks are shown only on request. */
+/** The metrics of tasks cost a call to each of their nodes, so more tasks are shown only on request. */
 const unaskedTasksMax = 1_000
 const [home, eraseLine, eraseBelow] = ['\x1b[H', '\x1b[K', '\x1b[J']
 
@@ -58,7 +58,7 @@ async function top(session: Session, what: Subject | undefined, flags: TopFlags)
   return exitCodes.done
 }
 
-/** After a failed reading the old figures are gone from the screen, so that they cannot pass for current ones. */
+/** After a failed reading the old metrics are gone from the screen, so that they cannot pass for current ones. */
 async function* frames({ deps, signal }: Session, first: Frame, read: () => Promise<Frame>): AsyncGenerator<Frame> {
   for (let frame = first; !signal.aborted; ) {
     yield frame

@@ -7,9 +7,9 @@ import { type Column, cut, printable, table } from './print.js'
 export const subjects = ['nodes', 'services', 'tasks'] as const
 export type Subject = (typeof subjects)[number]
 
-const sortFigures = { cpu: 'cpus', memory: 'memoryBytes', requests: 'requestsPerSecond', name: undefined } as const
-export type Sort = keyof typeof sortFigures
-export const sorts = Object.keys(sortFigures) as readonly Sort[]
+const sortMetrics = { cpu: 'cpus', memory: 'memoryBytes', requests: 'requestsPerSecond', name: undefined } as const
+export type Sort = keyof typeof sortMetrics
+export const sorts = Object.keys(sortMetrics) as readonly Sort[]
 
 export interface Frame {
   readonly nodes?: readonly NodeUsage[]
@@ -37,7 +37,7 @@ const duration = (ms: number): string => (ms >= 1_000 ? `${amount(ms / 1_000)}s`
 const share = (part: number | undefined, total = 0): string =>
   total > 0 ? format(part, (used) => `${Math.round((100 * used) / total)}%`) : '-'
 
-const figures: readonly Column<UsageFigures>[] = [
+const metricColumns: readonly Column<UsageFigures>[] = [
   { head: 'CPU', text: ({ cpus }) => format(cpus, percent) },
   { head: 'MEMORY', text: ({ memoryBytes }) => format(memoryBytes, memory) },
   { head: 'REQ/S', text: ({ requestsPerSecond }) => format(requestsPerSecond, amount) },
@@ -54,7 +54,7 @@ const gauge: Column<ServiceUsage | TaskUsage> = { head: 'METRIC', text: ({ metri
 const nodeColumns: readonly Column<NodeUsage>[] = [
   { head: 'NODE', text: ({ name }) => name },
   tasks,
-  ...figures,
+  ...metricColumns,
   open,
   { head: 'HOST CPU', text: ({ hostCpus, capacity }) => share(hostCpus, capacity?.cpus) },
   { head: 'HOST MEMORY', text: ({ hostMemoryBytes, capacity }) => share(hostMemoryBytes, capacity?.memoryBytes) },
@@ -62,21 +62,21 @@ const nodeColumns: readonly Column<NodeUsage>[] = [
 const serviceColumns: readonly Column<ServiceUsage>[] = [
   { head: 'SERVICE', text: ({ name }) => name },
   tasks,
-  ...figures,
+  ...metricColumns,
   latency,
   open,
 ]
 const taskColumns: readonly Column<TaskUsage>[] = [
   { head: 'TASK', text: ({ name }) => name },
   { head: 'NODE', text: ({ nodeName }) => nodeName },
-  ...figures,
+  ...metricColumns,
   latency,
 ]
 
-/** The largest first, and unknown figures last. Equal rows keep their order, which is by name. */
+/** The largest first, and unknown metrics last. Equal rows keep their order, which is by name. */
 export function sorted<Item extends UsageFigures>(items: readonly Item[], by: Sort): readonly Item[] {
-  const figure = sortFigures[by]
-  return figure === undefined ? items : items.toSorted((a, b) => (b[figure] ?? -1) - (a[figure] ?? -1))
+  const metric = sortMetrics[by]
+  return metric === undefined ? items : items.toSorted((a, b) => (b[metric] ?? -1) - (a[metric] ?? -1))
 }
 
 /** The tables share the screen's height. A short table leaves its rest to the others. */

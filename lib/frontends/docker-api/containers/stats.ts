@@ -30,7 +30,7 @@ export function statsRoute({ cluster, clock, reads }: DockerApiDeps, finder: Con
     const cores = Math.max(1, Math.ceil(nanoCores / 1e9))
     const measure = (): Promise<UnitStats | undefined> =>
       limit(() => cluster.tasks.stats(container.task.id, { signal })).catch((error: unknown) => {
-        // As in Docker, a container that does not run has empty figures. So has a task whose driver measures nothing.
+        // As in Docker, a container that does not run has empty metrics. So has a task whose driver measures nothing.
         if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined
         throw error
       })
@@ -46,7 +46,7 @@ export function statsRoute({ cluster, clock, reads }: DockerApiDeps, finder: Con
     async function keepMeasuring(): Promise<void> {
       while (latest !== undefined && !signal.aborted) {
         const due = pause(clock, everyMs, signal)
-        // The last figures stay through an election.
+        // The last metrics stay through an election.
         latest = await measure().catch((error: unknown) => (isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY') ? undefined : latest))
         await due
       }

@@ -23,7 +23,7 @@ export interface UsageFigures {
   readonly latencyP95Ms?: number
 }
 
-/** Figures of the last two seconds. */
+/** Metrics of the last two seconds. */
 export interface LiveUsage extends UsageFigures {
   /** The open TCP connections through proxies, except those of HTTP routes. */
   readonly connections?: number
@@ -71,7 +71,7 @@ export interface NodeUsage extends LiveUsage, HostUsage {
   readonly capacity?: { readonly cpus: number; readonly memoryBytes: number }
 }
 
-/** The figures of one task. Open connections and requests in flight are counted for services only. */
+/** The metrics of one task. Open connections and requests in flight are counted for services only. */
 export interface TaskUsage extends UsageFigures, GaugeUsage {
   /** The task's id. */
   readonly id: string
@@ -93,7 +93,7 @@ export interface ClusterUsage {
   readonly services: readonly ServiceUsage[]
   /** The usage of each node, sorted by name. For a key that is limited to one namespace, only that namespace is counted. */
   readonly nodes: readonly NodeUsage[]
-  /** The names of the nodes that are not down and have no fresh figures. The sums lack their part. */
+  /** The names of the nodes that are not down and have no fresh metrics. The sums lack their part. */
   readonly unreported: readonly string[]
   /** True if the response came from a manager without quorum. */
   readonly stale: boolean
@@ -105,7 +105,7 @@ export interface TaskUsageList extends List<TaskUsage> {
   readonly unreported: readonly string[]
 }
 
-/** The means over one step. A point without figures is a gap. */
+/** The means over one step. A point without metrics is a gap. */
 export interface UsagePoint extends UsageFigures, HostUsage {
   /** The start of the step. */
   readonly at: Date
@@ -124,7 +124,7 @@ export interface UsageHistory {
 /** `cluster.usage`: CPU usage, memory and requests, now and during the last hour. */
 export interface Usage {
   /**
-   * What each service and each node uses now. The managers have these figures, so the call asks no node.
+   * What each service and each node uses now. The managers have these metrics, so the call asks no node.
    * @example
    * const { services } = await cluster.usage.get()
    * for (const { name, cpus, requestsPerSecond } of services) console.log(name, cpus ?? '-', requestsPerSecond ?? '-')

@@ -1,4 +1,4 @@
-/** The gossip rows with a node's usage, and the figures that a manager fetches on demand. Earlier releases ignore both tables. */
+/** The gossip rows with a node's usage, and the metrics that a manager fetches on demand. Earlier releases ignore both tables. */
 
 import {
   array,
@@ -12,9 +12,9 @@ import {
   string,
   transform,
 } from '../../../base/wire/decode.js'
-import { bucketsMax, type TaskFigures, type Traffic, type UsageRow } from '../../../model/tasks/usage.js'
+import { bucketsMax, type TaskMetrics, type Traffic, type UsageRow } from '../../../model/tasks/usage.js'
 
-/** Has a `UsageRow` under the id of each service with figures on the node. A row is rewritten only when its figures move. */
+/** Has a `UsageRow` under the id of each service with metrics on the node. A row is rewritten only when its metrics move. */
 export const usageTable = 'usage'
 /** Has one `MeterRow` for each node, with the key ''. */
 export const meterTable = 'meter'
@@ -50,19 +50,19 @@ export type UsageRequest =
 
 export type UsageCaller = (node: string, request: UsageRequest, deadlineMs: number) => Promise<unknown>
 
-/** A task has figures from its own node, and traffic from every node that passes it requests. */
-export interface TaskUsageRow extends TaskFigures {
+/** A task has metrics from its own node, and traffic from every node that passes it requests. */
+export interface TaskUsageRow extends TaskMetrics {
   readonly id: string
   readonly traffic?: Traffic
 }
 
 export const faultLengthMax = 300
 /** Sums over all nodes and over an hour stay finite, also as 32-bit numbers. */
-export const figureMax = 1e30
+export const metricValueMax = 1e30
 
 const signed = transform(number, (value, path) => {
-  if (Math.abs(value) <= figureMax) return value
-  throw badMessage(path, `at most ${figureMax}`, value)
+  if (Math.abs(value) <= metricValueMax) return value
+  throw badMessage(path, `at most ${metricValueMax}`, value)
 })
 const amount = transform(signed, (value) => Math.max(0, value))
 const fault = transform(string, (text) => text.slice(0, faultLengthMax))

@@ -1,5 +1,5 @@
 /** Finds one gauge in Prometheus's text format, version 0.0.4, or in OpenMetrics text. Pure. */
-import { figureMax } from '../../../protocol/contract/peers/usage-rows.js'
+import { metricValueMax } from '../../../protocol/contract/peers/usage-rows.js'
 
 export type Gauge = { readonly value: number } | { readonly fault: string }
 
@@ -22,7 +22,7 @@ export function gaugeIn(text: string, name: string): Gauge {
   }
   if (sum === undefined) return { fault: 'the response has no series of that name' }
   // A node adds up the values of its tasks, and that sum must be valid too.
-  return Math.abs(sum) <= figureMax / 1e6 ? { value: sum } : { fault: 'its value is too large' }
+  return Math.abs(sum) <= metricValueMax / 1e6 ? { value: sum } : { fault: 'its value is too large' }
 }
 
 /** The value of a label may contain braces and escaped quotes. Returns '' if the labels do not end. */

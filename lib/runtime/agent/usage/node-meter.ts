@@ -46,7 +46,7 @@ export class NodeMeter {
     this.#writer.write(rows, isBlind, this.#deps.clock.now())
   }
 
-  /** The figures of the services' tasks on this node, and the traffic that this node passes to their tasks anywhere. */
+  /** The metrics of the services' tasks on this node, and the traffic that this node passes to their tasks anywhere. */
   tasks(services: readonly string[]): readonly TaskUsageRow[] {
     const wanted = new Set(services)
     const rows = new Map(this.#tasks.tasks(wanted).map((row) => [row.id, row]))

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { messageOf } from '../../../base/errors.js'
-import type { TaskFigures } from '../../../model/tasks/usage.js'
+import type { TaskMetrics } from '../../../model/tasks/usage.js'
 import type { GaugeSource } from '../../../model/traffic/catalog.js'
 import { hasOwnAddress } from '../../../model/traffic/port.js'
 import { faultLengthMax } from '../../../protocol/contract/peers/usage-rows.js'
@@ -15,7 +15,7 @@ const responseTimeoutMs = 1_500
 const responseBytesMax = 1024 * 1024
 
 /** Never rejects. */
-export async function readGauge(source: GaugeSource, target: ProbeTarget): Promise<Pick<TaskFigures, 'metric' | 'metricFault'>> {
+export async function readGauge(source: GaugeSource, target: ProbeTarget): Promise<Pick<TaskMetrics, 'metric' | 'metricFault'>> {
   const signal = AbortSignal.timeout(responseTimeoutMs)
   const gauge = await fetchText(source, target, signal).then(
     (text) => gaugeIn(text, source.name),

@@ -1,8 +1,8 @@
-/** Measures the tasks of this node, and keeps the latest figures of each. */
+/** Measures the tasks of this node, and keeps the latest metrics of each. */
 import type { Clock } from '../../../base/clock.js'
 import { warnOfFailure } from '../../../base/user-code.js'
 import { isUnready } from '../../../model/spec/health.js'
-import { addRows, known, type TaskFigures, type UsageRow } from '../../../model/tasks/usage.js'
+import { addRows, known, type TaskMetrics, type UsageRow } from '../../../model/tasks/usage.js'
 import type { GaugeSource } from '../../../model/traffic/catalog.js'
 import type { TaskUsageRow } from '../../../protocol/contract/peers/usage-rows.js'
 import type { Unit } from '../../drivers/driver.js'
@@ -22,8 +22,8 @@ interface Entry {
   hasFailed?: true
   readonly service: string
   isReady: boolean
-  resources: Pick<TaskFigures, 'cpus' | 'memoryBytes'>
-  gauge: Pick<TaskFigures, 'metric' | 'metricFault'>
+  resources: Pick<TaskMetrics, 'cpus' | 'memoryBytes'>
+  gauge: Pick<TaskMetrics, 'metric' | 'metricFault'>
   /** The last reading of the processor time. */
   cpu?: { readonly seconds: number; readonly atMs: number } | undefined
   /** Set while the driver is being asked. */
@@ -31,7 +31,7 @@ interface Entry {
   isReadingGauge?: boolean
 }
 
-/** Figures are dropped if the driver takes longer to renew them. An engine that is asked for each container may take a minute. */
+/** Metrics are dropped if the driver takes longer to renew them. An engine that is asked for each container may take a minute. */
 const driverMs = 120_000
 
 export class TaskMeter {

@@ -8,13 +8,13 @@ export interface UsageTables {
   readonly meters: { set(key: '', row: MeterRow): void }
 }
 
-/** A figure that moves by less than this share is not sent at once. It is half of the autoscaler's tolerance. */
+/** A metric that moves by less than this share is not sent at once. It is half of the autoscaler's tolerance. */
 const moveMin = 0.05
-/** Smaller figures are compared as if they had this size, so that one clock tick of an idle process is no news. */
+/** Smaller metrics are compared as if they had this size, so that one clock tick of an idle process is no news. */
 const floors = { cpus: 0.15, memoryBytes: 32 * 1024 * 1024, latencyMs: 5, open: 10 }
 /** About 15 KB. A node with more changes sends the largest first, and the others in the next seconds. */
 export const rowsAtOnceMax = 100
-/** Managers drop the figures of a node after two silent periods. Requests move to other nodes, and must not count twice for long. */
+/** Managers drop the metrics of a node after two silent periods. Requests move to other nodes, and must not count twice for long. */
 const periodsMs = { busy: 2_000, quiet: 30_000 }
 /** Timers are not exact, and a confirmation must not slip to the next round. */
 const earlyMs = 500
@@ -62,12 +62,12 @@ export class UsageWriter {
   }
 }
 
-/** The largest relative change of any figure. A change of what is known, or of the number of tasks, exceeds every other. */
+/** The largest relative change of any metric. A change of what is known, or of the number of tasks, exceeds every other. */
 function moveOf(a: UsageRow | undefined, b: UsageRow): number {
   const first = 3
   if (a === undefined || shapeOf(a) !== shapeOf(b)) return first
-  const of = (figure: (row: UsageRow) => number | undefined, floor = Number.MIN_VALUE): number => {
-    const [x = 0, y = 0] = [figure(a), figure(b)]
+  const of = (metric: (row: UsageRow) => number | undefined, floor = Number.MIN_VALUE): number => {
+    const [x = 0, y = 0] = [metric(a), metric(b)]
     return Math.abs(x - y) / Math.max(Math.abs(x), Math.abs(y), floor)
   }
   return Math.max(

@@ -52,7 +52,7 @@ function cgroupDirs(id: string, pid: number, read: Read): (controller: string) =
 }
 
 /**
- * A figure that rises by about what a container writes to files. It needs no root. Version 1 does not count buffered writes, so
+ * A metric that rises by about what a container writes to files. It needs no root. Version 1 does not count buffered writes, so
  * the page cache stands for them there.
  */
 export function writtenBytesOf(id: string, pid: number, read: Read = readSmallFile): number | undefined {

@@ -5,7 +5,7 @@ import { lineBytesMax } from '../line-splitter.js'
 
 /** How the driver reaches Kubernetes, and how much capacity it offers as one node. */
 export interface KubernetesDriverOptions {
-  /** The cores that the node offers to tasks. Kubernetes has no such figure for a namespace, so you state it. */
+  /** The cores that the node offers to tasks. Kubernetes has no such number for a namespace, so you state it. */
   readonly cpus: number
   /** The memory that the node offers to tasks. */
   readonly memoryBytes: number

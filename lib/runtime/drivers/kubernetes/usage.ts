@@ -11,7 +11,7 @@ interface PodMetrics {
   readonly containers: readonly { readonly name: string; readonly usage: { readonly cpu: string; readonly memory: string } }[]
 }
 
-/** metrics-server renews its figures every 15 s. */
+/** metrics-server renews its values every 15 s. */
 const listMs = 5_000
 /** A command costs the pod's node tens of milliseconds. At this pace, 20 pods are each measured every 20 s. */
 const paceMs = 1_000

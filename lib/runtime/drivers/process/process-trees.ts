@@ -1,5 +1,5 @@
 /**
- * Measures the processes of tasks by Linux's /proc. Other systems have no figures. A process belongs to a task if it is in the
+ * Measures the processes of tasks by Linux's /proc. Other systems have no metrics. A process belongs to a task if it is in the
  * session of the task's first process, or descends from a process of the task.
  */
 import { readdirSync } from 'node:fs'

@@ -1,7 +1,7 @@
 /** The latest traffic reports of this node's proxies. A retired proxy reports too, until its last connection ends. Pure. */
 import { addTraffic, type NodeTraffic, noTraffic, type Traffic } from '../../../model/tasks/usage.js'
 
-/** A proxy with traffic reports every second. A shorter time would drop the figures of an overloaded proxy. */
+/** A proxy with traffic reports every second. A shorter time would drop the metrics of an overloaded proxy. */
 const silentMs = 5_000
 
 export class ProxyTraffic {

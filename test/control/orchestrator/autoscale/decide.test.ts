@@ -165,14 +165,14 @@ t.test('a wake that starts no task is reported', async (t) => {
 t.test(
   'under any load the count keeps its bounds, and shrinks only after a whole window of complete, lower figures',
   async (t) => {
-    const figure = fc.record(
+    const metric = fc.record(
       { requestsPerSecond: fc.nat(400), silentNode: fc.option(fc.constant('n'), { nil: undefined, freq: 2 }) },
       { requiredKeys: ['requestsPerSecond'] },
     )
     const property = fc.property(
       fc.integer({ min: 1, max: 5 }),
       fc.nat(30),
-      fc.array(figure, { maxLength: 80, size: 'max' }),
+      fc.array(metric, { maxLength: 80, size: 'max' }),
       (min, more, loads) => {
         const autoscale = { min, max: min + more, requestsPerSecond: 10, downAfterMs: 3_000 }
         const info = { name: 'web', autoscale, reserve, least: min, isGrowing: false, hasYoungTask: false, isOnTrial: false }

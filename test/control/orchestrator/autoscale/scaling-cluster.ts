@@ -57,8 +57,8 @@ export class ScalingCluster extends TenantCluster {
     for (let second = 0; second < seconds; second++) {
       const scalable = scalableOf(this.tables, this.record, this.nowMs, wakeBlockerOf(this.tables))
       if (scalable === undefined) throw new Error('the service does not scale')
-      const figures = { requestsPerSecond: 0, ...load(scalable.running) }
-      const { replicas, reason, obstacle, maySleep, history } = decideCount(scalable, figures, this.history, this.nowMs)
+      const metrics = { requestsPerSecond: 0, ...load(scalable.running) }
+      const { replicas, reason, obstacle, maySleep, history } = decideCount(scalable, metrics, this.history, this.nowMs)
       Object.assign(this, { history, maySleep })
       if (replicas !== scalable.count.replicas || obstacle?.text !== scalable.count.obstacle?.text)
         this.apply(countOp(this.record, replicas, reason, obstacle))

@@ -264,7 +264,7 @@ t.test('quantities and both versions of cgroups are read', async (t) => {
   const isRead = (n: number) =>
     quantityOf(bytesQuantity(n * 512)) === n * 512 && Math.abs(quantityOf(cpuQuantity(n * 1e6)) - n / 1e3) < 1e-6
   fc.assert(fc.property(fc.nat(), isRead), { seed: 1 })
-  const isSane = (text: string) => Object.values(cgroupUsageOf(text)).every((figure) => figure >= 0)
+  const isSane = (text: string) => Object.values(cgroupUsageOf(text)).every((metric) => metric >= 0)
   fc.assert(fc.property(fc.string({ unit: fc.constantFrom('memory.current:', 'inactive_file ', '7', '-', '\n') }), isSane), {
     seed: 1,
   })

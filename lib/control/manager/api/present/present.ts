@@ -256,8 +256,8 @@ export function withWarnings(service: Service, warnings: readonly string[]): Ser
 /** The reasons for closed ports would not fit into a list of thousands of nodes. */
 function presentLoad(load: ReportedLoad | undefined): ReportedLoad | undefined {
   if (load === undefined) return undefined
-  const { closedPorts: _, isReplaced: __, untrustedProxies: ___, ...figures } = load
-  return figures
+  const { closedPorts: _, isReplaced: __, untrustedProxies: ___, ...metrics } = load
+  return metrics
 }
 
 const silentNode = { state: 'unknown', why: legacyNodeText['no-leader'], reason: { code: 'no-leader' }, load: undefined } as const

@@ -1,4 +1,4 @@
-/** Figures as text. */
+/** Numbers as text. */
 
 const digits = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 })
 const smallDigits = new Intl.NumberFormat('en', { maximumSignificantDigits: 2 })

@@ -1,6 +1,6 @@
 /** The last hour. The library that draws it is loaded with the first graph. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Figures, Point, Throughput } from '../protocol.js'
+import type { DashboardMetrics, Point, Throughput } from '../protocol.js'
 import { timeOfDay } from './format.js'
 import type { Graph as Drawn } from './lazy/graphs.js'
 import { Fault, figureColumns, Panel } from './parts.js'
@@ -12,7 +12,7 @@ const stepMs = 10_000
 const pointsMin = 30
 
 type Column = (typeof figureColumns)[number]
-type Series = keyof Figures | keyof Throughput
+type Series = keyof DashboardMetrics | keyof Throughput
 
 interface GraphProps {
   readonly column: { readonly name: Series; readonly label: string; readonly text: (value: number) => string }
@@ -23,7 +23,7 @@ interface GraphProps {
 }
 
 /** A second line in the same graph. */
-const seconds: Partial<Record<Series, readonly [keyof Figures, string]>> = {
+const seconds: Partial<Record<Series, readonly [keyof DashboardMetrics, string]>> = {
   latencyMs: ['latencyP95Ms', 'p95'],
   cpus: ['hostCpus', 'host'],
   memoryBytes: ['hostMemoryBytes', 'host'],

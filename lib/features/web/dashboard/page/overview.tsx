@@ -1,4 +1,4 @@
-/** The first page: what is wrong, the main figures, and every service and node. */
+/** The first page: what is wrong, the main metrics, and every service and node. */
 
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
@@ -34,7 +34,7 @@ export function Overview({ status }: { status: StatusRow | undefined }) {
   return (
     <>
       <Problems />
-      {status && <Figures {...status} />}
+      {status && <StatCards {...status} />}
       <Services services={services.filter(({ id }) => found.has(id))} tools={filter} />
       {foundQueues.length > 0 && <Queues queues={foundQueues} />}
       <Volumes where={({ name, nodeName, services }) => matches(name, nodeName, ...services)} />
@@ -46,7 +46,7 @@ export function Overview({ status }: { status: StatusRow | undefined }) {
   )
 }
 
-function Figures({ leader, term, reachable, voters, mayLose, why, unknown }: StatusRow) {
+function StatCards({ leader, term, reachable, voters, mayLose, why, unknown }: StatusRow) {
   const { nodes, tasks, isOld } = useSite()
   const wanted = tasks.filter(({ tone }) => tone !== 'off')
   const healthy = wanted.filter(({ tone, state }) => tone === 'ok' || state === 'canary').length
@@ -58,8 +58,8 @@ function Figures({ leader, term, reachable, voters, mayLose, why, unknown }: Sta
   const ready = nodes.filter(({ state }) => state === 'ready')
   return (
     <div class="figures">
-      <Figure name="Leader" tone={leader ? 'ok' : 'bad'} value={leader ?? 'none'} note={`term ${term}`} isOld={isStatusOld} />
-      <Figure
+      <StatCard name="Leader" tone={leader ? 'ok' : 'bad'} value={leader ?? 'none'} note={`term ${term}`} isOld={isStatusOld} />
+      <StatCard
         name="Managers"
         {...share(reachable, voters)}
         {...(why && { tone: 'warn' })}
@@ -67,8 +67,8 @@ function Figures({ leader, term, reachable, voters, mayLose, why, unknown }: Sta
         note={quorum}
         isOld={isStatusOld}
       />
-      <Figure name="Nodes" {...share(ready.length, nodes.length)} note="ready" isOld={isOld} />
-      <Figure
+      <StatCard name="Nodes" {...share(ready.length, nodes.length)} note="ready" isOld={isOld} />
+      <StatCard
         name="Tasks"
         {...share(healthy, wanted.length)}
         note={healthy === wanted.length ? 'healthy' : failing > 0 ? `${failing} failing` : `${wanted.length - healthy} not ready`}
@@ -84,7 +84,7 @@ function Backup({ isOld }: { isOld: boolean }) {
   if (state === undefined && goodAtMs === undefined) return null
   const isOnTime = state === 'waiting' || state === 'running'
   return (
-    <Figure
+    <StatCard
       name="Backup"
       tone={isOnTime && goodAtMs !== undefined ? 'ok' : 'warn'}
       value={goodAtMs === undefined ? 'none' : <Age sinceMs={goodAtMs} />}
@@ -98,7 +98,7 @@ function share(good: number, all: number): { tone: Tone; value: string } {
   return { tone: good === all ? 'ok' : 'warn', value: `${good} / ${all}` }
 }
 
-function Figure({
+function StatCard({
   name,
   tone,
   value,

@@ -1,7 +1,7 @@
 /** Small pieces that several panels use. */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import type { Figures, Tone } from '../protocol.js'
+import type { DashboardMetrics, Tone } from '../protocol.js'
 import { hueOf } from '../summary.js'
 import { bytes, cores, day, duration, latency, percent, rate, timeOfDay } from './format.js'
 
@@ -113,17 +113,17 @@ export const figureColumns = [
   { name: 'memoryBytes', label: 'Memory', text: bytes },
 ] as const
 
-/** The heads and the cells of a table's figures. A column in which nothing is measured, or only zeros, is left out. */
-export function figureCells(all: readonly (Figures | undefined)[]) {
+/** The heads and the cells of a table's metrics. A column in which nothing is measured, or only zeros, is left out. */
+export function metricCells(all: readonly (DashboardMetrics | undefined)[]) {
   const columns = figureColumns.filter(({ name }) => all.some((row) => (name === 'cpus' ? row?.cpus !== undefined : row?.[name])))
   const heads = columns.map(({ label }) => (
     <th key={label} class="figure">
       {label}
     </th>
   ))
-  const cellsOf = (figures: Figures = {}) =>
+  const cellsOf = (metrics: DashboardMetrics = {}) =>
     columns.map(({ name, label, text }) => {
-      const value = figures[name]
+      const value = metrics[name]
       return (
         <td key={name} class={name === 'errorsPerSecond' && value ? 'figure stderr' : 'figure'} data-label={label}>
           {value !== undefined && text(value)}

@@ -3,13 +3,13 @@ import type { ComponentChildren } from 'preact'
 import type { ServiceRow } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { ServiceButtons } from './confirm.js'
-import { Badge, Bar, colourOf, figureCells, Panel, useFirst } from './parts.js'
+import { Badge, Bar, colourOf, metricCells, Panel, useFirst } from './parts.js'
 import { useSite } from './site.js'
 
 export function Services(props: { services: readonly ServiceRow[]; tools?: ComponentChildren; isOfOneStack?: boolean }) {
   const { usage, identity } = useSite()
   const [displayed, more] = useFirst(props.services, 20)
-  const { heads, cellsOf } = figureCells(displayed.map(({ id }) => usage.get(id)))
+  const { heads, cellsOf } = metricCells(displayed.map(({ id }) => usage.get(id)))
   return (
     <Panel title="Services" tools={props.tools}>
       {displayed.length === 0 ? (

@@ -1,7 +1,17 @@
 /** What every panel knows: the tables, the session, and how to propose an action. */
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
-import type { Action, EventRow, Figures, Identity, NodeRow, ProblemRow, QueueRow, ServiceRow, TaskRow } from '../protocol.js'
+import type {
+  Action,
+  DashboardMetrics,
+  EventRow,
+  Identity,
+  NodeRow,
+  ProblemRow,
+  QueueRow,
+  ServiceRow,
+  TaskRow,
+} from '../protocol.js'
 
 /** An action that waits for confirmation. */
 export interface Proposal {
@@ -27,7 +37,7 @@ export interface Site {
   readonly events: readonly EventRow[]
   readonly problems: readonly ProblemRow[] | undefined
   /** By the id of a service or a node. */
-  readonly usage: ReadonlyMap<string, Figures>
+  readonly usage: ReadonlyMap<string, DashboardMetrics>
   readonly propose: (proposal: Proposal) => void
 }
 

@@ -1,7 +1,7 @@
 import type { TaskRow } from '../protocol.js'
 import { compareNames, compareTones } from '../summary.js'
 import { hrefOf } from './address.js'
-import { Age, Badge, figureCells, Panel, useFirst } from './parts.js'
+import { Age, Badge, metricCells, Panel, useFirst } from './parts.js'
 import { useSite } from './site.js'
 import { useRead } from './use-cluster.js'
 
@@ -17,7 +17,7 @@ export function Tasks({ tasks, of }: { tasks: readonly TaskRow[]; of?: { kind: '
   )
   const { answer, fault } = useRead('taskUsage', of && !isOld ? `${of.id}?of=${of.kind}` : undefined, { everyMs: usageEveryMs })
   const usage = new Map(fault || isOld ? [] : answer?.map((row) => [row.id, row]))
-  const { heads, cellsOf } = figureCells(displayed.map(({ id }) => usage.get(id)))
+  const { heads, cellsOf } = metricCells(displayed.map(({ id }) => usage.get(id)))
   const names = new Map(nodes.map(({ id, name }) => [id, name]))
   const withShell = new Set(services.filter(({ shell }) => shell && identity.mayOpenTerminal).map(({ id }) => id))
   const hasShells = displayed.some(({ service }) => withShell.has(service))

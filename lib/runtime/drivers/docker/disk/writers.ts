@@ -71,7 +71,7 @@ export async function writerOf(
   }
 }
 
-/** The figure falls when the kernel frees the page cache, which must not hide the writes that were seen before. */
+/** The metric falls when the kernel frees the page cache, which must not hide the writes that were seen before. */
 function sumOfRises(read: () => number | undefined): () => number | undefined {
   let [last, sum] = [0, 0]
   return () => {

@@ -4,14 +4,14 @@ import { newestGoodCopies } from '../../../protocol/store/resources/transfer/que
 import type { View } from '../../../protocol/store/view.js'
 import { overdueCopies } from './schedules.js'
 
-interface DataFigures {
+interface DataStats {
   readonly sizeBytes?: number
   readonly copiedAt?: Date
   readonly isCopyOverdue?: boolean
   readonly backedUpAt?: Date
 }
 
-export function figuresOfData(view: View, wallMs: number): (name: string) => DataFigures {
+export function dataStatsOf(view: View, wallMs: number): (name: string) => DataStats {
   const [sizes, copies, overdue] = [sizesByName(view), newestGoodCopies(view), overdueCopies(view, wallMs)]
   return (name) => {
     const [sizeBytes, newest, backup] = [sizes.get(name), copies.get(name), newestBackupOf(view, name)]

@@ -6,7 +6,7 @@ import { TrafficCounter } from '../../../lib/runtime/discovery/index.js'
 
 const owner = 'visitors'
 
-export class Figures implements Omit<UsageSources, 'chores'> {
+export class SimulatedUsage implements Omit<UsageSources, 'chores'> {
   readonly #counter = new TrafficCounter(0)
   readonly #observers = new Set<(row: { owner: string; key: string }) => void>()
   #report: ReadonlyMap<string, Traffic> = new Map()

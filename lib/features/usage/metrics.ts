@@ -1,4 +1,4 @@
-/** Turns sums into the figures that users see. Pure. */
+/** Turns sums into the metrics that users see. Pure. */
 
 import type { Node } from '../../model/nodes/node.js'
 import type { Service } from '../../model/spec/service.js'
@@ -8,23 +8,23 @@ import type { HostUsage, LiveUsage, UsageFigures } from '../../protocol/contract
 import type { NodeLoad } from '../../protocol/contract/nodes.js'
 import type { View } from '../../protocol/store/view.js'
 
-export function trafficFigures(traffic: Traffic | undefined): UsageFigures {
+export function trafficMetricsOf(traffic: Traffic | undefined): UsageFigures {
   if (traffic === undefined) return {}
   const { requestsPerSecond, errorsPerSecond } = traffic
   return known({ requestsPerSecond, errorsPerSecond, latencyMs: meanLatencyOf(traffic), latencyP95Ms: p95Of(traffic) })
 }
 
-export function liveFigures(row: UsageRow, traffic: Traffic | undefined): LiveUsage {
+export function liveUsageOf(row: UsageRow, traffic: Traffic | undefined): LiveUsage {
   return known({
     cpus: totalOf(row, 'cpus'),
     memoryBytes: totalOf(row, 'memoryBytes'),
-    ...trafficFigures(traffic),
+    ...trafficMetricsOf(traffic),
     connections: traffic?.connections,
     requestsInFlight: traffic?.inFlight,
   })
 }
 
-export function hostFigures({ description }: Node, load: NodeLoad | undefined): HostUsage {
+export function hostUsageOf({ description }: Node, load: NodeLoad | undefined): HostUsage {
   if (description === undefined || load === undefined) return {}
   const { cpuNanos, memoryBytes } = description.resources
   return { hostCpus: (load.cpu * cpuNanos) / 1e9, hostMemoryBytes: Math.max(0, memoryBytes - load.memoryFreeBytes) }
@@ -36,10 +36,10 @@ export function isProxied(view: View, { id, specVersion }: Service): boolean {
 }
 
 /** Four digits, because sums of rates and 32-bit numbers have noise in the others. Whole numbers stay as they are. */
-export function rounded<T extends object>(figures: T): T {
+export function rounded<T extends object>(metrics: T): T {
   const round = (value: unknown): unknown =>
     typeof value !== 'number' ? value : Math.abs(value) >= 1_000 ? Math.round(value) : Number(value.toPrecision(4))
-  return Object.fromEntries(Object.entries(figures).map(([name, value]) => [name, round(value)])) as T
+  return Object.fromEntries(Object.entries(metrics).map(([name, value]) => [name, round(value)])) as T
 }
 
 /** Identifies a namespace in past usage. A later namespace of the same name must not see that usage. */
