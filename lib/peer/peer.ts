@@ -11,7 +11,7 @@ import { LinkCaller } from '../control/client/connection/link-caller.js'
 import { ManagerChoice, managersOf } from '../control/client/connection/manager-choice.js'
 import { nodesOver } from '../control/client/nodes.js'
 import { Admission } from '../control/manager/api/admission.js'
-import { Gate } from '../control/manager/api/gate.js'
+import { ApiGate } from '../control/manager/api/gate.js'
 import { evacuate } from '../features/volumes/transfers.js'
 import type { NodeRole } from '../model/nodes/node.js'
 import { OptionWarnings } from '../model/option-warnings.js'
@@ -130,8 +130,8 @@ class RunningPeer extends ClusterMembers implements Peer {
   /** Aborts during a stop, once too few managers remain to commit anything. */
   readonly #deserted = new AbortController()
   readonly #ended: Deferred<unknown> = deferred<unknown>()
-  readonly #gate: Gate
-  /** Makes the calls of this process, through the gate. */
+  readonly #gate: ApiGate
+  /** Makes the calls of this process, through the API gate. */
   readonly #caller: ControlCaller
   readonly #choice = new ManagerChoice(
     managersOf({
@@ -171,7 +171,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     const self = () => ({ id: this.id, name: this.name })
     const relay = withOwnLogs({ clock, relay: linked, choice, stopping, self, agent: () => this.#state.agent })
     const own = new OwnCaller({ clock, manager: () => this.#state.usableManager, relay, stopping })
-    this.#gate = new Gate({ server: () => this.#state.manager?.control, relay, own, admission: new Admission(clock) })
+    this.#gate = new ApiGate({ server: () => this.#state.manager?.control, relay, own, admission: new Admission(clock) })
     this.#caller = this.#gate.callerAs(() => ({ node: this.id, role: this.#state.usableManager ? 'manager' : this.role }))
     const deps: ApiDeps = {
       caller: withCopiedResults(this.#caller),

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import { gateOf } from '../../lib/control/orchestrator/index.js'
+import { startGateOf } from '../../lib/control/orchestrator/index.js'
 import { rowsToBackUp } from '../../lib/features/backup/backup-rows.js'
 import type { Task } from '../../lib/model/tasks/task.js'
 import { boundVolumesOfTask } from '../../lib/protocol/store/resources/volume/queries.js'
@@ -223,7 +223,7 @@ t.test('a service behind a dependency that waits for its data is stuck, and give
   cluster.observe(cluster.tasks(db)[0] as Task, 'preparing', `waits for its data: it is missing`)
   const [service, spec] = [cluster.tables.service(web), cluster.tables.spec(web, 1)]
   assert(service && spec)
-  t.match(gateOf(cluster.tables, service, spec), { isStuck: true, reason: /and db waits for its data: it is missing$/ })
+  t.match(startGateOf(cluster.tables, service, spec), { isStuck: true, reason: /and db waits for its data: it is missing$/ })
 })
 
 t.test('a mark survives snapshots, backups and a node that joins again under its name', async (t) => {

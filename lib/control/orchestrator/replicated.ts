@@ -34,7 +34,7 @@ import { SlotSummary } from './rollout/slot-summary.js'
 import { trialOf, trialOps } from './rollout/trial-slots.js'
 import { unobservedOps } from './rollout/unobserved.js'
 import { reportWaitOf } from './shrink.js'
-import { gateAt, gateOf, passesDependencies } from './start-conditions.js'
+import { passesDependencies, startGateAt, startGateOf } from './start-conditions.js'
 import { planCancelled, planStarted, planStopped } from './stopping.js'
 import { Standings } from './stops/standing.js'
 import { Freshness, nextReplacements } from './update.js'
@@ -97,7 +97,7 @@ export function* planService(
   const { reports: allReports = instantReports } = silence
   const reports = wasUnobserved(service) ? withoutAssumptions(allReports) : allReports
   const standings = new Standings(view, service, nowMs, reports)
-  const gate = gateAt(gateOf(view, service, spec), nowMs)
+  const gate = startGateAt(startGateOf(view, service, spec), nowMs)
   const baseContext: RolloutContext = {
     view,
     service,

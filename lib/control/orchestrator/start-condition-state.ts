@@ -1,8 +1,8 @@
-/** Whether a version's first task may start. `gate` and the pre-deploy job decide it. */
+/** Whether a version's first task may start. `start-conditions` and the pre-deploy job decide it. */
 import type { Task } from '../../model/tasks/task.js'
 import type { Op } from '../../protocol/store/command.js'
 
-export type Gate =
+export type StartGate =
   | { readonly state: 'open' }
   /** `isStuck`: nothing under way will open the gate. The planner must emit `ops`, which move the pre-deploy task along. */
   | {

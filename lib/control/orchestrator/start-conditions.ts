@@ -1,5 +1,5 @@
 /**
- * The gate holds back a version's first task until the service's dependencies are ready and its pre-deploy task has succeeded.
+ * The start gate holds back a version's first task until the service's dependencies are ready and its pre-deploy task has succeeded.
  * Once the version has a task, the gate stays open: restarts and scaling never wait for another service. Pure.
  */
 
@@ -23,22 +23,22 @@ import { isSkipped, outcomeOf, type Run, runOf } from './jobs/run.js'
 import { isSameProgram } from './program.js'
 import { hasRunPeriodically } from './rollout/completed-runs.js'
 import { policyOf } from './rollout/policy.js'
-import type { Gate } from './start-condition-state.js'
+import type { StartGate } from './start-condition-state.js'
 import { isLeftUnhealthy, unreadyTasksOf } from './task-predicates.js'
 
 /** The gates of the services that were already examined, by id. */
-type Seen = Map<string, Gate>
+type Seen = Map<string, StartGate>
 
-const open: Gate = { state: 'open' }
+const open: StartGate = { state: 'open' }
 const goals = { service_started: 'start', service_healthy: 'be healthy', service_completed_successfully: 'complete' } as const
 /** Bounds the recursion. A failure further up a chain is not passed on, so the service keeps waiting. */
 const servicesAheadMax = 64
 
-export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen = new Map()): Gate {
+export function startGateOf(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen = new Map()): StartGate {
   const cancelled = cancellationOf(service)
   if (cancelled !== undefined) return { state: 'failed', reason: cancelled.why ?? '' }
   const own = isSkipped(service) ? open : conditionsGate(view, service, spec, seen)
-  const gate = own.state === 'open' && service.starting ? startGate(view, service, seen) : own
+  const gate = own.state === 'open' && service.starting ? resumeGate(view, service, seen) : own
   const migration = gate.state === 'open' ? runningMigrationOf(view, service, spec) : undefined
   if (migration === undefined) return gate
   const { name } = service.spec
@@ -47,8 +47,8 @@ export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec, 
 }
 
 /** A service that is started waits for its servers again, and for a migration that is about to run. */
-export function startGate(view: View, service: Service, seen: Seen): Gate {
-  const gates = (service.spec.dependsOn ?? []).map(resolveDependency).map(({ service: name, condition, required }): Gate => {
+export function resumeGate(view: View, service: Service, seen: Seen): StartGate {
+  const gates = (service.spec.dependsOn ?? []).map(resolveDependency).map(({ service: name, condition, required }): StartGate => {
     const other = view.serviceByName(name, service.namespace)
     const isMigration = condition === 'service_completed_successfully'
     if (other === undefined || (other.stopped && !required) || (isMigration && isScheduled(other.spec))) return open
@@ -74,7 +74,7 @@ export function passesDependencies(view: View, service: Service, spec: ResolvedS
   return hasStarted(view, service, spec) || dependenciesGate(view, service, spec, new Map()).state === 'open'
 }
 
-function conditionsGate(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen): Gate {
+function conditionsGate(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen): StartGate {
   const { dependsOn = [], preDeploy } = service.spec
   if (dependsOn.length === 0 && preDeploy === undefined) return open
   if (desiredOf(view, spec) === 0 || hasStarted(view, service, spec)) return open
@@ -82,9 +82,9 @@ function conditionsGate(view: View, service: Service, spec: ResolvedServiceSpec,
   return gate.state === 'open' ? preDeployGate(view, service) : gate
 }
 
-function dependenciesGate(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen): Gate {
+function dependenciesGate(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen): StartGate {
   const dependencies = service.spec.dependsOn?.map(resolveDependency) ?? []
-  const gates = dependencies.map((dependency): Gate => {
+  const gates = dependencies.map((dependency): StartGate => {
     if (service.hasPassed && isPassedForGood(view, service, dependency)) return open
     const gate = dependencyGate(view, service, dependency, seen)
     // An optional dependency that exists is waited for, because every new task is briefly without a node.
@@ -117,12 +117,12 @@ function isPassedForGood(view: View, service: Service, { service: name, conditio
 }
 
 /** Opens a gate whose wait has a time limit. */
-export function gateAt(gate: Gate, nowMs: number): Gate {
+export function startGateAt(gate: StartGate, nowMs: number): StartGate {
   return gate.state === 'wait' && nowMs >= (gate.untilMs ?? Number.POSITIVE_INFINITY) ? open : gate
 }
 
 /** Whether a migration has succeeded, for a release that holds back the services which await it. */
-export function completionGate(view: View, migration: Service): Gate {
+export function completionGate(view: View, migration: Service): StartGate {
   return conditionGate(view, migration, 'service_completed_successfully', new Map())
 }
 
@@ -140,7 +140,7 @@ function hasStarted(view: View, service: Service, spec: ResolvedServiceSpec): bo
   return false
 }
 
-function dependencyGate(view: View, waiting: Service, { service: name, condition }: Required<Dependency>, seen: Seen): Gate {
+function dependencyGate(view: View, waiting: Service, { service: name, condition }: Required<Dependency>, seen: Seen): StartGate {
   const other = view.serviceByName(name, waiting.namespace)
   if (other === undefined) return { state: 'wait', reason: `waits for ${name}, which does not exist`, isStuck: true }
   // A proven version has worked with the tasks that run, and does not need their update.
@@ -151,7 +151,7 @@ function dependencyGate(view: View, waiting: Service, { service: name, condition
   return isUndone ? { state: 'failed', reason: `its dependency ${name} was rolled back` } : gate
 }
 
-function conditionGate(view: View, other: Service, condition: Required<Dependency>['condition'], seen: Seen): Gate {
+function conditionGate(view: View, other: Service, condition: Required<Dependency>['condition'], seen: Seen): StartGate {
   const { name } = other.spec
   const run = runOf(view, other)
   if (other.stopped && !(run && condition === 'service_completed_successfully' && meets(view, run, condition)))
@@ -228,16 +228,16 @@ function isTroubled(view: View, { service, spec }: Run): boolean {
 }
 
 /** The dependency's own gate, so that a failure reaches all services that wait behind it. */
-function gateAhead(view: View, { service, spec }: Run, seen: Seen): Gate {
+function gateAhead(view: View, { service, spec }: Run, seen: Seen): StartGate {
   const known = seen.get(service.id)
   if (known !== undefined || seen.size >= servicesAheadMax) return known ?? open
   // Two concurrent writes can close a cycle that neither of them saw.
   seen.set(service.id, { state: 'failed', reason: 'the dependencies form a cycle' })
-  const gate = gateOf(view, service, spec, seen)
+  const gate = startGateOf(view, service, spec, seen)
   seen.set(service.id, gate)
   return gate
 }
 
-function isHopeless(gate: Gate): boolean {
+function isHopeless(gate: StartGate): boolean {
   return gate.state === 'failed' || (gate.state === 'wait' && gate.isStuck === true)
 }

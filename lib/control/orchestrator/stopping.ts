@@ -13,7 +13,7 @@ import { runningMigrationOf } from './jobs/migration.js'
 import { cancelledPreDeployOf } from './jobs/pre-deploy.js'
 import { newTry } from './new-try.js'
 import { inSteps, type PlanStep, TaskChanges } from './plan.js'
-import { gateOf, startGate } from './start-conditions.js'
+import { resumeGate, startGateOf } from './start-conditions.js'
 import { isMeantToRun } from './task-predicates.js'
 
 export function* planStopped(view: View, service: Service): Generator<PlanStep, void> {
@@ -44,7 +44,7 @@ export function* planStarted(view: View, id: string): Generator<PlanStep, void> 
   const service = view.service(id)
   const spec = service?.starting && !service.stopped ? view.spec(id, service.specVersion) : undefined
   if (service === undefined || spec === undefined) return
-  const gate = service.starting === 'changed' ? gateOf(view, service, spec) : startGate(view, service, new Map())
+  const gate = service.starting === 'changed' ? startGateOf(view, service, spec) : resumeGate(view, service, new Map())
   if (gate.state === 'open') yield { ops: [{ op: 'service.started', id, version: service.version }], wakeAtMs: undefined }
 }
 

@@ -3,7 +3,7 @@
 import { presentService } from '../../control/manager/api/present/present.js'
 import { crashOf, type Found, joined, type ProblemContext, tasksProblemId } from '../../control/manager/problem-context.js'
 import { closed, type ProblemOutcome, recovered, serviceOutcome, unknown } from '../../control/manager/problem-outcome.js'
-import { gateOf } from '../../control/orchestrator/start-conditions.js'
+import { startGateOf } from '../../control/orchestrator/start-conditions.js'
 import { isOneOff } from '../../model/spec/one-off.js'
 import { resolveDependency } from '../../model/spec/order.js'
 import type { Service } from '../../model/spec/service.js'
@@ -20,7 +20,7 @@ import { slotsForEach } from './slot-troubles.js'
 /** A rollout may lack capacity for a moment, while a stopped task ends. */
 const stuckMs = 10_000
 /** An ordinary wait for a dependency is over by then. A dependency also counts as stuck while its new task has no node yet. */
-const gateMs = 5_000
+const startGateMs = 5_000
 /** With `overlap: 'replace'`, a run that hangs neither fails nor skips a time. */
 const replacedRunsMax = 3
 
@@ -28,7 +28,7 @@ const replacedRunsMax = 3
 export function* findServices(context: ProblemContext, nodes: ReadonlyMap<string, Found>): Generator<Found> {
   const [slotsMax, closedPorts] = [slotsForEach(context), closedEverywhere(context)]
   for (const service of context.view.services()) {
-    // The caller of a one-off job gets its outcome, and a pre-deploy job shows in the gate of its service.
+    // The caller of a one-off job gets its outcome, and a pre-deploy job shows in the start gate of its service.
     if (isOneOff(service.spec) || isPaused(context.view, service)) continue
     const presented = presentService(context.view, service)
     const rollout = ofRollout(context, service, presented) ?? ofPort(service, presented)
@@ -55,7 +55,7 @@ function about(service: Service, kind: 'rollout' | 'job' | 'tasks') {
 /** The ids of the service's own dependencies that keep it from starting. */
 function blockersOf(view: ProblemContext['view'], service: Service): readonly string[] {
   const spec = view.spec(service.id, service.specVersion)
-  const gate = spec && gateOf(view, service, spec)
+  const gate = spec && startGateOf(view, service, spec)
   if (gate === undefined || gate.state === 'open') return []
   return (service.spec.dependsOn ?? [])
     .map((each) => resolveDependency(each).service)
@@ -85,7 +85,7 @@ function ofRollout(
         : `${logsHint(gate.failedTask)}; fix the cause, and deploy again`,
       // A restored service is older than its cluster.
       sinceMs: isOut ? Math.max(service.updatedAtMs, view.cluster?.createdAtMs ?? 0) : undefined,
-      graceMs: gate.state === 'failed' ? 0 : gateMs,
+      graceMs: gate.state === 'failed' ? 0 : startGateMs,
       causes: blockersOf(view, service).flatMap((id) => [tasksProblemId(id), `job/${id}`, `rollout/${id}`]),
     }
   }

@@ -101,7 +101,7 @@ function remedyOfNodes({ view, nowMs }: ProblemContext, { id, specVersion }: Ser
 
 /** The last rule, which needs no cause: a service with a route or a port has no task that serves. */
 function ofOutage({ view }: ProblemContext, service: Service, { id, name, job, gate, why }: PublicService): Found | undefined {
-  // A gate has an entry of its own.
+  // A start gate has an entry of its own.
   if (job !== undefined || gate !== undefined || !isServer(service.spec)) return undefined
   const last = [...view.tasksOfSlot(id, 1)].at(-1)
   return {

@@ -62,7 +62,7 @@ interface Job extends Server {
 }
 
 /** After a restart, `doctor` may need a minute to compare the clocks, and replaced tasks may need as long to start. */
-const gateMs = 150_000
+const upgradeGateMs = 150_000
 /** From the unit's start to the node's return. After 60 s the cluster replaces the kept containers. */
 const returnMs = 45_000
 /** A peer that crashes within this time of its return counts as broken. */
@@ -231,7 +231,7 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
     const [job, ...rest] = inUpgradeOrder(left, (await client.nodes.list()).items) as [Job, ...Job[]]
     const { info, running, folder } = job
     if (needsRestart(job) && running.pid !== undefined)
-      await waitFor(job, 'gate', 'it cannot be stopped safely', gateMs, o, () => checkGate(client, job, jobs))
+      await waitFor(job, 'gate', 'it cannot be stopped safely', upgradeGateMs, o, () => checkUpgradeGate(client, job, jobs))
     const before = await services()
     notify('onProgress', o.onProgress, `${info.target}: switching`)
     try {
@@ -245,13 +245,13 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
     }
     await endSwitch(job)
     notify('onProgress', o.onProgress, `${info.target}: runs skein ${folder}`)
-    await waitFor(job, 'tasks', 'its tasks have not returned', gateMs, o, async () => weakened(before, await services()))
+    await waitFor(job, 'tasks', 'its tasks have not returned', upgradeGateMs, o, async () => weakened(before, await services()))
     left = rest
   }
 }
 
 /** A manager before 0.6.0 does not know who can dial whom, so the servers dial through ssh. */
-async function checkGate(client: Client, { node }: Job, jobs: readonly Job[]): Promise<string[]> {
+async function checkUpgradeGate(client: Client, { node }: Job, jobs: readonly Job[]): Promise<string[]> {
   const [{ findings }, { items: nodes }] = await Promise.all([client.doctor({ node: node.id }), client.nodes.list()])
   const next = nodes.find(({ id }) => id === node.id) ?? node
   const staying = isVoter(next) ? nodes.filter((each) => each !== next && isVoter(each) && each.state === 'ready') : []

@@ -343,7 +343,7 @@ export interface Service extends InNamespace {
   readonly served?: Served
   /** Set while the service is stopped. Needs level 8, as do the next two fields. */
   readonly stopped?: { readonly by: string; readonly atMs: number }
-  /** Set while a start waits for dependencies. `changed`: also for the gate of a new version, so that the old one does not run. */
+  /** Set while a start waits for dependencies. `changed`: also for the start gate of a new version, so that the old one does not run. */
   readonly starting?: 'changed' | 'unchanged'
   /** When the service was last started after a stop. */
   readonly startedAtMs?: number

@@ -35,7 +35,7 @@ export class MigrationOrder {
       left = left.filter((name) => !due.includes(name))
       const held = left.filter((name) => this.#services.get(name)?.action === 'write')
       const names = [...new Set(held.flatMap(pending))].filter((name) => !left.includes(name) || pending(name).length === 0)
-      // What is left are retries, which the gate orders, or a cycle, which has no order.
+      // What is left are retries, which the start gate orders, or a cycle, which has no order.
       if (names.length === 0) return [...actions, ...left.flatMap((name) => writes.get(name) ?? [])]
       actions.push(...this.#wait(names, held))
       for (const name of names) awaited.add(name)
@@ -53,11 +53,11 @@ export class MigrationOrder {
     return running.length === 0 ? [wait] : [{ type: 'note', about: 'rollout', text }, wait]
   }
 
-  /** The migrations that must succeed before the service is written. A new service waits behind its gate instead. */
+  /** The migrations that must succeed before the service is written. A new service waits behind its start gate instead. */
   #blockersOf(name: string): ReadonlySet<string> {
     return this.#closure(this.#blockers, name, ({ found, spec }) => {
       const own = found && (this.#holdsAll || isScheduled(spec)) ? this.#needsOf(name) : []
-      // It would pass its gate with the old version of a service that is held back.
+      // It would pass its start gate with the old version of a service that is held back.
       const written = this.#holdsAll ? dependenciesOf(spec).filter((each) => this.#services.get(each)?.action === 'write') : []
       return [...own, ...written.flatMap((each) => [...this.#blockersOf(each)])]
     })

@@ -8,7 +8,7 @@ export const keyRoles = ['viewer', 'coordinator', 'deployer', 'admin'] as const
 /** What an access key may do. See docs/guides/access.md. */
 export type KeyRole = (typeof keyRoles)[number]
 
-/** What the gate knows about the key of a caller. */
+/** What the API gate knows about the key of a caller. */
 export interface KeyHolder {
   readonly id: string
   readonly name: string

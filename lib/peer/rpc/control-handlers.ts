@@ -1,7 +1,7 @@
 /** Passes control API calls from the network to `ApiGate`, which authorises, validates and routes them. */
 
 import { SkeinError } from '../../base/errors.js'
-import type { Gate } from '../../control/manager/api/gate.js'
+import type { ApiGate } from '../../control/manager/api/gate.js'
 import type { FullManager } from '../../features/manager-list.js'
 import type { KeyHolder } from '../../model/tenants/access-key.js'
 import type { Link, RpcHandler } from '../../overlay/transport/index.js'
@@ -19,7 +19,7 @@ import { type Identity, outdatedClient } from '../../protocol/security/index.js'
 import { read } from './read-parameters.js'
 
 export interface ControlHandlerDeps {
-  readonly gate: Gate
+  readonly gate: ApiGate
   /** Undefined on a worker. */
   manager(): FullManager | undefined
 }
@@ -29,7 +29,7 @@ export function installControlHandlers(handlers: Map<string, RpcHandler>, deps: 
     handlers.set(wireNameOf(method), isStream(method) ? streamHandler(method, deps) : callHandler(method, deps))
 }
 
-/** A link refuses a method that its role may never call, before the gate sees it. */
+/** A link refuses a method that its role may never call, before the API gate sees it. */
 export function auditRejections(manager: () => FullManager | undefined) {
   return ({ identity, remote }: Link, wireName: string, rejection: SkeinError): void => {
     const [methodName, own] = [methodNames.find((each) => wireNameOf(each) === wireName), manager()]

@@ -137,7 +137,7 @@ async function read({ clock, agent, self, scope, signal }: Reading, request: Log
   return { lines, notices, beganMs: responses[0]?.beganMs ?? clock.wallMs() }
 }
 
-/** Finds the name among this node's tasks. The gate has cut `namespace` to the caller's rights, and a worker's own apply too. */
+/** Finds the name among this node's tasks. The API gate has cut `namespace` to the caller's rights, and a worker's own apply too. */
 function scopeOf({ agent, self }: OwnLogsDeps, request: LogRequest, namespace: string | undefined): LogScope | undefined {
   const tasks = agent()?.loggedTasks() ?? []
   if (tasks.length === 0) return undefined

@@ -3,7 +3,7 @@
 import { join, resolve } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
 import { systemRandom } from '../../base/system.js'
-import type { Gate } from '../../control/manager/api/gate.js'
+import type { ApiGate } from '../../control/manager/api/gate.js'
 import { BlobStore } from '../../features/blobs/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { headOf } from '../../protocol/contract/call-options.js'
@@ -35,7 +35,7 @@ export function startBlobs(peer: PeerState): void {
   offerBlobStore(peer.bulk, peer.blobStore)
 }
 
-export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
+export async function startLinks(peer: PeerState, gate: ApiGate): Promise<void> {
   installHandlers(peer.handlers, {
     agent: () => peer.agent,
     report: () => ownReport(peer),

@@ -54,7 +54,7 @@ export interface WaitingCall extends Call {
 
 /** The caller, and the namespace of the call. */
 export interface StreamHead {
-  /** Set by the gate. A manager serves a call without it as a call of its own process. */
+  /** Set by the API gate. A manager serves a call without it as a call of its own process. */
   readonly principal?: Principal | undefined
   /** A namespace's name, or `allNamespaces`. Default: the only namespace that the caller reaches, or else `default`. */
   readonly namespace?: string | undefined

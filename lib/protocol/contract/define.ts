@@ -1,4 +1,4 @@
-/** The form of a method's declaration. The gate, the links and the client read it, and none of them tests a method's name. */
+/** The form of a method's declaration. The API gate, the links and the client read it, and none of them tests a method's name. */
 import type * as v from 'valibot'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { CallLane } from './call.js'

@@ -3,7 +3,7 @@ import type { KeyHolder, KeyRole } from '../../model/tenants/access-key.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
 import type { LinkRole } from '../security/index.js'
 
-/** The authenticated caller. The gate determines it, and it travels with a call that a manager passes on. */
+/** The authenticated caller. The API gate determines it, and it travels with a call that a manager passes on. */
 export interface Principal {
   readonly role: LinkRole
   /** The node that the caller acts as. Always set for a worker. A node may undo its own changes, but not an operator's. */
@@ -28,7 +28,7 @@ const everybody = { manager: 'any', operator: 'any', worker: 'any', app: 'any' }
  */
 export const accesses = {
   everybody,
-  /** Everybody, but the method does less for a worker's key. The gate puts such a caller's role in the parameter `restrictedTo`. */
+  /** Everybody, but the method does less for a worker's key. The API gate puts such a caller's role in the parameter `restrictedTo`. */
   restricted: everybody,
   operators: { manager: 'any', operator: 'any' },
   managers: { manager: 'any' },

@@ -38,7 +38,7 @@ const retryMs = 100
 const noLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known', { leader: undefined })
 
 /**
- * Routes the calls that have passed the gate, according to their declarations. The leader runs the handler, and a follower
+ * Routes the calls that have passed the API gate, according to their declarations. The leader runs the handler, and a follower
  * forwards to the leader. Without a quorum, some reads are answered from the local tables and marked stale. Other calls then
  * fail with ERR_SKEIN_NO_QUORUM after a few election timeouts.
  */

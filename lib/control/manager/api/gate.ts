@@ -32,7 +32,7 @@ export interface ApiGateDeps {
 /** Where a call comes from: this process, a link, or a manager that takes this peer for the leader. */
 export type Origin = 'process' | 'link' | 'forwarded'
 
-export class Gate {
+export class ApiGate {
   readonly #deps: ApiGateDeps
 
   constructor(deps: ApiGateDeps) {

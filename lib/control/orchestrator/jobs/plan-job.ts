@@ -8,7 +8,7 @@ import { fencedUntilMs, type Silence } from '../fencing.js'
 import { startAfterQuarantine } from '../fill.js'
 import { inSteps, nothing, type PlanStep, TaskChanges } from '../plan.js'
 import { startsAtMs } from '../restart.js'
-import { gateOf } from '../start-conditions.js'
+import { startGateOf } from '../start-conditions.js'
 import { isAway, isMeantToRun, isOver, nodeIsGone } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
 import { runningMigrationOf } from './migration.js'
@@ -45,7 +45,7 @@ function beginning(view: View, run: Run): readonly SlotState[] {
   const slotStates = nextSlots(run)
   const mayStillRun = (task: Task): boolean => task.node !== undefined && !isOver(task) && !nodeIsGone(view, task)
   if (slotStates.length === 0 || isSkipped(run.service) || run.waiting.some(({ slot }) => slot.tasks.some(mayStillRun))) return []
-  if (gateOf(view, run.service, run.spec).state !== 'open') return []
+  if (startGateOf(view, run.service, run.spec).state !== 'open') return []
   return slotStates.map((slotState) =>
     slotState.occupancy.state === 'filled' ? { ...slotState, occupancy: { state: 'vacant' } } : slotState,
   )

@@ -16,7 +16,7 @@ import { preDeployJobOf } from '../../../protocol/store/resources/service/migrat
 import { resolveIn } from '../../../protocol/store/resources/service/ops.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { PlanStep } from '../plan.js'
-import type { Gate } from '../start-condition-state.js'
+import type { StartGate } from '../start-condition-state.js'
 import { isMeantToRun } from '../task-predicates.js'
 import { runOf } from './run.js'
 
@@ -34,7 +34,7 @@ export function cancelledPreDeployOf(view: View, service: Service): RunRecord | 
 }
 
 /** Closed until the command has succeeded for the current version. */
-export function preDeployGate(view: View, service: Service): Gate {
+export function preDeployGate(view: View, service: Service): StartGate {
   const { id, specVersion, preDeployedVersion, spec } = service
   if (spec.preDeploy === undefined || preDeployedVersion === specVersion) return { state: 'open' }
   const reason = `waits for its pre-deploy task ${preDeployNameOf(service)}`
@@ -70,7 +70,12 @@ export function overdueStep(view: View, job: Service, nowMs: number): PlanStep |
 }
 
 /** Checks everything that the store would refuse, because a refused plan holds up all other services. */
-function creation(view: View, service: Service, { command, env, timeoutMs = timeoutDefaultMs }: PreDeploy, reason: string): Gate {
+function creation(
+  view: View,
+  service: Service,
+  { command, env, timeoutMs = timeoutDefaultMs }: PreDeploy,
+  reason: string,
+): StartGate {
   const [id, name] = [jobIdOf(service), preDeployNameOf(service)]
   const namesake = view.serviceByName(name, service.namespace)
   if (namesake !== undefined && namesake.spec.labels?.[preDeployLabels.service] === undefined) {

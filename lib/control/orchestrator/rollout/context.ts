@@ -5,7 +5,7 @@ import type { OpenCanary } from '../../../model/tasks/canary.js'
 import type { Reports } from '../../../model/tasks/reports.js'
 import type { PortWait } from '../../../protocol/store/resources/service/port-wait.js'
 import type { View } from '../../../protocol/store/view.js'
-import type { Gate } from '../start-condition-state.js'
+import type { StartGate } from '../start-condition-state.js'
 import type { Standings } from '../stops/standing.js'
 import type { Freshness } from '../update.js'
 import type { Policy } from './policy.js'
@@ -19,7 +19,7 @@ export interface RolloutContext {
   readonly freshness: Freshness
   readonly standings: Standings
   readonly reports: Reports
-  readonly gate: Gate
+  readonly gate: StartGate
   /** Set while a canary holds the rollout back. */
   readonly canary?: OpenCanary | undefined
   /** Set until the version's routed ports have accepted a connection. Its running tasks prove nothing meanwhile. */

@@ -11,7 +11,7 @@ import { goalIn, type StepContext } from './steps.js'
 /** Any write of a service ends the pause at once. This catches what only a task or a node shows. */
 const pollMs = 250
 
-/** @throws {SkeinError} the error with which the held services would have failed behind their gates */
+/** @throws {SkeinError} the error with which the held services would have failed behind their start gates */
 export async function awaitMigrations(context: StepContext, store: Store, step: MigrationStep): Promise<void> {
   const { flow, planner, release, run } = context
   const { clock, call, remainingMs = Infinity } = flow

@@ -36,7 +36,7 @@ export function migrationStanding(view: View, planner: ReleasePlanner, run: RunP
     if (isUndone(service, specVersion)) return failed(`the migration ${name} was rolled back`)
     const gate = completionGate(view, service)
     if (gate.state === 'failed') return failed(gate.reason)
-    // A manual canary ends the deploy's call. The services then wait for its promotion behind their gates.
+    // A manual canary ends the deploy's call. The services then wait for its promotion behind their start gates.
     if (gate.state === 'open' || gate.canaryOf !== undefined) return { state: 'passed' }
     if (gate.isStuck || service.rollout?.phase === 'paused') return stuck(gate.reason, policies)
     const withDeadline = gate.previousRunOf === undefined ? [] : policies.filter(({ isDeadlineExplicit }) => isDeadlineExplicit)

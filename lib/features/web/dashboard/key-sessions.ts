@@ -1,5 +1,5 @@
 /**
- * The sessions of access keys. Each key gets a client of its own, so the cluster's gate checks and audits every call as that key.
+ * The sessions of access keys. Each key gets a client of its own, so the cluster's API gate checks and audits every call as that key.
  * The server's own rights are never lent to such a session.
  */
 import { setMaxListeners } from 'node:events'

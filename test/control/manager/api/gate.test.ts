@@ -1,7 +1,7 @@
 import t from 'tap'
 import { Admission } from '../../../../lib/control/manager/api/admission.js'
 import type { ControlServer } from '../../../../lib/control/manager/api/control-server.js'
-import { Gate, type Origin } from '../../../../lib/control/manager/api/gate.js'
+import { ApiGate, type Origin } from '../../../../lib/control/manager/api/gate.js'
 import { read } from '../../../../lib/peer/rpc/read-parameters.js'
 import type { CallHead } from '../../../../lib/protocol/contract/call.js'
 import { type AnyMethod, type ControlCaller, isStream, methodNames, traitsOf } from '../../../../lib/protocol/contract/control.js'
@@ -25,7 +25,7 @@ interface Arrival {
 }
 
 /** A gate whose routes answer with what reached them. */
-function gateOf(role: 'manager' | 'worker' = 'manager'): Gate {
+function gateOf(role: 'manager' | 'worker' = 'manager'): ApiGate {
   const call =
     (at: string) =>
     async (_: string, params: unknown, { principal }: CallHead) => ({ at, params, principal })
@@ -41,7 +41,7 @@ function gateOf(role: 'manager' | 'worker' = 'manager'): Gate {
     audit: { failed: async () => undefined },
     carryOutStream: stream('leader'),
   }
-  return new Gate({
+  return new ApiGate({
     server: () => (role === 'manager' ? (server as unknown as ControlServer) : undefined),
     relay: caller('relay'),
     own: caller('own'),
@@ -49,7 +49,7 @@ function gateOf(role: 'manager' | 'worker' = 'manager'): Gate {
   })
 }
 
-async function pass(gate: Gate, origin: Origin, method: AnyMethod, params: unknown, principal: Principal): Promise<Arrival> {
+async function pass(gate: ApiGate, origin: Origin, method: AnyMethod, params: unknown, principal: Principal): Promise<Arrival> {
   if (!isStream(method)) return (await gate.call(origin, method, params, { ...head, principal })) as unknown as Arrival
   return (await gate.stream(origin, method, params, undefined, { principal }).next()).value
 }

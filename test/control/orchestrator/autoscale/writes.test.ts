@@ -1,7 +1,7 @@
 /** What other writes do to the count of a service with `autoscale`, and the specs that are refused. */
 import t from 'tap'
 import { decode, encode } from '../../../../lib/base/wire/codec.js'
-import { countOp, dryRun, gateOf, requestedRollback } from '../../../../lib/control/orchestrator/index.js'
+import { countOp, dryRun, requestedRollback, startGateOf } from '../../../../lib/control/orchestrator/index.js'
 import { rowsToBackUp } from '../../../../lib/features/backup/backup-rows.js'
 import { deployPlan, loadStack } from '../../../../lib/features/stacks/compose/index.js'
 import { newServiceSpec } from '../../../../lib/model/spec/new-spec.js'
@@ -125,7 +125,7 @@ t.test('a sleeping service satisfies dependsOn', async (t) => {
   const cluster = grownTo(1)
   cluster.sleep()
   const id = cluster.write('default/front', { dependsOn: [{ service: 'web', condition: 'service_healthy' }] })
-  t.equal(gateOf(cluster.tables, cluster.tables.service(id)!, cluster.resolved(id)).state, 'open')
+  t.equal(startGateOf(cluster.tables, cluster.tables.service(id)!, cluster.resolved(id)).state, 'open')
 })
 
 t.test('a sleeping service keeps the capacity for its replica in the quota', async (t) => {

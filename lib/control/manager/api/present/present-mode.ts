@@ -8,7 +8,7 @@ import type { JobStatus, PastRun, Service } from '../../../../protocol/contract/
 import { stopOf } from '../../../../protocol/store/resources/service/stopped.js'
 import type { View } from '../../../../protocol/store/view.js'
 import { placementBlocker, summaryOf } from '../../../../scheduler/index.js'
-import { desiredOf, type Gate, gateOf, outcomeOf, runOf, upcomingMs } from '../../../orchestrator/index.js'
+import { desiredOf, outcomeOf, runOf, type StartGate, startGateOf, upcomingMs } from '../../../orchestrator/index.js'
 
 export function presentMode(view: View, service: ServiceRecord): Pick<Service, 'desired' | 'gate' | 'job' | 'why'> {
   const spec = view.spec(service.id, service.specVersion)
@@ -16,13 +16,13 @@ export function presentMode(view: View, service: ServiceRecord): Pick<Service, '
   const { isGlobal, job } = spec.mode
   if (stopOf(view, service)) return { desired: 0, ...(job && presentStoppedRun(view, service)) }
   const desired = desiredOf(view, spec) + (isGlobal && !job ? runningOnClosed(view, service) : 0)
-  const gate = gateOf(view, service, spec)
+  const gate = startGateOf(view, service, spec)
   const blocker = isGlobal && desired === 0 ? placementBlocker(view, service) : undefined
   const why = gate.state === 'open' ? blocker && summaryOf(blocker) : gate.reason
   return { desired, ...presentGate(gate), ...(why && { why }), ...(job && presentRun(view, service, gate)) }
 }
 
-function presentGate(gate: Gate): Pick<Service, 'gate'> {
+function presentGate(gate: StartGate): Pick<Service, 'gate'> {
   if (gate.state === 'open') return {}
   if (gate.state === 'failed') return { gate: { state: 'failed', ...(gate.task && { failedTask: taskId(gate.task) }) } }
   const { isStuck, canaryOf, previousRunOf } = gate
@@ -31,7 +31,7 @@ function presentGate(gate: Gate): Pick<Service, 'gate'> {
   }
 }
 
-function presentRun(view: View, service: ServiceRecord, gate: Gate): Pick<Service, 'job' | 'why'> {
+function presentRun(view: View, service: ServiceRecord, gate: StartGate): Pick<Service, 'job' | 'why'> {
   const run = runOf(view, service)
   const history = presentHistory(view, service)
   if (run === undefined) return { job: { state: 'scheduled', completed: 0, ...history } }

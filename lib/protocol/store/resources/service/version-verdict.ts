@@ -79,7 +79,7 @@ function hasCompleted(view: View, service: string): boolean {
 function verdictBelowLevel5(view: View, { id, rollout, spec }: Service): VersionVerdict {
   const taskCounts = view.taskCounts(id)
   const running = view.runningOfService(id).size > 0
-  // Restoring a version skips its gate, so the version must have passed that gate once.
+  // Restoring a version skips its start gate, so the version must have passed that gate once.
   if ((spec.preDeploy ?? spec.dependsOn) !== undefined && taskCounts.steadyCount + taskCounts.unsteady.size === 0)
     return 'unproven'
   if (rollout === undefined) return running || taskCounts.failures.size === 0 ? 'good' : 'failed'
