@@ -2,8 +2,8 @@
 import { eventually } from '../support/engine.js'
 import { type Case, idle, image, on, type Side } from './side.js'
 
-/** `life SECONDS CODE` records its start and its signals. It exits after that time, or with 0 on SIGTERM. */
-export const life = `#!/bin/sh
+/** `lifeScript SECONDS CODE` records its start and its signals. It exits after that time, or with 0 on SIGTERM. */
+export const lifeScript = `#!/bin/sh
 note() { echo "$1$VERSION" >>/journal/$NAME; }
 trap 'note stop; exit 0' TERM
 trap 'note signal' USR1

@@ -1,4 +1,4 @@
-// A service's life through the kubernetes driver: two nodes outside Kubernetes, and the manual's peer inside.
+// A service's lifecycle through the kubernetes driver: two nodes outside Kubernetes, and the manual's peer inside.
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { startPeer } from '../cluster/support.js'

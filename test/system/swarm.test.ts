@@ -10,7 +10,7 @@ import t from 'tap'
 import { enterLab, eventually, type TestEngine } from '../support/engine.js'
 import { cliFile, upInLab } from '../support/lab-peer.js'
 import { containerCases } from '../swarm/container-cases.js'
-import { life, lifecycleCases } from '../swarm/lifecycle-cases.js'
+import { lifecycleCases, lifeScript } from '../swarm/lifecycle-cases.js'
 import { networkCases } from '../swarm/network-cases.js'
 import { type Case, idle, image, Side } from '../swarm/side.js'
 import { harmless } from '../swarm/table.js'
@@ -30,7 +30,7 @@ type Cases = Readonly<Record<string, Case>>
 
 const engines = await Promise.all([1, 2, 3].map(() => lab.addMachine().startEngine()))
 const [first, ...others] = engines as [TestEngine, ...TestEngine[]]
-await first.importBusybox(image, { files: { '/bin/life': life } })
+await first.importBusybox(image, { files: { '/bin/life': lifeScript } })
 await lab.startRegistry()
 // A digest saves a request to the registry for each service.
 const pinned = `${image}@${/sha256:\w+/.exec(await cli('swarm', `push ${image}`))?.[0]}`

@@ -275,7 +275,7 @@ export class Term {
   }
 
   beat(node: string, session: string, agoMs = 0, observation?: Observation): BeatResponse {
-    this.#signOfLife(node, session, agoMs)
+    this.#markAlive(node, session, agoMs)
     this.#contacts.recordResponse(node)
     this.#sendWithheld(node, session)
     const usualMs = beatPeriodMs(this.#deps.settings(), this.#deps.random)
@@ -337,7 +337,7 @@ export class Term {
 
   async report(node: string, session: string, reports: readonly TaskReport[]): Promise<{ readonly forget: readonly string[] }> {
     // A node that has left may still report how its tasks ended. Such a report is not a sign of life.
-    if (!this.#sessions.hasLeft(node, session)) this.#signOfLife(node, session)
+    if (!this.#sessions.hasLeft(node, session)) this.#markAlive(node, session)
     const { updates, forget } = this.#updatesOf(node, reports)
     const settle = this.watermarks.reporting(node)
     try {
@@ -514,7 +514,7 @@ export class Term {
     this.#streams.get(node)?.woken.resolve()
   }
 
-  #signOfLife(node: string, session: string, agoMs = 0): void {
+  #markAlive(node: string, session: string, agoMs = 0): void {
     if (this.#ending.signal.aborted) throw notLeading()
     if (!this.#sessions.beat(node, session, this.#deps.clock.now() - agoMs)) throw sessionInvalid(node)
     this.#watch.heard(node)

@@ -7,14 +7,14 @@ import { holderOf, labelOfKey } from '../../model/tenants/access-key.js'
 
 /** Both how early the problem is listed, and how recent the key's last use must be. It covers a weekly pipeline. */
 const weekMs = 7 * 86_400_000
-/** A key with a shorter life is meant to expire soon, and would be listed for most of it. */
-const lifeMsMin = 2 * weekMs
+/** A key with a shorter lifetime is meant to expire soon, and would be listed for most of it. */
+const lifetimeMsMin = 2 * weekMs
 
 export function* findExpiringKeys({ view, wallMs }: ProblemContext): Generator<Found> {
   for (const key of view.accessKeys()) {
     const { id, name, role, createdAtMs, expiresAtMs = Infinity, usedAtMs = -Infinity } = key
     const leftMs = expiresAtMs - wallMs
-    if (leftMs <= 0 || leftMs > weekMs || wallMs - usedAtMs > weekMs || expiresAtMs - createdAtMs < lifeMsMin) continue
+    if (leftMs <= 0 || leftMs > weekMs || wallMs - usedAtMs > weekMs || expiresAtMs - createdAtMs < lifetimeMsMin) continue
     const holder = holderOf(key)
     const [create, revoke] = [`skein access create NAME --role ${role}`, `skein access revoke ${name}`].map((command) =>
       holder.namespace === undefined ? command : `${command} --namespace ${holder.namespace}`,

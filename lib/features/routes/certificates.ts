@@ -69,7 +69,7 @@ export function readValidity(pem = ''): Validity | undefined {
   }
 }
 
-/** After two thirds of its life, which leaves a 90-day certificate a month for failed attempts. 0 without a readable one. */
+/** After two thirds of its lifetime, which leaves a 90-day certificate a month for failed attempts. 0 without a readable one. */
 export function renewalMs(pem = ''): number {
   const { fromMs = 0, toMs = 0 } = readValidity(pem) ?? {}
   return fromMs + ((toMs - fromMs) * 2) / 3

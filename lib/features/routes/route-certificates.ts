@@ -60,7 +60,7 @@ export function evaluateCertificate(
   }
   const { fromMs, toMs } = validity
   const notAfter = new Date(toMs)
-  // ACME renews with a third of the life left, so at a sixth the renewal is long overdue.
+  // ACME renews with a third of the lifetime left, so at a sixth the renewal is long overdue.
   const warnsAtMs = toMs - (source === 'acme' ? (toMs - fromMs) / 6 : secretWarningMs)
   const state = wallMs >= toMs ? 'expired' : wallMs >= warnsAtMs ? 'expiring' : failure === undefined ? 'valid' : 'failing'
   const changesAtMs = [warnsAtMs, toMs].find((atMs) => atMs > wallMs) ?? never

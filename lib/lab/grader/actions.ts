@@ -24,8 +24,8 @@ export interface Message {
   readonly replyTo: Message | undefined
   /** A reply that grants or acknowledges. */
   readonly isAccepting: boolean
-  /** The caller's callback, and the life that it belongs to. */
-  readonly caller: { readonly life: object; readonly onReply: (reply: unknown) => void } | undefined
+  /** The caller's callback, and the server instance that it belongs to. */
+  readonly caller: { readonly instance: object; readonly onReply: (reply: unknown) => void } | undefined
   /** The grader has built it from two requests. Its reply is lost, because the leader would take it for the original's. */
   readonly isShortened?: true
   deliveries: number

@@ -98,7 +98,7 @@ export class Director {
   }
 
   wait(server: number, delayMs: number, crash?: CrashPoint): Message[] {
-    return this.perform({ kind: 'wait', server, atMs: this.sim.life(server).nowMs + delayMs, ...(crash && { crash }) })
+    return this.perform({ kind: 'wait', server, atMs: this.sim.instance(server).nowMs + delayMs, ...(crash && { crash }) })
   }
 
   restart(server: number): void {

@@ -2,11 +2,11 @@ import { chanceFor } from '../sim/sim-plan.js'
 import type { Action, CrashPoint, Message, MessageName, Step } from './actions.js'
 import { Commits } from './commits.js'
 import { runningNow, setRunning } from './globals.js'
-import { Life } from './life.js'
 import { limits } from './limits.js'
 import { ProtocolChecker } from './protocol-checker.js'
 import { type Habits, Reactions } from './reactions.js'
 import { commandOf, isAccepting, isFields, isIndex, readRequest, snapshotOf } from './rpc.js'
+import { ServerInstance } from './server-instance.js'
 import { withEntriesOf } from './short-requests.js'
 import { clip, show, showError, showState } from './show.js'
 import { watchSpelling } from './spelling.js'
@@ -48,7 +48,7 @@ export class GraderSimulation {
   cost = 0
   /** The last call of the student's code. */
   last: { readonly server: number; readonly activity: Activity } = { server: 0, activity: 'constructor' }
-  readonly #lives = new Map<number, Life>()
+  readonly #instances = new Map<number, ServerInstance>()
   readonly #reactions = new Map<number, Reactions>()
   readonly #disks = new Map<number, string>()
   readonly #sentBy = new Map<number, Message[][]>()
@@ -73,8 +73,8 @@ export class GraderSimulation {
     for (const id of this.ids) this.#told(-id, id, () => this.#start(id, 0))
   }
 
-  life(id: number): Life {
-    return this.#lives.get(id) as Life
+  instance(id: number): ServerInstance {
+    return this.#instances.get(id) as ServerInstance
   }
 
   find({ action, to, nth, method }: MessageName): Message | undefined {
@@ -83,7 +83,7 @@ export class GraderSimulation {
   }
 
   stateOf(id: number): string {
-    return showState([this.#lives.get(id)?.raft, JSON.parse(this.#disks.get(id) ?? 'null')])
+    return showState([this.#instances.get(id)?.raft, JSON.parse(this.#disks.get(id) ?? 'null')])
   }
 
   /** Returns false if the step is not possible, which happens when a schedule has been shrunk. @throws runEnded */
@@ -95,7 +95,7 @@ export class GraderSimulation {
     this.#told(step.id, id, () => {
       this.#crash = step.crash
       if (step.atMs !== undefined) this.#runClock(id, step.atMs, () => false)
-      if (!this.life(id).isDead) this.#carryOut(id, step)
+      if (!this.instance(id).isDead) this.#carryOut(id, step)
       if (step.crash !== undefined || step.kind === 'restart') this.#restart(id, step.kind === 'restart')
     })
     if (step.isSkippable && this.#effects === effectsBefore) this.steps.pop()
@@ -107,7 +107,9 @@ export class GraderSimulation {
     if (step.kind !== 'deliver') return true
     const message = this.#messageOf(step)
     // The callback of a request does not survive a crash.
-    return message !== undefined && (message.replyTo === undefined || message.replyTo.caller?.life === this.life(message.to))
+    return (
+      message !== undefined && (message.replyTo === undefined || message.replyTo.caller?.instance === this.instance(message.to))
+    )
   }
 
   #messageOf({ message, entriesOf }: Extract<Step, { kind: 'deliver' }>): Message | undefined {
@@ -133,7 +135,7 @@ export class GraderSimulation {
     else if (step.kind === 'wake') {
       const before = this.#requests
       this.story?.event(this.checker.leaderAmong([id]) === undefined ? 'times out' : 'runs its timer')
-      this.#runClock(id, this.life(id).nowMs + wakeTimeoutsMax * this.options.timeoutMs, () => this.#requests > before)
+      this.#runClock(id, this.instance(id).nowMs + wakeTimeoutsMax * this.options.timeoutMs, () => this.#requests > before)
     } else if (step.kind === 'submit') {
       const command = commandOf(++this.commands)
       this.story?.command(command)
@@ -148,12 +150,12 @@ export class GraderSimulation {
   }
 
   #runClock(id: number, untilMs: number, isDone: () => boolean): void {
-    const life = this.life(id)
-    while (life.nextDueMs <= untilMs && !life.isDead) {
-      if (isDone() && life.nextDueMs > life.nowMs) return
-      this.#call(id, 'a timer', life.takeTimer())
+    const instance = this.instance(id)
+    while (instance.nextDueMs <= untilMs && !instance.isDead) {
+      if (isDone() && instance.nextDueMs > instance.nowMs) return
+      this.#call(id, 'a timer', instance.takeTimer())
     }
-    if (!isDone()) life.nowMs = Math.max(life.nowMs, untilMs)
+    if (!isDone()) instance.nowMs = Math.max(instance.nowMs, untilMs)
   }
 
   #deliver(message: Message): void {
@@ -173,12 +175,12 @@ export class GraderSimulation {
       this.#call(to, 'the callback for a reply', () => replyTo.caller?.onReply(fields))
       return
     }
-    const life = this.life(to)
+    const instance = this.instance(to)
     const arrival = this.checker.arrived(to, rpc)
     const checkReply = reactions.receivedRequest(message)
     this.commits.arrived(to, rpc, Math.max(arrival.term, reactions.term))
     let hasReplied = false
-    const reply = this.#effect(to, life, 'reply', (results: unknown) => {
+    const reply = this.#effect(to, instance, 'reply', (results: unknown) => {
       hasReplied = true
       if (!isFields(results) || (rpc.kind !== 'other' && !isIndex(results.term)))
         return this.#reject(to, `replies to ${method} with ${show(results)}. Expected an object with the term`)
@@ -198,8 +200,8 @@ export class GraderSimulation {
   }
 
   #restart(id: number, isWholeStep: boolean): void {
-    const { nowMs } = this.life(id)
-    this.life(id).isDead = true
+    const { nowMs } = this.instance(id)
+    this.instance(id).isDead = true
     this.#crash = undefined
     this.checker.restarted(id)
     this.commits.restarted(id)
@@ -210,21 +212,21 @@ export class GraderSimulation {
   }
 
   #start(id: number, nowMs: number): void {
-    const life = new Life({
+    const instance = new ServerInstance({
       nowMs,
       random: chanceFor(this.options.seed, id + 8 * this.checker.of(id).restarts),
       print: (values) => this.#print(id, values),
       reject: ({ property, message }) => this.violations.end(property, `S${id} ${message}`),
     })
-    this.#lives.set(id, life)
-    this.#reactions.set(id, new Reactions(id, life, this.options, this.violations))
+    this.#instances.set(id, instance)
+    this.#reactions.set(id, new Reactions(id, instance, this.options, this.violations))
     this.#call(id, 'constructor', () => {
-      life.raft = new this.options.subject.Raft(this.#host(id, life))
+      instance.raft = new this.options.subject.Raft(this.#host(id, instance))
     })
   }
 
   /** All that the student's code can do to the simulation. */
-  #host(id: number, life: Life): object {
+  #host(id: number, instance: ServerInstance): object {
     const { checker, commits, story } = this
     const peers = this.ids.filter((other) => other !== id)
     const reactions = this.#reactions.get(id) as Reactions
@@ -235,32 +237,37 @@ export class GraderSimulation {
     return {
       id,
       peers: [...peers],
-      call: this.#effect(id, life, 'call', (to: number, method: unknown, args: unknown, onReply: unknown = () => undefined) => {
-        if (!peers.includes(to)) reject(`calls host.call for the server ${show(to)}. Expected one of the numbers in host.peers`)
-        if (typeof method !== 'string' || !isFields(args) || typeof onReply !== 'function')
-          return reject('calls host.call wrongly. Expected a peer, the name of a method, an object and a function')
-        const { rpc, entries } = readRequest(method, args, this.options.depth, reject)
-        const caller = { life, onReply: onReply as (reply: unknown) => void }
-        if (story !== undefined && rpc.kind === 'appendEntries' && checker.leaders.of(rpc.term)?.id !== id)
-          story.effect(`leads term ${rpc.term}`)
-        story?.listed(`sends ${clip(method, 40)} to `, `S${to}`)
-        this.#requests++
-        this.#post(id, to, args, { method, rpc, term: rpc.term, replyTo: undefined, isAccepting: false, caller })
-        checker.requested(id, rpc, entries, { mayBeLate: reactions.mayBeLate(this.last.activity) })
-        commits.requested(id, to, rpc)
-        reactions.sent(to, method, rpc, this.last.activity)
-      }),
+      call: this.#effect(
+        id,
+        instance,
+        'call',
+        (to: number, method: unknown, args: unknown, onReply: unknown = () => undefined) => {
+          if (!peers.includes(to)) reject(`calls host.call for the server ${show(to)}. Expected one of the numbers in host.peers`)
+          if (typeof method !== 'string' || !isFields(args) || typeof onReply !== 'function')
+            return reject('calls host.call wrongly. Expected a peer, the name of a method, an object and a function')
+          const { rpc, entries } = readRequest(method, args, this.options.depth, reject)
+          const caller = { instance, onReply: onReply as (reply: unknown) => void }
+          if (story !== undefined && rpc.kind === 'appendEntries' && checker.leaders.of(rpc.term)?.id !== id)
+            story.effect(`leads term ${rpc.term}`)
+          story?.listed(`sends ${clip(method, 40)} to `, `S${to}`)
+          this.#requests++
+          this.#post(id, to, args, { method, rpc, term: rpc.term, replyTo: undefined, isAccepting: false, caller })
+          checker.requested(id, rpc, entries, { mayBeLate: reactions.mayBeLate(this.last.activity) })
+          commits.requested(id, to, rpc)
+          reactions.sent(to, method, rpc, this.last.activity)
+        },
+      ),
       load: (): unknown => JSON.parse(this.#disks.get(id) ?? 'null'),
-      store: this.#effect(id, life, 'store', (state: unknown) => {
+      store: this.#effect(id, instance, 'store', (state: unknown) => {
         if (this.options.hasCrashes) story?.effect('stores')
         this.#disks.set(id, this.#encode(id, state))
       }),
-      apply: this.#effect(id, life, 'apply', (index: unknown, command: unknown) => {
+      apply: this.#effect(id, instance, 'apply', (index: unknown, command: unknown) => {
         if (!hasLogs) return
         story?.listed('applies index ', show(index))
         commits.applied(id, indexFor('apply', index), command)
       }),
-      restore: this.#effect(id, life, 'apply', (index: unknown, data: unknown) => {
+      restore: this.#effect(id, instance, 'apply', (index: unknown, data: unknown) => {
         if (index !== 0) story?.effect(`restores the snapshot through index ${show(index)}`)
         commits.restored(id, indexFor('restore', index), data)
         checker.of(id).compacted = index as number
@@ -268,16 +275,16 @@ export class GraderSimulation {
     }
   }
 
-  #effect<Args extends unknown[]>(id: number, life: Life, kind: CrashPoint, run: (...args: Args) => void) {
+  #effect<Args extends unknown[]>(id: number, instance: ServerInstance, kind: CrashPoint, run: (...args: Args) => void) {
     return (...args: Args): void => {
       if (this.violations.ending !== undefined) throw runEnded
       const running = runningNow()
-      if (running !== life)
+      if (running !== instance)
         running?.reject({ property: 'interface', message: "uses another server's host. Keep all state in the object" })
-      if (life.isDead) return
+      if (instance.isDead) return
       this.#effects++
       run(...args)
-      if (this.#crash === kind) this.life(id).isDead = true
+      if (this.#crash === kind) this.instance(id).isDead = true
     }
   }
 
@@ -312,7 +319,7 @@ export class GraderSimulation {
       this.violations.end('flood', `S${id} prints more than ${limits.printsPerCall} lines at once`)
     if (this.#printedLength > limits.printedLengthPerRun)
       this.violations.end('flood', 'the servers print more than 16 MB in one run')
-    if (!this.life(id).isDead) this.story?.print(values)
+    if (!this.instance(id).isDead) this.story?.print(values)
   }
 
   #reject(id: number, message: string): never {
@@ -320,7 +327,7 @@ export class GraderSimulation {
   }
 
   #callMethod(id: number, name: string, ...args: unknown[]): unknown {
-    const { raft } = this.life(id)
+    const { raft } = this.instance(id)
     return this.#call(id, activityOf(name), () => {
       const method: unknown = Reflect.get(raft, name)
       return typeof method === 'function' ? method.apply(raft, args) : this.#reject(id, `has no method ${clip(name, 40)}`)
@@ -330,17 +337,17 @@ export class GraderSimulation {
   /** The only door into the student's code. */
   #call(id: number, activity: Activity, run: () => unknown): unknown {
     const { subject, seed } = this.options
-    const life = this.life(id)
+    const instance = this.instance(id)
     let returned: unknown
     this.cost++
     this.last = { server: id, activity }
     this.#inCall = { messages: 0, prints: 0 }
     subject.onCall?.(seed, id, activity)
-    setRunning(life)
+    setRunning(instance)
     try {
       returned = run()
     } catch (error) {
-      if (this.violations.ending === undefined && !life.isDead) {
+      if (this.violations.ending === undefined && !instance.isDead) {
         this.story?.effect('throws')
         this.violations.end('error', `S${id} throws in ${activity}: ${showError(error, subject.source)}`)
       }
@@ -348,7 +355,7 @@ export class GraderSimulation {
       setRunning(undefined)
     }
     if (this.violations.ending !== undefined) throw runEnded
-    if (life.hasMadePromise) this.#reject(id, `uses a promise or an async function in ${activity}. Use callbacks and timers`)
+    if (instance.hasMadePromise) this.#reject(id, `uses a promise or an async function in ${activity}. Use callbacks and timers`)
     return returned
   }
 }

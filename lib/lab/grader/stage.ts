@@ -92,9 +92,9 @@ function measureHabits(subject: Subject, seed: number): Habits {
   let longestMs = 0
   untilEnded(sim, () => {
     for (const [id, server] of [...sim.ids, ...sim.ids].entries()) {
-      const [beforeMs, sent] = [sim.life(server).nowMs, sim.messages.length]
+      const [beforeMs, sent] = [sim.instance(server).nowMs, sim.messages.length]
       sim.take({ id, kind: 'wake', server })
-      if (sim.messages.length > sent) longestMs = Math.max(longestMs, sim.life(server).nowMs - beforeMs)
+      if (sim.messages.length > sent) longestMs = Math.max(longestMs, sim.instance(server).nowMs - beforeMs)
     }
   })
   const preVote = sim.messages.every(({ rpc }) => rpc.kind === 'other') ? sim.messages.at(-1) : undefined

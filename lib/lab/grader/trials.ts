@@ -76,7 +76,7 @@ class Calm {
     this.#take = take
     this.#posted = sim.messages.length
     this.#firstCommand = sim.commands + 1
-    for (const id of ids) this.#startMs.set(id, sim.life(id).nowMs)
+    for (const id of ids) this.#startMs.set(id, sim.instance(id).nowMs)
   }
 
   /** Returns what is lacking at the deadline, or undefined on success. */
@@ -127,7 +127,7 @@ class Calm {
   }
 
   #arm(id: number): void {
-    const dueMs = this.#sim.life(id).nextDueMs - (this.#startMs.get(id) as number)
+    const dueMs = this.#sim.instance(id).nextDueMs - (this.#startMs.get(id) as number)
     if (dueMs >= (this.#armedMs.get(id) ?? Number.POSITIVE_INFINITY)) return
     this.#armedMs.set(id, dueMs)
     this.#queue.after(dueMs - this.#queue.now, id)
@@ -190,7 +190,7 @@ function pester(sim: GraderSimulation, name: MessageName, take: (step: Step) => 
   abridged(sim, 3, () => {
     for (let elapsedMs = 0; isHeldBack && elapsedMs < pesterTimeouts * timeoutMs; elapsedMs += gapMs) {
       const before = sim.messages.length
-      const isDelivered = take({ kind: 'deliver', message: name, atMs: sim.life(to).nowMs + gapMs })
+      const isDelivered = take({ kind: 'deliver', message: name, atMs: sim.instance(to).nowMs + gapMs })
       isHeldBack = isDelivered && sim.messages.slice(before).every((sent) => sent.replyTo !== undefined && !sent.isAccepting)
     }
   })
@@ -220,7 +220,7 @@ function disturb(sim: GraderSimulation, name: MessageName, take: (step: Step) =>
   }
   if (!beat() || !beat() || !take({ kind: 'deliver', message: name })) return
   const first = sim.messages.length
-  take({ kind: 'wait', server: id, atMs: sim.life(id).nowMs + sim.options.timeoutMs })
+  take({ kind: 'wait', server: id, atMs: sim.instance(id).nowMs + sim.options.timeoutMs })
   if (sim.messages.slice(first).some(({ rpc, replyTo }) => isFromLeader(rpc) && replyTo === undefined)) return
   const text = `S${id} leads term ${term}, and stops its heartbeats after a message of term ${message.term}`
   sim.violations.end('liveness', text, 'Step down only for a newer term')

@@ -118,7 +118,7 @@ function sleep(sim: RaftSim, leader: SimNode, random: Random, hastyTimersRate: n
     nextSleep = sim.now + 2 * span
     sleeper.pause(sim.now + span, 'process')
     if (random() >= hastyTimersRate) return
-    sim.after(span - 0.001, { type: 'wake', node: sleeper.id, life: sleeper.life, ticks: Math.floor(span / TICK) })
+    sim.after(span - 0.001, { type: 'wake', node: sleeper.id, incarnation: sleeper.incarnation, ticks: Math.floor(span / TICK) })
   })
 }
 

@@ -268,7 +268,7 @@ export class RaftSim implements SimContext, SimGroup {
       if (!this.#isCalm || this.#core?.has(node.id)) this.#restart(node)
       return
     }
-    if (!node.isUp || node.life !== event.life) return
+    if (!node.isUp || node.incarnation !== event.incarnation) return
     if (event.type === 'wake') {
       node.wake(event.ticks)
       return

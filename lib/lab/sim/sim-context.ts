@@ -9,25 +9,25 @@ import type { Checks } from './checks.js'
 import type { Damage } from './sim-disk.js'
 import type { SimPlan } from './sim-plan.js'
 
-/** An event in virtual time. `life` counts a node's starts, to identify events from before a restart. */
+/** An event in virtual time. `incarnation` counts a node's starts, to identify events from before a restart. */
 export type SimEvent =
   /** The sender is not always `message.from`: a follower forwards what others asked. */
   | { readonly type: 'deliver'; readonly sender: RaftId; readonly message: Message }
-  | { readonly type: 'tick'; readonly node: RaftId; readonly life: number }
-  | { readonly type: 'synced'; readonly node: RaftId; readonly life: number }
-  | { readonly type: 'applied'; readonly node: RaftId; readonly life: number }
-  | { readonly type: 'flush'; readonly node: RaftId; readonly life: number }
+  | { readonly type: 'tick'; readonly node: RaftId; readonly incarnation: number }
+  | { readonly type: 'synced'; readonly node: RaftId; readonly incarnation: number }
+  | { readonly type: 'applied'; readonly node: RaftId; readonly incarnation: number }
+  | { readonly type: 'flush'; readonly node: RaftId; readonly incarnation: number }
   /** Ends a pause. The missed ticks are processed before any deferred event. */
-  | { readonly type: 'wake'; readonly node: RaftId; readonly life: number; readonly ticks: number }
+  | { readonly type: 'wake'; readonly node: RaftId; readonly incarnation: number; readonly ticks: number }
   /** A deliberately faulty node stops waiting for its disk. */
-  | { readonly type: 'impatient'; readonly node: RaftId; readonly life: number; readonly responses: readonly Message[] }
+  | { readonly type: 'impatient'; readonly node: RaftId; readonly incarnation: number; readonly responses: readonly Message[] }
   /** A client requests a lease read. */
-  | { readonly type: 'lease-read'; readonly node: RaftId; readonly life: number; readonly request: number }
+  | { readonly type: 'lease-read'; readonly node: RaftId; readonly incarnation: number; readonly request: number }
   | { readonly type: 'unreachable'; readonly node: RaftId; readonly to: RaftId }
   /** A node receives a possibly false report that another process is dead. */
   | { readonly type: 'refused'; readonly node: RaftId; readonly by: RaftId }
   /** The node's turn to campaign after the leader was lost. */
-  | { readonly type: 'turn'; readonly node: RaftId; readonly life: number }
+  | { readonly type: 'turn'; readonly node: RaftId; readonly incarnation: number }
   | { readonly type: 'snapshot-sent'; readonly node: RaftId; readonly to: RaftId; readonly arrived: boolean }
   | { readonly type: 'restart'; readonly node: RaftId }
   | { readonly type: 'work' }

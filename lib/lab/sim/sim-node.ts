@@ -48,7 +48,7 @@ export class SimNode {
   pausedUntil = 0
   readonly #sim: SimContext
   readonly #random: Random
-  #life = 0
+  #incarnation = 0
   #core: SimCore | undefined
   #succession: Succession | undefined
   #app: App
@@ -89,8 +89,8 @@ export class SimNode {
   get isUp(): boolean {
     return this.#core !== undefined
   }
-  get life(): number {
-    return this.#life
+  get incarnation(): number {
+    return this.#incarnation
   }
   get applied(): number {
     return this.#app.applied
@@ -112,14 +112,14 @@ export class SimNode {
     assert(!this.isRetired, 'a node that lost its log stays away')
     const { hooks, plan } = this.#sim
     const storage = this.disk.storage
-    this.#life++
+    this.#incarnation++
     this.#app = appOf(storage.snapshot())
     this.view.restart()
-    const random = chanceFor(plan.seed, NODE_CONCERN * this.id + this.#life)
+    const random = chanceFor(plan.seed, NODE_CONCERN * this.id + this.#incarnation)
     const createCore = hooks.createCore ?? ((config: SimCoreConfig) => new RawNode(config))
     this.#core = createCore({ ...plan.core, id: this.id, storage, applied: this.#app.applied, random })
     this.#succession = new Succession(this.#core)
-    this.#sim.after(this.#random() * 10, { type: 'tick', node: this.id, life: this.#life })
+    this.#sim.after(this.#random() * 10, { type: 'tick', node: this.id, incarnation: this.#incarnation })
     this.#flush(this.#core)
   }
 
@@ -180,7 +180,7 @@ export class SimNode {
     this.drive(() => {
       const rank = this.#succession?.dead(by)
       if (rank === undefined) return
-      this.#sim.after(rank * STAGGER, { type: 'turn', node: this.id, life: this.#life })
+      this.#sim.after(rank * STAGGER, { type: 'turn', node: this.id, incarnation: this.#incarnation })
     })
   }
 
@@ -230,7 +230,7 @@ export class SimNode {
     this.#sim.after(this.#tickLength + drift * plan.driftMax, {
       type: 'tick',
       node: this.id,
-      life: this.#life,
+      incarnation: this.#incarnation,
     })
     this.drive((core) => core.tick())
   }
@@ -258,7 +258,7 @@ export class SimNode {
       return
     }
     const { durable, nextDelay } = isFailing ? this.disk.finishInVain() : this.disk.finish()
-    if (nextDelay !== undefined) this.#sim.after(nextDelay, { type: 'synced', node: this.id, life: this.#life })
+    if (nextDelay !== undefined) this.#sim.after(nextDelay, { type: 'synced', node: this.id, incarnation: this.#incarnation })
     this.#sim.checks.synced(this.view)
     for (const record of durable) {
       if (record.snapshot !== undefined) this.#restore(record.snapshot)
@@ -303,7 +303,7 @@ export class SimNode {
       if (this.view.isLeader) this.#sim.checks.commit(this.view, core.basicStatus().commit, this.#app.config)
       if (this.#isFlushDue) return
       this.#isFlushDue = true
-      this.#sim.after(this.#random() * 8, { type: 'flush', node: this.id, life: this.#life })
+      this.#sim.after(this.#random() * 8, { type: 'flush', node: this.id, incarnation: this.#incarnation })
     } else this.#flush(core)
   }
 
@@ -386,14 +386,14 @@ export class SimNode {
     }
     this.#unanswered.add(responses)
     if (diskAnswers === 'after-a-while') {
-      this.#sim.after(PATIENCE, { type: 'impatient', node: this.id, life: this.#life, responses })
+      this.#sim.after(PATIENCE, { type: 'impatient', node: this.id, incarnation: this.#incarnation, responses })
     }
   }
 
   #write(record: DiskWrite): void {
     if (this.#sim.plan.core.asyncStorageWrites) {
       const delay = this.disk.write(record)
-      if (delay !== undefined) this.#sim.after(delay, { type: 'synced', node: this.id, life: this.#life })
+      if (delay !== undefined) this.#sim.after(delay, { type: 'synced', node: this.id, incarnation: this.#incarnation })
     } else {
       this.disk.writeNow(record)
       if (record.mark !== undefined) this.disk.compact(record.mark.index - this.#sim.plan.trailingEntries)
@@ -402,7 +402,7 @@ export class SimNode {
 
   #scheduleApply(): void {
     const delay = -Math.log(1 - this.#random()) * this.#sim.plan.disk.applyMean
-    this.#sim.after(delay, { type: 'applied', node: this.id, life: this.#life })
+    this.#sim.after(delay, { type: 'applied', node: this.id, incarnation: this.#incarnation })
   }
 
   #respond(core: SimCore, responses: readonly Message[]): void {

@@ -142,8 +142,8 @@ export class Workload {
     }
   }
 
-  #readByLease({ id, life }: SimNode): void {
-    this.#group.after(0, { type: 'lease-read', node: id, life, request: ++this.#lastRead })
+  #readByLease({ id, incarnation }: SimNode): void {
+    this.#group.after(0, { type: 'lease-read', node: id, incarnation, request: ++this.#lastRead })
   }
 
   /** With lease reads, prefer pausing the leader. */
@@ -160,7 +160,7 @@ export class Workload {
     if (plan.work['lease-read'] > 0) this.#readByLease(node)
     if (plan.hastyTimersRate === 0 || this.#random() >= plan.hastyTimersRate) return
     const ticks = Math.floor(span / TICK)
-    this.#group.after(span - JUST_BEFORE, { type: 'wake', node: node.id, life: node.life, ticks })
+    this.#group.after(span - JUST_BEFORE, { type: 'wake', node: node.id, incarnation: node.incarnation, ticks })
   }
 
   /** Breaks a link in one or both directions, or only briefly. Each end may get a false report that the other is dead. */

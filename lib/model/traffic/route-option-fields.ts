@@ -36,7 +36,7 @@ const ranges = listOf(
 )
 const mediaTypes = listOf(text(/^[-\w.+]{1,64}\/[-\w.+]{1,128}$/, 'a media type such as text/html'), 64, 'media types')
 const requests = integerInRange(1, 1_000_000, 'requests')
-const lifeMs = integerInRange(0, 400 * dayMs, 'milliseconds')
+const lifetimeMs = integerInRange(0, 400 * dayMs, 'milliseconds')
 const url = (form: RegExp, expected: string) =>
   refine(text(form, expected), (input) => URL.canParse(input.includes('://') ? input : `http://${input}`), expected)
 
@@ -66,7 +66,7 @@ export const routeOptionFields = {
       headers: { ...option, schema: listOf(token('the name of a header'), 64, 'names of headers') },
       expose: { ...option, schema: listOf(token('the name of a header'), 64, 'names of headers') },
       credentials: { ...option, schema: flag() },
-      maxAgeMs: { ...option, schema: lifeMs },
+      maxAgeMs: { ...option, schema: lifetimeMs },
     },
   },
   rateLimit: {

@@ -66,7 +66,7 @@ export class Gossip implements AsyncDisposable {
   readonly #scopes = new Map<string, Scope>()
   #epoch: number
   /** An epoch above all those used in scopes that were left. Versions may restart only in a new epoch. */
-  #nextLife = 0
+  #nextEpoch = 0
   /** When each owner's last update arrived, by the local clock. */
   readonly #heardMs = new Map<string, number>()
   /** Undefined while stopped. */
@@ -126,7 +126,7 @@ export class Gossip implements AsyncDisposable {
     const space = new Space({
       scope,
       self,
-      epoch: Math.max(this.#nextLife, this.#epoch),
+      epoch: Math.max(this.#nextEpoch, this.#epoch),
       part,
       random,
       accepts: (from, owner) => accepts(scope, from, owner),
@@ -153,7 +153,7 @@ export class Gossip implements AsyncDisposable {
   leave(scope: string): void {
     const space = this.#scopes.get(scope)?.space
     if (space === undefined) return
-    this.#nextLife = Math.max(this.#nextLife, space.ownEpoch + 1)
+    this.#nextEpoch = Math.max(this.#nextEpoch, space.ownEpoch + 1)
     this.#overfull += space.overfull
     this.#scopes.delete(scope)
   }
@@ -189,7 +189,7 @@ export class Gossip implements AsyncDisposable {
   }
 
   /** The epoch of the owner's rows in a scope. */
-  lifeOf(scope: string, owner: string): number | undefined {
+  epochOf(scope: string, owner: string): number | undefined {
     return this.#scopes.get(scope)?.space.summary(owner)?.epoch
   }
 

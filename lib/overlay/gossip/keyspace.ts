@@ -184,14 +184,14 @@ export class Keyspace {
   /** The rows that a node at `peer` lacks, limited as in `deltaSince`. Undefined if there is nothing to send. */
   deltaFor(peer: Summary, budgetBytes: number): Delta | undefined {
     if (!this.isComplete) return undefined
-    const isSameLife = peer.epoch === this.#epoch
+    const isSameEpoch = peer.epoch === this.#epoch
     // A peer that is ahead but has purged less receives our purge version once we have caught up.
     const hasAll = peer.max > this.#max || (peer.max === this.#max && peer.gc >= this.#gc)
-    if (peer.epoch > this.#epoch || (isSameLife && hasAll)) return undefined
+    if (peer.epoch > this.#epoch || (isSameEpoch && hasAll)) return undefined
     // The peer has purged deletions that we never saw. We may still hold those rows, so it would reject our delta.
-    if (isSameLife && peer.gc > this.#max) return undefined
-    const reset = isSameLife && peer.max < this.#gc && peer.gc < this.#gc
-    const delta = this.deltaSince(isSameLife && !reset ? peer.max : 0, budgetBytes)
+    if (isSameEpoch && peer.gc > this.#max) return undefined
+    const reset = isSameEpoch && peer.max < this.#gc && peer.gc < this.#gc
+    const delta = this.deltaSince(isSameEpoch && !reset ? peer.max : 0, budgetBytes)
     return reset ? { ...delta, reset } : delta
   }
 
@@ -230,7 +230,7 @@ export class Keyspace {
     if (delta.epoch === this.#epoch && delta.max < this.#gc) return 'old'
     if (delta.epoch > this.#epoch) {
       if (delta.from > 0) return 'gap'
-      this.#newLife(delta.epoch)
+      this.#beginEpoch(delta.epoch)
     } else if (delta.reset && this.#max < delta.gc && this.#gc < delta.gc) this.#doubt(delta.gc)
     else if (delta.from > this.#max || this.#missedTombstones(delta)) return 'gap'
     // A copy that starts empty never held the rows of the purged tombstones.
@@ -249,13 +249,13 @@ export class Keyspace {
 
   /** Deletes the rows on all nodes by starting an empty epoch for the owner. An owner that still runs moves above that epoch. */
   retract(): void {
-    this.#newLife(this.#epoch + 1)
+    this.#beginEpoch(this.#epoch + 1)
     this.#max = retractedMax
   }
 
   /** Takes every row away. */
   clear(): void {
-    this.#newLife(this.#epoch)
+    this.#beginEpoch(this.#epoch)
   }
 
   /** Whether the sender has purged tombstones that this copy never received. */
@@ -319,7 +319,7 @@ export class Keyspace {
     this.#compact()
   }
 
-  #newLife(epoch: number): void {
+  #beginEpoch(epoch: number): void {
     const gone = [...this.rows()]
     this.#forgetAll(epoch)
     for (const row of gone) this.#tell(row, row.value, undefined)

@@ -56,13 +56,13 @@ const forgetMs = 60_000
 const lingerMs = 5_000
 
 /** Gossip epochs reserved for each start of a process. */
-const livesPerStart = 2 ** 16
+const epochsPerStart = 2 ** 16
 
 type Members = Pick<PeerMembership, 'member' | 'presentStart' | 'observe' | 'members'>
 
 /** The first gossip epoch of a given start. A row's epoch thus shows which start wrote it. */
-export function firstLifeOf(start: number): number {
-  return start * livesPerStart
+export function firstEpochOf(start: number): number {
+  return start * epochsPerStart
 }
 
 export class NetworkGossip implements EndpointSink {
@@ -251,7 +251,7 @@ export class NetworkGossip implements EndpointSink {
   #isPresent(network: NetworkRef, owner: string): boolean {
     if (owner === this.#o.node) return true
     const start = this.#members?.presentStart(owner)
-    return start !== undefined && (this.#o.gossip.lifeOf(scopeOf(network), owner) ?? 0) >= firstLifeOf(start)
+    return start !== undefined && (this.#o.gossip.epochOf(scopeOf(network), owner) ?? 0) >= firstEpochOf(start)
   }
 
   /**
@@ -300,7 +300,7 @@ export class NetworkGossip implements EndpointSink {
     }
     this.#strays = strays
     // Membership may have raised this node's epoch to refute a rumour with a higher one.
-    gossip.startedAs(firstLifeOf(this.#members?.presentStart(node) ?? 0))
+    gossip.startedAs(firstEpochOf(this.#members?.presentStart(node) ?? 0))
     this.#forgetUnknown()
     this.#meetAll() // cheaper now than from another timer
   }

@@ -27,7 +27,7 @@ import {
 import type { Store } from '../../protocol/store/index.js'
 import type { Agent } from '../../runtime/agent/index.js'
 import { PeerEndpoints } from '../discovery/endpoints.js'
-import { firstLifeOf, NetworkGossip } from '../discovery/network-gossip.js'
+import { firstEpochOf, NetworkGossip } from '../discovery/network-gossip.js'
 import { OwnEndpoints } from '../discovery/own-endpoints.js'
 import { ClockDifferences } from '../host/clock-differences.js'
 import { LoadAges } from '../host/load-ages.js'
@@ -79,7 +79,7 @@ export class PeerGossip implements AsyncDisposable {
     this.#role = role
     this.#gossip = new Gossip({
       self: node,
-      epoch: firstLifeOf(epoch),
+      epoch: firstEpochOf(epoch),
       clock,
       random,
       send: (to, bytes) => pool.send(to, 'gossip', bytes),

@@ -67,7 +67,7 @@ export interface AccessKeys {
 }
 
 /** A hundred years. */
-const lifeMsMax = 36_525 * 86_400_000
+const lifetimeMsMax = 36_525 * 86_400_000
 const lifetimeMessage = 'expected milliseconds above 0, and at most 100 years'
 
 /** @internal */
@@ -78,7 +78,7 @@ export const accessMethods = {
       role: v.picklist(keyRoles, `expected one of ${keyRoles.join(', ')}`),
       fingerprint: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/)),
       expiresInMs: v.optional(
-        v.pipe(v.number(lifetimeMessage), v.minValue(1, lifetimeMessage), v.maxValue(lifeMsMax, lifetimeMessage)),
+        v.pipe(v.number(lifetimeMessage), v.minValue(1, lifetimeMessage), v.maxValue(lifetimeMsMax, lifetimeMessage)),
       ),
     }),
     result: returns<{ readonly created: AccessKey; readonly anchor: string; readonly addresses: readonly string[] }>(),

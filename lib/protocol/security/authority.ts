@@ -77,13 +77,13 @@ export function issueFrom(
   context: AuthorityWorld,
   subject: Subject,
   publicKey: Uint8Array,
-  lifeMs: number,
+  lifetimeMs: number,
 ): Uint8Array {
   return issueCertificate(
     issuerOf(issuingRoot(access), context),
     subject,
     publicKey,
-    validityOf(context.nowMs, lifeMs),
+    validityOf(context.nowMs, lifetimeMs),
     randomBytes(serialBytes),
   )
 }
@@ -189,8 +189,8 @@ function issuerOf(root: Root, { cluster, dataKey }: AuthorityWorld): Issuer {
   return { name: { cluster, id: subject.name }, keys }
 }
 
-function validityOf(nowMs: number, lifeMs: number): Validity {
-  return { notBeforeMs: nowMs - lifetimes.backdateMs, notAfterMs: nowMs + lifeMs }
+function validityOf(nowMs: number, lifetimeMs: number): Validity {
+  return { notBeforeMs: nowMs - lifetimes.backdateMs, notAfterMs: nowMs + lifetimeMs }
 }
 
 function keyPurpose(certificate: Uint8Array): string {

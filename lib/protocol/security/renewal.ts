@@ -42,9 +42,9 @@ export function renewalDelayMs(validity: Validity, chance: number, nowMs: number
   const leftMs = renewalAtMs(validity, chance) - nowMs
   if (leftMs > 0 && isInTime(validity, nowMs)) return Math.min(leftMs, checkIntervalMs)
   if (failures === 0) return 0
-  const lifeMs = validity.notAfterMs - validity.notBeforeMs
-  const baseMs = Math.max(retryMinMs, Math.min(lifeMs * retryShare, 60_000))
-  return Math.min(baseMs * 2 ** Math.min(failures - 1, 16), retryMaxMs, Math.max(retryMinMs, lifeMs * retryShare * 5))
+  const lifetimeMs = validity.notAfterMs - validity.notBeforeMs
+  const baseMs = Math.max(retryMinMs, Math.min(lifetimeMs * retryShare, 60_000))
+  return Math.min(baseMs * 2 ** Math.min(failures - 1, 16), retryMaxMs, Math.max(retryMinMs, lifetimeMs * retryShare * 5))
 }
 
 /**

@@ -105,7 +105,7 @@ export interface Assigned {
   readonly genericIds?: Readonly<Record<string, readonly string[]>>
   /** What to run, with the defaults filled in. */
   readonly spec: ResolvedServiceSpec['task']
-  /** The task's own copies, by target. A driver must not store them beyond the task's life, and must zero them after use. */
+  /** The task's own copies, by target. A driver must not store them beyond the task's lifetime, and must zero them after use. */
   readonly secrets: ReadonlyMap<string, Uint8Array>
   /** The task's own copies, by target. A target is a path that cannot escape its directory. */
   readonly configs: ReadonlyMap<string, Uint8Array>

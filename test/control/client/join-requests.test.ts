@@ -78,9 +78,9 @@ t.test('a joining node waits briefly for a live ephemeral node’s name, and lon
   const byFollower = await joining((nowMs) => (nowMs < 33_000 ? 'silent' : 'free'), ['follower:1', 'leader:1'])
   t.match(byFollower, { end: 'taken in', left: 0 }, 'also where a follower is asked first')
   const code = 'ERR_SKEIN_ALREADY_EXISTS'
-  const lives = await joining(() => 'alive')
-  t.match(lives, { end: { code, detail: { kind: 'node', name: 'w1' } }, left: 0 })
-  t.ok(lives.atMs >= 10_000 && lives.atMs < 13_000, `${lives.atMs} ms`)
+  const alive = await joining(() => 'alive')
+  t.match(alive, { end: { code, detail: { kind: 'node', name: 'w1' } }, left: 0 })
+  t.ok(alive.atMs >= 10_000 && alive.atMs < 13_000, `${alive.atMs} ms`)
   const silent = await joining(() => 'silent')
   t.match(silent, { end: { code }, left: 0 })
   t.ok(silent.atMs >= 45_000 && silent.atMs < 50_000, `${silent.atMs} ms`)

@@ -3,14 +3,14 @@ import type { RestartPolicy } from '../../../lib/model/spec/service.js'
 import type { Task, TaskState } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
 
-/** Ends the task `livesMs` after each start. Returns the delays between each end and the next start. */
-function pauses(restart: RestartPolicy, lives: readonly number[], end: TaskState = 'failed', latencyMs = 0): number[] {
+/** Ends the task `uptimeMs` after each start. Returns the delays between each end and the next start. */
+function pauses(restart: RestartPolicy, uptimes: readonly number[], end: TaskState = 'failed', latencyMs = 0): number[] {
   const cluster = new BenchCluster()
   cluster.nodes(1)
   const web = cluster.service('web', { restart })
   cluster.settle()
-  return lives.map((livesMs) => {
-    cluster.nowMs += livesMs
+  return uptimes.map((uptimeMs) => {
+    cluster.nowMs += uptimeMs
     const endedMs = cluster.nowMs
     cluster.observe(cluster.inSlot(web, 1).at(-1) as Task, end)
     cluster.nowMs += latencyMs

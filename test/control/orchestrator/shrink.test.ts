@@ -77,14 +77,14 @@ const story = fc.record({
   attemptsMax: fc.integer({ min: 1, max: 3 }),
   delayMs: fc.constantFrom(0, 50, 5_000),
   /** The time from a task's start to the report of its exit. */
-  livesMs: fc.integer({ min: 0, max: provenMs - 100 }),
+  uptimeMs: fc.integer({ min: 0, max: provenMs - 100 }),
   scaledAtMs: fc.oneof(fc.integer({ min: 0, max: 3_000 }), fc.integer({ min: 0, max: 30_000 })),
   stepMs: fc.integer({ min: 20, max: 90 }),
 })
 
 t.test('a scale-down at any moment keeps the slots that run well, and reports no failure', async () => {
   fc.assert(
-    fc.property(story, ({ nodes, good, bad, attemptsMax, delayMs, livesMs, scaledAtMs, stepMs }) => {
+    fc.property(story, ({ nodes, good, bad, attemptsMax, delayMs, uptimeMs, scaledAtMs, stepMs }) => {
       const cluster = new BenchCluster()
       cluster.nodes(nodes)
       const replicas = good + bad.length
@@ -105,7 +105,7 @@ t.test('a scale-down at any moment keeps the slots that run well, and reports no
         if (isScaled) assert.equal(outlookOf(cluster, web).exhausted, undefined)
         cluster.settle()
         for (const task of cluster.running(web))
-          if (isBad(task.slot) && cluster.nowMs >= task.observedAtMs + livesMs) cluster.observe(task, 'failed')
+          if (isBad(task.slot) && cluster.nowMs >= task.observedAtMs + uptimeMs) cluster.observe(task, 'failed')
         if (isScaled) assert.equal(outlookOf(cluster, web).exhausted, undefined)
         cluster.nowMs += stepMs
         calmSteps = isScaled && outlookOf(cluster, web).isReached ? calmSteps + 1 : 0

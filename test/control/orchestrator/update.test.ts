@@ -294,7 +294,7 @@ t.test('a task that may not be started again and lost its node does not hold the
 })
 
 t.test('a version that crashes soon after its start costs few slots, however often it is tried', async (t) => {
-  for (const livesMs of [1_000, 4_000, 6_000, 12_000] as const) {
+  for (const uptimeMs of [1_000, 4_000, 6_000, 12_000] as const) {
     const { cluster, web } = running({ replicas: 6 })
     cluster.nowMs += 60_000
     cluster.update(web, { replicas: 6, task: { command: ['crashes'] } })
@@ -305,11 +305,11 @@ t.test('a version that crashes soon after its start costs few slots, however oft
         if (specVersion === 1 || observed !== 'running') continue
         const sinceMs = began.get(handle) ?? cluster.nowMs
         began.set(handle, sinceMs)
-        if (cluster.nowMs - sinceMs >= livesMs) cluster.apply(failure(handle))
+        if (cluster.nowMs - sinceMs >= uptimeMs) cluster.apply(failure(handle))
       }
     }
     const old = cluster.running(web).filter(({ specVersion }) => specVersion === 1).length
-    t.equal(old, { 1000: 5, 4000: 5, 6000: 4, 12000: 2 }[livesMs], `of six ${old} are left where it lives ${livesMs} ms`)
+    t.equal(old, { 1000: 5, 4000: 5, 6000: 4, 12000: 2 }[uptimeMs], `of six ${old} are left where it lives ${uptimeMs} ms`)
   }
 })
 

@@ -1,4 +1,4 @@
-/** One life of a host: network, mount, host name and process namespaces that end together. */
+/** One boot of a host: network, mount, host name and process namespaces that end together. */
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'

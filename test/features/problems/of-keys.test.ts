@@ -4,9 +4,9 @@ import { endOfExpiringKey, findExpiringKeys } from '../../../lib/features/proble
 
 const [day, wallMs] = [86_400_000, Date.UTC(2030, 0, 1)]
 
-function problemContextOf(lifeDays: number, leftDays: number, idleDays: number): ProblemContext {
+function problemContextOf(lifetimeDays: number, leftDays: number, idleDays: number): ProblemContext {
   const expiresAtMs = wallMs + leftDays * day
-  const times = { createdAtMs: expiresAtMs - lifeDays * day, expiresAtMs, usedAtMs: wallMs - idleDays * day }
+  const times = { createdAtMs: expiresAtMs - lifetimeDays * day, expiresAtMs, usedAtMs: wallMs - idleDays * day }
   const key = { id: 'k1', name: 'app', role: 'coordinator', namespace: 'shop', ...times }
   return { wallMs, view: { accessKeys: () => [key], accessKey: () => key } } as unknown as ProblemContext
 }
@@ -16,13 +16,13 @@ t.test('a key is listed in its last week, if it is in use and was meant to last'
     [...findExpiringKeys(problemContextOf(90, 6, 0))],
     [{ id: 'accessKey/k1', scope: 'shop', title: /key shop\/app .*6 days/, remedy: /access revoke app --namespace shop/ }],
   )
-  for (const [life, left, idle] of [
+  for (const [lifetime, left, idle] of [
     [90, 8, 0],
     [90, 6, 8],
     [90, 6, Infinity],
     [1, 0.5, 0],
     [90, -1, 1],
   ] as const)
-    t.same([...findExpiringKeys(problemContextOf(life, left, idle))], [], `${life} ${left} ${idle}`)
+    t.same([...findExpiringKeys(problemContextOf(lifetime, left, idle))], [], `${lifetime} ${left} ${idle}`)
   t.same(endOfExpiringKey(problemContextOf(90, -1, 1), 'k1'), { is: 'closed', reason: 'the key has expired' })
 })

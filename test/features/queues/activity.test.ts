@@ -115,8 +115,17 @@ t.test('events follow a job through a retry and its removal, and a refused comma
   second.events[Symbol.dispose]()
   await cluster.settle(queue.remove('j'))
   await cluster.run(100)
-  const life = ['waiting j', 'active j', 'progress j 50', 'failed j oops', 'delayed j', 'waiting j', 'active j', 'completed j']
-  t.strictSame([first.seen, second.seen], [[...life, 'removed j'], life])
+  const lifecycle = [
+    'waiting j',
+    'active j',
+    'progress j 50',
+    'failed j oops',
+    'delayed j',
+    'waiting j',
+    'active j',
+    'completed j',
+  ]
+  t.strictSame([first.seen, second.seen], [[...lifecycle, 'removed j'], lifecycle])
   first.events[Symbol.dispose]()
   await cluster.run(31_000)
   t.equal(cluster.leader.queues.activity.events.isRecording('q'), false)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Admission, linkLifeMs } from '../../../lib/features/web/dashboard/admission.js'
+import { Admission, linkLifetimeMs } from '../../../lib/features/web/dashboard/admission.js'
 import { routeUrls } from '../../../lib/features/web/dashboard/detail-rows.js'
 import { accessTokenIn } from '../../../lib/features/web/dashboard/key-sessions.js'
 import { serviceRow, taskRows } from '../../../lib/features/web/dashboard/rows.js'
@@ -67,7 +67,7 @@ t.test('a key works once, expires, and is not a token', async (t) => {
   t.equal(admission.accessOf(key), undefined)
   const { token } = admission.redeem(key) as { token: string }
   t.equal(admission.redeem(key), 'unknown')
-  nowMs = linkLifeMs + 1
+  nowMs = linkLifetimeMs + 1
   t.equal(admission.redeem(late), 'expired')
   t.equal(admission.accessOf(token), 'read')
 })

@@ -556,7 +556,7 @@ function huge(random: Random, from: string): GossipMessage {
 t.test('messages with lists of maximum size do not crash a manager', async (t) => {
   const random = seededRandom(Number(process.env.SKEIN_FUZZ_SEED ?? 12))
   let [read, responded, largestBytes] = [0, 0, 0]
-  for (let life = 0; life < 6; life++) {
+  for (let incarnation = 0; incarnation < 6; incarnation++) {
     const clock = new ManualClock()
     await using gossip = new Gossip({
       self: 'm1',
@@ -577,7 +577,7 @@ t.test('messages with lists of maximum size do not crash a manager', async (t) =
     gossip.start()
     const table = gossip.table(scope, '', natural)
     for (let round = 0; round < 30; round++) {
-      const from = pick(random, life % 2 === 0 ? ['w1', 'w2'] : ['w1', 'm2']) as string
+      const from = pick(random, incarnation % 2 === 0 ? ['w1', 'w2'] : ['w1', 'm2']) as string
       gossip.receive(from, encodeGossip(huge(random, from)))
       gossip.receive(from, encodeGossip({ type: 'fingerprint', scope, hash: new Uint8Array(8) }))
       gossip.receive(from, encodeGossip({ type: 'buckets', scope, hashes: new Uint8Array(2_048).fill(round) }))

@@ -262,14 +262,14 @@ t.test('an update dropped by a congested link is sent as soon as there is capaci
 
 t.test('leaving scopes keeps only one epoch, higher than all epochs used in them', async (t) => {
   const gossip = setUp().add('a', 'holder')
-  const lifeIn = (scope: string): number => {
+  const epochIn = (scope: string): number => {
     gossip.join(scope, { part: 'holder' })
-    return gossip.lifeOf(scope, 'a') ?? 0
+    return gossip.epochOf(scope, 'a') ?? 0
   }
-  const first = lifeIn('one')
-  t.equal(lifeIn('two'), first)
+  const first = epochIn('one')
+  t.equal(epochIn('two'), first)
   gossip.leave('one')
   gossip.leave('two')
-  t.equal(lifeIn('three'), first + 1)
-  t.equal(lifeIn('one'), first + 1)
+  t.equal(epochIn('three'), first + 1)
+  t.equal(epochIn('one'), first + 1)
 })

@@ -289,17 +289,17 @@ t.test('a member that failed five times in a row is damped until its penalty has
 t.test('accusations by live members survive the limit, and credible accusations merge in any order', async (t) => {
   const by = (number: number, saw: Accusation['saw'] = 'silent'): Accusation => ({ by: nodeId(number), saw })
   const dead = [1, 2, 3, 4, 5].map((number) => by(number, 'refused'))
-  const lives = (id: NodeId): boolean => id > nodeId(5)
+  const isAlive = (id: NodeId): boolean => id > nodeId(5)
   t.equal(mergeAccusations(dead, [by(9)]), dead)
-  const one = mergeAccusations(dead, [by(9)], lives)
+  const one = mergeAccusations(dead, [by(9)], isAlive)
   t.ok(one.length === 5 && one.some((each) => each.by === nodeId(9)))
-  t.equal(mergeAccusations(one, dead, lives), one, 'the dead do not come back')
-  const both = mergeAccusations(one, [by(8)], lives)
+  t.equal(mergeAccusations(one, dead, isAlive), one, 'the dead do not come back')
+  const both = mergeAccusations(one, [by(8)], isAlive)
   t.strictSame(
-    both.filter((each) => lives(each.by)),
+    both.filter((each) => isAlive(each.by)),
     [by(8), by(9)],
   )
-  t.strictSame(mergeAccusations(mergeAccusations(dead, [by(8)], lives), [by(9)], lives), both)
+  t.strictSame(mergeAccusations(mergeAccusations(dead, [by(8)], isAlive), [by(9)], isAlive), both)
 })
 
 t.test('a tombstone expires after a day, however often the peer restarts', async (t) => {

@@ -24,13 +24,13 @@ const authority = await TestAuthority.make()
 const startMs = Date.now()
 const node = 'manager00001'
 
-function issue(publicKey: Uint8Array, nowMs: number, lifeMs: number = lifetimes.nodeMs): Uint8Array {
+function issue(publicKey: Uint8Array, nowMs: number, lifetimeMs: number = lifetimes.nodeMs): Uint8Array {
   return issueFrom(
     authority.access,
     authority.world(nowMs),
     { cluster: authority.cluster, role: 'manager', id: node },
     publicKey,
-    lifeMs,
+    lifetimeMs,
   )
 }
 

@@ -198,8 +198,8 @@ t.test('following the plan comes to rest, with as many living voters as wanted i
       fc.property(situation, ({ wanted, members }) => {
         let conf = confOf(members)
         const known = new Map(Object.entries(members).map(([id, { health }]) => [Number(id), health]))
-        const lives = (id: RaftId): boolean => id === 1 || known.get(id) !== dead
-        const isHealthy = (id: RaftId): boolean => lives(id) && known.get(id) !== silent
+        const isAlive = (id: RaftId): boolean => id === 1 || known.get(id) !== dead
+        const isHealthy = (id: RaftId): boolean => isAlive(id) && known.get(id) !== silent
         const hasQuorum = conf.voters.filter(isHealthy).length * 2 > conf.voters.length
         for (let i = 0; ; i++) {
           const { step } = planAutopilot({ self: 1, conf, members: known }, nowMs, options(wanted))
@@ -207,7 +207,7 @@ t.test('following the plan comes to rest, with as many living voters as wanted i
           if (i > 30) return false
           conf = changeSimply(conf, [{ type: typeOf[step.act], nodeId: step.id }])
         }
-        const living = conf.voters.filter(lives).length
+        const living = conf.voters.filter(isAlive).length
         const standby = conf.learners.filter((id) => known.get(id) === ready).length
         return !hasQuorum || living >= wanted || standby === 0
       }),

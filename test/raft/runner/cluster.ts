@@ -186,7 +186,7 @@ export class Cluster {
   readonly #live = new Map<RaftId, LivePeer>()
   readonly #cut = new Set<RaftId>()
   readonly #waiting = new Set<() => void>()
-  #lives = 0
+  #starts = 0
   piecesCarried = 0
   /** Sees every piece of a snapshot on its way, may change it, and loses it by throwing. */
   onPiece: ((piece: Buffer, to: RaftId) => Buffer) | undefined
@@ -227,7 +227,7 @@ export class Cluster {
       stateMachine: machine,
       transport: this.#transport(id),
       clock,
-      random: seededRandom(id * 1000 + this.#lives++),
+      random: seededRandom(id * 1000 + this.#starts++),
       tickMs: 20,
       files,
       ...options,

@@ -1,4 +1,4 @@
-/** A backup's whole life on SeaweedFS: written, verified, pruned, and restored on another machine. */
+/** A backup's whole lifecycle on SeaweedFS: written, verified, pruned, and restored on another machine. */
 import t from 'tap'
 import { createPeer, dockerDriver, listBackups, restoreRun, verifyBackup } from '../../../lib/index.js'
 import { shellIn } from '../../support/databases.js'

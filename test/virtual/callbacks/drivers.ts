@@ -57,7 +57,7 @@ export async function firstTask(peer: Peer) {
 type Use = (peer: Peer, task: string, cell: Cell) => Promise<unknown>
 
 /** Runs a task, uses it, and removes it. */
-async function lifeOf(cell: Cell, { driver, running }: ReturnType<typeof toyDriver>, use?: Use): Promise<void> {
+async function runLifecycle(cell: Cell, { driver, running }: ReturnType<typeof toyDriver>, use?: Use): Promise<void> {
   const peer = await cell.startPeer({ drivers: [driver] })
   await peer.services.create(toySpec, { wait: true }).catch((error: unknown) => {
     assert.equal(running.size, 0, 'a failed task has been stopped')
@@ -79,7 +79,7 @@ function unitRow(method: string, outcomes: Outcomes, use?: Use): Row {
     run(cell) {
       const toy = toyDriver((unit) => ({ [method]: cell.faulty(unit[method]) }))
       if (method !== 'stop') cell.atEnd(() => assert.equal(toy.running.size, 0))
-      return lifeOf(cell, toy, use)
+      return runLifecycle(cell, toy, use)
     },
   }
 }
@@ -90,7 +90,7 @@ function driverRow(method: string, outcomes: Outcomes): Row {
     named: new RegExp(`driver toy: .*${method}|could not ${method}`),
     outcomes,
     run: (cell) =>
-      lifeOf(
+      runLifecycle(
         cell,
         toyDriver(undefined, (driver) => ({ [method]: cell.faulty(driver[method]) })),
       ),
@@ -143,13 +143,13 @@ export const driverRows: readonly Row[] = [
     covers: ['TaskExecOptions.onStart'],
     named: /onStart/,
     outcomes: cancelling,
-    run: (cell) => lifeOf(cell, toyDriver(), (peer, task) => peer.tasks.exec(task, ['0'], { onStart: cell.faulty() })),
+    run: (cell) => runLifecycle(cell, toyDriver(), (peer, task) => peer.tasks.exec(task, ['0'], { onStart: cell.faulty() })),
   },
   {
     covers: ['ExecOptions.onOutput'],
     named: /onOutput/,
     outcomes: awaited,
-    run: (cell) => lifeOf(cell, toyDriver(), (peer, task) => peer.tasks.exec(task, ['0'], { onOutput: cell.faulty() })),
+    run: (cell) => runLifecycle(cell, toyDriver(), (peer, task) => peer.tasks.exec(task, ['0'], { onOutput: cell.faulty() })),
   },
   {
     covers: ['JobStreams.onOutput'],

@@ -200,8 +200,8 @@ export class JoinServer implements JoinApi {
   stopgap(node: string, publicKey: Uint8Array, untilMs: number): Uint8Array | undefined {
     const { cluster } = this.#deps.store.view()
     if (cluster === undefined) return undefined
-    const lifeMs = Math.max(lifetimes.stopgapMs, untilMs - this.#deps.wallMs())
-    return this.#issue(cluster.access, { cluster: cluster.id, role: 'manager', id: node }, publicKey, lifeMs)
+    const lifetimeMs = Math.max(lifetimes.stopgapMs, untilMs - this.#deps.wallMs())
+    return this.#issue(cluster.access, { cluster: cluster.id, role: 'manager', id: node }, publicKey, lifetimeMs)
   }
 
   /**
@@ -350,8 +350,8 @@ export class JoinServer implements JoinApi {
     return certificate
   }
 
-  #issue(access: Access, subject: Subject, publicKey: Uint8Array, lifeMs: number): Uint8Array {
-    return issueFrom(access, this.#authority(), subject, checkPublicKey(publicKey), lifeMs)
+  #issue(access: Access, subject: Subject, publicKey: Uint8Array, lifetimeMs: number): Uint8Array {
+    return issueFrom(access, this.#authority(), subject, checkPublicKey(publicKey), lifetimeMs)
   }
 
   #authority(): AuthorityWorld {

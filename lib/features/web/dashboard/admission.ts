@@ -3,7 +3,7 @@ import type { Clock } from '../../../base/clock.js'
 import type { Access } from './protocol.js'
 
 /** Long enough to open a tunnel first, and short enough that a link in an old log is worthless. */
-export const linkLifeMs = 15 * 60_000
+export const linkLifetimeMs = 15 * 60_000
 /** The limit on unused links, and on sessions. Beyond it the oldest is dropped. */
 const retainedMax = 1_000
 
@@ -18,7 +18,7 @@ export class Admission {
   }
 
   newKey(access: Access): string {
-    return issue(this.#links, { access, untilMs: this.#clock.now() + linkLifeMs })
+    return issue(this.#links, { access, untilMs: this.#clock.now() + linkLifetimeMs })
   }
 
   redeem(key: string): { readonly token: string; readonly access: Access } | 'expired' | 'unknown' {

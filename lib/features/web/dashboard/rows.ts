@@ -148,8 +148,8 @@ export function taskRows(tasks: readonly Task[], wallMs: number): TaskRow[] {
     const isLastFailure = later === undefined && hasFailed(task) && task.current && task.desired !== 'remove'
     if (isTerminal(task.observed) && !isLastFailure) return []
     const isRunning = task.observed === 'running' && !task.away
-    const life = { createdAtMs: task.createdAt.getTime(), restarts: restartsOf(tasks, at), isRunning }
-    return [{ id, service, serviceName, slot, node, version, ...life, ...taskCondition(task, earlier, wallMs) }]
+    const lifecycle = { createdAtMs: task.createdAt.getTime(), restarts: restartsOf(tasks, at), isRunning }
+    return [{ id, service, serviceName, slot, node, version, ...lifecycle, ...taskCondition(task, earlier, wallMs) }]
   })
 }
 

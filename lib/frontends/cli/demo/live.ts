@@ -108,8 +108,8 @@ function processOf(fleet: Fleet, peer: DemoPeer): DemoProcess {
   const gossip = fleet.sightings.of(name)
   // A peer reports only changes, so the members that it knew when it started count as alive.
   if (pid !== undefined && fleet.alive(peer))
-    return { name, role, gossip: gossip ?? (ready && 'alive'), life: { state: 'running', pid } }
-  return { name, role, gossip, life: { state: ready === undefined ? 'starting' : 'dead' } }
+    return { name, role, gossip: gossip ?? (ready && 'alive'), lifecycle: { state: 'running', pid } }
+  return { name, role, gossip, lifecycle: { state: ready === undefined ? 'starting' : 'dead' } }
 }
 
 function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, print, ending }: Stage): void {

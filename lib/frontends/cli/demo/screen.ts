@@ -11,7 +11,10 @@ export interface DemoProcess {
   readonly role: 'manager' | 'worker'
   /** What the other peers' failure detectors believe of it. */
   readonly gossip: Liveness | undefined
-  readonly life: { readonly state: 'starting' } | { readonly state: 'running'; readonly pid: number } | { readonly state: 'dead' }
+  readonly lifecycle:
+    | { readonly state: 'starting' }
+    | { readonly state: 'running'; readonly pid: number }
+    | { readonly state: 'dead' }
 }
 
 /** One moment of the demo, as people see it. */
@@ -86,11 +89,18 @@ function headline({ status, processes }: Picture): string {
 }
 
 function nodeLines({ processes, nodes, status, width }: Picture): readonly string[] {
-  const rows = processes.map(({ name, role, gossip, life }) => {
+  const rows = processes.map(({ name, role, gossip, lifecycle }) => {
     const node = nodes.find((each) => each.name === name)
-    const raft = node === undefined || life.state !== 'running' ? '–' : node.leader ? `★ leader t${status?.term}` : node.raft
-    const tasks = life.state === 'dead' ? 0 : (node?.tasks ?? 0)
-    return [name, life.state === 'running' ? String(life.pid) : life.state, role, raft ?? '–', gossip ?? '–', String(tasks)]
+    const raft = node === undefined || lifecycle.state !== 'running' ? '–' : node.leader ? `★ leader t${status?.term}` : node.raft
+    const tasks = lifecycle.state === 'dead' ? 0 : (node?.tasks ?? 0)
+    return [
+      name,
+      lifecycle.state === 'running' ? String(lifecycle.pid) : lifecycle.state,
+      role,
+      raft ?? '–',
+      gossip ?? '–',
+      String(tasks),
+    ]
   })
   const head = ['NODE', 'PID', 'ROLE', 'RAFT', 'GOSSIP', 'TASKS']
   return columns([head, ...rows].map((row) => row.filter((_, at) => width >= roleWidthMin || head[at] !== 'ROLE')))
@@ -99,7 +109,7 @@ function nodeLines({ processes, nodes, status, width }: Picture): readonly strin
 function taskLines({ tasks, processes, nowMs }: Picture): readonly string[] {
   // A task dies with its peer. The record says so only later, and never while there is no quorum.
   const isLost = ({ nodeName, observed }: Task): boolean =>
-    !isTerminal(observed) && processes.some(({ name, life }) => name === nodeName && life.state === 'dead')
+    !isTerminal(observed) && processes.some(({ name, lifecycle }) => name === nodeName && lifecycle.state === 'dead')
   // A slot shows its live tasks, which are two during an exchange, or else its newest task.
   const isLive = ({ desired, observed, away }: Task): boolean =>
     (desired === 'running' || desired === 'ready') && !isTerminal(observed) && !away

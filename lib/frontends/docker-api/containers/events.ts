@@ -15,7 +15,7 @@ import { stateOf } from './state.js'
 
 /** Services remembered by one stream. A removed one stays, so that the last events of its containers have their labels. */
 const servicesRetainedMax = 1_000
-const life = ['create', 'start', 'die'] as const
+const lifecycle = ['create', 'start', 'die'] as const
 const stepsDone = { none: 0, created: 1, running: 2, exited: 3, dead: 3 }
 const signals: Readonly<Record<string, number>> = constants.signals
 
@@ -28,7 +28,7 @@ export function actionsOf(was: Task | undefined, now: Task | undefined): readonl
   const isStopping = (task: Task | undefined): boolean =>
     stepsOf(task) === stepsDone.running && (task?.desired === 'shutdown' || task?.desired === 'remove')
   // A report may skip states, as for a task that ends at once.
-  return [...life.slice(before, after), ...(isStopping(now) && !isStopping(was) && !now.away ? ['kill'] : [])]
+  return [...lifecycle.slice(before, after), ...(isStopping(now) && !isStopping(was) && !now.away ? ['kill'] : [])]
 }
 
 /** The container's new health, if it has changed. Only the task's reasons tell of a check that its image declares. Pure. */

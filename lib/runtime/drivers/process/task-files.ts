@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { isError } from '../../../base/errors.js'
 import type { Assigned } from '../driver.js'
-import { isForsaken, LifeSign, seesProcessesOf } from './life-sign.js'
+import { isForsaken, LivenessSocket, seesProcessesOf } from './liveness-socket.js'
 import { isOurs, makePrivate, restoreAfterLogout } from './private-dir.js'
 
 /** The standard tmpfs mount on Linux. */
@@ -24,7 +24,7 @@ export type Layout = Pick<Assigned, 'secrets' | 'configs'>
 export class TaskFiles {
   readonly root: string
   readonly #isShared: boolean
-  readonly #sign = new LifeSign()
+  readonly #sign = new LivenessSocket()
   /** By task, the function that stops restoring its files. */
   readonly #watches = new Map<string, () => void>()
   #made = false

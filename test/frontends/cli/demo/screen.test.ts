@@ -5,8 +5,13 @@ import type { Task } from '../../../../lib/protocol/contract/tasks.js'
 
 const nowMs = 100_000
 
-function demoProcess(name: string, life: DemoProcess['life'] = { state: 'running', pid: 12345 }): DemoProcess {
-  return { name, role: name.startsWith('m') ? 'manager' : 'worker', gossip: life.state === 'running' ? 'alive' : undefined, life }
+function demoProcess(name: string, lifecycle: DemoProcess['lifecycle'] = { state: 'running', pid: 12345 }): DemoProcess {
+  return {
+    name,
+    role: name.startsWith('m') ? 'manager' : 'worker',
+    gossip: lifecycle.state === 'running' ? 'alive' : undefined,
+    lifecycle,
+  }
 }
 
 /** These fakes have only the fields that the screen reads. */

@@ -22,7 +22,7 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import type { Assigned, RuntimeDriver, Unit } from '../../../../lib/runtime/drivers/driver.js'
 import { processDriver } from '../../../../lib/runtime/drivers/index.js'
-import { isForsaken, LifeSign } from '../../../../lib/runtime/drivers/process/life-sign.js'
+import { isForsaken, LivenessSocket } from '../../../../lib/runtime/drivers/process/liveness-socket.js'
 import { findMarked } from '../../../../lib/runtime/drivers/process/proc-table.js'
 import {
   forsaken,
@@ -286,7 +286,7 @@ t.test('without tmpfs any peer finds the files of a dead peer that had no direct
   files.write('web.1.1', { secrets: secret(), configs: none })
   const found = async () => (await forsaken(nowhere)).filter((each) => each.mark === mark)
   t.same(await found(), [], 'while it lives nobody does')
-  const dead = new LifeSign()
+  const dead = new LivenessSocket()
   dead.show(files.root)
   dead.hide()
   t.same(await found(), [{ mark, isSeenHere: true }])
@@ -295,7 +295,7 @@ t.test('without tmpfs any peer finds the files of a dead peer that had no direct
 t.test('no peer is considered dead if the path of its liveness socket is too long', async (t) => {
   const dir = join(t.testdir(), 'x'.repeat(100))
   mkdirSync(dir)
-  const sign = new LifeSign()
+  const sign = new LivenessSocket()
   sign.show(dir)
   t.teardown(() => sign.hide())
   t.notOk(await isForsaken(dir))

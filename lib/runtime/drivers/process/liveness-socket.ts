@@ -12,7 +12,7 @@ const pathMaxBytes = 103
  * A Unix socket in a directory, which accepts connections for exactly as long as the directory's owner lives. Unlike a pid, this
  * liveness check also works from other containers.
  */
-export class LifeSign {
+export class LivenessSocket {
   #server: Server | undefined
 
   /** Creates the socket synchronously. Best effort: a directory without a socket is never treated as abandoned. */

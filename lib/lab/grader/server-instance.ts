@@ -13,7 +13,7 @@ interface Timer {
   refresh(): Timer
 }
 
-export interface LifeOptions {
+export interface ServerInstanceOptions {
   readonly nowMs: number
   readonly random: Random
   readonly print: (values: readonly unknown[]) => void
@@ -21,7 +21,7 @@ export interface LifeOptions {
 }
 
 /** One server from a start to a crash. Its clock moves only when the schedule says so. */
-export class Life implements Runtime {
+export class ServerInstance implements Runtime {
   nowMs: number
   /** The student's object. */
   raft: object = {}
@@ -29,12 +29,12 @@ export class Life implements Runtime {
   isDead = false
   hasMadePromise = false
   readonly random: Random
-  readonly print: LifeOptions['print']
-  readonly reject: LifeOptions['reject']
+  readonly print: ServerInstanceOptions['print']
+  readonly reject: ServerInstanceOptions['reject']
   /** Sorted by `dueMs`, and then by creation. */
   readonly #timers: Timer[] = []
 
-  constructor({ nowMs, random, print, reject }: LifeOptions) {
+  constructor({ nowMs, random, print, reject }: ServerInstanceOptions) {
     this.nowMs = nowMs
     this.random = random
     this.print = print
